@@ -22,7 +22,9 @@ const IPV6_CHARACTERS = /^[\da-f:.]+$/i;
 
 /** Converts raw IP bytes to text. */
 export function formatIp(bytes: Uint8Array): string {
-  if (bytes.length === 4) return bytes.join(".");
+  if (bytes.length === 4) {
+    return `${bytes[0]}.${bytes[1]}.${bytes[2]}.${bytes[3]}`;
+  }
   if (bytes.length === 0) return "<nil>";
   if (bytes.length !== 16) return `?${hexText(bytes)}`;
   if (isMapped(bytes)) return bytes.subarray(12).join(".");

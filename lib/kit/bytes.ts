@@ -1,5 +1,7 @@
 /** Small operations on byte arrays that the platform lacks or makes verbose. */
 
+import type { SharedBuffer } from "./small_bytes.ts";
+
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
 
 const textEncoder = new TextEncoder();
@@ -7,7 +9,7 @@ const textDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Encodes text as UTF-8; lone surrogates become U+FFFD. */
 export function utf8Bytes(text: string): Uint8Array {
-  return textEncoder.encode(text);
+  return text === "" ? EMPTY_BYTES : textEncoder.encode(text);
 }
 
 /** Decodes UTF-8; invalid bytes become U+FFFD, and a byte order mark is kept, as in Go. */
@@ -31,7 +33,7 @@ export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
  * @param start the hash of what comes before, if the bytes continue something
  */
 export function hashOf(bytes: Uint8Array, start = 0x811c_9dc5): number {
-  let hash = start;
+  let hash = start | 0;
   for (let i = 0; i < bytes.length; i++) {
     hash = Math.imul(hash ^ (bytes[i] as number), 0x0100_0193);
   }
@@ -49,11 +51,14 @@ export function placeOfText(text: string): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** Joins byte arrays into one. */
-export function concatBytes(parts: readonly Uint8Array[]): Uint8Array {
+/** Joins byte arrays into one. @param buffer makes it; without one it has a buffer of its own */
+export function concatBytes(
+  parts: readonly Uint8Array[],
+  buffer?: SharedBuffer,
+): Uint8Array {
   let length = 0;
   for (const part of parts) length += part.length;
-  const whole = new Uint8Array(length);
+  const whole = buffer?.take(length) ?? new Uint8Array(length);
   let offset = 0;
   for (const part of parts) {
     whole.set(part, offset);
@@ -87,26 +92,35 @@ export function base64Bytes(text: string): Uint8Array {
 
 /**
  * Gives the memory of a long array back at once, not with the next collection of garbage. Neither
- * it nor another view of its buffer may be used any more.
+ * it nor another view of its buffer may be used any more. One that shares its buffer stays.
  */
 export function release(bytes: Uint8Array): void {
-  resized(bytes, 0);
+  if (fillsBuffer(bytes)) resized(bytes, 0);
 }
 
 /**
- * An array that fills its buffer, in another size. The old one may not be used any more.
+ * An array in another size. The old one may not be used any more.
  *
- * Copies only on Node 20, which cannot do without.
+ * Copies only one that shares its buffer, and on Node 20, which cannot do without.
  */
 export function resized(
   bytes: Uint8Array,
   size: number,
 ): Uint8Array<ArrayBuffer> {
   const buffer = bytes.buffer as ArrayBuffer;
-  if (typeof buffer.transfer === "function") {
+  if (typeof buffer.transfer === "function" && fillsBuffer(bytes)) {
     return new Uint8Array(buffer.transfer(size));
   }
   const copy = new Uint8Array(size);
   copy.set(bytes.subarray(0, size));
   return copy;
+}
+
+/** The array if it has a buffer of its own, or else a copy that has: for other programs. */
+export function unshared(bytes: Uint8Array): Uint8Array {
+  return fillsBuffer(bytes) ? bytes : bytes.slice();
+}
+
+function fillsBuffer(bytes: Uint8Array): boolean {
+  return bytes.length === bytes.buffer.byteLength;
 }

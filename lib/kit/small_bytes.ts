@@ -30,35 +30,42 @@ export function isPacked(
  */
 export class SharedBuffer {
   readonly #size: number;
-  #bytes = new Uint8Array(0);
+  #buffer: ArrayBuffer | undefined;
   #used = 0;
 
-  /** @param size of the buffer; longer arrays have their own */
+  /** @param size of the buffer; arrays of over a quarter of it have their own */
   constructor(size: number) {
     this.#size = size;
   }
 
   copy(bytes: Uint8Array): Uint8Array {
-    const copy = this.#take(bytes.length);
+    const copy = this.take(bytes.length);
     copy.set(bytes);
     return copy;
   }
 
   /** The bytes of which `packBytes` has made a text. */
   unpack(text: string): Uint8Array {
-    const bytes = this.#take(text.length);
+    const bytes = this.take(text.length);
     for (let i = 0; i < text.length; i++) bytes[i] = text.charCodeAt(i);
     return bytes;
   }
 
-  #take(length: number): Uint8Array {
-    if (length > this.#size) return new Uint8Array(length);
-    let start = this.#used;
-    if (start + length > this.#bytes.length) {
-      this.#bytes = new Uint8Array(this.#size);
-      start = 0;
+  /** An array of zeros. */
+  take(length: number): Uint8Array {
+    if (length > this.#size / 4) return new Uint8Array(length);
+    if (this.#buffer === undefined || this.#used + length > this.#size) {
+      this.#buffer = new ArrayBuffer(this.#size);
+      this.#used = 0;
     }
-    this.#used = start + length;
-    return this.#bytes.subarray(start, this.#used);
+    const start = this.#used;
+    this.#used += length;
+    return new Uint8Array(this.#buffer, start, length);
   }
 }
+
+/**
+ * For what is sent or read, and then forgotten. An array with a buffer of its own takes twenty
+ * times as long to make, and a packet goes through several. To keep one, copy it with `slice`.
+ */
+export const transient: SharedBuffer = new SharedBuffer(8_192);

@@ -17,7 +17,12 @@
 
 import { formatEndpoint, formatIp, isSameIp } from "../kit/address.ts";
 import { equalBytes, placeOfText } from "../kit/bytes.ts";
-import { isPacked, packBytes, SharedBuffer } from "../kit/small_bytes.ts";
+import {
+  isPacked,
+  packBytes,
+  SharedBuffer,
+  transient,
+} from "../kit/small_bytes.ts";
 import { Memo } from "../wire/message_codec.ts";
 import type { NodeDescriptor, NodeStateName } from "../wire/messages.ts";
 import type { Suspicion } from "./suspicion.ts";
@@ -38,8 +43,6 @@ export interface SwimMember {
 const addresses = new SharedBuffer(1_024);
 /** There are as many different ones as releases in a cluster. */
 const versions = new Memo((vsn) => vsn.slice(), { slots: 32, bytesMax: 32 });
-/** For `Descriptor.meta`, which is read and forgotten. */
-const unpacked = new SharedBuffer(8_192);
 
 /** A copy of a node's description, with its address as text. */
 export class Descriptor implements NodeDescriptor {
@@ -68,7 +71,7 @@ export class Descriptor implements NodeDescriptor {
 
   /** A copy that should not be kept for long. */
   get meta(): Uint8Array {
-    return unpacked.unpack(this.packedMeta);
+    return transient.unpack(this.packedMeta);
   }
 
   /** Whether a claim names the same address; the same IPv4 address may come in 4 or in 16 bytes. */

@@ -17,6 +17,7 @@
 import { createCipheriv, createDecipheriv } from "node:crypto";
 import { gcm } from "@noble/ciphers/aes.js";
 import { assert } from "../kit/assert.ts";
+import { transient } from "../kit/small_bytes.ts";
 import {
   BLOCK_BYTES,
   type EncryptionVersion,
@@ -48,7 +49,7 @@ export interface SealOptions {
 export function seal(message: Uint8Array, options: SealOptions): Uint8Array {
   const { version, key, nonce, associated } = options;
   assert(nonce.length === NONCE_BYTES, `a nonce has ${nonce.length} bytes`);
-  const sealed = new Uint8Array(sealedLength(version, message.length));
+  const sealed = transient.take(sealedLength(version, message.length));
   sealed[0] = version;
   sealed.set(nonce, VERSION_BYTES);
   const content = sealed.subarray(SEAL_HEADER_BYTES);

@@ -9,6 +9,7 @@
  */
 
 import { assert } from "../kit/assert.ts";
+import { transient } from "../kit/small_bytes.ts";
 import { MessageType } from "./messages.ts";
 import { WireError } from "./wire_error.ts";
 
@@ -33,7 +34,7 @@ export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
   );
   let length = COMPOUND_HEADER_BYTES + COMPOUND_PART_BYTES * parts.length;
   for (const part of parts) length += part.length;
-  const bytes = new Uint8Array(length);
+  const bytes = transient.take(length);
   bytes[0] = MessageType.compound;
   bytes[1] = parts.length;
   let lengthAt = COMPOUND_HEADER_BYTES;

@@ -11,8 +11,9 @@
 /** Four tables of 256 entries, to process four bytes at a time ("slicing by four"). */
 const TABLES = makeTables();
 
-function makeTables(): Uint32Array {
-  const tables = new Uint32Array(4 * 256);
+/** Signed, because V8 keeps larger numbers on its heap. */
+function makeTables(): Int32Array {
+  const tables = new Int32Array(4 * 256);
   for (let byte = 0; byte < 256; byte++) {
     let crc = byte;
     for (let bit = 0; bit < 8; bit++) {
@@ -31,7 +32,7 @@ function makeTables(): Uint32Array {
 export function crc32(bytes: Uint8Array): number {
   const tables = TABLES;
   const aligned = bytes.length & ~3;
-  let crc = 0xffff_ffff;
+  let crc = ~0;
   let i = 0;
   for (; i < aligned; i += 4) {
     crc ^= (bytes[i] as number) | ((bytes[i + 1] as number) << 8) |

@@ -8,13 +8,9 @@
  * Source: memberlist `label.go`.
  */
 
-import {
-  concatBytes,
-  EMPTY_BYTES,
-  equalBytes,
-  utf8Text,
-} from "../kit/bytes.ts";
+import { EMPTY_BYTES, equalBytes, utf8Text } from "../kit/bytes.ts";
 import { quoteText } from "../kit/quote.ts";
+import { transient } from "../kit/small_bytes.ts";
 import { MessageType } from "./messages.ts";
 import { WireError } from "./wire_error.ts";
 
@@ -23,11 +19,12 @@ const HEADER_BYTES = 2;
 /** Puts the label header before `bytes`, unless the label is empty. */
 export function addLabel(label: Uint8Array, bytes: Uint8Array): Uint8Array {
   if (label.length === 0) return bytes;
-  return concatBytes([
-    Uint8Array.of(MessageType.label, label.length),
-    label,
-    bytes,
-  ]);
+  const labelled = transient.take(HEADER_BYTES + label.length + bytes.length);
+  labelled[0] = MessageType.label;
+  labelled[1] = label.length;
+  labelled.set(label, HEADER_BYTES);
+  labelled.set(bytes, HEADER_BYTES + label.length);
+  return labelled;
 }
 
 /**

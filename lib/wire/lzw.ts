@@ -13,6 +13,7 @@
 
 import { release, resized } from "../kit/bytes.ts";
 import type { Chore } from "../kit/chores.ts";
+import { transient } from "../kit/small_bytes.ts";
 import { WireError } from "./wire_error.ts";
 
 const CLEAR = 256;
@@ -73,7 +74,7 @@ class CodeWriter {
   /** Pads the last byte and returns a copy of the output. */
   finish(): Uint8Array {
     if (this.#bitCount > 0) this.#output[this.length++] = this.#bits;
-    return this.#output.slice(0, this.length);
+    return transient.copy(this.#output.subarray(0, this.length));
   }
 }
 
@@ -223,7 +224,7 @@ export function* lzwDecode(
   lengthMax: number,
 ): Chore<Uint8Array> {
   const codes = new CodeReader(input);
-  let output = new Uint8Array(Math.min(lengthMax, 4 * input.length + 64));
+  let output = transient.take(Math.min(lengthMax, 4 * input.length + 64));
   let length = 0;
   /** Start of the previous phrase. */
   let previous = 0;

@@ -9,6 +9,7 @@
  */
 
 import { concatBytes } from "../kit/bytes.ts";
+import { SharedBuffer } from "../kit/small_bytes.ts";
 import { MessageCodec } from "./message_codec.ts";
 import {
   bool,
@@ -185,10 +186,14 @@ const codec = new MessageCodec<StructMessage>("Failed to decode", {
   nack: [MessageType.nack, NACK, "nack response"],
 });
 
+const USER_TYPE = Uint8Array.of(MessageType.user);
+/** Most of them wait in a queue for some time. */
+const userMessages = new SharedBuffer(2_048);
+
 /** Encodes a message, type byte included. */
 export function encodeMessage(message: Message): Uint8Array {
   return message.kind === "user"
-    ? concatBytes([Uint8Array.of(MessageType.user), message.body])
+    ? concatBytes([USER_TYPE, message.body], userMessages)
     : codec.encode(message);
 }
 

@@ -12,6 +12,7 @@
 
 import { assert } from "../kit/assert.ts";
 import { resized, utf8Bytes } from "../kit/bytes.ts";
+import { transient } from "../kit/small_bytes.ts";
 
 const INITIAL_BYTES = 2_048;
 /** A larger buffer is not kept for the next encoding. */
@@ -30,10 +31,10 @@ export class MsgpackWriter {
     return this;
   }
 
-  /** Returns everything written since `begin`. */
+  /** Returns everything written since `begin`, in `transient` memory. */
   finish(): Uint8Array {
     if (this.#bytes.length <= KEPT_BYTES_MAX) {
-      return this.#bytes.slice(0, this.length);
+      return transient.copy(this.#bytes.subarray(0, this.length));
     }
     const whole = resized(this.#bytes, this.length);
     this.#use(new Uint8Array(INITIAL_BYTES));

@@ -11,8 +11,9 @@
  * Source: memberlist `net.go`, `rawSendMsgPacket` and `ingestPacket`.
  */
 
-import { EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
+import { EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
 import { atOnce } from "../kit/chores.ts";
+import { transient } from "../kit/small_bytes.ts";
 import {
   type CodecConfig,
   encryptionVersion,
@@ -26,6 +27,7 @@ import { crc32 } from "./crc32.ts";
 import { addLabel, checkLabel, peelLabel } from "./label.ts";
 import { inContext } from "./message_codec.ts";
 import { MessageType } from "./messages.ts";
+import { uintAt } from "./msgpack_reader.ts";
 import { sealedLength } from "./seal_size.ts";
 import { WireError } from "./wire_error.ts";
 
@@ -73,7 +75,7 @@ export class PacketCodec {
     let packet = message;
     if (this.#config.compression) packet = compressIfShorter(packet) ?? packet;
     if (crc) packet = addCrc(packet);
-    return addLabel(this.#label, this.#encrypt(packet));
+    return unshared(addLabel(this.#label, this.#encrypt(packet)));
   }
 
   /**
@@ -88,10 +90,8 @@ export class PacketCodec {
     if (keyring === undefined) return undefined;
     const sealed = this.#acceptLabel(packet);
     const message = keyring.open(sealed, this.#label);
-    return addLabel(
-      this.#label,
-      key === PLAINTEXT ? message : this.#encrypt(message, key),
-    );
+    const other = key === PLAINTEXT ? message : this.#encrypt(message, key);
+    return unshared(addLabel(this.#label, other));
   }
 
   #encrypt(message: Uint8Array, key?: Uint8Array): Uint8Array {
@@ -168,9 +168,10 @@ export class PacketCodec {
 }
 
 function addCrc(message: Uint8Array): Uint8Array {
-  const wrapped = new Uint8Array(CRC_HEADER_BYTES + message.length);
+  const wrapped = transient.take(CRC_HEADER_BYTES + message.length);
   wrapped[0] = MessageType.crc;
-  new DataView(wrapped.buffer).setUint32(1, crc32(message));
+  const sum = crc32(message);
+  for (let i = 1; i <= 4; i++) wrapped[i] = sum >>> (32 - 8 * i);
   wrapped.set(message, CRC_HEADER_BYTES);
   return wrapped;
 }
@@ -181,7 +182,7 @@ function checkCrc(bytes: Uint8Array): Uint8Array {
     return bytes;
   }
   const message = bytes.subarray(CRC_HEADER_BYTES);
-  const received = new DataView(bytes.buffer, bytes.byteOffset).getUint32(1);
+  const received = uintAt(bytes, 1, 4);
   const computed = crc32(message);
   if (computed === received) return message;
   const sums = `${computed.toString(16)}, ${received.toString(16)}`;

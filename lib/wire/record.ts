@@ -112,7 +112,12 @@ export const i64: Type<bigint> = {
 export const int: Type<number> = {
   write: (writer, value) =>
     value >= 0 ? writer.uint(value) : writer.int64(BigInt(value)),
-  read: (...at) => Number(i64.read(...at)),
+  read: (bytes, offset, name) => {
+    const integer = readInteger(bytes, offset, name, "signed integer");
+    return Number(
+      typeof integer === "number" ? integer : BigInt.asIntN(64, integer),
+    );
+  },
 };
 
 function readNatural(
@@ -323,7 +328,7 @@ export function converted<T, Wire>(
 ): Type<T> {
   return {
     write: (writer, value) => type.write(writer, toWire(value)),
-    read: (...at) => fromWire(type.read(...at)),
+    read: (bytes, offset, name) => fromWire(type.read(bytes, offset, name)),
   };
 }
 
@@ -364,7 +369,7 @@ export function record<F extends Fields, O extends Fields = NoFields>(
   fields: F,
   optional?: O,
 ): Type<Values<F> & Partial<Values<O>>> {
-  return atFirstUse(() => new Struct({}, fields, optional));
+  return atFirstUse(() => new Struct(undefined, fields, optional));
 }
 
 /** Describes a struct whose value has a `kind`, which is not on the wire. */
@@ -377,7 +382,7 @@ export function message<
   fields: F,
   optional?: O,
 ): Type<{ readonly kind: K } & Values<F> & Partial<Values<O>>> {
-  return atFirstUse(() => new Struct({ kind }, fields, optional));
+  return atFirstUse(() => new Struct(kind, fields, optional));
 }
 
 /** Makes a type when it is needed. A command declares a hundred, and uses five. */
@@ -415,21 +420,19 @@ class Struct<T> implements Type<T> {
   readonly #written: readonly Row[];
   /** How many values a struct has that is sent as an array. */
   readonly #arrayLength: number;
-  /** Has all required properties, so that all values get the same shape. */
-  readonly #start: Value;
+  readonly #kind: string | undefined;
   /** Where each row's value is in the bytes that are being read, or `ABSENT`. */
   readonly #offsets: number[];
 
-  constructor(start: Value, fields: Fields, optional: Fields = {}) {
-    this.#start = { ...start };
-    for (const name of Object.keys(fields)) this.#start[name] = undefined;
+  constructor(kind: string | undefined, fields: Fields, optional: Fields = {}) {
+    this.#kind = kind;
     this.#arrayLength = Object.keys(fields).length;
     this.#rows = Object.entries({ ...fields, ...optional })
       .map(([name, [key, type, isLeftOut]], index) => ({
         index,
         name,
         key,
-        encodedKey: keyWriter.begin().text(key).finish(),
+        encodedKey: keyWriter.begin().text(key).finish().slice(),
         type,
         isLeftOut: name in optional ? isUndefined : isLeftOut,
       }));
@@ -456,7 +459,8 @@ class Struct<T> implements Type<T> {
 
   read(bytes: Uint8Array, offset: number): T {
     this.#locate(bytes, offset);
-    const value = { ...this.#start };
+    const value: Value = {};
+    if (this.#kind !== undefined) value.kind = this.#kind;
     for (let i = 0; i < this.#rows.length; i++) {
       const { name, key, type, isLeftOut } = this.#rows[i] as Row;
       const at = this.#offsets[i] as number;
@@ -468,7 +472,7 @@ class Struct<T> implements Type<T> {
   }
 
   #locate(bytes: Uint8Array, offset: number): void {
-    this.#offsets.fill(ABSENT);
+    for (let i = 0; i < this.#offsets.length; i++) this.#offsets[i] = ABSENT;
     const kind = kindAt(bytes, offset);
     if (kind === "nil") return;
     if (kind !== "map" && kind !== "array") {

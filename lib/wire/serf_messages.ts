@@ -105,7 +105,7 @@ export type JoinIntent = Of<typeof JOIN>;
  * Names the event that the same member sent a moment before; see `user_events.ts` in
  * `lib/serf`. HashiCorp's agents send none, and ignore ours.
  */
-const PREVIOUS = { previous: ["Prev", u32] } as const;
+const PREVIOUS = { previous: ["Prev", nullable(u32)] } as const;
 
 const USER_EVENT = message("userEvent", {
   /** Time of the event clock. */

@@ -25,7 +25,7 @@
  */
 
 import { assert } from "../kit/assert.ts";
-import { concatBytes, EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
+import { concatBytes, EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
 import type { Chore } from "../kit/chores.ts";
 import {
   type CodecConfig,
@@ -97,7 +97,7 @@ export function* sealStream(
     const options = { version, nonce: config.nextNonce(), associated };
     bytes = concatBytes([header, keyring.seal(bytes, options, key)]);
   }
-  return role === "dialing" ? addLabel(label, bytes) : bytes;
+  return unshared(role === "dialing" ? addLabel(label, bytes) : bytes);
 }
 
 type Phase =

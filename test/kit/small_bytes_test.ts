@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { release, resized } from "../../lib/kit/bytes.ts";
 import {
   isPacked,
   packBytes,
@@ -17,14 +18,29 @@ Deno.test("packBytes() keeps every byte", () => {
 });
 
 Deno.test("SharedBuffer makes arrays that do not overlap", () => {
-  const shared = new SharedBuffer(10);
-  const arrays = [3, 4, 0, 4, 10, 11, 2].map((length, i) =>
-    shared.copy(new Uint8Array(length).fill(i + 1))
-  );
+  const shared = new SharedBuffer(16);
+  const lengths = [3, 4, 0, 4, 4, 5, 2];
+  const arrays = lengths.map((length, i) => shared.take(length).fill(i + 1));
   assert.deepEqual(
     arrays.map((bytes) => bytes.join("")),
-    ["111", "2222", "", "4444", "5555555555", "66666666666", "77"],
+    ["111", "2222", "", "4444", "5555", "66666", "77"],
   );
-  const [first, second] = arrays;
-  assert.equal(first?.buffer, second?.buffer);
+  const buffers = arrays.map(({ buffer }) => buffer);
+  assert.deepEqual(
+    buffers.map((buffer) => buffers.indexOf(buffer)),
+    [0, 0, 0, 0, 0, 5, 6],
+    "a long one has its own, and so has one that does not fit",
+  );
+});
+
+Deno.test("release() and resized() leave the other arrays of a shared buffer alone", () => {
+  const shared = new SharedBuffer(16);
+  const [a, b, c] = [1, 2, 3].map((mark) => shared.take(2).fill(mark));
+  assert(a && b && c);
+  release(a);
+  assert.deepEqual(resized(c, 3), Uint8Array.of(3, 3, 0));
+  assert.deepEqual(b, Uint8Array.of(2, 2));
+  const own = shared.take(5);
+  release(own);
+  assert.equal(own.length, 0);
 });

@@ -4,6 +4,9 @@
  */
 
 import assert from "node:assert/strict";
+import { SerfEngine } from "../../lib/serf/engine.ts";
+import type { Output } from "../../lib/serf/output.ts";
+import { Cluster as Simulation } from "../../lib/sim/cluster.ts";
 import {
   encodePushPull,
   type SerfPushPull,
@@ -220,4 +223,30 @@ Deno.test("SerfEngine.stats() has the keys of serf", () => {
     "query_queue",
     "query_time",
   ]);
+});
+
+Deno.test("SerfEngine gives drivers bytes with buffers of their own, which they may hand to another thread", () => {
+  const spareBytes = new Set<string>();
+  class WatchedEngine extends SerfEngine {
+    override drain(): Output[] {
+      const outputs = super.drain();
+      for (const output of outputs) {
+        if (!("bytes" in output)) continue;
+        const { buffer, length } = output.bytes;
+        spareBytes.add(`${output.kind} ${buffer.byteLength - length}`);
+      }
+      return outputs;
+    }
+  }
+  for (const swim of [{}, { compression: true, label: "blue" }]) {
+    const cluster = new Simulation({
+      seed: 1,
+      settings: { swim },
+      makeEngine: (config, seeds) => new WatchedEngine(config, seeds),
+    });
+    const nodes = cluster.addNodes(2);
+    for (const node of nodes) cluster.start(node, nodes);
+    cluster.runUntil(5_000);
+  }
+  assert.deepEqual([...spareBytes].sort(), ["packet 0", "write 0"]);
 });

@@ -11,6 +11,7 @@ import type {
 } from "../../serf/event.ts";
 import type { QueryReply } from "../../serf/output.ts";
 import { concatBytes, EMPTY_BYTES } from "../../kit/bytes.ts";
+import { transient } from "../../kit/small_bytes.ts";
 import {
   anyText,
   bool,
@@ -84,7 +85,7 @@ export function encodeAnswer(
     readonly body?: Uint8Array;
   },
 ): Uint8Array {
-  return concatBytes([encode(ANSWER_HEADER, { seq, error }), body]);
+  return concatBytes([encode(ANSWER_HEADER, { seq, error }), body], transient);
 }
 
 /** A record of a stream, header included. */
