@@ -13,6 +13,7 @@ import { concatBytes } from "../kit/bytes.ts";
 import type { Chore } from "../kit/chores.ts";
 import type { Deadline } from "../kit/deadlines.ts";
 import type { Metrics } from "../kit/metrics.ts";
+import { transient } from "../kit/small_bytes.ts";
 import { SwimEngine } from "../swim/engine.ts";
 import type { SwimHost } from "../swim/host.ts";
 import type { SwimOutput } from "../swim/output.ts";
@@ -126,7 +127,7 @@ export class Node {
       }
     } while (!isSettled);
     this.core.userEvents.deliver();
-    if (!this.core.queues.isEmpty) this.core.swim.wakeGossip();
+    if (this.core.queues.backlog.size > 0) this.core.swim.wakeGossip();
     this.snapshot?.watchClock();
   }
 
@@ -134,8 +135,8 @@ export class Node {
     return {
       nodeMeta: () => this.tags.meta,
       echoes: ({ meta }) => echoes(meta),
-      hasBroadcasts: () => !this.core.queues.isEmpty,
-      hasFresh: (origin) => this.core.queues.hasFresh(origin),
+      hasBroadcasts: () => this.core.queues.backlog.size > 0,
+      hasFresh: (origin) => this.core.queues.backlog[origin] > 0,
       hasPressing: () => this.core.queues.hasPressing,
       silentSides: () => this.core.queues.silentSides,
       takeBroadcasts: (options) => this.core.queues.take(options),
@@ -144,9 +145,9 @@ export class Node {
       ackPayload: () => {
         const coordinate = this.core.coordinates.ackPayload;
         // The digest has a place only behind a coordinate.
-        return coordinate.length === 0
-          ? coordinate
-          : concatBytes([coordinate, this.core.userEvents.digest()]);
+        if (coordinate.length === 0) return coordinate;
+        const digest = this.core.userEvents.digest();
+        return concatBytes([coordinate, digest], transient);
       },
       isPruned: (name) => this.core.roster.pruned.has(name),
       isNamedCluster: config.clusterName !== "",

@@ -17,6 +17,7 @@
  */
 
 import {
+  Backlog,
   BroadcastQueue,
   type Origin,
   type QueueOptions,
@@ -42,13 +43,13 @@ const OTHERS_SHARE = 0.25;
 const INTENTS_SHARE = 0.25;
 
 export class Queues {
+  readonly backlog: Readonly<Backlog> = new Backlog();
   readonly #core: SerfBase;
   readonly #echoes = new Echoes();
   readonly #leaves: Readonly<Record<Origin, BroadcastQueue>>;
   /** Longest message that fits the share of the leaves of others, bytes. */
   readonly #sharedBytesMax: number;
   readonly #named: Readonly<Record<QueueName, BroadcastQueue>>;
-  readonly #queues: readonly BroadcastQueue[];
   /** All but those of the intents to join. */
   readonly #pressing: readonly BroadcastQueue[];
   /** Messages pushed out by newer ones since the last check. */
@@ -62,6 +63,7 @@ export class Queues {
       retransmitMult: swim.profile.retransmitMult,
       depthMax: queueDepthMax,
       messageBytesMax,
+      backlog: this.backlog,
     };
     this.#sharedBytesMax = messageBytesMax * OTHERS_SHARE -
       COMPOUND_PART_BYTES;
@@ -70,34 +72,18 @@ export class Queues {
     const queue = () =>
       new BroadcastQueue({ ...options, echoes: this.#echoes });
     this.#named = { Intent: queue(), Query: queue(), Event: queue() };
-    this.#queues = Object.values(this.#named);
     const { Query, Event } = this.#named;
     this.#pressing = [...Object.values(this.#leaves), Query, Event];
   }
 
-  get isEmpty(): boolean {
-    return this.#leaveCount === 0 &&
-      this.#queues.every(({ size }) => size === 0);
-  }
-
-  hasFresh(origin: Origin): boolean {
-    return this.#leaves[origin].hasFresh(origin) ||
-      this.#queues.some((queue) => queue.hasFresh(origin));
-  }
-
   /** Whether an event, a query or a leave was never sent. */
   get hasPressing(): boolean {
-    return this.#pressing.some((queue) =>
-      queue.hasFresh("own") || queue.hasFresh("others")
-    );
+    return this.#pressing.some((queue) => queue.hasFresh);
   }
 
   /** Where members stand that may lack a message; see `Echoes`. */
   get silentSides(): Sides {
-    return this.#queues.reduce(
-      (sides, queue) => sides | this.#echoes.silentSides(queue.messages()),
-      0,
-    );
+    return this.#echoes.silentSides;
   }
 
   depth(name: QueueName): number {
@@ -143,7 +129,7 @@ export class Queues {
 
   /** Leave intents for one packet; see `SwimHost.takeUrgent`. */
   takeUrgent(options: TakeOptions): Uint8Array[] {
-    if (this.#leaveCount === 0) return NOTHING;
+    if (this.#leaveCount === 0) return [];
     const { own, others } = this.#leaves;
     const taken = own.take(options);
     const freeBytes = options.roomBytes - sizeInPacket(taken);
@@ -181,7 +167,7 @@ export class Queues {
   }
 
   /** What to do about the leaves that were gossiped or dropped since the last call. */
-  drainFinished(): (() => void)[] {
+  drainFinished(): readonly (() => void)[] {
     return this.#leaves.own.drainFinished();
   }
 
@@ -213,8 +199,6 @@ export class Queues {
     this.#core.metrics[`queueDropped${name}` as const].add();
   }
 }
-
-const NOTHING: Uint8Array[] = [];
 
 /** A Serf message as members gossip it: a user message of the SWIM layer. */
 export function userMessage(body: Uint8Array): Uint8Array {

@@ -69,23 +69,33 @@ export function sizeInPacket(messages: readonly Uint8Array[]): number {
 }
 
 interface Entry<Token> {
+  /** Its name, or else its bytes. */
+  readonly key: string | Uint8Array;
   readonly bytes: Uint8Array;
   /** Of `bytes`; kept here because the order is by it. */
   readonly length: number;
-  readonly name: string | undefined;
   readonly token: Token | undefined;
-  readonly origin: Origin;
   /** Rises with every broadcast queued; never reset, so no two are alike. */
   readonly order: number;
   readonly ltime: bigint;
-  transmits: number;
+  /** How often it was sent; before the first time, see `TIERS`. */
+  tier: number;
 }
 
-/** Tiers of what was never sent; behind them, one for each number of transmissions. */
-const FRESH_TIERS: Readonly<Record<Origin, number>> = { own: 0, others: 1 };
+/** The first and the last tier of each selection. Those never sent are in the first two. */
+const TIERS = {
+  own: { first: -1, last: -1 },
+  others: { first: 0, last: 0 },
+  sent: { first: 1, last: Infinity },
+  any: { first: -1, last: Infinity },
+} as const;
 
-function tierOf({ transmits, origin }: Entry<unknown>): number {
-  return transmits === 0 ? FRESH_TIERS[origin] : transmits + 1;
+/** What waits in some queues together. A node asks after each input, and has seven queues. */
+export class Backlog {
+  size = 0;
+  /** Those that were never sent, by origin. */
+  own = 0;
+  others = 0;
 }
 
 export interface BroadcastQueueOptions {
@@ -100,6 +110,8 @@ export interface BroadcastQueueOptions {
   readonly ownName?: string;
   /** Knows which messages need not be sent any more. */
   readonly echoes?: Echoes;
+  /** Counts what waits here. */
+  readonly backlog?: Backlog;
 }
 
 /** Negative if the Lamport time of `a` is higher. */
@@ -107,9 +119,10 @@ function compareTimes(a: Entry<unknown>, b: Entry<unknown>): number {
   return a.ltime === b.ltime ? 0 : a.ltime > b.ltime ? -1 : 1;
 }
 
-/** Whether `b` of the same tier is the better one to send than `a`. */
+/** Whether `b` is the better one to send than `a`. */
 function isWorse(a: Entry<unknown>, b: Entry<unknown>): boolean {
-  const worse = a.length - b.length || compareTimes(b, a) || a.order - b.order;
+  const worse = b.tier - a.tier || a.length - b.length || compareTimes(b, a) ||
+    a.order - b.order;
   return worse < 0;
 }
 
@@ -124,46 +137,41 @@ export interface QueueOptions<Token = () => void> {
 /** @typeParam Token what to do once a message is finished */
 export class BroadcastQueue<Token = () => void> {
   readonly #options: BroadcastQueueOptions;
-  /** See `tierOf`; within a tier the best entry comes last. */
-  readonly #tiers: SortedList<Entry<Token>>[] = [];
-  readonly #named = new Map<string, Entry<Token>>();
-  /** By the very bytes that were queued. */
-  readonly #waiting = new Map<Uint8Array, Entry<Token>>();
+  readonly #backlog: Backlog;
+  /** The best entry comes last. */
+  readonly #sorted = new SortedList<Entry<Token>>(isWorse);
+  readonly #byKey = new Map<string | Uint8Array, Entry<Token>>();
+  #size = 0;
   #nextOrder = 0;
   /** Transmissions of each message, as of the last packet. */
   #limit = 0;
-  #finished: Token[] = [];
+  #finished: Token[] | undefined;
 
   constructor(options: BroadcastQueueOptions) {
     this.#options = options;
+    this.#backlog = options.backlog ?? new Backlog();
   }
 
   get size(): number {
-    return this.#waiting.size;
+    return this.#size;
   }
 
-  /** Whether a message of that origin was never sent. */
-  hasFresh(origin: Origin): boolean {
-    return this.#tiers[FRESH_TIERS[origin]]?.isEmpty === false;
-  }
-
-  messages(): Iterable<Uint8Array> {
-    return this.#waiting.keys();
+  /** Whether a message was never sent. */
+  get hasFresh(): boolean {
+    return this.#size > 0 && (this.#sorted.last as Entry<Token>).tier <= 0;
   }
 
   /** Queues a message that replaces the one waiting under the same name. */
   queueNamed(name: string, bytes: Uint8Array, token?: Token): void {
     this.withdraw(name);
     const origin = name === this.#options.ownName ? "own" : "others";
-    this.#queue(bytes, origin, { token }, name);
+    this.#queue(name, bytes, origin, { token });
   }
 
   /** Takes back what waits under a name, if anything does. */
   withdraw(name: string): void {
-    const entry = this.#named.get(name);
-    if (entry === undefined) return;
-    this.#remove(entry);
-    this.#finish(entry);
+    const entry = this.#byKey.get(name);
+    if (entry !== undefined) this.#finish(this.#remove(entry));
   }
 
   /** Queues a message that stands for itself, unless this very array waits. @param bytes kept */
@@ -172,34 +180,37 @@ export class BroadcastQueue<Token = () => void> {
     origin: Origin,
     options: QueueOptions<Token> = {},
   ): void {
-    if (this.#waiting.has(bytes)) return;
+    if (this.#byKey.has(bytes)) return;
     this.#options.echoes?.begin(bytes, options.isNews === false);
-    this.#queue(bytes, origin, options);
+    this.#queue(bytes, bytes, origin, options);
   }
 
   /** A copy of a message came from another member. @param bytes the very array that was queued */
   heard(bytes: Uint8Array): void {
-    const entry = this.#waiting.get(bytes);
+    const entry = this.#byKey.get(bytes);
     // One that was never sent is sent first: an echo may come from a single member.
-    if (entry === undefined || entry.transmits === 0) return;
-    this.#remove(entry);
-    this.#transmitted(entry, 1);
+    if (entry === undefined || entry.tier <= 0) return;
+    this.#transmitted(this.#remove(entry), 1);
   }
 
   /** Takes messages for one packet and counts its transmissions. */
   take(options: TakeOptions): Uint8Array[] {
-    if (this.size === 0) return [];
+    if (this.#size === 0) return [];
     const { which, roomBytes, copies, members, isForOthers = false } = options;
     const { retransmitMult, extraTransmits = 0, echoes } = this.#options;
     this.#limit = retransmitLimit(members, retransmitMult) + extraTransmits;
     const taken: Entry<Token>[] = [];
     let freeBytes = roomBytes - COMPOUND_PART_BYTES;
-    const fits = ({ length }: Entry<Token>) => length <= freeBytes;
-    for (const tier of this.#tiersOf(which)) {
-      for (let entry; freeBytes > 0 && (entry = tier.takeLast(fits));) {
-        freeBytes -= entry.length + COMPOUND_PART_BYTES;
-        taken.push(entry);
-      }
+    let tier: number = TIERS[which].first;
+    // Finds the best entry of this tier that fits, or else the best one of a later tier.
+    const mayFollow = (entry: Entry<Token>) =>
+      entry.tier > tier || (entry.tier === tier && entry.length <= freeBytes);
+    for (let entry; (entry = this.#sorted.findLast(mayFollow));) {
+      tier = entry.tier;
+      if (tier > TIERS[which].last) break;
+      if (entry.length > freeBytes) continue;
+      freeBytes -= entry.length + COMPOUND_PART_BYTES;
+      taken.push(this.#remove(entry));
     }
     // Put back only now, so that no message is taken twice.
     for (const entry of taken) {
@@ -209,82 +220,67 @@ export class BroadcastQueue<Token = () => void> {
     return taken.sort(compareTimes).map(({ bytes }) => bytes);
   }
 
-  #tiersOf(which: TakeOptions["which"]): readonly SortedList<Entry<Token>>[] {
-    if (which === "any") return this.#tiers;
-    if (which === "sent") return this.#tiers.slice(FRESH_TIERS.others + 1);
-    return this.#tiers.slice(FRESH_TIERS[which], FRESH_TIERS[which] + 1);
-  }
-
   /** Drops the least useful broadcasts until at most `keep` are left. */
   prune(keep: number): void {
-    while (this.size > keep) {
-      const tier = this.#tiers.findLast(({ isEmpty }) => !isEmpty);
-      this.#finish(tier?.shift() as Entry<Token>);
+    while (this.#size > keep) {
+      this.#finish(this.#remove(this.#sorted.first as Entry<Token>));
     }
   }
 
   /** Tokens of the broadcasts finished since the last call. */
-  drainFinished(): Token[] {
-    if (this.#finished.length === 0) return [];
-    const finished = this.#finished;
-    this.#finished = [];
+  drainFinished(): readonly Token[] {
+    const finished = this.#finished ?? [];
+    this.#finished = undefined;
     return finished;
   }
 
   #queue(
+    key: string | Uint8Array,
     bytes: Uint8Array,
     origin: Origin,
     { token, isNews = true, ltime = 0n }: QueueOptions<Token>,
-    name?: string,
   ): void {
     const { messageBytesMax = Infinity, depthMax } = this.#options;
     const { length } = bytes;
     const order = this.#nextOrder++;
-    const transmits = isNews ? 0 : 1;
-    const entry = {
-      bytes,
-      length,
-      name,
-      token,
-      origin,
-      order,
-      ltime,
-      transmits,
-    };
+    const tier = TIERS[isNews ? origin : "sent"].first;
+    const entry = { key, bytes, length, token, order, ltime, tier };
     if (length > messageBytesMax) return this.#finish(entry);
-    if (name !== undefined) this.#named.set(name, entry);
-    this.#waiting.set(bytes, entry);
+    this.#byKey.set(key, entry);
     this.#insert(entry);
     this.prune(depthMax);
   }
 
-  /** Counts transmissions of an entry that is in no tier, and puts it back if any are left. */
+  /** Counts transmissions of an entry that was removed, and puts it back if any are left. */
   #transmitted(entry: Entry<Token>, copies: number): void {
-    entry.transmits += copies;
+    entry.tier = Math.max(entry.tier, 0) + copies;
     const isKnown = this.#options.echoes?.isKnown(entry.bytes) ?? false;
-    if (entry.transmits < this.#limit && !isKnown) this.#insert(entry);
+    if (entry.tier < this.#limit && !isKnown) this.#insert(entry);
     else this.#finish(entry);
   }
 
   #insert(entry: Entry<Token>): void {
-    const t = tierOf(entry);
-    while (this.#tiers.length <= t) {
-      this.#tiers.push(new SortedList<Entry<Token>>(isWorse));
-    }
-    this.#tiers[t]?.add(entry);
+    this.#sorted.add(entry);
+    this.#count(entry, 1);
   }
 
-  #remove(entry: Entry<Token>): void {
-    this.#tiers[tierOf(entry)]?.delete(entry);
+  #remove(entry: Entry<Token>): Entry<Token> {
+    this.#sorted.delete(entry);
+    this.#count(entry, -1);
+    return entry;
   }
 
-  /** Forgets an entry that is in no tier any more. */
-  #finish(entry: Entry<Token>): void {
-    this.#waiting.delete(entry.bytes);
-    this.#options.echoes?.end(entry.bytes);
-    if (entry.name !== undefined && this.#named.get(entry.name) === entry) {
-      this.#named.delete(entry.name);
-    }
-    if (entry.token !== undefined) this.#finished.push(entry.token);
+  #count({ tier }: Entry<Token>, change: 1 | -1): void {
+    this.#size += change;
+    this.#backlog.size += change;
+    if (tier < 0) this.#backlog.own += change;
+    else if (tier === 0) this.#backlog.others += change;
+  }
+
+  /** Forgets an entry that was removed. */
+  #finish({ key, bytes, token }: Entry<Token>): void {
+    this.#byKey.delete(key);
+    this.#options.echoes?.end(bytes);
+    if (token !== undefined) (this.#finished ??= []).push(token);
   }
 }

@@ -27,6 +27,7 @@ import { isKeyMismatch, type WireError } from "../wire/wire_error.ts";
 import { Acks } from "./acks.ts";
 import { Awareness } from "./awareness.ts";
 import {
+  Backlog,
   BroadcastQueue,
   type Origin,
   sizeInPacket,
@@ -107,6 +108,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   isLeaving = false;
 
   readonly #seeds: EngineSeeds;
+  readonly #backlog = new Backlog();
   readonly #packetsSent: Counter;
   readonly #udpSent: Counter;
 
@@ -147,6 +149,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
       depthMax: config.membersMax,
       messageBytesMax: this.broadcastBytesMax,
       ownName: config.name,
+      backlog: this.#backlog,
     };
     this.broadcasts = new BroadcastQueue(queueOptions);
     this.departures = new BroadcastQueue(queueOptions);
@@ -157,7 +160,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
 
   /** Our own row; `undefined` before the engine has started. */
   get self(): KnownMember | undefined {
-    return this.members.get(this.config.name);
+    return this.members.self;
   }
 
   isSelf(name: string): boolean {
@@ -265,9 +268,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     const packets: Uint8Array[] = [];
     for (let start = 0; start < parts.length; start += COMPOUND_PARTS_MAX) {
       const some = parts.slice(start, start + COMPOUND_PARTS_MAX);
-      const [first, ...more] = some as [Uint8Array, ...Uint8Array[]];
-      const bytes = more.length === 0 ? first : encodeCompound(some);
-      packets.push(this.codec.seal(bytes, options));
+      const bytes = some.length === 1 ? some[0] : encodeCompound(some);
+      packets.push(this.codec.seal(bytes as Uint8Array, options));
     }
     return packets;
   }
@@ -308,13 +310,11 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   }
 
   get hasBroadcasts(): boolean {
-    return this.broadcasts.size > 0 || this.departures.size > 0 ||
-      this.host.hasBroadcasts();
+    return this.#backlog.size > 0 || this.host.hasBroadcasts();
   }
 
   hasFresh(origin: Origin): boolean {
-    return this.broadcasts.hasFresh(origin) ||
-      this.departures.hasFresh(origin) || this.host.hasFresh(origin);
+    return this.#backlog[origin] > 0 || this.host.hasFresh(origin);
   }
 
   /**

@@ -52,11 +52,9 @@ export class Echoes {
   }
 
   /** Where members stand that may lack a message: it was sent once, and no copy came back. */
-  silentSides(messages: Iterable<Uint8Array>): Sides {
+  get silentSides(): Sides {
     let sides = 0;
-    for (const message of messages) {
-      const trace = this.#traces.get(message);
-      if (trace === undefined) continue;
+    for (const trace of this.#traces.values()) {
       if (trace.packets === 1) sides |= BOTH_SIDES & ~trace.heardFrom;
       if (trace.isOwed) sides |= BETWEEN;
     }

@@ -438,9 +438,8 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Finishes operations whose broadcasts were sent, and starts gossip if needed. */
   #settle(): void {
-    for (const queue of [this.#core.departures, this.#core.broadcasts]) {
-      for (const end of queue.drainFinished()) end();
-    }
+    for (const end of this.#core.departures.drainFinished()) end();
+    for (const end of this.#core.broadcasts.drainFinished()) end();
     this.#gossiper.wake();
     this.#lines.wake();
   }

@@ -21,6 +21,7 @@ export class Membership {
   readonly #random: Random;
   readonly #ownName: string;
   #nextProbe = 0;
+  #self: KnownMember | undefined;
 
   /** @param byName may have members from the start, see `EngineSeeds.formed` */
   constructor(
@@ -33,6 +34,7 @@ export class Membership {
     this.#ownName = ownName;
     this.ring = new Ring(echoes);
     this.#byName = byName;
+    this.#self = byName.get(ownName);
     for (const member of byName.values()) {
       this.#order.push(member);
       this.ring.add(member);
@@ -50,6 +52,11 @@ export class Membership {
     return this.ring.size;
   }
 
+  /** Our own row, unless it is not in the table. */
+  get self(): KnownMember | undefined {
+    return this.#self;
+  }
+
   get(name: string): KnownMember | undefined {
     return this.#byName.get(name);
   }
@@ -60,7 +67,7 @@ export class Membership {
 
   /** Adds a member at a random position of the probe order. */
   add(member: KnownMember): void {
-    this.#byName.set(member.name, member);
+    this.#put(member);
     this.forgotten.delete(member.name);
     const index = this.#random.below(this.#order.length + 1);
     const displaced = this.#order[index];
@@ -73,10 +80,15 @@ export class Membership {
   change(member: KnownMember): Member {
     if (!Object.isFrozen(member)) return member as Member;
     const own = Object.assign(new Member(member.node), member);
-    this.#byName.set(own.name, own);
+    this.#put(own);
     this.#order[this.#order.indexOf(member)] = own;
     this.ring.replace(member, own);
     return own;
+  }
+
+  #put(member: KnownMember): void {
+    this.#byName.set(member.name, member);
+    if (member.name === this.#ownName) this.#self = member;
   }
 
   /** The only way to change what a member says of itself. */
@@ -129,6 +141,7 @@ export class Membership {
         continue;
       }
       this.#byName.delete(member.name);
+      if (member === this.#self) this.#self = undefined;
       this.forgotten.add(member);
       if (place < nextProbe) this.#nextProbe--;
     }

@@ -7,20 +7,26 @@ const isBefore = (a: number, b: number) => a < b;
 Deno.test("SortedList does what a sorted array does", () => {
   fc.assert(
     fc.property(
-      fc.uniqueArray(fc.integer({ min: 0, max: 5_000 }), { maxLength: 1_500 }),
-      fc.array(fc.integer({ min: -1, max: 5_001 }), { maxLength: 1_500 }),
+      fc.uniqueArray(fc.integer({ min: 0, max: 5_000 }), {
+        maxLength: 1_500,
+        size: "max",
+      }),
+      fc.array(fc.integer({ min: -1, max: 5_001 }), {
+        maxLength: 1_500,
+        size: "max",
+      }),
       (items, limits) => {
         const list = new SortedList(isBefore);
         for (const item of items) list.add(item);
         let model = [...items].sort((a, b) => a - b);
         for (const limit of limits) {
           const expected = model.findLast((item) => item <= limit);
-          assert.equal(list.takeLast((item) => item <= limit), expected);
+          assert.equal(list.findLast((item) => item <= limit), expected);
+          if (expected !== undefined) list.delete(expected);
           model = model.filter((item) => item !== expected);
-          if (limit % 3 === 0) assert.equal(list.shift(), model.shift());
           const [other] = model.splice(limit % 7, 1);
           if (other !== undefined) list.delete(other);
-          assert.equal(list.isEmpty, model.length === 0);
+          assert.deepEqual([list.first, list.last], [model[0], model.at(-1)]);
         }
       },
     ),

@@ -55,7 +55,7 @@ Deno.test("PushPulls.merge() takes over clocks, intents and events (`pushpull_me
   assert.deepEqual(recent.get("w"), { type: "join", ltime: 7n, atMs: 9 });
   assert.deepEqual(recent.get("v"), { type: "left", ltime: 1n, atMs: 9 });
   assert.deepEqual(parts.takeEvents(), ["user: old@3="]);
-  assert.equal(queues.isEmpty, true, "nothing of it is passed on");
+  assert.equal(queues.backlog.size, 0, "nothing of it is passed on");
 });
 
 Deno.test("PushPulls.merge() drops the past when asked to (`ignore_old_join`)", () => {

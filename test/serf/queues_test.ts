@@ -109,7 +109,7 @@ Deno.test("Queues finishes a message too long for any packet immediately", () =>
   const follow = () => {};
   queues.putLeave("own", message(1_396, 1), follow);
   assert.deepEqual(queues.drainFinished(), [follow]);
-  assert.equal(queues.isEmpty, true);
+  assert.equal(queues.backlog.size, 0);
   queues.put("Intent", message(1_395, 1), "own");
   assert.equal(queues.depth("Intent"), 1);
 });

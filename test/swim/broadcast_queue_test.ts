@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import {
+  Backlog,
   BroadcastQueue,
   retransmitLimit,
   type TakeOptions,
@@ -123,10 +124,12 @@ Deno.test("retransmitLimit() equals memberlist's table", () => {
 });
 
 Deno.test("take() gives what was never sent of one origin, or everything, our own first", () => {
+  const backlog = new Backlog();
   const queue = new BroadcastQueue<number>({
     retransmitMult: 4,
     depthMax: 9,
     ownName: "self",
+    backlog,
   });
   const [a, b, c, d] = [1, 2, 3, 4].map((mark) => Uint8Array.of(mark, 0));
   queue.queue(a as Uint8Array, "others");
@@ -135,12 +138,17 @@ Deno.test("take() gives what was never sent of one origin, or everything, our ow
   queue.queueNamed("self", d as Uint8Array);
   const take = (which: TakeOptions["which"]) =>
     queue.take({ ...room(100, 10), which }).map(([mark]) => mark);
+  assert.deepEqual({ ...backlog }, { size: 4, own: 2, others: 2 });
+  assert.deepEqual(take("sent"), []);
   assert.deepEqual(take("own"), [4, 2]);
   assert.deepEqual(take("own"), []);
-  assert.equal(queue.hasFresh("own"), false);
-  assert.equal(queue.hasFresh("others"), true);
+  assert.deepEqual({ ...backlog }, { size: 4, own: 0, others: 2 });
+  assert.equal(queue.hasFresh, true);
   assert.deepEqual(take("any"), [3, 1, 4, 2]);
-  assert.equal(queue.hasFresh("others"), false);
+  assert.equal(queue.hasFresh, false);
+  queue.withdraw("x");
+  queue.prune(1);
+  assert.deepEqual({ ...backlog }, { size: 1, own: 0, others: 0 });
 });
 
 Deno.test("heard() counts a copy as a transmission, once a message was sent", () => {
@@ -171,7 +179,7 @@ function echoedQueue() {
     echoes.heard(message, sides);
     queue.heard(message);
   };
-  const silent = () => echoes.silentSides(queue.messages());
+  const silent = () => echoes.silentSides;
   return { queue, echoes, hear, silent };
 }
 
@@ -238,5 +246,5 @@ Deno.test("BroadcastQueue.queue() of a message that waits already changes nothin
   queue.queue(message, "others");
   assert.deepEqual(queue.take(room(100, 2)), [message]);
   assert.equal(queue.size, 0);
-  assert.equal(queue.hasFresh("others"), false);
+  assert.equal(queue.hasFresh, false);
 });
