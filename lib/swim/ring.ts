@@ -106,9 +106,10 @@ export class Ring {
   /** The neighbours on both sides: two, or fewer when there are no more. */
   beside(member: KnownMember, sides = BOTH_SIDES): KnownMember[] {
     const place = this.#placeOf(member);
-    const after = sides & 1 ? place.after : undefined;
+    const found = sides & 1 && place.after ? [place.after] : [];
     const before = sides & 2 ? place.before : undefined;
-    return [...new Set([after, before])].filter((side) => side !== undefined);
+    if (before !== undefined && before !== found[0]) found.push(before);
+    return found;
   }
 
   /**
@@ -121,6 +122,7 @@ export class Ring {
   ): KnownMember[] {
     const [after, before] = this.#placeOf(member).reach;
     const total = after + before;
+    if (total === 0) return [];
     const count = most === undefined ? total : Math.min(total, most.count + 2);
     const nearest = count === total ? Math.max(after, before) : 1;
     /** Steps from the member, forwards or backwards. */
@@ -181,14 +183,18 @@ export class Ring {
   }
 }
 
+/** Most new members that are put into their places one by one; a sort compares all members. */
+const INSERTED_MAX = 64;
+
 /** Members in the order of the ring. */
 class Circle {
   readonly #members: KnownMember[];
-  /** Whether members were added that are not in their places yet. */
-  #isMixed = true;
+  /** How many at the end are not in their places yet. */
+  #unsorted: number;
 
   constructor(members: readonly KnownMember[] = []) {
     this.#members = [...members];
+    this.#unsorted = members.length;
   }
 
   get size(): number {
@@ -201,17 +207,17 @@ class Circle {
 
   add(member: KnownMember): void {
     this.#members.push(member);
-    this.#isMixed = true;
+    this.#unsorted++;
   }
 
   delete(member: KnownMember): void {
-    const place = this.#members.indexOf(member);
-    if (place >= 0) this.#members.splice(place, 1);
+    const place = this.#placeOf(member);
+    if (this.#members[place] === member) this.#members.splice(place, 1);
   }
 
   replace(member: KnownMember, row: KnownMember): void {
-    const place = this.#members.indexOf(member);
-    if (place >= 0) this.#members[place] = row;
+    const place = this.#placeOf(member);
+    if (this.#members[place] === member) this.#members[place] = row;
   }
 
   /** The nearest other one after a member (1) or before it (-1), which may be no part of it. */
@@ -243,10 +249,23 @@ class Circle {
 
   /** Where the member stands, or would stand. */
   #placeOf(member: KnownMember): number {
+    if (this.#unsorted > 0) this.#sort();
+    return this.#search(member);
+  }
+
+  #sort(): void {
     const members = this.#members;
-    // To sort a few new ones into the others costs little.
-    if (this.#isMixed) members.sort(order);
-    this.#isMixed = false;
+    if (this.#unsorted > INSERTED_MAX) members.sort(order);
+    else {
+      for (const member of members.splice(-this.#unsorted)) {
+        members.splice(this.#search(member), 0, member);
+      }
+    }
+    this.#unsorted = 0;
+  }
+
+  #search(member: KnownMember): number {
+    const members = this.#members;
     let low = 0;
     let high = members.length;
     while (low < high) {
