@@ -11,13 +11,10 @@ import type { Sample } from "../kit/metrics.ts";
 import { Memo } from "../wire/message_codec.ts";
 import {
   decodeSerfMessage,
-  type JoinIntent,
   type LeaveIntent,
-  type QueryMessage,
   type Relay,
   type SerfMessage,
   SerfMessageType,
-  type UserEventMessage,
 } from "../wire/serf_messages.ts";
 import { WireError } from "../wire/wire_error.ts";
 import type { SerfCore } from "./core.ts";
@@ -27,20 +24,25 @@ import type { Queries } from "./query/query.ts";
 import { type QueueName, userMessage } from "./queues.ts";
 import { datagramAddress } from "./query/answer.ts";
 
+/** A message from the network, and what is made of it once for all its copies. */
+interface Received {
+  readonly message: SerfMessage;
+  readonly body: Uint8Array;
+  /** What we gossip; absent until the message is new to an engine. */
+  copy: Uint8Array | undefined;
+  logLine: string | undefined;
+}
+
+function receive(body: Uint8Array): Received {
+  const message = decodeSerfMessage(body);
+  return { message, body, copy: undefined, logLine: undefined };
+}
+
 /** Recently decoded gossip: each message arrives many times. All engines of a process share it. */
-const gossip = new Memo(decodeSerfMessage, { slots: 1_024, bytesMax: 640 });
+const gossip = new Memo(receive, { slots: 1_024, bytesMax: 640 });
 
-/** The copies to pass on, by message; shared in the same way. */
-const passedOnMessages = new WeakMap<SerfMessage, Uint8Array>();
-
-/** A copy of the received message, ready to be gossiped. */
-function passedOn(message: SerfMessage, body: Uint8Array): Uint8Array {
-  let bytes = passedOnMessages.get(message);
-  if (bytes === undefined) {
-    bytes = userMessage(body);
-    passedOnMessages.set(message, bytes);
-  }
-  return bytes;
+function passedOn(received: Received): Uint8Array {
+  return received.copy ??= userMessage(received.body);
 }
 
 /**
@@ -81,26 +83,30 @@ export class Inbox {
   handle(body: Uint8Array, from = ""): void {
     if (body.length === 0) return;
     this.#msgsReceived.record(body.length);
-    const message = this.#decode(body);
-    if (message === undefined || this.#isFarAhead(message, from)) return;
-    this.#trace(message);
+    const received = this.#decode(body);
+    if (received === undefined) return;
+    const { message } = received;
+    if (this.#isFarAhead(message, from)) return;
+    if (this.#core.isLogged("DEBUG") && message.kind !== "relay") {
+      this.#core.log("DEBUG", received.logLine ??= logLineOf(message));
+    }
     switch (message.kind) {
       case "leave":
-        return this.#onLeave(message, body);
+        return this.#onLeave(message, received);
       case "join": {
         const { node, ltime } = message;
         const isNew = this.#core.roster.joinIntent(node, ltime);
-        return this.#passOn("Intent", isNew, message, body, from);
+        return this.#passOn("Intent", isNew, message, received, from);
       }
       case "userEvent": {
         const { userEvents } = this.#core;
         const isNew = userEvents.handle(message);
         if (isNew) userEvents.past.hasEnded(message.ltime);
-        return this.#passOn("Event", isNew, message, body, from);
+        return this.#passOn("Event", isNew, message, received, from);
       }
       case "query": {
         const isNew = this.#queries.arrived.handle(message, from);
-        return this.#passOn("Query", isNew, message, body, from);
+        return this.#passOn("Query", isNew, message, received, from);
       }
       case "queryResponse":
         return this.#queries.running.handleResponse(message);
@@ -126,11 +132,11 @@ export class Inbox {
     return true;
   }
 
-  #onLeave(intent: LeaveIntent, body: Uint8Array): void {
+  #onLeave(intent: LeaveIntent, received: Received): void {
     const { roster, queues } = this.#core;
     const verdict = roster.leaveIntent(intent);
     if (verdict === "new" && mayPassOn(intent)) {
-      queues.putLeave("others", passedOn(intent, body));
+      queues.putLeave("others", passedOn(received));
     }
     if (verdict === "refute") this.#intents.refuteLeave();
   }
@@ -139,8 +145,8 @@ export class Inbox {
   #passOn(
     queue: QueueName,
     isNew: boolean,
-    message: JoinIntent | UserEventMessage | QueryMessage,
-    body: Uint8Array,
+    message: { readonly ltime: bigint },
+    received: Received,
     from: string,
   ): void {
     const { queues, roster, swim } = this.#core;
@@ -148,12 +154,10 @@ export class Inbox {
     const { ltime } = message;
     // Whoever comes while we are alone gets it with our state, or does not want it.
     if (isNew && roster.size > 1) {
-      queues.put(queue, passedOn(message, body), "others", { ltime });
+      queues.put(queue, passedOn(received), "others", { ltime });
     }
-    const waiting = passedOnMessages.get(message);
-    if (waiting !== undefined) {
-      queues.heard(queue, waiting, swim.sidesOf(from));
-    }
+    const { copy } = received;
+    if (copy !== undefined) queues.heard(queue, copy, swim.sidesOf(from));
   }
 
   /** Relays a message to a node that its sender may not reach. */
@@ -179,9 +183,9 @@ export class Inbox {
   }
 
   /** @returns `undefined` if the message cannot be decoded, which is logged */
-  #decode(body: Uint8Array): SerfMessage | undefined {
+  #decode(body: Uint8Array): Received | undefined {
     try {
-      return isGossip(body) ? gossip.get(body) : decodeSerfMessage(body);
+      return isGossip(body) ? gossip.get(body) : receive(body);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       const level = error.code === "badType" ? "WARN" : "ERR";
@@ -189,18 +193,15 @@ export class Inbox {
       return undefined;
     }
   }
+}
 
-  /** Logs a message as HashiCorp's agents do: `messageJoinType: web1`. */
-  #trace(message: SerfMessage): void {
-    const core = this.#core;
-    if (!core.isLogged("DEBUG") || message.kind === "relay") return;
-    const { kind } = message;
-    const subject = "node" in message
-      ? message.node
-      : "name" in message
-      ? message.name
-      : message.from;
-    const type = `${kind[0]?.toUpperCase()}${kind.slice(1)}`;
-    core.log("DEBUG", `message${type}Type: ${subject}`);
-  }
+/** As HashiCorp's agents log a message: `messageJoinType: web1`. */
+function logLineOf(message: Exclude<SerfMessage, Relay>): string {
+  const { kind } = message;
+  const subject = "node" in message
+    ? message.node
+    : "name" in message
+    ? message.name
+    : message.from;
+  return `message${kind[0]?.toUpperCase()}${kind.slice(1)}Type: ${subject}`;
 }
