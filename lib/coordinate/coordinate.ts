@@ -80,7 +80,7 @@ export function distanceNs(a: Coordinate, b: Coordinate): number {
 
 /** The estimate without adjustments, seconds. Both need the same dimensions. */
 export function plainDistanceSeconds(a: Coordinate, b: Coordinate): number {
-  return magnitude(difference(a.vec, b.vec)) + a.height + b.height;
+  return gapBetween(a.vec, b.vec) + a.height + b.height;
 }
 
 /** Converts nanoseconds to seconds, rounded like Go's `Duration.Seconds`. */
@@ -106,39 +106,38 @@ export function push(
   },
 ): Coordinate {
   const { forceSeconds: force, heightMinSeconds, random } = options;
-  const away = difference(coordinate.vec, other.vec);
-  const gap = magnitude(away);
+  const { error, adjustment, height } = coordinate;
+  const vec = coordinate.vec.slice();
+  const gap = gapBetween(vec, other.vec);
   const isApart = gap > ZERO_THRESHOLD_SECONDS;
-  const unit = isApart
-    ? scaled(away, 1 / gap)
-    : randomDirection(away.length, random);
-  const vec = coordinate.vec.map((component, i) =>
-    component + (unit[i] as number) * force
-  );
-  if (!isApart) return { ...coordinate, vec };
-  const { height } = coordinate;
+  const anyUnit = isApart ? undefined : randomDirection(vec.length, random);
+  for (let i = 0; i < vec.length; i++) {
+    const component = vec[i] as number;
+    const unit = anyUnit?.[i] ??
+      (component - (other.vec[i] as number)) * (1 / gap);
+    vec[i] = component + unit * force;
+  }
+  if (!isApart) return { vec, error, adjustment, height };
   const raised = (height + other.height) * force / gap + height;
-  return { ...coordinate, vec, height: Math.max(raised, heightMinSeconds) };
+  return { vec, error, adjustment, height: Math.max(raised, heightMinSeconds) };
 }
 
 function randomDirection(dimensions: number, random: Random): number[] {
   const vec = Array.from({ length: dimensions }, () => random.fraction() - 0.5);
-  const length = magnitude(vec);
-  if (length > ZERO_THRESHOLD_SECONDS) return scaled(vec, 1 / length);
-  return vec.map((_, i) => i === 0 ? 1 : 0);
+  const length = gapBetween(vec, vec.map(() => 0));
+  const hasLength = length > ZERO_THRESHOLD_SECONDS;
+  return vec.map((component, i) =>
+    hasLength ? component * (1 / length) : Number(i === 0)
+  );
 }
 
-function difference(a: readonly number[], b: readonly number[]): number[] {
+/** The Euclidean distance. */
+function gapBetween(a: readonly number[], b: readonly number[]): number {
   assert(a.length === b.length, "vectors have the same dimensions");
-  return a.map((component, i) => component - (b[i] as number));
-}
-
-function scaled(vec: readonly number[], factor: number): number[] {
-  return vec.map((component) => component * factor);
-}
-
-function magnitude(vec: readonly number[]): number {
   let sum = 0;
-  for (const component of vec) sum += component * component;
+  for (let i = 0; i < a.length; i++) {
+    const component = (a[i] as number) - (b[i] as number);
+    sum += component * component;
+  }
   return Math.sqrt(sum);
 }

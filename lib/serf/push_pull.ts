@@ -101,13 +101,13 @@ export class PushPulls {
     for (const group of events) {
       if (group === undefined) continue;
       const { ltime } = group;
-      for (const { ageMs, ...event } of group.events) {
+      for (const { name, payload, previous, ageMs } of group.events) {
         // Checked for each event, because the previous one may have wrapped the clock.
         const what = "an event";
         if (this.#core.refusesTime(eventClock, ltime, what)) continue;
         const sentMs = past.sentMs({ ltime, ageMs }, nowMs);
         if (isFirst || sentMs >= endMs) {
-          const received = { ...event, ltime, coalesce: false };
+          const received = { ltime, name, payload, coalesce: false, previous };
           this.#core.userEvents.handle(received, sentMs);
         } else if (ltime >= oldBefore) oldBefore = nextLTime(ltime);
       }

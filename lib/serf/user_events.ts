@@ -83,7 +83,7 @@ interface SeenEvent {
   readonly id: number;
   /** When it arrived, or when the member that told us of it had got it. */
   readonly atMs: number;
-  readonly previous?: number;
+  readonly previous: number | undefined;
 }
 
 export class UserEvents {
@@ -135,8 +135,10 @@ export class UserEvents {
     return this.seen.ring.groups.map((group) =>
       group && {
         ltime: group.ltime,
-        events: group.items.map(({ atMs, ...event }) => ({
-          ...event,
+        events: group.items.map(({ name, payload, previous, atMs }) => ({
+          name,
+          payload,
+          previous,
           ageMs: Math.min(Math.round(this.#core.nowMs - atMs), AGE_MS_MAX),
         })),
       }
@@ -201,8 +203,7 @@ export class UserEvents {
     if (!this.seen.isNew(event, key)) return false;
     const payload = copyOf(event.payload);
     const id = eventId(name, payload);
-    const links = link === undefined ? {} : { previous: link };
-    const seen = { name, payload, key, id, atMs: sentMs, ...links };
+    const seen = { name, payload, key, id, atMs: sentMs, previous: link };
     if (!this.seen.add(event, seen)) return false;
     this.#arrivedMs = core.nowMs;
     core.metrics.userEvents.add(name);

@@ -24,9 +24,12 @@ export function problemOf(node: NodeDescriptor): string | undefined {
     return `meta has ${node.meta.length} bytes, at most ${META_BYTES_MAX} are allowed`;
   }
   if (vsn.length < VSN_BYTES) return "Vsn is not present";
-  const [min, max, current] = vsn as unknown as [number, number, number];
+  const min = vsn[0] as number;
+  const max = vsn[1] as number;
   if (min === 0 || max === 0 || min > max) {
-    return `protocol version(s) are wrong: ${min} <= ${current} <= ${max} should be >0`;
+    return `protocol version(s) are wrong: ${min} <= ${
+      vsn[2]
+    } <= ${max} should be >0`;
   }
   return undefined;
 }

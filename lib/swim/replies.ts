@@ -29,7 +29,7 @@ import type { SwimMetrics } from "./metrics.ts";
 const DESTINATIONS_MAX = 32;
 
 /** Requests that are only answered a few times per packet. */
-const NOTHING_ASKED = { ping: 0, indirectPing: 0, staleClaim: 0 };
+type Asked = Record<"ping" | "indirectPing" | "staleClaim", number>;
 
 /** Messages that the layer above sends because a peer asked for them. */
 export type HostReply =
@@ -95,7 +95,7 @@ export class Replies {
   readonly #toMembers: Readonly<Record<HostReply, RateBudget>>;
   readonly #toStrangers: Readonly<Record<HostReply, RateBudget>>;
   /** What the current packet has asked for so far. */
-  #asked = { ...NOTHING_ASKED };
+  #asked: Asked | undefined;
 
   constructor(node: ReplyingNode) {
     const { limits } = node.config;
@@ -123,7 +123,7 @@ export class Replies {
 
   /** Resets the limits per packet. */
   beginPacket(): void {
-    this.#asked = { ...NOTHING_ASKED };
+    this.#asked = undefined;
   }
 
   /** Counts a ping. @returns whether to answer it */
@@ -165,7 +165,8 @@ export class Replies {
     return false;
   }
 
-  #admit(request: keyof typeof NOTHING_ASKED): boolean {
+  #admit(request: keyof Asked): boolean {
+    this.#asked ??= { ping: 0, indirectPing: 0, staleClaim: 0 };
     return ++this.#asked[request] <= this.#limits.repliesPerPacket;
   }
 
