@@ -185,9 +185,9 @@ export class Checkers implements ClusterObserver {
 interface Held {
   /** The row itself. A new row means that the member was forgotten meanwhile. */
   readonly row: SwimMember;
-  readonly incarnation: number;
-  readonly state: NodeStateName;
-  readonly address: string;
+  incarnation: number;
+  state: NodeStateName;
+  address: string;
 }
 
 /** Order of states within one incarnation. Dead and left are both final. */
@@ -205,6 +205,8 @@ export class TableChecker {
   readonly #indexOf: (name: string) => number | undefined;
   readonly #report: Report;
   readonly #held: Map<string, Held>[];
+  /** The same in the order of each table, which seldom changes: that saves the search. */
+  readonly #heldInOrder: Held[][];
   /** Highest incarnation that the owner of a name has given itself, in any life. */
   readonly #announced: number[];
   readonly #isSampled: boolean;
@@ -220,12 +222,14 @@ export class TableChecker {
     this.#report = report;
     this.#isSampled = isSampled;
     this.#held = Array.from({ length: nodes }, () => new Map());
+    this.#heldInOrder = Array.from({ length: nodes }, () => []);
     this.#announced = Array.from({ length: nodes }, () => 0);
   }
 
   /** A node starts with an empty memory. */
   forget(observer: number): void {
     this.#held[observer]?.clear();
+    this.#heldInOrder[observer] = [];
   }
 
   /** Notes the incarnation that a node gave itself. Call it after each of its inputs. */
@@ -237,17 +241,27 @@ export class TableChecker {
 
   check(observer: Owner, view: Pick<SwimView, "members">): void {
     const held = this.#held[observer.index] as Map<string, Held>;
+    const inOrder = this.#heldInOrder[observer.index] as Held[];
+    let place = 0;
     for (const row of view.members()) {
-      const before = held.get(row.name);
-      const isSame = before?.row === row && before.state === row.state &&
-        before.incarnation === row.incarnation &&
-        before.address === row.address;
-      // Our own row may become wrong without a change: when we begin to serve.
-      if (isSame && row.name !== observer.name) continue;
-      if (before?.row === row) this.#checkOrder(observer, before, row);
+      let known = inOrder[place];
+      if (known?.row !== row) known = held.get(row.name);
       const { incarnation, state, address } = row;
-      held.set(row.name, { row, incarnation, state, address });
-      this.#checkRow(observer, row);
+      if (known?.row !== row) {
+        held.set(row.name, known = { row, incarnation, state, address });
+        this.#checkRow(observer, row);
+      } else if (
+        known.state !== state || known.incarnation !== incarnation ||
+        known.address !== address
+      ) {
+        this.#checkOrder(observer, known, row);
+        Object.assign(known, { incarnation, state, address });
+        this.#checkRow(observer, row);
+      } else if (state !== "alive" && row.name === observer.name) {
+        // Our own row may become wrong without a change: when we begin to serve.
+        this.#checkRow(observer, row);
+      }
+      inOrder[place++] = known;
     }
   }
 
