@@ -12,7 +12,7 @@
 
 import { shownMetricName } from "../parts/access/command_line.ts";
 import { expectChildren } from "../net/children.ts";
-import { pause } from "../net/clock.ts";
+import { pause, wallMs } from "../net/clock.ts";
 import { Metrics } from "../kit/metrics.ts";
 import { portRows } from "../parts/open_ports.ts";
 import type { RpcReloadReport } from "../parts/control/protocol.ts";
@@ -270,7 +270,7 @@ async function openWatch(
     level: readLogLevel(settings.logLevel),
     isJson: settings.logJson,
     write: (text) => console.write(text),
-    now: () => new Date(),
+    now: wallMs,
   });
   const metrics = new Metrics();
   queueOutput(log, metrics);

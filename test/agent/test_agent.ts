@@ -30,7 +30,7 @@ export function recordedLog(): { log: AgentLog; lines: string[] } {
   const log = new AgentLog({
     level: "DEBUG",
     write: (text) => lines.push(text.slice(24, -1)),
-    now: () => new Date(),
+    now: Date.now,
   });
   log.open();
   return { log, lines };

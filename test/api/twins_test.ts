@@ -87,7 +87,7 @@ Deno.test("one program works with a SerfNode and with an RpcClient", async () =>
   const settings = await readSettings([{
     ...{ nodeName: "a", bind: "127.0.0.1:0", rpcAddr: "127.0.0.1:0" },
   }], { hostname: () => "host" });
-  const log = new AgentLog({ level: "ERR", write() {}, now: () => new Date() });
+  const log = new AgentLog({ level: "ERR", write() {}, now: Date.now });
   const agent = await Agent.start(settings, log);
   try {
     const address = formatRpcEndpoint(await agent.serveRpc());

@@ -61,7 +61,7 @@ async function startAgent(
     level: "DEBUG",
     isJson,
     write: (text) => shown.push(text),
-    now: () => new Date(),
+    now: Date.now,
   });
   log.copyTo((_, text) => copied.push(text));
   log.open();

@@ -40,8 +40,8 @@ export interface AgentLogOptions {
   readonly isJson?: boolean;
   /** Writes whole lines to standard output. */
   write(text: string): void;
-  /** The time; lines show it in the local time zone. */
-  now(): Date;
+  /** The time, ms since 1970; lines show it in the local time zone. */
+  now(): number;
 }
 
 export type LogListener = (line: string) => void;
@@ -51,22 +51,21 @@ export type LogListener = (line: string) => void;
  * each message that arrives, and most are never read.
  */
 class Entry {
-  readonly rank: number;
-  readonly #level: LogLevel;
-  readonly #at: Date;
+  readonly level: LogLevel;
+  readonly #atMs: number;
   #text: string;
   #line: string | undefined;
 
-  constructor(level: LogLevel, at: Date, text: string) {
-    this.rank = logLevelRank(level);
-    this.#level = level;
-    this.#at = at;
+  constructor(level: LogLevel, atMs: number, text: string) {
+    this.level = level;
+    this.#atMs = atMs;
     this.#text = text;
   }
 
   get line(): string {
     if (this.#line === undefined) {
-      this.#line = textLogLine(this.#at, this.#level, entryText(this.#text));
+      const at = new Date(this.#atMs);
+      this.#line = textLogLine(at, this.level, entryText(this.#text));
       this.#text = "";
     }
     return this.#line;
@@ -94,20 +93,27 @@ export class AgentLog {
 
   /** @param text begins with its component: `agent: Received event: ...` */
   log(level: LogLevel, text: string): void {
-    const at = this.#options.now();
-    const entry = new Entry(level, at, text);
+    const atMs = this.#options.now();
+    const rank = logLevelRank(level);
+    const entry = new Entry(level, atMs, text);
     this.#ring.push(entry);
-    this.#trouble.add(level, text, entry, at.getTime());
-    if (entry.rank >= this.#rank) {
+    this.#trouble.add(level, text, entry, atMs);
+    if (rank >= this.#rank) {
       this.#show(
         this.isJson
-          ? jsonLogLine(at, level, shortened(withoutNewline(text)).trimEnd())
+          ? jsonLogLine(
+            new Date(atMs),
+            level,
+            shortened(withoutNewline(text)).trimEnd(),
+          )
           : `${STDOUT_PREFIX}${entry.line}\n`,
       );
       this.#copy?.(level, entryText(text));
     }
-    for (const { rank, listener } of this.#subscribers) {
-      if (entry.rank >= rank) listener(entry.line);
+    if (this.#subscribers.size > 0) {
+      for (const each of this.#subscribers) {
+        if (rank >= each.rank) each.listener(entry.line);
+      }
     }
     // The ring must not keep a long text.
     if (text.length > ENTRY_LENGTH_MAX) void entry.line;
@@ -145,7 +151,7 @@ export class AgentLog {
   ): { backlog: string[]; unsubscribe(): void } {
     const subscriber = { rank: logLevelRank(level), listener };
     const backlog = this.#ring.toArray()
-      .filter(({ rank }) => rank >= subscriber.rank)
+      .filter((entry) => logLevelRank(entry.level) >= subscriber.rank)
       .map(({ line }) => line);
     this.#subscribers.add(subscriber);
     return {
@@ -156,7 +162,7 @@ export class AgentLog {
 
   /** The different errors or warnings of the last ten minutes, newest first. */
   recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[] {
-    return this.#trouble.of(level, this.#options.now().getTime());
+    return this.#trouble.of(level, this.#options.now());
   }
 
   /** @param text with its newline */

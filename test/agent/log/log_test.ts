@@ -11,7 +11,7 @@ function makeLog(level: LogLevel = "INFO"): { log: AgentLog; shown: string[] } {
   const log = new AgentLog({
     level,
     write: (text) => shown.push(text),
-    now: () => NOON,
+    now: () => NOON.getTime(),
   });
   return { log, shown };
 }
@@ -41,7 +41,7 @@ Deno.test("AgentLog writes JSON, but monitors read text", () => {
     level: "INFO",
     isJson: true,
     write: (text) => shown.push(text),
-    now: () => NOON,
+    now: () => NOON.getTime(),
   });
   log.log("INFO", "agent: held back");
   log.open();
@@ -119,7 +119,7 @@ Deno.test("AgentLog.recentTrouble() has each error once, newest first, for ten m
   const log = new AgentLog({
     level: "INFO",
     write: () => {},
-    now: () => new Date(nowMs),
+    now: () => nowMs,
   });
   const errors = () =>
     log.recentTrouble("ERR").map(({ line, count }) =>
