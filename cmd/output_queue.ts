@@ -25,12 +25,10 @@ export const WAITING_CHARACTERS_MAX = 4 << 20;
 /** Most bytes of one write. A blocking write returns only when all are written. */
 const WRITE_BYTES_MAX = 16_384;
 /**
- * Writes that need no pause before them. Passing bytes to another thread costs as much as
- * handling a user event, so a busy agent collects its lines.
+ * Beyond this rate of writes, lines are collected for the next one. To pass bytes to another
+ * thread costs more than to handle a user event.
  */
-const PROMPT_WRITES: BudgetRate = { perSecond: 20, burst: 20 };
-/** How long lines are collected before any other write, ms. */
-const COLLECT_MS = 50;
+const WRITES: BudgetRate = { perSecond: 4, burst: 20 };
 /** Pause before the next attempt to write to a full pipe that does not block, ms. */
 const RETRY_MS = 20;
 /** Pause after a failure, ms. */
@@ -56,7 +54,7 @@ export interface OutputQueueOptions {
 export class OutputQueue {
   readonly #options: Required<OutputQueueOptions>;
   readonly #encoder = new TextEncoder();
-  readonly #promptWrites = new Budget(PROMPT_WRITES);
+  readonly #writes = new Budget(WRITES);
   #state: "idle" | "writing" | "away" = "idle";
   #writing: Promise<void> = Promise.resolve();
   #waiting = "";
@@ -96,9 +94,9 @@ export class OutputQueue {
     // Everything that is pushed synchronously becomes one write.
     await Promise.resolve();
     while (this.#waiting !== "") {
-      if (!this.#promptWrites.take(1, this.#options.now())) {
-        await this.#options.pause(COLLECT_MS);
-      }
+      const { now, pause } = this.#options;
+      if (!this.#writes.has(1, now())) await pause(1_000 / WRITES.perSecond);
+      this.#writes.take(1, now());
       const bytes = this.#encoder.encode(this.#take());
       if (this.#trouble === "full") this.#endTrouble();
       let written = 0;

@@ -81,14 +81,18 @@ Deno.test("OutputQueue collects the lines of a process that logs many", async ()
     await settle();
   }
   assert.equal(stage.writes, 20);
-  await stage.endPause(50);
+  stage.nowMs += 250;
+  await stage.endPause(250);
   assert.equal(stage.writes, 21);
   assert.equal(stage.written, "prompt\n".repeat(20) + "late\n".repeat(5));
-  // One write is free again after 50 ms.
-  stage.nowMs += 50;
+  stage.queue.push("late\n");
+  await settle();
+  assert.equal(stage.writes, 21, "a write after a pause counts, too");
+  stage.nowMs += 500;
+  await stage.endPause(250);
   stage.queue.push("prompt\n");
   await settle();
-  assert.equal(stage.writes, 22);
+  assert.equal(stage.writes, 23);
 });
 
 Deno.test("OutputQueue drops the newest lines when the reader stalls, and reports the gap in its place", async () => {
