@@ -121,8 +121,8 @@ export class Ring {
     most?: { readonly count: number; readonly random: Random },
   ): KnownMember[] {
     const [after, before] = this.#placeOf(member).reach;
+    if (after <= 0 && before <= 0) return [];
     const total = after + before;
-    if (total === 0) return [];
     const count = most === undefined ? total : Math.min(total, most.count + 2);
     const nearest = count === total ? Math.max(after, before) : 1;
     /** Steps from the member, forwards or backwards. */
