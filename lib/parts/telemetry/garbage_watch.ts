@@ -6,9 +6,10 @@
  * and the agent is quiet again, we make V8 start a collection. It marks in small steps,
  * and never stops the agent for more than a few milliseconds.
  *
- *     measured ──grown by 2 MB, and quiet──▶ collect ──next measurement──▶ collect, free
+ *     measured ──grown by 2 MB, and quiet──▶ collect ──next two measurements──▶ collect, free
  *
- * The second collection returns the pages that the first has emptied to the system. The C
+ * The second collection gives up the pages that the first has emptied. V8 often keeps these
+ * in a pool until it collects again, which an idle agent does only after minutes. The C
  * library keeps its free memory until it is told to free it. Most of that is from the first
  * start of a program, for which Deno parses all files: 17 MB.
  */
@@ -30,8 +31,8 @@ export class GarbageWatch {
   /** The heap after the last collection. */
   #restBytes = Infinity;
   #latestBytes = Infinity;
-  /** At first, too: there is the garbage of the start. */
-  #isCollecting = true;
+  /** Collections that are still to come. At first, too: there is the garbage of the start. */
+  #left = 1;
 
   /** @param free has the C library return its free memory */
   constructor(free: () => void, collect: () => void = startCollection) {
@@ -43,8 +44,8 @@ export class GarbageWatch {
   measured(heapBytes: number): void {
     const isQuiet = heapBytes - this.#latestBytes <= QUIET_BYTES_MAX;
     this.#latestBytes = heapBytes;
-    if (this.#isCollecting) {
-      this.#isCollecting = false;
+    if (this.#left > 0) {
+      this.#left--;
       this.#restBytes = heapBytes;
       this.#collect();
       this.#free();
@@ -52,7 +53,7 @@ export class GarbageWatch {
     }
     this.#restBytes = Math.min(this.#restBytes, heapBytes);
     if (!isQuiet || heapBytes < this.#restBytes + GARBAGE_BYTES_MIN) return;
-    this.#isCollecting = true;
+    this.#left = 2;
     this.#collect();
   }
 }

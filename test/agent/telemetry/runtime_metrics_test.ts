@@ -43,9 +43,10 @@ Deno.test("GarbageWatch frees what the start has left behind", () => {
   assert.deepEqual(actions([6, 6.2, 7]), ["collect, free", "", ""]);
 });
 
-Deno.test("GarbageWatch collects twice when the heap has grown and the agent is quiet", () => {
+Deno.test("GarbageWatch collects three times when the heap has grown and the agent is quiet", () => {
   const [, ...later] = actions([6, 6.2, 7, 9, 12, 12.1, 7, 7, 7.2]);
-  const expected = ["", "", "", "", "collect", "collect, free", "", ""];
+  const both = "collect, free";
+  const expected = ["", "", "", "", "collect", both, both, ""];
   assert.deepEqual(later, expected);
 });
 
@@ -57,7 +58,7 @@ Deno.test("GarbageWatch leaves an idle agent alone", () => {
 Deno.test("GarbageWatch does not repeat a collection that found no garbage", () => {
   const heap = [6, 9, 9, ...Array.from({ length: 100 }, () => 9)];
   const collections = actions(heap).filter((action) => action !== "");
-  assert.equal(collections.length, 3, "with that of the start");
+  assert.equal(collections.length, 4, "with that of the start");
 });
 
 Deno.test("GarbageWatch makes V8 collect garbage", async () => {
