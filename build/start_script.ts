@@ -24,6 +24,7 @@ export const AGENT_ENGINE = `--v8-flags=${
     "--single-threaded-gc",
     "--max-semi-space-size=1",
     "--gc-memory-reducer-start-delay-ms=2000",
+    "--no-memory-pool",
     "--memory-pool-timeout=1",
     "--heap-growing-percent=40",
     "--compaction-max-evacuated-bytes-mb=2",
