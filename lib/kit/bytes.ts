@@ -9,7 +9,7 @@ const textDecoder = new TextDecoder("utf-8", { ignoreBOM: true });
 
 /** Encodes text as UTF-8; lone surrogates become U+FFFD. */
 export function utf8Bytes(text: string): Uint8Array {
-  return text === "" ? EMPTY_BYTES : textEncoder.encode(text);
+  return textEncoder.encode(text);
 }
 
 /** Decodes UTF-8; invalid bytes become U+FFFD, and a byte order mark is kept, as in Go. */
