@@ -4,7 +4,7 @@
  * V8 collects old garbage when its heap has grown by 8 MB. After that much work an agent
  * may be idle for hours, and would keep the garbage as long. So when the heap has grown
  * and the agent is quiet again, we make V8 start a collection. It marks in small steps,
- * and never stops the agent for more than a few milliseconds.
+ * which stop an agent with a small heap for a few milliseconds at most.
  *
  *     measured ──grown by 2 MB, and quiet──▶ collect ──next two measurements──▶ collect, free
  *
