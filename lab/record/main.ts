@@ -17,6 +17,7 @@ import { join } from "node:path";
 import { taskFlags } from "../../build/task_flags.ts";
 import { booleanFlag, textFlag } from "../../cmd/flags.ts";
 import { Executable } from "../../test/executable.ts";
+import { machine } from "../bench/machine.ts";
 import { PARTS } from "./parts.ts";
 import { fill, measure, type Parts } from "./record.ts";
 import { tableText } from "../../build/markdown.ts";
@@ -115,7 +116,7 @@ async function main(): Promise<number> {
   using executable = await Executable.prepare();
   const failed = await measure({
     ...{ parts, folder, commit, isQuick, env: executable.env },
-    ...{ check, signal: stop.signal },
+    ...{ check, machine: machine(), signal: stop.signal },
     tell: console.error,
   });
   await fill(page, { parts: PARTS, folder });

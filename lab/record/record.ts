@@ -8,7 +8,7 @@
 
 import { dirname, join } from "node:path";
 import { tableText } from "../../build/markdown.ts";
-import { machine, OtherWork } from "../bench/machine.ts";
+import { OtherWork } from "../bench/machine.ts";
 import { renderChart } from "./chart.ts";
 import { filled, textIn } from "./pages.ts";
 import type { PageChart, Part } from "./parts.ts";
@@ -43,6 +43,8 @@ export interface RecordOptions {
   readonly folder: string;
   /** What is measured. */
   readonly commit: string;
+  /** Where it is measured, such as `2 cores (AMD EPYC), Linux 6.1.0`. */
+  readonly machine: string;
   /** Whether to run the quick commands. */
   readonly isQuick: boolean;
   /** Variables for the commands. */
@@ -189,7 +191,7 @@ async function resultFrom(
   part: Part,
   options: RecordOptions,
 ): Promise<Result> {
-  const { folder, commit } = options;
+  const { folder, commit, machine } = options;
   const { commands } = part;
   const others = new OtherWork();
   const outputs: string[] = [];
@@ -202,7 +204,7 @@ async function resultFrom(
   }
   const { cores } = others;
   return {
-    ...{ commands, commit, machine: machine(), output: outputs.join("\n") },
+    ...{ commands, commit, machine, output: outputs.join("\n") },
     day: new Date().toISOString().slice(0, 10),
     ...part.isTimed && cores > OTHER_CORES_MAX && { otherCores: cores },
   };
@@ -226,8 +228,9 @@ function placeOf(
     throw new Error(`'${commands.join(" ")}' printed no table with figures`);
   }
   const picture = chart?.(found);
+  // The formatter may have broken the sentence in the page into lines.
   const isCommon = otherCores === undefined &&
-    common.includes(`\`${commit}\`, ${machine},`);
+    common.replaceAll("\n", " ").includes(`\`${commit}\`, ${machine},`);
   const text = [
     commands.map((command) => `\`${command}\``).join("\\\n"),
     ...isCommon ? [] : [circumstancesOf(result)],

@@ -23,6 +23,10 @@ import {
 } from "./tables.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
+/** So long that the formatter breaks the line with it. */
+const MACHINE =
+  "96 cores (Intel(R) Xeon(R) Platinum 8375C CPU @ 2.90GHz), Linux 6.1.0";
+const RUN = { commit: "abc123", machine: MACHINE, isQuick: false, env: {} };
 const PAGE = `# A page
 
 <!--record:circumstances-->
@@ -67,15 +71,19 @@ Deno.test("a record runs what is missing, and fills its places in the page", asy
     const broken = printing(script("broken", `${table}; Deno.exit(1);`));
     const told: string[] = [];
     const options: RecordOptions = {
-      ...{ folder: `${folder}/results`, commit: "abc123", isQuick: false },
-      ...{ env: {}, tell: (text) => told.push(text), parts: { small, broken } },
+      ...RUN,
+      folder: `${folder}/results`,
+      tell: (text) => told.push(text),
+      parts: { small, broken },
     };
     assert.deepEqual(await measure(options), ["broken"]);
     await fill(page, options);
     const text = Deno.readTextFileSync(page);
-    assert.match(
+    assert.ok(
+      text.replace(/\s+/g, " ").replace(/\d{4}-\d\d-\d\d\./, "DAY.").includes(
+        `small.ts\` Commit \`abc123\`, ${MACHINE}, DAY. |`,
+      ),
       text,
-      /^`deno run -A .*small\.ts`\n\nCommit `abc123`, .*, \d{4}-\d\d-\d\d\.$/m,
     );
     assert.match(text, /\| ours \| HashiCorp's \|\n.*\n\| 1 ms \| 2 ms {8}\|/);
     assert.doesNotMatch(text, /older|3 nodes/);
@@ -96,6 +104,9 @@ Deno.test("a record runs what is missing, and fills its places in the page", asy
     const whole = Deno.readTextFileSync(page);
     assert.doesNotMatch(whole, /\| old \||`old`/);
     assert.equal(whole.match(/Commit `abc123`/g)?.length, 1);
+    // That stays so if only a part is measured again.
+    await fill(page, { ...options, parts: { small, missing: broken } });
+    assert.equal(Deno.readTextFileSync(page), whole);
   } finally {
     Deno.removeSync(folder, { recursive: true });
   }
@@ -117,7 +128,7 @@ Deno.test("a part that is stopped has no result, even if it ends well", async ()
     );
     const stop = new AbortController();
     const ended = measure({
-      ...{ folder, commit: "abc123", isQuick: false, env: {}, tell() {} },
+      ...{ ...RUN, folder, tell() {} },
       ...{ parts: { stopped: printing(path) }, signal: stop.signal },
     });
     await poll(() => {
@@ -142,7 +153,8 @@ Deno.test("parts run beside each other, but not beside those that need a calm ma
     Deno.writeTextFileSync(path, 'console.log("| a |\\n| - |\\n| 1 |");');
     const told: string[] = [];
     const failed = await measure({
-      ...{ folder, commit: "abc123", isQuick: false, env: {} },
+      ...RUN,
+      folder,
       tell: (text) => told.push(text.replace(/ in .*/, "")),
       parts: {
         calm: { ...printing(path), isTimed: true },
@@ -179,8 +191,8 @@ Deno.test("a picture of the tables is beside the page", async () => {
       },
     };
     const options: RecordOptions = {
-      ...{ parts, folder: `${folder}/results`, commit: "abc123" },
-      ...{ isQuick: false, env: {}, tell() {} },
+      ...RUN,
+      ...{ parts, folder: `${folder}/results`, tell() {} },
     };
     await measure(options);
     await fill(page, options);
