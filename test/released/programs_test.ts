@@ -27,6 +27,7 @@ const PROGRAMS = {
   e901f2f: ["control"],
   "4d971d7": ["http", "control"],
   ea336f8: ["http", "control"],
+  "276e419": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 
@@ -63,4 +64,5 @@ Deno.test("programs that embed nodes and engines work", async () => {
   await run("e901f2f/programs/embed.ts");
   await run("e901f2f/programs/engine.ts");
   await run("ea336f8/programs/embed.ts");
+  await run("276e419/programs/embed.ts");
 });

@@ -23,7 +23,7 @@ import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
 import { until } from "../tools/until.ts";
 
-const RELEASES = ["4d971d7", "ea336f8"];
+const RELEASES = ["4d971d7", "ea336f8", "276e419"];
 const SEGMENT = "events/000000000001.jsonl";
 const RUNS = "events/runs";
 const POSITION = "events/handler-deploy";
