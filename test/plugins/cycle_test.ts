@@ -237,7 +237,7 @@ Deno.test("several plug-ins may write parts of one file", async () => {
 /** A program that is told its members, and forgets or ignores them as the test wants. */
 class ToldProgram implements Plugin {
   readonly file = `${Deno.makeTempDirSync({ prefix: "serf_told_" })}/members`;
-  readonly isLive = true;
+  isLive = false;
   served = "";
   isDeaf = false;
   isMute = false;
@@ -312,11 +312,17 @@ Deno.test("a program that cannot be asked is told once", async () => {
 
 Deno.test("a refused file does not keep the running program from the members", async () => {
   const program = new ToldProgram();
+  program.isLive = true;
   const cycle = new Cycle(program);
-  await cycle.run([A]);
+  const run = async (members: readonly ViewMember[]) => {
+    await cycle.run(members);
+    await cycle.settled();
+    return await cycle.run(members);
+  };
+  await run([A]);
   program.takeCalls();
-  for (const calls of ["check apply", ""]) {
-    const { isDone, fileError } = await cycle.run([A, POISON]);
+  for (const calls of ["apply check", ""]) {
+    const { isDone, fileError } = await run([A, POISON]);
     assert.ok(isDone);
     assert.equal(fileError?.message, "poison in line 1");
     // The same content is not checked again at once.
@@ -324,7 +330,7 @@ Deno.test("a refused file does not keep the running program from the members", a
     assert.equal(program.served, "a poison");
     assert.equal(await Deno.readTextFile(program.file), "a");
   }
-  const { fileError } = await cycle.run([B]);
+  const { fileError } = await run([B]);
   assert.equal(fileError, undefined);
   assert.equal(await Deno.readTextFile(program.file), "b");
 });

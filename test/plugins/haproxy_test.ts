@@ -308,6 +308,43 @@ test("a mistake elsewhere in its file does not keep members out", async (haproxy
   assert.match(await Deno.readTextFile(haproxy.file), /server b 127/);
 });
 
+test("a slow check of the file does not delay the running HAProxy", async (haproxy) => {
+  const [a, b, c] = ["a", "b", "c"].map((name) => serving(haproxy, name)());
+  const gate = `${haproxy.folder}/gate`;
+  const script = 'while test -e "$0"; do touch "$0.reached"; sleep 0.05; done';
+  const entry = entryFor(haproxy, { haproxy: ["sh", "-c", script, gate] });
+  await using plugin = await PluginBench.start(entry, [a!, b!, c!]);
+  await plugin.inStep();
+  const before = await Deno.readTextFile(haproxy.file);
+  const has = (states: string) =>
+    until(states, async () => await haproxy.states() === states);
+  await Deno.writeTextFile(gate, "");
+  try {
+    plugin.set([b!, c!]);
+    await has("a:MAINT b:UP c:UP");
+    await until(
+      "the check",
+      () => Deno.stat(`${gate}.reached`).then(() => true, () => false),
+    );
+    // The check of the last change is still running.
+    plugin.set([c!]);
+    await has("a:MAINT b:MAINT c:UP");
+    // A reload brings the servers of the old file back, but not for long.
+    await haproxy.reload();
+    await has("a:MAINT b:MAINT c:UP");
+    assert.equal(await Deno.readTextFile(haproxy.file), before);
+    assert.deepEqual([plugin.status.in_step, plugin.status.error], [
+      false,
+      null,
+    ]);
+  } finally {
+    await Deno.remove(gate);
+  }
+  await plugin.inStep();
+  const text = await Deno.readTextFile(haproxy.file);
+  assert.deepEqual(text.match(/server \w(?= )/g), ["server c"]);
+});
+
 test("a member becomes a backup, and gets other arguments", async (haproxy) => {
   const a = serving(haproxy, "a");
   const b = serving(haproxy, "b");
@@ -432,6 +469,9 @@ test(
       () => plugins.host.report().every((each) => each.in_step),
     );
     assert.match(await haproxy.ask("show stat api 4 -1"), /^api,a,.*,UP/m);
+    // Neither has overwritten the block of the other.
+    const text = await Deno.readTextFile(haproxy.file);
+    assert.equal(text.match(/server a /g)?.length, 2);
   },
   ["", "backend api"],
 );

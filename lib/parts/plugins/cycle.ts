@@ -5,8 +5,10 @@
  *        │            │ yes              │ refused          │ refused         │ different
  *        ▼            ▼                  ▼                  ▼                 ▼
  *      failed    verify, else apply   old file stays,   old file restored,  failed
- *                                     failed unless         failed
- *                                     `apply` is live
+ *                                         failed            failed
+ *
+ * A program that takes members while it runs (`isLive`) is told first, and its file follows in
+ * the background (`live_file.ts`). If its check refuses the file, that is only a warning.
  *
  * After a failure, the other program goes on with what it has. Since each cycle starts from
  * the file and all members, it also completes whatever an earlier one, or an agent that was
@@ -21,6 +23,7 @@ import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
 import { rootCheckOf } from "./command.ts";
+import { LiveFile } from "./live_file.ts";
 import {
   contentFor,
   type Plugin,
@@ -45,10 +48,10 @@ export interface CycleOutcome {
   hasApplied: boolean;
   /** What the other program has said last; absent if it was not asked. */
   verdict?: Verdict;
-  /** Why it is not done. */
+  /** Why it is not done; absent if it only waits for the file. */
   error?: unknown;
   /** Why the file stays as it was. The running program may have the members anyway. */
-  fileError?: PluginError | undefined;
+  fileError?: Error | undefined;
   /** The lines that were written; absent if the file stays as it was. */
   diff?: readonly string[] | undefined;
 }
@@ -72,7 +75,6 @@ export function retryMs(failures: number): number {
 interface FileVersions {
   readonly text?: FileContent | undefined;
   readonly before?: FileContent | undefined;
-  readonly error?: PluginError;
 }
 
 /**
@@ -81,7 +83,7 @@ interface FileVersions {
  */
 interface WriteFailure {
   readonly text: FileContent;
-  readonly error: PluginError;
+  readonly error: Error;
   /** How often it has failed. */
   readonly count: number;
   /** Monotonic ms. */
@@ -100,9 +102,27 @@ export class Cycle {
    */
   #phase: "unknown" | "changed" | "applied" = "unknown";
   #failure: WriteFailure | undefined;
+  /** Absent unless the plug-in is live. */
+  readonly #liveFile: LiveFile | undefined;
+  readonly #onWriteEnd: () => void;
+  /** What a live plug-in has rendered last. */
+  #rendered = "";
+  /** A write in the background that has ended since the last cycle. */
+  #endedWrite: Pick<CycleOutcome, "diff"> | undefined;
 
-  constructor(plugin: Plugin) {
+  /** @param onWriteEnd asks for a cycle, because a write in the background has ended */
+  constructor(plugin: Plugin, onWriteEnd: () => void = () => {}) {
+    const { file, isLive } = plugin;
     this.#plugin = plugin;
+    this.#liveFile = isLive && file !== undefined
+      ? new LiveFile(file)
+      : undefined;
+    this.#onWriteEnd = onWriteEnd;
+  }
+
+  /** Waits for a write in the background. Never rejects. */
+  async settled(): Promise<void> {
+    await this.#liveFile?.settled();
   }
 
   /**
@@ -118,8 +138,8 @@ export class Cycle {
     if (isWoken) this.#failure = undefined;
     const outcome: CycleOutcome = { isDone: false, hasApplied: false };
     try {
-      await this.#run(members, outcome);
-      outcome.isDone = true;
+      if (this.#liveFile === undefined) await this.#run(members, outcome);
+      else await this.#runLive(this.#liveFile, members, outcome);
     } catch (error) {
       outcome.error = error;
       // The old file is back.
@@ -136,13 +156,76 @@ export class Cycle {
     const versions: FileVersions | undefined = file === undefined
       ? {}
       : await inTurn(file, () => this.#write(file, members));
-    if (versions === undefined) return;
-    const { text, before } = versions;
-    outcome.fileError = versions.error;
-    if (!isSame(text, before)) {
-      outcome.diff = differences(before, text);
-      this.#phase = "changed";
+    if (versions !== undefined) {
+      const { text, before } = versions;
+      if (!isSame(text, before)) {
+        outcome.diff = differences(before, text);
+        this.#phase = "changed";
+      }
+      try {
+        await this.#tell(members, outcome);
+      } catch (error) {
+        if (isRefusal(error) && file !== undefined) {
+          await inTurn(file, () => this.#restore(file, versions));
+        }
+        throw error;
+      }
+      this.#good = { text, members };
     }
+    outcome.isDone = true;
+  }
+
+  /** Tells the running program, and lets the file follow. It is done when both have the members. */
+  async #runLive(
+    file: LiveFile,
+    members: readonly ViewMember[],
+    outcome: CycleOutcome,
+  ): Promise<void> {
+    const before = await file.read();
+    const ended = this.#endedWrite;
+    this.#endedWrite = undefined;
+    outcome.diff = ended?.diff;
+    const text = contentFor(this.#plugin, members, before);
+    if (text !== this.#rendered) this.#phase = "changed";
+    this.#rendered = text;
+    const failure = this.#failureOf(text);
+    if (text !== before) outcome.fileError = this.#failure?.error;
+    const isDue = text !== before && monotonicMs() >= (failure?.untilMs ?? 0);
+    if (isDue && !file.isWriting) this.#startWrite(file);
+    // Content that was refused is tried again, but nobody waits for that.
+    const waitsForFile = file.isWriting && failure === undefined;
+    try {
+      await this.#tell(members, outcome);
+    } catch (error) {
+      // An error may ask people to reload the program, which is of no use before the file is
+      // there. It is held back for one write at most.
+      if (!waitsForFile || ended !== undefined) throw error;
+    }
+    outcome.isDone = !waitsForFile;
+  }
+
+  #startWrite(file: LiveFile): void {
+    let text = this.#rendered;
+    let diff: readonly string[] | undefined;
+    file.startWrite(async (before) => {
+      // Members may have changed, and others may have written their parts, since the start.
+      text = this.#plugin.renderAgain?.(before) ?? this.#rendered;
+      if (text === before) return text;
+      await this.#replaceChecked(file.path, text);
+      diff = differences(before, text);
+      return text;
+    }, (error) => {
+      if (error !== undefined) this.#noteFailure(text, error as Error);
+      this.#endedWrite = { diff };
+      this.#onWriteEnd();
+    });
+  }
+
+  /** Makes the other program use the members, unless it does. */
+  async #tell(
+    members: readonly ViewMember[],
+    outcome: CycleOutcome,
+  ): Promise<void> {
     const ask = async (): Promise<Verdict> =>
       outcome.verdict = await this.#plugin.verify?.(members) ??
         { is: "unknown" };
@@ -153,19 +236,11 @@ export class Cycle {
     }
     if (this.#phase === "changed") {
       outcome.hasApplied = true;
-      try {
-        await this.#plugin.apply?.(members);
-      } catch (error) {
-        if (isRefusal(error) && file !== undefined) {
-          await inTurn(file, () => this.#restore(file, versions));
-        }
-        throw error;
-      }
+      await this.#plugin.apply?.(members);
       const verdict = await ask();
       if (verdict.is === "different") throw new PluginError(verdict.text);
     }
     this.#phase = "applied";
-    this.#good = { text, members };
   }
 
   /**
@@ -189,26 +264,32 @@ export class Cycle {
       before = await readTargetBytes(file);
     }
     if (isSame(text, before)) return { text, before };
-    const failure = isSame(this.#failure?.text, text)
-      ? this.#failure
-      : undefined;
+    const failure = this.#failureOf(text);
+    if (failure !== undefined && monotonicMs() < failure.untilMs) {
+      throw failure.error;
+    }
     try {
-      if (failure !== undefined && monotonicMs() < failure.untilMs) {
-        throw failure.error;
-      }
-      await this.#replace(file, text, plugin.check?.bind(plugin));
-      this.#failure = undefined;
+      await this.#replaceChecked(file, text);
       return { text, before };
     } catch (error) {
-      if (!(error instanceof PluginError)) throw error;
-      if (error !== failure?.error) {
-        const count = (failure?.count ?? 0) + 1;
-        const untilMs = monotonicMs() + retryMs(count);
-        this.#failure = { text, error, count, untilMs };
-      }
-      if (!plugin.isLive) throw error;
-      return { text: before, before, error };
+      if (error instanceof PluginError) this.#noteFailure(text, error);
+      throw error;
     }
+  }
+
+  #failureOf(text: FileContent): WriteFailure | undefined {
+    return isSame(this.#failure?.text, text) ? this.#failure : undefined;
+  }
+
+  #noteFailure(text: FileContent, error: Error): void {
+    const count = (this.#failureOf(text)?.count ?? 0) + 1;
+    const untilMs = monotonicMs() + retryMs(count);
+    this.#failure = { text, error, count, untilMs };
+  }
+
+  async #replaceChecked(file: string, text: FileContent): Promise<void> {
+    await this.#replace(file, text, this.#plugin.check?.bind(this.#plugin));
+    this.#failure = undefined;
   }
 
   /**

@@ -133,9 +133,14 @@ export interface Plugin {
   apply?(members: readonly ViewMember[]): Promise<void>;
   /**
    * Whether `apply` gives the members to the running program, which needs the file for its
-   * next start only. Then `apply` follows even if the file could not be written.
+   * next start only. Then `apply` does not wait for the file, and `check` may run during it.
    */
   readonly isLive?: boolean;
+  /**
+   * For a live plug-in with a `part`: the last result of `render`, with the rest of the file as
+   * it is now. It must not change what `apply` and `verify` use, since they may be running.
+   */
+  renderAgain?(current: string | undefined): string;
   /**
    * Asks the other program what it serves now, in each cycle and after each `apply`.
    *

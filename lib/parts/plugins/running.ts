@@ -68,7 +68,7 @@ export class RunningPlugin {
       },
     });
     this.#followsMembers = this.#plugin.content === undefined;
-    this.#cycle = new Cycle(this.#plugin);
+    this.#cycle = new Cycle(this.#plugin, () => this.hurry());
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
     if (this.#followsMembers) host.view.subscribe(() => this.hurry());
     this.#arm();
@@ -154,6 +154,7 @@ export class RunningPlugin {
     this.#wakeUp.set();
     this.#host.view.close();
     await this.#running;
+    await this.#cycle.settled();
     try {
       await this.#plugin.close?.();
     } catch (error) {
@@ -189,10 +190,12 @@ export class RunningPlugin {
     );
     const outcome = await this.#cycle.run(published.members, isWoken);
     clearTimeout(stuck);
-    this.#schedule.end(outcome, monotonicMs());
+    // To wait for the file is no failure, and must not delay the next change.
+    const isDone = outcome.error === undefined;
+    this.#schedule.end({ ...outcome, isDone }, monotonicMs());
     this.#running = undefined;
     if (outcome.isDone) this.#done = published;
-    else this.#isWoken ||= isWoken;
+    if (!isDone) this.#isWoken ||= isWoken;
     this.#plugin.onCycleEnd?.((outcome.error as Error | undefined)?.message);
     this.#note(outcome);
     this.#arm();
@@ -217,10 +220,10 @@ export class RunningPlugin {
       changes.add();
       this.#lastChange = { at: timeText(wallMs()), diff: diff ?? [] };
     }
-    if (!isDone) {
+    if (error !== undefined) {
       failures.add();
       this.#fail(error);
-    } else {
+    } else if (isDone) {
       if (this.#error !== null) log("INFO", "In step again");
       else if (diff !== undefined) log("DEBUG", "Wrote the present members");
       this.#error = null;
@@ -240,7 +243,7 @@ export class RunningPlugin {
   }
 }
 
-function fileWarning({ message }: PluginError): string {
+function fileWarning({ message }: Error): string {
   return `Only the running program has the members, and the file stays as it was. ${message}`;
 }
 

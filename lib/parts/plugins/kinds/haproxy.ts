@@ -1,9 +1,8 @@
 /**
  * Servers of an HAProxy backend, without reloads.
  *
- *     members ──▶ block in haproxy.cfg ──the same words──▶ running HAProxy
- *                        │                                      ▲
- *                        └──────── a reload by somebody ────────┘
+ *     members ───────────── at once, over the socket ─────────────▶ running HAProxy
+ *        └── after `haproxy -c` ──▶ block in haproxy.cfg ── a reload by somebody ──┘
  *
  * HAProxy can add, change and delete servers while it runs. A reload forgets all that and
  * reads the file, so file and process must always agree. Then a reload changes nothing,
@@ -22,7 +21,6 @@
 
 import { formatEndpoint } from "../../../kit/address.ts";
 import { monotonicMs } from "../../../net/clock.ts";
-import { fileErrorText } from "../../../net/system_error.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { tryCommand } from "../command.ts";
 import {
@@ -33,7 +31,6 @@ import {
   text,
 } from "../../../kit/options.ts";
 import {
-  type Finding,
   type Plugin,
   PluginError,
   type PluginKind,
@@ -52,13 +49,13 @@ import {
   byFailure,
   fixedWordsIn,
   haproxyServer,
-  isBackendUsed,
   isListed,
   lineOf,
   readBackend,
   slotsOf,
   wordsOf,
 } from "./haproxy_config.ts";
+import { fileFindings, processFindings } from "./haproxy_inspect.ts";
 import {
   askForBackend,
   askForStatistics,
@@ -67,12 +64,9 @@ import {
   differences,
   farewellTo,
   type HaproxyServer,
-  LIMIT_ADVICE,
-  limitOf,
   mayHave,
   type Mode,
   type RunningServer,
-  versionIn,
 } from "./haproxy_process.ts";
 
 /** Most slots; each costs HAProxy some memory. */
@@ -149,6 +143,8 @@ class Haproxy implements Plugin {
   warnings: readonly string[] = [];
   /** What the file should have in our block. */
   #wanted: readonly HaproxyServer[] = [];
+  /** The same as lines, with remarks; absent before the first `render`. */
+  #lines: readonly string[] | undefined;
   /** The file, and what it has outside of our block. */
   #text: string | undefined;
   #backend: Backend | undefined;
@@ -189,9 +185,7 @@ class Haproxy implements Plugin {
       this.#text = text;
     }
     const backend = this.#backend;
-    if (backend === undefined) {
-      throw new PluginError(`${this.file} has no line "backend ${name}"`);
-    }
+    if (backend === undefined) throw this.#noBackend();
     const { servers, remarks } = proxyServers(members, {
       port,
       // HAProxy refuses a file in which two servers of a backend have one name.
@@ -210,7 +204,8 @@ class Haproxy implements Plugin {
         return { ...made, name: this.#nameFor(made, inFile) };
       });
     } else {
-      const slots = slotsOf(servers, count, block.lines);
+      // The file may be behind.
+      const slots = slotsOf(servers, count, this.#lines ?? block.lines);
       this.#wanted = slots.map((server, i) => ({
         ...serverOf(`slot${i + 1}`, server),
         ...(server && { owner: server.name }),
@@ -229,10 +224,20 @@ class Haproxy implements Plugin {
       ...remarks.map((line) => line.slice(2)),
       ...this.#warningsAbout(backend, servers),
     ];
-    return writeBlock(block, block.at ?? backend.place + 1, [
-      ...this.#wanted.map(lineOf),
-      ...remarks,
-    ]);
+    this.#lines = [...this.#wanted.map(lineOf), ...remarks];
+    return writeBlock(block, block.at ?? backend.place + 1, this.#lines);
+  }
+
+  renderAgain(current?: string): string {
+    const { backend: name } = this.#options;
+    const block = readBlock(current ?? `backend ${name}\n`, name);
+    const backend = readBackend(block.others, name, block.at);
+    if (backend === undefined) throw this.#noBackend();
+    return writeBlock(block, block.at ?? backend.place + 1, this.#lines ?? []);
+  }
+
+  #noBackend(): PluginError {
+    return new PluginError(`${this.file} has no line "${this.part}"`);
   }
 
   /** Another name if HAProxy or its file has this one with other words, which cannot change. */
@@ -454,73 +459,4 @@ function adviceFor(refusals: readonly string[]): string {
   return /dynamic load balancing/.test(text)
     ? '. Set "slots", or use another "balance"'
     : "";
-}
-
-// --- Before it is installed ---------------------------------------------------
-
-async function fileFindings({ file, backend }: Options): Promise<Finding[]> {
-  let text: string;
-  try {
-    text = await Deno.readTextFile(file);
-  } catch (error) {
-    return [{
-      isGood: false,
-      text: fileErrorText("open", file, error),
-      advice: 'Install HAProxy, or give its file with "file"',
-    }];
-  }
-  const backends = text.matchAll(/^\s*(?:backend|listen)\s+(\S+)/gm)
-    .map(([, name = ""]) => name).toArray();
-  const [only = ""] = backends;
-  const isGiven = backend !== undefined;
-  const name = isGiven ? backend : backends.length === 1 ? only : "";
-  const { others } = readBlock(text, name);
-  const servers = readBackend(others, name)?.servers ?? [];
-  return [
-    {
-      isGood: isGiven ? backends.includes(backend) : only !== "",
-      text: only === ""
-        ? `${file} has no backend`
-        : `${file} has the backends ${backends.join(", ")}`,
-      ...(!isGiven && name !== "" && { options: { backend: name } }),
-    },
-    ...(!backends.includes(name) || isBackendUsed(text, name) ? [] : [{
-      isGood: false,
-      text: `No frontend in ${file} uses the backend ${name}`,
-      advice: `Add "default_backend ${name}" to a frontend`,
-    }]),
-    ...(servers.length === 0 ? [] : [{
-      isGood: false,
-      text: `The backend ${name} lists servers already: ${
-        servers.map((each) => each.name).join(", ")
-      }`,
-      advice:
-        "Delete these lines as soon as the plug-in is in step, and reload HAProxy. " +
-        "Otherwise members get requests twice, and also after they have left",
-    }]),
-  ];
-}
-
-async function processFindings(
-  { socket, slots = 0 }: Options,
-): Promise<Finding[]> {
-  let info: string;
-  try {
-    info = await askHaproxy(socket, ["show info"]);
-  } catch (error) {
-    return [{
-      isGood: false,
-      text: (error as Error).message,
-      advice:
-        `Start HAProxy, with "stats socket ${socket} level admin" in "global"`,
-    }];
-  }
-  const version = versionIn(info);
-  const limit = limitOf(version, slots);
-  return [
-    { isGood: true, text: `HAProxy ${version} answers at ${socket}` },
-    ...(limit === undefined
-      ? []
-      : [{ isGood: false, text: limit, advice: LIMIT_ADVICE }]),
-  ];
 }

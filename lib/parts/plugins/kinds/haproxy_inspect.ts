@@ -1,0 +1,82 @@
+/** What `serf plugin install haproxy` finds in the file of HAProxy and at its socket. */
+
+import { fileErrorText } from "../../../net/system_error.ts";
+import type { Finding } from "../plugin.ts";
+import { readBlock } from "../target_file.ts";
+import { isBackendUsed, readBackend } from "./haproxy_config.ts";
+import {
+  askHaproxy,
+  LIMIT_ADVICE,
+  limitOf,
+  versionIn,
+} from "./haproxy_process.ts";
+
+/** @param options.backend absent if the user has not named one */
+export async function fileFindings(
+  { file, backend }: { readonly file: string; readonly backend?: string },
+): Promise<Finding[]> {
+  let text: string;
+  try {
+    text = await Deno.readTextFile(file);
+  } catch (error) {
+    return [{
+      isGood: false,
+      text: fileErrorText("open", file, error),
+      advice: 'Install HAProxy, or give its file with "file"',
+    }];
+  }
+  const backends = text.matchAll(/^\s*(?:backend|listen)\s+(\S+)/gm)
+    .map(([, name = ""]) => name).toArray();
+  const [only = ""] = backends;
+  const isGiven = backend !== undefined;
+  const name = isGiven ? backend : backends.length === 1 ? only : "";
+  const { others } = readBlock(text, name);
+  const servers = readBackend(others, name)?.servers ?? [];
+  return [
+    {
+      isGood: isGiven ? backends.includes(backend) : only !== "",
+      text: only === ""
+        ? `${file} has no backend`
+        : `${file} has the backends ${backends.join(", ")}`,
+      ...(!isGiven && name !== "" && { options: { backend: name } }),
+    },
+    ...(!backends.includes(name) || isBackendUsed(text, name) ? [] : [{
+      isGood: false,
+      text: `No frontend in ${file} uses the backend ${name}`,
+      advice: `Add "default_backend ${name}" to a frontend`,
+    }]),
+    ...(servers.length === 0 ? [] : [{
+      isGood: false,
+      text: `The backend ${name} lists servers already: ${
+        servers.map((each) => each.name).join(", ")
+      }`,
+      advice:
+        "Delete these lines as soon as the plug-in is in step, and reload HAProxy. " +
+        "Otherwise members get requests twice, and also after they have left",
+    }]),
+  ];
+}
+
+export async function processFindings(
+  { socket, slots = 0 }: { readonly socket: string; readonly slots?: number },
+): Promise<Finding[]> {
+  let info: string;
+  try {
+    info = await askHaproxy(socket, ["show info"]);
+  } catch (error) {
+    return [{
+      isGood: false,
+      text: (error as Error).message,
+      advice:
+        `Start HAProxy, with "stats socket ${socket} level admin" in "global"`,
+    }];
+  }
+  const version = versionIn(info);
+  const limit = limitOf(version, slots);
+  return [
+    { isGood: true, text: `HAProxy ${version} answers at ${socket}` },
+    ...(limit === undefined
+      ? []
+      : [{ isGood: false, text: limit, advice: LIMIT_ADVICE }]),
+  ];
+}
