@@ -17,8 +17,14 @@ export interface ViewMember extends Member {
   readonly service: Service;
   /** Wall clock: when the member got its status, as far as this agent knows. */
   readonly sinceMs: number;
-  /** Whether readers give it work, if that is not what it says itself; see `row.ts`. */
+  /** Whether readers give it work, if that is not what it says itself; see `traffic.ts`. */
   readonly getsWork?: boolean;
+  /**
+   * When this agent last saw it stop working, ms; only comparable with that of other members.
+   * Absent if it works, if it was never seen working, or if an operator has given it up. The floor
+   * of `traffic.ts` goes by this.
+   */
+  readonly stoppedMs?: number | undefined;
   /** Whether its loss is held back: all else is as it was before. */
   readonly isHeld?: true;
   /**
@@ -149,6 +155,7 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
 
 /**
  * Whether a member takes new work: it is alive, does not drain, and no check of it is critical.
+ * Views use this to tell losses. Whether the member gets work is decided in `traffic.ts`.
  *
  * @param name of a `port.NAME`, for the work of that service; "" for that of the member
  */

@@ -1,0 +1,166 @@
+/**
+ * The one rule for who gets traffic. Plug-ins, DNS, Consul's paths, `serf why` and rollouts
+ * give it their list of members, and only translate its answer into their format.
+ *
+ * A member is out if the first of these obstacles applies:
+ *
+ * | Obstacle | The member                                                   |
+ * | -------- | ------------------------------------------------------------ |
+ * | `gone`   | has failed, is leaving or has left                           |
+ * | `drain`  | has the tag `drain`                                          |
+ * | `check`  | has a critical check                                         |
+ * | `port`   | has no port, while the reader passes ports on and others do  |
+ * | `weight` | has the weight 0                                             |
+ *
+ * Of the others, backups stand by while a regular member gets traffic.
+ *
+ * A member whose loss is held back (`guard.ts`) arrives here as it was before the loss, marked
+ * with `isHeld`.
+ *
+ * **The floor.** If that leaves no member that is known to work, the members that stopped last
+ * keep the traffic. An empty list fails every request for certain, while a member whose agent
+ * restarts or is cut off usually still serves. Members that were healthy when they went come
+ * first; members with critical checks are used only if there are no others. The floor never
+ * overrules an operator: a member that is drained or has the weight 0 stays out.
+ *
+ * Source: Envoy's panic threshold, here at zero healthy hosts.
+ */
+
+import { healthOf, ROLE_TAG, type ViewMember } from "./member.ts";
+
+export type Obstacle = "gone" | "drain" | "check" | "port" | "weight";
+
+/** The service of a member that a reader is interested in. */
+export interface Offer {
+  /** The name of a `port.NAME`, whose checks count too; "" for the member as a whole. */
+  readonly service: string;
+  readonly port: number | undefined;
+}
+
+/** What a reader does with one member of its list. */
+export interface Traffic {
+  readonly member: ViewMember;
+  /**
+   * `standby`: a backup that is not needed now. Programs that know backups list it as one, and
+   * all others leave it out.
+   */
+  readonly state: "active" | "standby" | "out";
+  /** What speaks against the member. If it is not out in spite of that, the floor keeps it. */
+  readonly obstacle: Obstacle | undefined;
+  /** `undefined` if the member has no such port, or the reader has not asked for ports. */
+  readonly port: number | undefined;
+}
+
+/**
+ * Members that stopped within this time before the last one belong to the floor, ms. It covers
+ * a restart of all machines one after another. Addresses of members that went earlier may belong
+ * to other machines by now.
+ */
+export const LAST_WAVE_MS = 600_000;
+
+const ADDRESS_ONLY: Offer = { service: "", port: undefined };
+
+/**
+ * Decides who gets traffic among members that can replace each other.
+ *
+ * @param members in any status
+ * @param offerOf where a member serves; leave it out for a reader that passes on only addresses
+ * @returns an entry for each member, in the same order
+ */
+export function trafficOf(
+  members: readonly ViewMember[],
+  offerOf: (member: ViewMember) => Offer = () => ADDRESS_ONLY,
+): Traffic[] {
+  const offers = members.map(offerOf);
+  const needsPort = offers.some(({ port }) => port !== undefined);
+  const entries = members.map((member, i): Entry => {
+    const { service, port } = offers[i] as Offer;
+    const isCritical = healthOf(member, service).state === "critical";
+    const lacksPort = needsPort && port === undefined;
+    const obstacle = obstacleOf(member, isCritical, lacksPort);
+    const isEligible = !member.service.isDraining && !lacksPort &&
+      member.service.weight > 0;
+    return { member, port, obstacle, isCritical, isEligible };
+  });
+  const floor = floorOf(entries);
+  const isIn = (entry: Entry) =>
+    entry.obstacle === undefined || floor.has(entry);
+  const hasRegular = entries.some((entry) =>
+    isIn(entry) && !entry.member.service.isBackup
+  );
+  return entries.map((entry) => {
+    const { member, obstacle, port } = entry;
+    const standsBy = hasRegular && member.service.isBackup;
+    const state = !isIn(entry) ? "out" : standsBy ? "standby" : "active";
+    return { member, state, obstacle, port };
+  });
+}
+
+interface Entry extends Omit<Traffic, "state"> {
+  readonly isCritical: boolean;
+  /** Whether its tags allow traffic, whatever its status and checks say. */
+  readonly isEligible: boolean;
+}
+
+function obstacleOf(
+  { status, service }: ViewMember,
+  isCritical: boolean,
+  lacksPort: boolean,
+): Obstacle | undefined {
+  if (status !== "alive") return "gone";
+  if (service.isDraining) return "drain";
+  if (isCritical) return "check";
+  if (lacksPort) return "port";
+  return service.weight === 0 ? "weight" : undefined;
+}
+
+/** The members that keep their traffic although they are gone or critical. */
+function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
+  const usable = entries.filter(({ obstacle }) => obstacle === undefined);
+  if (usable.some(({ member }) => !member.isHeld)) return new Set();
+  // Drained members count here. Otherwise a drain of the last server would bring back members
+  // that went days ago.
+  const lastMs = entries.reduce(
+    (ms, { member }) => Math.max(ms, member.stoppedMs ?? -Infinity),
+    -Infinity,
+  );
+  const lastWave = entries.filter(({ member: { stoppedMs }, ...entry }) =>
+    entry.isEligible && entry.obstacle !== undefined &&
+    stoppedMs !== undefined && stoppedMs >= lastMs - LAST_WAVE_MS
+  );
+  const healthy = lastWave.filter(({ isCritical }) => !isCritical);
+  return new Set(healthy.length + usable.length > 0 ? healthy : lastWave);
+}
+
+/** Whether a member is in a list only because the list would have no server otherwise. */
+export function isKeptByFloor({ state, obstacle }: Traffic): boolean {
+  return state !== "out" && obstacle !== undefined;
+}
+
+/**
+ * Reads the option `port` of a reader.
+ *
+ * @param port a number for all members, the NAME of a tag `port.NAME`, or "" for the tag `port`
+ */
+export function offerAt(port: string): (member: ViewMember) => Offer {
+  if (port === "") {
+    return ({ service }) => ({ service: "", port: service.port });
+  }
+  if (/^\d+$/.test(port)) return () => ({ service: "", port: Number(port) });
+  return ({ service }) => ({ service: port, port: service.ports.get(port) });
+}
+
+/**
+ * `trafficOf` for a list with several roles: each role is a list of its own, with the tag `port`.
+ * A member without a role is judged as an address in the whole list.
+ *
+ * @returns an entry for each member, in the same order
+ */
+export function trafficByRole(members: readonly ViewMember[]): Traffic[] {
+  const roles = Map.groupBy(members, ({ tags }) => tags.get(ROLE_TAG) ?? "");
+  const byMember = new Map<ViewMember, Traffic>();
+  const add = (traffic: Traffic) => byMember.set(traffic.member, traffic);
+  if (roles.delete("")) trafficOf(members).forEach(add);
+  for (const role of roles.values()) trafficOf(role, offerAt("")).forEach(add);
+  return members.map((member) => byMember.get(member) as Traffic);
+}
