@@ -33,7 +33,8 @@ import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
 import type { KnownMember, Member } from "./member.ts";
 import { RateBudget } from "./replies.ts";
-import type { DialOutcome, Streams } from "./streams.ts";
+import type { DialOutcome } from "./stream.ts";
+import type { Streams } from "./streams.ts";
 
 /** Refusals after which we accuse the member, and after which we may declare it dead. */
 const REFUSALS_TO_ACCUSE = 2;

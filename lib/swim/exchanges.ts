@@ -17,7 +17,8 @@ import type { SwimCore } from "./core.ts";
 import { Join, type JoinTarget, LEAD_MS } from "./join.ts";
 import type { JoinOutcome } from "./output.ts";
 import { pushPullIntervalMs, PushPulls } from "./push_pull.ts";
-import type { Stream, Streams } from "./streams.ts";
+import type { Stream } from "./stream.ts";
+import type { Streams } from "./streams.ts";
 
 export type JoinListener = (outcome: JoinOutcome) => void;
 
@@ -152,13 +153,7 @@ export class Exchanges {
     const { target, join, isGlance } = exchange;
     const streams = this.#streams;
     if (message.kind === "error") {
-      const { otherKeys } = this.#core;
-      // It has refused our key, and has said so with another one; see `other_keys.ts`.
-      if (!otherKeys.heard(target.address, stream.reader.otherKey)) {
-        return streams.fail(stream, `remote error: ${message.text}`);
-      }
-      streams.end(stream);
-      this.#dial(target, join);
+      streams.fail(stream, `remote error: ${message.text}`);
     } else if (message.kind !== "pushPull") {
       const why = `received invalid message ${message.kind}, expected pushPull`;
       streams.fail(stream, why);

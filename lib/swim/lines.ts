@@ -24,7 +24,8 @@ import type { Ping } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import type { CrashEvidence } from "./crash_evidence.ts";
 import type { KnownMember } from "./member.ts";
-import type { Stream, Streams } from "./streams.ts";
+import type { Stream } from "./stream.ts";
+import type { Streams } from "./streams.ts";
 
 /** Lines that each member opens. */
 const OURS = 2;

@@ -12,7 +12,7 @@
  * It gets every packet twice, because two members that each have both keys could otherwise keep
  * each other at the old one. A packet with the primary key ends it, and so does the removal of
  * the old key. HashiCorp's agents do not do this, so such a member comes back through one of
- * ours.
+ * ours. If we lack the primary key of a peer as well, `key_search.ts` finds one that we share.
  *
  * While a running cluster turns on encryption (`speaksBoth`), plaintext counts as such a key:
  * it is what a peer uses until it has sent something encrypted.
@@ -54,24 +54,15 @@ export class OtherKeys {
    * Something came from a peer.
    *
    * @param key that it was encrypted with; `undefined` for the primary
-   * @returns whether we did not know that the peer uses this key
    */
-  heard(address: string, key: Uint8Array | undefined): boolean {
-    if (this.#config.speaksBoth) return this.#heardEither(address, key);
-    if (key === undefined) {
+  heard(address: string, key: Uint8Array | undefined): void {
+    if (this.#config.speaksBoth) {
+      if (key === PLAINTEXT) this.#keyHolders.delete(address);
+      else this.#keyHolders.add(address);
+    } else if (key === undefined) {
       if (this.#keys.size > 0) this.#keys.delete(address);
-      return false;
+    } else if (this.#keys.get(address) !== key) {
+      putNewest(this.#keys, address, key, PEERS_MAX);
     }
-    if (this.#keys.get(address) === key) return false;
-    putNewest(this.#keys, address, key, PEERS_MAX);
-    return true;
-  }
-
-  #heardEither(address: string, key: Uint8Array | undefined): boolean {
-    const holders = this.#keyHolders;
-    if (key === PLAINTEXT) return holders.delete(address);
-    const isNew = !holders.has(address);
-    if (isNew) holders.add(address);
-    return isNew;
   }
 }

@@ -14,7 +14,6 @@
 import { FactKind } from "../facts/kinds.ts";
 import { release } from "../kit/bytes.ts";
 import { atOnce, type Chore } from "../kit/chores.ts";
-import type { Deadline } from "../kit/deadlines.ts";
 import type { LogLevel } from "../kit/log.ts";
 import {
   MessageType,
@@ -37,55 +36,20 @@ import {
   type InboundStream,
   InboundStreams,
 } from "./inbound_streams.ts";
-import type { JoinTarget } from "./join.ts";
+import { startKeySearch } from "./key_search.ts";
 import type { KnownMember } from "./member.ts";
 import type { DialFailure, StreamId } from "./output.ts";
+import type {
+  DialListener,
+  DialOutcome,
+  Errand,
+  HoldListener,
+  Opener,
+  Stream,
+} from "./stream.ts";
 
 /** Longer messages are read in pieces. A ping must not wait for others, and is short. */
 const SHORT_BYTES = 8_192;
-
-/** How a dial ended. "failed" is everything that says nothing about the member. */
-export type DialOutcome = "connected" | "refused" | "failed";
-
-/** @param member `undefined` if no member of this layer has the name and the address */
-export type DialListener = (
-  member: KnownMember | undefined,
-  outcome: DialOutcome,
-) => void;
-
-/** What we open a stream for. */
-export interface Errand {
-  readonly target: JoinTarget;
-  /** Hears how the dial ended, in place of those who look for crashed members. */
-  readonly onDial?: DialListener | undefined;
-  /** The stream is connected: sends the request. */
-  begin(stream: Stream): void;
-  /** Takes the answer, and ends the stream. */
-  answered(stream: Stream, message: StreamMessage): void;
-  /** The stream has ended without one. */
-  failed(stream: Stream, why: string): void;
-}
-
-/** @param isReleased whether the peer has said that it closes the stream */
-export type HoldListener = (isReleased: boolean) => void;
-
-/** Either we have opened it for an errand, or a peer has. */
-type Opener =
-  | { readonly errand: Errand; readonly inbound?: undefined }
-  | { readonly errand?: undefined; readonly inbound: InboundStream };
-
-export type Stream = Opener & {
-  readonly id: StreamId;
-  readonly reader: StreamReader;
-  readonly row: Deadline;
-  /** Whether the stream of an errand is connected. */
-  isDialed: boolean;
-  /** Whether the message of the peer has arrived; it may have ended its side already. */
-  isComplete: boolean;
-  receivedBytes: number;
-  /** Hears how the stream ends, if both sides keep it open. */
-  onRelease: HoldListener | undefined;
-};
 
 export interface StreamsHost {
   readonly onDial: DialListener;
@@ -235,8 +199,24 @@ export class Streams {
     const { errand, inbound } = stream;
     if (stream.onRelease !== undefined) {
       this.#released(stream, message.kind === "released");
-    } else if (errand !== undefined) errand.answered(stream, message);
-    else this.#requestArrived(stream, inbound.from, message);
+    } else if (errand !== undefined) {
+      this.#answerArrived(stream, errand, message);
+    } else this.#requestArrived(stream, inbound.from, message);
+  }
+
+  /** A peer that lacks our key refuses with its own, so we can ask again with that one. */
+  #answerArrived(stream: Stream, errand: Errand, message: StreamMessage): void {
+    if (message.kind === "error" && !errand.isLastTry) {
+      const { otherKeys } = this.#core;
+      const { address } = errand.target;
+      otherKeys.heard(address, stream.reader.otherKey);
+      if (otherKeys.of(address) !== stream.key) {
+        const deadlineMs = stream.row.atMs;
+        this.end(stream);
+        return this.open({ ...errand, isLastTry: true }, deadlineMs);
+      }
+    }
+    errand.answered(stream, message);
   }
 
   /** The peer sends nothing more. */
@@ -285,7 +265,10 @@ export class Streams {
     if (errand !== undefined) {
       const { name, address } = errand.target;
       core.noteUnreadable(error, address, name);
-      return this.fail(stream, error.detail);
+      const why = error.detail;
+      return error.code === "badKey" && !errand.isLastTry
+        ? startKeySearch(core, this, { stream, errand, why })
+        : this.fail(stream, why);
     }
     const { from } = inbound;
     // Its port says nothing about the member that it belongs to.
@@ -391,13 +374,14 @@ export class Streams {
     this.#writeBytes(stream, bytes);
   }
 
-  #seal({ errand, reader }: Stream, body: Uint8Array): Chore<Uint8Array> {
+  #seal(stream: Stream, body: Uint8Array): Chore<Uint8Array> {
+    const { errand, reader } = stream;
     const { codecConfig, otherKeys } = this.#core;
     if (errand === undefined) {
       return sealStream(body, codecConfig, "accepting", reader.otherKey);
     }
-    const key = otherKeys.of(errand.target.address);
-    return sealStream(body, codecConfig, "dialing", key);
+    stream.key = errand.key ?? otherKeys.of(errand.target.address);
+    return sealStream(body, codecConfig, "dialing", stream.key);
   }
 
   #writeBytes(stream: Stream, bytes: Uint8Array): void {
@@ -415,6 +399,7 @@ export class Streams {
       reader: new StreamReader(codecConfig, role),
       row: deadlines.add(deadlineMs, () => this.#timedOut(stream)),
       isDialed: false,
+      key: undefined,
       isComplete: false,
       receivedBytes: 0,
       onRelease: undefined,

@@ -15,7 +15,8 @@ import { encodeMessage, type NodeDescriptor } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import { Descriptor, Member } from "./member.ts";
 import type { TrialResult } from "./output.ts";
-import type { DialOutcome, Streams } from "./streams.ts";
+import type { DialOutcome } from "./stream.ts";
+import type { Streams } from "./streams.ts";
 
 /** How often each ping is sent, one in a share of the time. */
 const TRIES = 8;
