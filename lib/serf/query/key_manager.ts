@@ -217,7 +217,9 @@ class Tally {
 
   #add(from: string, response: KeyResponse): void {
     const { report } = this;
-    const { result, message, keys, primaryKey } = response;
+    const { result, message, keys } = response;
+    // Serf before 0.9.4 does not name its primary key, but every release lists it first.
+    const primaryKey = response.primaryKey || (keys[0] ?? "");
     if (!result) report.errors++;
     else if (message !== "" && this.#isLogged) this.#core.log("WARN", message);
     if (!result || message !== "") report.messages.set(from, message);

@@ -157,6 +157,18 @@ Deno.test("KeyManager counts keys and ends with the last alive member", () => {
   assert.equal(asker.ends().size, 0, "it ends once");
 });
 
+Deno.test("KeyManager takes the first key for the primary if a member names none", () => {
+  const asker = new Asker();
+  const operation = asker.start({ kind: "list" });
+  const [query] = asker.asked() as [QueryMessage];
+  // Serf before 0.9.4 has no such field.
+  const old = { result: true, message: "", keys: [T2, T1], primaryKey: "" };
+  for (const from of "abc") asker.reply(query, from, encodeKeyResponse(old));
+  const report = asker.ends().get(operation)?.keys;
+  assert.deepEqual(report?.rings.get("a"), [T2, T1]);
+  assert.deepEqual(report?.primaryCounts, new Map([[T1, 1], [T2, 3]]));
+});
+
 Deno.test("KeyManager reports which members failed, and why", () => {
   const asker = new Asker();
   const operation = asker.start({ kind: "use", key: K2 });
