@@ -67,8 +67,12 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
       "which its next start would obey\n"
     )
   );
+  const unreached = survey.unreached.length === 0
+    ? ""
+    : "\nThese members were not reached. To come back, they need the key in " +
+      `their configuration:\n${shortList(survey.unreached)}\n`;
   return call.print({
-    text: `\n${tableOf(survey)}\n${leftovers.join("")}`,
+    text: `\n${tableOf(survey)}\n${leftovers.join("")}${unreached}`,
     json: surveyJson(survey, null),
   });
 }
@@ -108,10 +112,13 @@ function tableOf({ members }: Survey): string {
   return renderColumns([["Member", "Key", "Stage"], ...rows]);
 }
 
-function surveyJson({ members, failed }: Survey, error: string | null) {
+function surveyJson(
+  { members, failed, unreached }: Survey,
+  error: string | null,
+) {
   const rows = [...members]
     .map(([name, { key, stage, leftovers = [] }]) => (
       { name, key, stage, leftovers }
     ));
-  return { members: rows, failed, error };
+  return { members: rows, failed, unreached, error };
 }

@@ -10,9 +10,14 @@ import { formatDuration } from "../lib/kit/duration.ts";
 import { savedText } from "../lib/kit/saved_text.ts";
 import { shortList } from "../lib/kit/visible.ts";
 import { type KeyTask, planChange } from "../lib/operator/key_change.ts";
-import { KeyOperator, type RotationEnd } from "../lib/operator/keys.ts";
+import {
+  type KeyLook,
+  KeyOperator,
+  type RotationEnd,
+} from "../lib/operator/keys.ts";
 import {
   type ClusterKeys,
+  keepStep,
   nextStep,
   type RotationStep,
   SETTLE_MS,
@@ -40,11 +45,17 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
       "-new is only for a new change, without -resume or -abort",
     );
   }
+  // A time that the operator has chosen also holds for members that have left.
+  const waits = call.given.includes("keep-old")
+    ? { keepOldMs, keepLeftMs: keepOldMs }
+    : undefined;
   let task: KeyTask;
   try {
-    task = resume || abort
-      ? { kind: resume ? "resume" : "abort" }
-      : { kind: "new", key: await givenKey(given), keepOldMs };
+    task = resume || abort ? { kind: resume ? "resume" : "abort", waits } : {
+      kind: "new",
+      key: await givenKey(given),
+      waits: waits ?? { keepOldMs },
+    };
   } catch (error) {
     return call.fail(`${FAILURE}: ${(error as Error).message}`);
   }
@@ -82,7 +93,11 @@ async function rotate(
   operator: KeyOperator,
   task: KeyTask,
 ): Promise<number> {
-  const keys = await operator.look();
+  let keys = await operator.look();
+  const mayShare = task.kind !== "new" && !call.values["dry-run"];
+  if (keys.unknown.size > 0 && mayShare && await operator.shareKeys(keys)) {
+    keys = await operator.look();
+  }
   if (keys.unknown.size > 0) return failEarly(call, keys);
   const record = await planChange(operator, task, keys);
   if (call.values["dry-run"]) return preview(call, record, keys);
@@ -109,31 +124,51 @@ function report(
   call: KeysCall,
   { to, from }: RotationRecord,
   before: Rings,
-  { keys: { rings, habits }, stuck }: RotationEnd,
+  { keys: { rings, habits, unreached }, stuck, replacedBy }: RotationEnd,
 ): number {
-  const unseen = [...rings.keys()].filter((name) => !habits.get(name)?.file);
+  const withoutFile = [...rings.keys()].filter((name) =>
+    !habits.get(name)?.file
+  );
+  const unsaved = withoutFile.filter((name) =>
+    habits.get(name)?.savesKeys === false
+  );
+  const unseen = withoutFile.filter((name) => !unsaved.includes(name));
   const table = ringsTable(before, rings);
-  const error = stuck && stuckText(stuck);
+  const error = replacedBy
+    ? replacedText(replacedBy)
+    : stuck && stuckText(stuck);
   const json = {
     changed: error === undefined,
     ...{ to, from },
     error: error ?? null,
     failed: Object.fromEntries(stuck?.why ?? []),
-    unseen,
+    ...{ unseen, unsaved, unreached },
     before: Object.fromEntries(before),
     after: Object.fromEntries(rings),
   };
-  if (stuck !== undefined) {
+  if (error !== undefined) {
     const failure = `${FAILURE}: ${error}`;
-    const text = `${failedRows(stuck.why)}\n\n${table}\n\n${failure}\n`;
+    const rows = stuck ? `${failedRows(stuck.why)}\n` : "";
+    const text = `${rows}\n${table}\n\n${failure}\n`;
     return call.conclude({ text, json }, failure);
   }
-  const note = unseen.length === 0
-    ? ""
-    : "\nHashiCorp's agents and earlier releases do not tell whether they " +
-      `have saved it:\n${sortedList(unseen)}\n`;
-  const text = `==> Successfully changed the key!\n\n${table}\n${note}`;
+  const notes = noteOn(
+    unseen,
+    "HashiCorp's agents and earlier releases do not tell whether they have saved it",
+  ) + noteOn(
+    unreached,
+    "These members were not reached. To come back, they need the keyring file of another member",
+  ) + noteOn(
+    unsaved,
+    "These members have no keyring file. They lose the new key at their next start, unless you put it into their configuration",
+  );
+  const text = `==> Successfully changed the key!\n\n${table}\n${notes}`;
   return call.print({ text, json });
+}
+
+/** A paragraph about some members; empty if there are none. */
+function noteOn(names: readonly string[], text: string): string {
+  return names.length === 0 ? "" : `\n${text}:\n${sortedList(names)}\n`;
 }
 
 function preview(
@@ -142,26 +177,39 @@ function preview(
   keys: ClusterKeys,
 ): number {
   const step = nextStep(record, keys, Date.now());
+  const away = keepStep(record, keys, Date.now())?.members ?? [];
   const { from, to } = record;
   const text =
     `==> Nothing was changed. The key would change from ${from.join(", ")} ` +
     `to ${to}, with this as the next step:\n    ${stepText(step, keys)}\n\n` +
-    `${ringsTable(keys.rings, new Map())}\n`;
+    `${ringsTable(keys.rings, new Map())}\n` +
+    noteOn(away, "The old key would stay for these members, which are away");
   const members = Object.fromEntries(keys.rings);
-  const json = { next: step.kind, to, from, failed: keys.failed, members };
+  const json = {
+    next: step.kind,
+    to,
+    from,
+    failed: keys.failed,
+    away,
+    members,
+  };
   return call.print({ text, json });
 }
 
-function failEarly(call: KeysCall, { unknown }: ClusterKeys): number {
+function failEarly(call: KeysCall, { unknown, record }: KeyLook): number {
   if ([...unknown.values()].every((why) => why.startsWith(NO_KEYS))) {
     throw new Error(
       "the cluster does not encrypt. `serf keys -encrypt` turns it on",
     );
   }
+  const advice = record?.isDone === false
+    ? `A change to key ${record.to} is under way: continue it with -rotate ` +
+      "-resume, at another agent if it fails here"
+    : "Nothing was changed. An agent that was away itself cannot read all " +
+      "answers: try another one";
   return call.fail(
     `${failedRows(unknown)}\n\n${FAILURE}: not all members have told their ` +
-      "keys. Nothing was changed. An agent that was away itself cannot read " +
-      "all answers: try another one",
+      `keys. ${advice}`,
   );
 }
 
@@ -187,15 +235,26 @@ function stepText(step: RotationStep, { rings }: ClusterKeys): string {
     }
     case "keep": {
       const time = new Date(step.untilMs).toISOString();
-      return `Keeping the old key until ${time}, or until failed members are ` +
-        `back: ${names}. If you stop waiting, continue with ` +
-        "`serf keys -rotate -resume`";
+      return [
+        `Keeping the old key until ${time}, or until these members are back: ${names}`,
+        "If one is gone for good:     serf force-leave NAME",
+        "To lock them out now:        serf keys -rotate -resume -keep-old=0",
+        "If you stop waiting, later:  serf keys -rotate -resume",
+      ].join("\n    ");
     }
     case "remove":
       return `${all} use the new key. Removing key ${step.key}...`;
     case "done":
       return `${all} have only the new key`;
   }
+}
+
+function replacedText({ to, isDone }: RotationRecord): string {
+  return `a change to key ${to} has replaced this one. No member was cut ` +
+    "off. " +
+    (isDone
+      ? "If `serf keys -status` shows different keys, begin again with -rotate"
+      : "If its command has ended, continue it with -rotate -resume");
 }
 
 function stuckText({ step, why }: NonNullable<RotationEnd["stuck"]>): string {

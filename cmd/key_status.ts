@@ -3,7 +3,7 @@
  * how far a cluster is on its way to encryption.
  */
 
-import { oneLine } from "../lib/kit/visible.ts";
+import { oneLine, shortList } from "../lib/kit/visible.ts";
 import { lookAtStages } from "../lib/operator/encryption.ts";
 import {
   type Progress,
@@ -21,8 +21,9 @@ const GO_ON = "`serf keys -encrypt` takes it";
 /** Runs the command. @returns 0 if all members have one key and are at one stage */
 export async function showKeyStatus(call: AgentCall): Promise<number> {
   return await call.withClient("Error asking for keys", async (client) => {
-    const { rings, habits, failed, record, members: followers } = await call
-      .askMembers(client, () => lookAtStages(client));
+    const { rings, habits, failed, left, record, members: followers } =
+      await call
+        .askMembers(client, () => lookAtStages(client));
     const members = [...followers].map(([name, { key, stage }]) => ({
       name,
       // They do not list their keys before all members encrypt.
@@ -36,6 +37,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     );
     const { stage, next = null, behind, apart } = progress;
     const rotation = record?.isDone === false ? record : undefined;
+    const sets = new Set(members.map(({ keys }) => keys.join()));
     const rows = members.map(({ name, keys, kept, stage }) => [
       name,
       keys.join(" ") || "-",
@@ -53,7 +55,11 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       ...(failed.length > 0
         ? [`Failed: ${failed.map(oneLine).join(" ")}`]
         : []),
+      ...(left.size > 0 ? [`Left: ${shortList([...left.keys()].sort())}`] : []),
       progressText(progress, members.length),
+      ...(sets.size > 1 && stage === "encrypted" && rotation === undefined
+        ? ["Their keys differ: `serf keys -rotate` gives all the same one"]
+        : []),
       ...(rotation === undefined ? [] : [
         `A change to key ${rotation.to} is under way: ` +
         "`serf keys -rotate -resume` continues it",
@@ -63,11 +69,11 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       text: `${text}\n`,
       json: {
         ...{ stage, next, behind, apart, failed },
+        left: [...left.keys()].sort(),
         rotation: rotation ? { to: rotation.to, from: rotation.from } : null,
         members,
       },
     });
-    const sets = new Set(members.map(({ keys }) => keys.join()));
     const isUniform = sets.size === 1 && behind.length === members.length &&
       members.every(({ trouble }) => trouble === "");
     return isUniform && rotation === undefined ? 0 : 1;

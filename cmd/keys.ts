@@ -49,7 +49,9 @@ const FLAGS = {
   "keep-old": durationFlag(
     `keep-old=24h
     With -rotate: how long the old key remains while members
-    are failed, so that they can come back.`,
+    are away, so that they can come back; 0 to remove it at
+    once. Without this flag, a member that has left is waited
+    for during the first hour after its leave.`,
     DAY_MS,
   ),
   "dry-run": booleanFlag(`

@@ -10,9 +10,9 @@
  */
 
 import type { RpcClient } from "../api/rpc_client.ts";
-import { pause } from "../net/clock.ts";
+import { pause, wallMs } from "../net/clock.ts";
 import { type Stage, stageOf, STAGES } from "../parts/keys/introduction.ts";
-import { SETTLE_MS } from "../parts/keys/rotation.ts";
+import { KEEP_LEFT_MS, SETTLE_MS } from "../parts/keys/rotation.ts";
 import type { StepAnswer } from "../parts/keys/steps.ts";
 import { STEP } from "../parts/questions.ts";
 import { ask } from "./ask.ts";
@@ -96,8 +96,13 @@ export function obstacles(
 
 /** @returns `undefined` when all members refuse plaintext */
 export function nextStep(
-  { members, failed }: Pick<Survey, "members" | "failed">,
+  { members, failed, left }: Pick<Survey, "members" | "failed" | "left">,
+  nowMs: number = wallMs(),
 ): EncryptionStep | undefined {
+  const leftLately = [...left].filter(([, leftMs]) =>
+    nowMs < leftMs + KEEP_LEFT_MS
+  )
+    .map(([name]) => name);
   for (const [rank, stage] of STAGES.entries()) {
     const behind = [...members].filter(([, { stage, remedy }]) =>
       remedy === undefined && STAGES.indexOf(stage) < rank
@@ -109,7 +114,7 @@ export function nextStep(
           ? [[name, remedy] as const]
           : []
       ),
-      ...failed.map((name) => [name, AWAY] as const),
+      ...[...failed, ...leftLately].map((name) => [name, AWAY] as const),
     ];
     return { stage, members: behind, late: new Map(late) };
   }

@@ -8,15 +8,21 @@ import type { KeyLook, KeyOperator } from "./keys.ts";
 /** For AES-256. */
 const NEW_KEY_BYTES = 32;
 
+/** How long members that are away keep the old keys alive. */
+export type KeyWaits = Pick<RotationRecord, "keepOldMs" | "keepLeftMs">;
+
 export type KeyTask =
   | {
     readonly kind: "new";
     /** In base64; by default a random one. */
     readonly key: string | undefined;
-    /** How long failed members may keep old keys alive. */
-    readonly keepOldMs: number;
+    readonly waits: KeyWaits;
   }
-  | { readonly kind: "resume" | "abort" };
+  | {
+    readonly kind: "resume" | "abort";
+    /** By default those with which the change began. */
+    readonly waits: KeyWaits | undefined;
+  };
 
 /**
  * @param look has the keys of all live members
@@ -30,7 +36,10 @@ export async function planChange(
   const known = look.record;
   const running = known?.isDone === false ? known : undefined;
   if (task.kind === "new") {
-    if (running === undefined) return newChange(operator, task, look);
+    // A change that only waits to remove old keys leaves them to the next one.
+    const isFree = running === undefined ||
+      [...look.rings.values()].every(([primary]) => primary === running.to);
+    if (isFree) return newChange(operator, task, look);
     throw new Error(
       `a change to key ${running.to} is under way. Continue it with -rotate ` +
         "-resume, or undo it with -rotate -abort",
@@ -39,9 +48,14 @@ export async function planChange(
   if (running === undefined) {
     throw new Error("no change of the key is under way");
   }
-  const record = task.kind === "abort" ? undone(running) : running;
-  if (operator.knows(record.to)) return record;
   const revision = running.revision + 1;
+  const changed = { ...running, ...task.waits, revision };
+  const record = task.kind === "abort"
+    ? undone(changed)
+    : task.waits === undefined
+    ? running
+    : changed;
+  if (operator.knows(record.to)) return record;
   await operator.note({ ...running, revision, isDone: true });
   throw new Error(
     `no member has key ${record.to} yet, so nothing has changed. Begin ` +
@@ -51,7 +65,7 @@ export async function planChange(
 
 function newChange(
   operator: KeyOperator,
-  { key, keepOldMs }: Extract<KeyTask, { kind: "new" }>,
+  { key, waits }: Extract<KeyTask, { kind: "new" }>,
   { rings, habits, record: known }: KeyLook,
 ): RotationRecord {
   const forgetful = [...habits].filter(([, { savesKeys }]) => !savesKeys)
@@ -77,13 +91,13 @@ function newChange(
   }
   const revision = (known?.revision ?? 0) + 1;
   const startedMs = wallMs();
-  return { revision, to, from, startedMs, keepOldMs, isDone: false };
+  return { revision, to, from, startedMs, ...waits, isDone: false };
 }
 
 function undone(record: RotationRecord): RotationRecord {
   const [to = record.to, ...others] = record.from;
   const from = [record.to, ...others].filter((key) => key !== to);
-  return { ...record, to, from, revision: record.revision + 1 };
+  return { ...record, to, from };
 }
 
 /** All keys but one, the most common primary first. */

@@ -23,6 +23,7 @@ import {
   type KeyHabits,
   type RotationRecord,
 } from "../serf/query/key_record.ts";
+import { type Absences, findAbsences } from "./away_members.ts";
 
 /** The part of a client that is used; simulations have their own. */
 export type KeyClient = Pick<
@@ -35,7 +36,8 @@ export type KeyClient = Pick<
   | "useKey"
 >;
 
-export interface KeyLook extends ClusterKeys {
+export interface KeyLook extends ClusterKeys, Absences {
+  readonly left: Absences["left"];
   readonly files: ReadonlyMap<string, KeyFileRing>;
   /** By name of the member; HashiCorp's tell nothing. */
   readonly habits: ReadonlyMap<string, KeyHabits>;
@@ -50,6 +52,8 @@ export interface RotationEnd {
     readonly step: RotationStep["kind"];
     readonly why: ReadonlyMap<string, string>;
   };
+  /** The change to another key for which it has stopped. */
+  readonly replacedBy?: RotationRecord;
 }
 
 /** Tries of a step that brings no progress, before we give up. */
@@ -70,6 +74,10 @@ export class KeyOperator {
   #complaints: ReadonlyMap<string, string> | undefined;
   /** Names of the members that tell what their files have. */
   readonly #tellers = new Set<string>();
+  /** Names of the members that tell their habits at all. */
+  readonly #ours = new Set<string>();
+  /** What the previous look has found. */
+  #left: Absences["left"] | undefined;
 
   /** @param clock in ms since 1970 */
   constructor(
@@ -107,7 +115,7 @@ export class KeyOperator {
     // told none yet.
     const members = await this.#askAll(async () => {
       for (const [name, habit] of await this.#ask()) habits.set(name, habit);
-    }, (name) => habits.has(name) || !this.#tellers.has(name));
+    }, (name) => habits.has(name) || !this.#ours.has(name));
 
     const rings = new Map<string, readonly string[]>();
     const files = new Map<string, KeyFileRing>();
@@ -128,13 +136,35 @@ export class KeyOperator {
         unknown.set(name, "it has told keys that are not base64");
       }
     }
-    const failed = members.filter(({ status }) => status === "failed")
-      .map(({ name }) => name);
+    const away = [...habits.values()].flatMap(({ away }) => away ?? []);
+    const absences = findAbsences(
+      members,
+      away,
+      this.clock.nowMs(),
+      this.#left,
+    );
+    this.#left = absences.left;
     let record: RotationRecord | undefined;
     for (const habit of habits.values()) {
       if (habit.record && isNewer(habit.record, record)) record = habit.record;
     }
-    return { rings, files, unknown, failed, habits, record };
+    return { rings, files, unknown, habits, record, ...absences };
+  }
+
+  /**
+   * Installs every key with which a member encrypts on all members, if one lacks it.
+   *
+   * After changes on both sides of a network cut, HashiCorp's agents answer only with the key of
+   * their side. Our agent needs that key before it can hear them.
+   *
+   * @returns whether a key was missing
+   */
+  async shareKeys({ rings }: ClusterKeys): Promise<boolean> {
+    const all = [...rings.values()];
+    const missing = [...new Set(all.flatMap(([primary]) => primary ?? []))]
+      .filter((key) => all.some((ring) => !ring.includes(key)));
+    for (const key of missing) await this.#request("install", key);
+    return missing.length > 0;
   }
 
   /**
@@ -192,12 +222,18 @@ export class KeyOperator {
       const habit = decodeHabits(text);
       if (habit === undefined) continue;
       habits.set(name, habit);
+      this.#ours.add(name);
       if (habit.file !== undefined) this.#tellers.add(name);
     }
     return habits;
   }
 
-  /** @param onStep called before the first try of each step */
+  /**
+   * Takes all steps that are left. Stops if the members have a newer record for another key,
+   * because two commands that each remove the key of the other would split the cluster.
+   *
+   * @param onStep called before the first try of each step
+   */
   async run(
     record: RotationRecord,
     onStep: (step: RotationStep, keys: ClusterKeys) => void,
@@ -206,13 +242,27 @@ export class KeyOperator {
     let attempts = 0;
     let progress = "";
     let shown = "";
+    let wasKept = false;
     while (true) {
       const keys = await this.look();
+      if (keys.record !== undefined && isNewer(keys.record, record)) {
+        if (keys.record.to !== record.to) {
+          return { keys, replacedBy: keys.record };
+        }
+        record = keys.record;
+      }
       const nowMs = this.clock.nowMs();
       const isUsed = [...keys.rings.values()]
         .every(([key]) => key === record.to);
       usedSinceMs = isUsed ? usedSinceMs ?? nowMs : undefined;
       const step = nextStep(record, keys, nowMs, usedSinceMs);
+      const isWaitOver = wasKept && step.kind === "remove";
+      wasKept = step.kind === "keep";
+      if (isWaitOver) {
+        // A member may be back at the others, and not yet in the list of our agent.
+        await this.clock.pause(RETRY_MS);
+        continue;
+      }
       // A member that was missed once is asked again without a word.
       if (step.kind !== "ask" && step.kind !== shown) {
         shown = step.kind;
@@ -238,19 +288,23 @@ export class KeyOperator {
         return { keys, stuck: { step: step.kind, why } };
       }
       if (attempts > 0) await this.clock.pause(RETRY_MS);
-      if (step.kind !== "ask") await this.#request(step, record.to);
+      if (step.kind === "ask") await this.shareKeys(keys);
+      else {
+        const key = step.kind === "remove" ? step.key : record.to;
+        await this.#request(step.kind, key);
+      }
     }
   }
 
   /** Failures only leave complaints, because the next look shows what was done. */
   async #request(
-    step: Extract<RotationStep, { kind: "install" | "use" | "remove" }>,
-    to: string,
+    kind: "install" | "use" | "remove",
+    fingerprint: string,
   ): Promise<void> {
-    const key = this.#keys.get(step.kind === "remove" ? step.key : to);
-    if (key === undefined) throw new Error(`No member has key ${to}`);
+    const key = this.#keys.get(fingerprint);
+    if (key === undefined) throw new Error(`No member has key ${fingerprint}`);
     try {
-      await this.client[`${step.kind}Key`](key);
+      await this.client[`${kind}Key`](key);
       this.#complaints = new Map();
     } catch (error) {
       if (!(error instanceof KeyError)) throw error;

@@ -32,6 +32,7 @@ Deno.test("decodeRecord() reads what encodeRecord() writes, and nothing else", (
     ...RECORD,
     revision: Number.MAX_SAFE_INTEGER,
     keepOldMs: Number.MAX_SAFE_INTEGER,
+    keepLeftMs: Number.MAX_SAFE_INTEGER,
     from: new Array(OLD_KEYS_MAX).fill("fedcba9876543210"),
   };
   assert.ok(encodeRecord(longest).length <= RECORD_BYTES_MAX);
@@ -59,6 +60,7 @@ Deno.test("decodeHabits() reads what encodeHabits() writes", () => {
     acceptsPlaintext: true,
     record: RECORD,
     file: { has: [1, 0], trouble: "open k: no space left on device" },
+    away: { failed: ["a"], left: [{ name: "b", ageMs: 5 }] },
   };
   assert.deepEqual(decodeHabits(encodeHabits(habits)), habits);
   // Earlier releases do not tell what the file has.
@@ -73,6 +75,9 @@ Deno.test("isNewer() makes all members choose the same record", () => {
   assert.ok(isNewer({ ...RECORD, revision: 4 }, other));
   assert.ok(!isNewer(RECORD, RECORD));
   assert.notEqual(isNewer(RECORD, other), isNewer(other, RECORD));
+  // Earlier releases drop this field.
+  assert.ok(isNewer({ ...RECORD, keepLeftMs: 0 }, RECORD));
+  assert.ok(!isNewer(RECORD, { ...RECORD, keepLeftMs: 0 }));
   // No record can be the last one.
   const last = { ...RECORD, revision: Number.MAX_SAFE_INTEGER };
   assert.ok(!isNewer(last, undefined));

@@ -4,6 +4,7 @@ import assert from "node:assert/strict";
 import type { RotationRecord } from "../../lib/serf/query/key_record.ts";
 import {
   type ClusterKeys,
+  KEEP_LEFT_MS,
   nextStep,
   SETTLE_MS,
 } from "../../lib/parts/keys/rotation.ts";
@@ -108,6 +109,34 @@ Deno.test("nextStep() lets the new key settle, and keeps the old one for failed 
   assert.equal(
     nextStep(RECORD, keys(rings, { failed }), 100_000, 1_000).kind,
     "remove",
+  );
+});
+
+Deno.test("nextStep() keeps the old key for members that have left lately", () => {
+  const hourMs = KEEP_LEFT_MS;
+  const left = new Map([["early", -hourMs], ["late", 1_000]]);
+  const found = keys({ a: [NEW, OLD] }, { left });
+  const stepFor = (waits: Partial<RotationRecord>, nowMs = SETTLE_MS) =>
+    nextStep({ ...RECORD, keepOldMs: 24 * hourMs, ...waits }, found, nowMs, 0);
+  const keep = { kind: "keep", members: ["late"] };
+  assert.deepEqual(stepFor({}), { ...keep, untilMs: 1_000 + hourMs });
+  assert.equal(stepFor({}, 1_000 + hourMs).kind, "remove");
+  assert.deepEqual(stepFor({ keepOldMs: 60_000 }), {
+    ...keep,
+    untilMs: 60_000,
+  });
+  assert.equal(stepFor({ keepOldMs: 0, keepLeftMs: 0 }).kind, "remove");
+  assert.deepEqual(stepFor({ keepLeftMs: 2 * hourMs }), {
+    kind: "keep",
+    members: ["early", "late"],
+    untilMs: 1_000 + 2 * hourMs,
+  });
+});
+
+Deno.test("nextStep() is not done while a member has a key that the record does not name", () => {
+  assert.deepEqual(
+    nextStep(RECORD, keys({ a: [NEW], b: [NEW, OTHER] }), SETTLE_MS, 0),
+    { kind: "remove", key: OTHER, members: ["b"] },
   );
 });
 

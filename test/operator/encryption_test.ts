@@ -7,12 +7,14 @@ import {
   obstacles,
 } from "../../lib/operator/encryption.ts";
 import type { Stage } from "../../lib/parts/keys/introduction.ts";
+import { KEEP_LEFT_MS } from "../../lib/parts/keys/rotation.ts";
 
 function survey(
   members: Readonly<Record<string, Follower>>,
   failed: readonly string[] = [],
+  left: ReadonlyMap<string, number> = new Map(),
 ): Parameters<typeof nextStep>[0] {
-  return { members: new Map(Object.entries(members)), failed };
+  return { members: new Map(Object.entries(members)), failed, left };
 }
 
 const at = (stage: Stage, rest: Partial<Follower> = {}): Follower => ({
@@ -56,6 +58,15 @@ Deno.test("nextStep() names those who still need plaintext before the last step"
   assert.equal(step?.stage, "encrypted");
   assert.deepEqual([...step?.late.keys() ?? []], ["theirs", "away"]);
   assert.equal(step?.late.get("theirs"), remedy);
+});
+
+Deno.test("nextStep() accepts plaintext while a member may be restarting", () => {
+  const found = survey({ a: at("sending") }, [], new Map([["b", 0]]));
+  const lateAt = (
+    nowMs: number,
+  ) => [...nextStep(found, nowMs)?.late.keys() ?? []];
+  assert.deepEqual(lateAt(KEEP_LEFT_MS - 1), ["b"]);
+  assert.deepEqual(lateAt(KEEP_LEFT_MS), []);
 });
 
 Deno.test("obstacles() finds members without a key, or with another one", () => {

@@ -10,9 +10,13 @@
  * - A key is used once all live members have it, and another is removed once all live
  *   members encrypt with the new one. Both must be so in their files, too: a restart would
  *   lock out a member with the old key. One that does not answer holds up everything.
- * - As long as a member is failed, the old keys stay installed, so that it can come back
- *   with them (`lib/swim/other_keys.ts`). It then lacks the new key, and the steps begin
- *   again for it. `keepOldMs` ends the wait.
+ * - As long as a member is away, the old keys stay installed, so that it can come back with
+ *   them (`lib/swim/other_keys.ts`). It then lacks the new key, and the steps begin again for
+ *   it. A member is away if it has failed, or has left lately: a service leaves at every
+ *   restart. `keepOldMs` ends the wait.
+ *
+ * At the end the members have no other key than the new one, even if the record does not name
+ * it: the other side of a network cut may have made a key of its own.
  *
  * To undo a change is to change back: the same steps with the old key as the new one.
  */
@@ -24,6 +28,12 @@ import type { RotationRecord } from "../../serf/query/key_record.ts";
  * An exchange of state that began with the old key lasts no longer.
  */
 export const SETTLE_MS = 10_000;
+
+/**
+ * How long a member that has left counts as away by default, ms. That is enough for a reboot or
+ * an upgrade, and a cluster that has scaled down does not wait for a whole day.
+ */
+export const KEEP_LEFT_MS = 3_600_000;
 
 /** What a keyring file has, by fingerprint, the primary first. */
 export interface KeyFileRing {
@@ -44,6 +54,8 @@ export interface ClusterKeys {
   readonly unknown: ReadonlyMap<string, string>;
   /** Names of the members that are failed and may come back. */
   readonly failed: readonly string[];
+  /** By name, when members have left that may come back, by the clock of the record. */
+  readonly left?: ReadonlyMap<string, number>;
 }
 
 /** What to do next, and the members that it is for. */
@@ -70,11 +82,13 @@ export type RotationStep =
  * @param usedSinceMs since when we know that all live members use the new key
  */
 export function nextStep(
-  { to, from, startedMs, keepOldMs }: RotationRecord,
-  { rings, files, unknown, failed }: ClusterKeys,
+  record: RotationRecord,
+  keys: ClusterKeys,
   nowMs: number,
   usedSinceMs = nowMs,
 ): RotationStep {
+  const { to, from } = record;
+  const { rings, files, unknown } = keys;
   if (unknown.size > 0 || rings.size === 0) {
     return { kind: "ask", members: [...unknown.keys()] };
   }
@@ -86,17 +100,32 @@ export function nextStep(
   if (lacking.length > 0) return { kind: "install", members: lacking };
   const others = those((ring) => ring[0] !== to);
   if (others.length > 0) return { kind: "use", members: others };
-  for (const key of from) {
+  const oldKeys = new Set([...from, ...[...rings.values()].flat()]);
+  oldKeys.delete(to);
+  for (const key of oldKeys) {
     const members = those((ring) => ring.includes(key));
     if (members.length === 0) continue;
     if (nowMs < usedSinceMs + SETTLE_MS) {
       return { kind: "settle", untilMs: usedSinceMs + SETTLE_MS };
     }
-    const untilMs = startedMs + keepOldMs;
-    if (failed.length > 0 && nowMs < untilMs) {
-      return { kind: "keep", members: failed, untilMs };
-    }
-    return { kind: "remove", key, members };
+    return keepStep(record, keys, nowMs) ?? { kind: "remove", key, members };
   }
   return { kind: "done" };
+}
+
+/** The members for which the old keys must stay, and how long; `undefined` if there are none. */
+export function keepStep(
+  { startedMs, keepOldMs, keepLeftMs = KEEP_LEFT_MS }: RotationRecord,
+  { failed, left = new Map() }: Pick<ClusterKeys, "failed" | "left">,
+  nowMs: number,
+): Extract<RotationStep, { kind: "keep" }> | undefined {
+  const members = [...failed];
+  let awayUntilMs = failed.length > 0 ? Infinity : -Infinity;
+  for (const [name, leftMs] of left) {
+    if (nowMs >= leftMs + keepLeftMs) continue;
+    members.push(name);
+    awayUntilMs = Math.max(awayUntilMs, leftMs + keepLeftMs);
+  }
+  const untilMs = Math.min(startedMs + keepOldMs, awayUntilMs);
+  return nowMs < untilMs ? { kind: "keep", members, untilMs } : undefined;
 }

@@ -84,6 +84,8 @@ export class Roster {
     failed: new Map<KnownRow, number>(),
     left: new Map<KnownRow, number>(),
   };
+  /** Names of the members that were forced to leave after they had failed or left. */
+  readonly #forcedOut = new Set<string>();
   /** Leaving members that will be erased, with the time when that is due. */
   readonly #prunes = new Map<string, Deadline>();
   /** The result of `members` until a member changes, or the memory is needed. */
@@ -198,6 +200,18 @@ export class Roster {
 
   leftNames(): string[] {
     return [...this.#gone.left.keys()].map(({ node }) => node.name);
+  }
+
+  /**
+   * The members that have failed or left, and may come back: a leave is often the first half of
+   * a restart. Only a forced leave says that a member is gone for good.
+   *
+   * @returns their names, and since when each is gone, ms
+   */
+  *awaySince(status: "failed" | "left"): Generator<[string, number]> {
+    for (const [{ node: { name } }, goneMs] of this.#gone[status]) {
+      if (!this.#forcedOut.has(name)) yield [name, goneMs];
+    }
   }
 
   hasOthersAlive(): boolean {
@@ -328,6 +342,17 @@ export class Roster {
 
   /** Handles an intent that a member is leaving, from itself or another member. */
   leaveIntent(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
+    const row = this.#rows.get(intent.node);
+    const wasGone = row !== undefined && this.#goneMs(row) !== undefined;
+    const verdict = this.#takeLeave(intent);
+    // A member that is gone sends nothing, so this intent is from another one.
+    if (wasGone && verdict === "new" && !intent.prune) {
+      this.#forcedOut.add(intent.node);
+    }
+    return verdict;
+  }
+
+  #takeLeave(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
     this.#core.clock.witness(intent.ltime);
     const verdict = this.#applyLeave(intent);
     this.#followClock();
@@ -380,7 +405,7 @@ export class Roster {
     const row = this.#rows.get(node);
     if (row?.status === "left") return "known";
     if (row !== undefined) {
-      return this.leaveIntent({ ltime, node, prune: false });
+      return this.#takeLeave({ ltime, node, prune: false });
     }
     this.#core.clock.witness(ltime);
     this.intents.upsert(node, "left", ltime, this.#core.nowMs);
@@ -467,6 +492,7 @@ export class Roster {
 
   #erase(row: KnownRow): void {
     this.#rows.delete(row.node.name);
+    this.#forcedOut.delete(row.node.name);
     this.#noteChange(row);
     this.#countStatus(row.status, -1);
     this.#gone.failed.delete(row);
@@ -515,7 +541,9 @@ export class Roster {
     if (status === "failed" || status === "left") {
       this.#gone[status].set(row, goneMs ?? nowMs);
     }
-    if (status === "alive") this.#cancelPrune(row);
+    if (status !== "alive") return;
+    this.#cancelPrune(row);
+    this.#forcedOut.delete(row.node.name);
   }
 
   #countStatus(status: MemberStatus, change: 1 | -1): void {

@@ -26,9 +26,11 @@ import {
 } from "../../wire/serf_messages.ts";
 import { base64Text, utf8Text } from "../../kit/bytes.ts";
 import {
+  type AwayMembers,
   decodeRecord,
   encodeHabits,
   isNewer,
+  type KeyHabits,
   type RotationRecord,
 } from "./key_record.ts";
 import type { Answers } from "./answer.ts";
@@ -46,6 +48,8 @@ import {
 const REASON_LENGTH_MAX = 256;
 /** Shortest encoding of a key in a list, bytes: 16 bytes in base64, and a header. */
 const LISTED_KEY_BYTES_MIN = 25;
+/** Most members that an answer names as away. More than this rarely fit. */
+const AWAY_NAMES_MAX = 32;
 
 /** Why we do not change our keys while we accept plaintext: any stranger could do it. */
 const KEYS_ARE_OPEN = "Keys are changed only while plaintext is refused: " +
@@ -170,15 +174,40 @@ export class KeyQueries {
     const keys = this.#core.ring?.keys();
     const { savesKeyring } = this;
     const { verifyIncoming, verifyOutgoing } = this.#core.swim.encryptionRules;
-    const message = encodeHabits({
+    const habits: KeyHabits = {
       savesKeys: savesKeyring,
       isEncrypting: this.#core.ring !== undefined && verifyOutgoing,
       acceptsPlaintext: this.#core.ring === undefined || !verifyIncoming,
       takesSteps: true,
       record: this.#record,
       file: savesKeyring && keys ? this.#saves.fileFor(keys) : undefined,
-    });
-    this.#respond(query, { ...SUCCESS, message });
+    };
+    const { failed, left } = this.#awayMembers();
+    // Failed members are waited for longest, so they are the last to be left out.
+    for (let count = AWAY_NAMES_MAX; count >= 1; count /= 2) {
+      const away = {
+        failed: failed.slice(0, count),
+        left: left.slice(0, Math.max(0, count - failed.length)),
+      };
+      const message = encodeHabits({ ...habits, away });
+      const response = { ...SUCCESS, message };
+      if (this.#fits(query, response)) return this.#respond(query, response);
+    }
+    this.#respond(query, { ...SUCCESS, message: encodeHabits(habits) });
+  }
+
+  /** The agent that asks may have started after these members went away, and not know them. */
+  #awayMembers(): AwayMembers {
+    const { roster, nowMs } = this.#core;
+    const failed = [...roster.awaySince("failed")].slice(0, AWAY_NAMES_MAX);
+    const left = [...roster.awaySince("left")]
+      .sort(([, a], [, b]) => b - a).slice(0, AWAY_NAMES_MAX);
+    return {
+      failed: failed.map(([name]) => name),
+      left: left.map(([name, goneMs]) => (
+        { name, ageMs: Math.max(0, Math.round(nowMs - goneMs)) }
+      )),
+    };
   }
 
   /** Answers with all our keys, or with as many as fit, in their order. */

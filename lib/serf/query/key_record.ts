@@ -16,6 +16,7 @@ import {
   list,
   mistakeIn,
   openObject,
+  optional,
   type Schema,
   text,
   type ValueOf,
@@ -42,8 +43,13 @@ export interface RotationRecord {
   readonly from: readonly string[];
   /** Since 1970, by the clock of the operator. */
   readonly startedMs: number;
-  /** How long failed members may keep old keys alive. */
+  /** How long after the start members that are away may keep old keys alive. */
   readonly keepOldMs: number;
+  /**
+   * How long after its leave a member counts as away, if the operator has chosen that. Earlier
+   * releases drop it.
+   */
+  readonly keepLeftMs?: number;
   readonly isDone: boolean;
 }
 
@@ -55,6 +61,7 @@ const RECORD: Schema<RotationRecord> = openObject({
   }),
   startedMs: integer("Start", COUNT),
   keepOldMs: integer("Wait", COUNT),
+  keepLeftMs: optional(integer("Wait after a leave", COUNT)),
   isDone: flag("Whether it has ended"),
 });
 
@@ -65,6 +72,20 @@ const KEY_FILE = openObject({
 });
 
 export type KeyFile = ValueOf<typeof KEY_FILE>;
+
+/** The members that another member misses, as many as fit into its answer. */
+const AWAY_MEMBERS = openObject({
+  failed: list(text("Name"), "Members that have failed"),
+  left: list(
+    openObject({
+      name: text("Name"),
+      ageMs: integer("Time since its leave", COUNT),
+    }),
+    "Members that have left and were not forced to, the latest first",
+  ),
+});
+
+export type AwayMembers = ValueOf<typeof AWAY_MEMBERS>;
 
 /** How a member handles its keys, as it answers to other members. */
 export interface KeyHabits {
@@ -78,6 +99,8 @@ export interface KeyHabits {
   readonly record: RotationRecord | undefined;
   /** Absent without a file, and from earlier releases, which do not look. */
   readonly file: KeyFile | undefined;
+  /** Absent from earlier releases, and if not even one name fits into the answer. */
+  readonly away?: AwayMembers;
 }
 
 /**
@@ -87,7 +110,7 @@ export interface KeyHabits {
 const REVISION_STEP_MAX = 1_000_000;
 
 export function encodeRecord(record: RotationRecord): string {
-  return JSON.stringify(record);
+  return JSON.stringify(normalized(record));
 }
 
 /** @returns `undefined` for anything that is no record */
@@ -117,6 +140,7 @@ export function decodeHabits(text: string): KeyHabits | undefined {
   const value = parsed(text);
   if (typeof value !== "object" || value === null) return undefined;
   const fields = value as Readonly<Record<string, unknown>>;
+  const away = valueFor(AWAY_MEMBERS, fields.away);
   return {
     savesKeys: fields.savesKeys === true,
     isEncrypting: fields.isEncrypting === true,
@@ -124,15 +148,26 @@ export function decodeHabits(text: string): KeyHabits | undefined {
     takesSteps: fields.takesSteps === true,
     record: recordIn(fields.record),
     file: valueFor(KEY_FILE, fields.file),
+    ...(away && { away }),
   };
 }
 
-/** Without further fields and in one order, since members compare the texts of records. */
 function recordIn(value: unknown): RotationRecord | undefined {
   const record = valueFor(RECORD, value);
-  if (record === undefined) return undefined;
-  const { revision, to, from, startedMs, keepOldMs, isDone } = record;
-  return { revision, to, from, startedMs, keepOldMs, isDone };
+  return record && normalized(record);
+}
+
+/**
+ * Without further fields and in one order, since members compare the texts of records. In this
+ * order, a record with `keepLeftMs` is newer than the copy that an earlier release keeps of it.
+ */
+function normalized(record: RotationRecord): RotationRecord {
+  const { revision, to, from, startedMs, keepOldMs, keepLeftMs } = record;
+  return {
+    ...{ revision, to, from, startedMs, keepOldMs },
+    ...(keepLeftMs !== undefined && { keepLeftMs }),
+    isDone: record.isDone,
+  };
 }
 
 function valueFor<T>({ json }: Schema<T>, value: unknown): T | undefined {

@@ -8,89 +8,15 @@
  */
 
 import assert from "node:assert/strict";
-import { type KeyClient, KeyOperator } from "../../../lib/operator/keys.ts";
-import { KeyError } from "../../../lib/api/rpc_client.ts";
+import type { KeyOperator } from "../../../lib/operator/keys.ts";
 import type { RotationRecord } from "../../../lib/serf/query/key_record.ts";
 import type { RotationStep } from "../../../lib/parts/keys/rotation.ts";
-import type { KeyReport, OperationResult } from "../../../lib/serf/output.ts";
-import type { KeyRequestParams } from "../../../lib/serf/engine.ts";
-import { Views } from "../../../lib/sim/check/views.ts";
-import { Cluster } from "../../../lib/sim/cluster.ts";
-import { startPlan } from "../../../lib/sim/runs/simulate.ts";
+import { OLD_KEY, Story } from "./key_story.ts";
 
-const OLD_KEY = new Uint8Array(16).fill(1);
 const NEW_KEY = new Uint8Array(16).fill(2);
 
 /** Stops an operator, as a killed command would. */
 class Killed extends Error {}
-
-class Story {
-  readonly cluster: Cluster;
-  readonly views: Views;
-  readonly #ended = new Map<string, OperationResult>();
-
-  constructor(nodes: number, loss: number) {
-    this.cluster = new Cluster({ seed: 1, keys: [OLD_KEY], link: { loss } });
-    this.cluster.addNodes(nodes);
-    this.views = new Views(this.cluster);
-    this.cluster.observers.push({
-      onDone: (node, result) =>
-        this.#ended.set(`${node.name} ${result.operation}`, result),
-    });
-    this.cluster.schedule(startPlan(nodes, { overMs: nodes * 20 }));
-    const isFormed = () =>
-      this.cluster.nodes.every(({ isUp }) => isUp) && this.views.wrong === 0;
-    assert.ok(this.cluster.runUntil(120_000, isFormed), "the cluster forms");
-  }
-
-  /** An operator at a node; its requests take virtual time only. */
-  operatorAt(index: number): KeyOperator {
-    const { cluster } = this;
-    const node = cluster.node(index);
-    const ask = (params: KeyRequestParams): Promise<KeyReport> => {
-      let key = "";
-      cluster.call(node, (engine, nowMs) => {
-        key = `${node.name} ${engine.changeKeys(params, nowMs)}`;
-      });
-      cluster.runUntil(cluster.nowMs + 120_000, () => this.#ended.has(key));
-      const { keys, error } = this.#ended.get(key) ?? {};
-      assert.ok(keys !== undefined);
-      return error === undefined
-        ? Promise.resolve(keys)
-        : Promise.reject(new KeyError(error, keys));
-    };
-    const details = (params: KeyRequestParams) =>
-      ask(params).catch((error) => (error as KeyError).report as KeyReport);
-    const change = (kind: "install" | "use" | "remove") => (key: string) =>
-      ask({ kind, key: Uint8Array.fromBase64(key) });
-    const client: KeyClient = {
-      installKey: change("install"),
-      useKey: change("use"),
-      removeKey: change("remove"),
-      keyRings: () => details({ kind: "list" }),
-      keyHabits: async (record = "") =>
-        (await details({ kind: "habits", record })).messages,
-      members: () => Promise.resolve([...node.engine?.members() ?? []]),
-    };
-    return new KeyOperator(client, {
-      nowMs: () => cluster.nowMs,
-      pause: (ms) => {
-        cluster.runUntil(cluster.nowMs + ms);
-        return Promise.resolve(true);
-      },
-    });
-  }
-
-  /** The first byte of each key, by how many nodes have them in this order. */
-  rings(): Record<string, number> {
-    const counts: Record<string, number> = {};
-    for (const { keyring } of this.cluster.nodes) {
-      const ring = (keyring?.keys() ?? []).map((key) => key[0]).join();
-      counts[ring] = (counts[ring] ?? 0) + 1;
-    }
-    return counts;
-  }
-}
 
 function begin(operator: KeyOperator): RotationRecord {
   const to = operator.learn(NEW_KEY.toBase64());
