@@ -23,8 +23,8 @@ export const command: Command = agentCommand({
     $ serf doctor`,
   flags: {
     "all": booleanFlag(`
-      Also ask the other members how they are, and compare
-      their wall clocks.`),
+      Also ask the other members how they and their plug-ins
+      are, and compare their wall clocks.`),
   },
   advice: "`serf why NODE` is about another member",
   async run(call) {

@@ -37,12 +37,14 @@ export const command: Command = agentCommand({
     const what = all ? "Asking all members" : `Trying ${node}`;
     return await call.withClient(COMPLAINT, async (client) => {
       const report = await client.why(node, { all });
-      const { work, ...rest } = report;
+      const { work, balancers, ...rest } = report;
       return call.print({
         text: whyText(report, { all }),
         json: {
           ...rest,
           ...(work && { work: { ...work } }),
+          ...(balancers &&
+            { balancers: balancers.map((each) => ({ ...each })) }),
           timeline: report.timeline.map((line) => ({ ...line })),
         },
       });

@@ -63,12 +63,15 @@ function rowText(row: RpcPlugin): string {
     ? "waiting for the cluster"
     : "NOT in step";
   const noun = members === 1 ? "member" : "members";
-  const text = [`${name}${kind}: ${state}, ${members} ${noun}\n`];
+  const text = [
+    `${name}${kind}: ${state}, ${members} ${noun}${downText(row)}\n`,
+  ];
   const tell = (label: string, lines: readonly string[]) =>
     text.push(
       ...lines.map((line, i) => `  ${(i > 0 ? "" : label).padEnd(9)}${line}\n`),
     );
   if (file !== undefined) tell("file", [file]);
+  tell("down", (row.servers?.down ?? []).map(({ text }) => oneLine(text)));
   for (const warning of row.warnings ?? []) {
     tell("warning", warning.split("\n"));
   }
@@ -83,6 +86,13 @@ function rowText(row: RpcPlugin): string {
     tell("changed", [change.at, ...change.diff.map(oneLine)]);
   }
   return text.join("");
+}
+
+/** The end of the first line, if the other program has servers down. */
+function downText({ servers }: RpcPlugin): string {
+  const { up = 0, down = [] } = servers ?? {};
+  if (down.length === 0) return "";
+  return up === 0 ? ", but NO SERVER IS UP" : `, but ${down.length} DOWN`;
 }
 
 /** @throws {Error} also if the agent is HashiCorp's, which has no plug-ins */

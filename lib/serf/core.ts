@@ -43,6 +43,8 @@ export class SerfCore extends SerfBase {
   readonly swim: SwimEngine;
   readonly queues: Queues;
   readonly userEvents: UserEvents;
+  /** See `SerfEngine.setWhyNotes`. */
+  whyNotes: ((subject: string) => readonly unknown[]) | undefined;
 
   /** @param makeSwim makes the SWIM layer, after ours: so its metrics follow ours in all lists */
   constructor(

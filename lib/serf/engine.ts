@@ -540,6 +540,16 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
+   * Adds notes to the answers to `_serf_why`. Those that do not fit are left out, the last first.
+   *
+   * @param notesOn gets the name of a member, or an empty one for this node as a whole
+   * @internal
+   */
+  setWhyNotes(notesOn: (subject: string) => readonly unknown[]): void {
+    this.#core.whyNotes = notesOn;
+  }
+
+  /**
    * Statistics for operators, under the keys of HashiCorp's Serf. Source: serf `serf.go` (Stats).
    */
   stats(): Map<string, string> {

@@ -99,6 +99,9 @@ const INCIDENTS: Readonly<
     detail: "failed 3 times within 10 min",
   }],
   drained: ["A member drains", { detail: "it has been draining since 08:46" }],
+  balancerDown: ["The balancer does not reach it", {
+    detail: "HAProxy has web3 DOWN: connection timed out (plug-in web at web1)",
+  }],
   left: ["A member left"],
   forced: ["A member was forced out", { detail: "web2" }],
   paused: ["A process stood still", { detail: "40000" }],

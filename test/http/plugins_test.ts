@@ -16,11 +16,17 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
     error: null,
     last_change: null,
   };
+  const down = [{ member: "a", text: "HAProxy has a DOWN" }];
+  const some = { ...web, name: "some", servers: { up: 1, down } };
+  const none = { ...web, name: "none", servers: { up: 0, down } };
   const dns = { ...web, name: "dns", in_step: false };
   await using port = await servePort(
     new FakeTarget({
       access,
-      pluginsReport: () => ({ configPaths: ["/etc"], plugins: [web, dns] }),
+      pluginsReport: () => ({
+        configPaths: ["/etc"],
+        plugins: [web, dns, some, none],
+      }),
       releasePlugin(name) {
         if (name !== "web") {
           throw new Error(`No plug-in has the name '${name}'`);
@@ -31,7 +37,7 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
   );
   using client = new HttpClient({ address: port.url });
   assert.deepEqual(await client.request("GET", "/v1/plugins"), {
-    plugins: [web, dns],
+    plugins: [web, dns, some, none],
   });
   await client.request("POST", "/v1/plugins/web/release");
   assert.deepEqual(released, ["web"]);
@@ -41,7 +47,11 @@ Deno.test("the port tells how plug-ins are doing, and releases their lists", asy
   });
 
   for (
-    const [names, failed] of [["web", []], ["web,dns,x", ["dns", "x"]]] as const
+    const [names, failed] of [["web,some", []], ["web,dns,none,x", [
+      "dns",
+      "none",
+      "x",
+    ]]] as const
   ) {
     const answer = await fetch(`${port.url}/readyz?plugins=${names}`);
     const { checks } = await answer.json();

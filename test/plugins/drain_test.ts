@@ -66,6 +66,11 @@ Deno.test("an agent that has not met the cluster has no drain", async () => {
   const { folder: _, ...entry } = await fragileProgram();
   await using plugin = await PluginBench.start(entry, [], COLD);
   assert.notEqual(await plugin.host.lateText(A, true), undefined);
+  const waits = /waiting for the cluster since .*keeps its old list/;
+  assert.match(plugin.status.warnings?.[0] ?? "", waits);
+  const [finding] = plugin.host.findings("");
+  assert.equal(finding?.level, "fail");
+  assert.match(finding.text, waits);
   plugin.set([viewMember("b")]);
   assert.equal(await plugin.host.lateText(A, true), undefined);
 });

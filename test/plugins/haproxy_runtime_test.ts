@@ -157,6 +157,7 @@ Deno.test("farewellTo() deletes a server only after it was idle for 30 s", () =>
       mode,
       connections,
       reuses: true,
+      isUp: true,
     }, sinceMs).join();
   assert.equal(step("ready", 1, 0), "set server web/a state drain");
   assert.equal(step("ready", 0, 0), "set server web/a state maint");

@@ -143,6 +143,18 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
   ],
   [{ plugins: [{ name: "p", error: "no socket" }] }, "plugins: p: no", "fail"],
   [
+    {
+      otherPlugins: [{
+        agent: "lb",
+        plugin: "p",
+        level: "warn",
+        text: "w1 DOWN",
+      }],
+    },
+    "plugins: p at lb: w1 DOWN",
+    "warn",
+  ],
+  [
     { aheadMs: new Map([["a", 1], ["b", 172_800_400], ["c", -5_000]]) },
     "wall-clocks: Wall clocks differ: b is 48h0m0s ahead",
     "warn",

@@ -30,6 +30,7 @@ export const WELL: Observations = {
   services: [{ name: "web", level: "passing", output: "200 OK" }],
   work: "it gets work",
   plugins: [{ name: "haproxy" }],
+  otherPlugins: [],
   losses: [],
   testimonies: new Map(),
   verdicts: new Map(),

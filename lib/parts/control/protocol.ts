@@ -243,6 +243,17 @@ export interface RpcPlugin {
    * if the agent is too old to ask.
    */
   readonly verified?: boolean;
+  /**
+   * What the other program's own checks have found; absent if it does not tell. `up` counts
+   * the servers that get traffic. `down` has the members that should, but do not.
+   */
+  readonly servers?: {
+    readonly up: number;
+    readonly down: readonly {
+      readonly member: string;
+      readonly text: string;
+    }[];
+  };
   /** What people should know although it is in step; absent as `verified`. */
   readonly warnings?: readonly string[];
   /** How many members its list has, with those that failed. */

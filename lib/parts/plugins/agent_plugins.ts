@@ -13,6 +13,7 @@ import { pause } from "../../net/clock.ts";
 import type { RpcPlugin } from "../control/protocol.ts";
 import type { ViewSource, Work } from "../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
+import { type PluginFinding, troubleOf } from "./findings.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { PushedFiles } from "./plugin.ts";
 import type { RunningPlugin } from "./running.ts";
@@ -69,6 +70,36 @@ export class AgentPlugins {
       const work = running.workOf(node);
       return work === undefined ? [] : [[name, work] as const];
     });
+  }
+
+  /**
+   * What the other programs themselves say of a member that should get traffic from them.
+   * Most kinds cannot tell, and are left out.
+   *
+   * @param node empty for what is wrong with the plug-ins as a whole
+   * @returns the failures first
+   */
+  findings(node: string): readonly PluginFinding[] {
+    const found = [...this.#running].flatMap(
+      ([plugin, running]): PluginFinding | [] => {
+        if (node === "") return troubleOf(running.status) ?? [];
+        const verdict = running.servers?.members.get(node);
+        if (verdict === undefined) return [];
+        return {
+          plugin,
+          level: verdict.isUp ? "ok" : "fail",
+          text: verdict.text,
+        };
+      },
+    );
+    const rank = ({ level }: PluginFinding) => Number(level !== "fail");
+    return found.sort((a, b) => rank(a) - rank(b));
+  }
+
+  /** The members that are in a list as working, but down by the checks of the other program. */
+  downMembers(): readonly string[] {
+    const down = this.report().flatMap(({ servers }) => servers?.down ?? []);
+    return [...new Set(down.map(({ member }) => member))];
   }
 
   /**

@@ -72,11 +72,29 @@ export interface PushedFile {
   readonly content: Uint8Array;
 }
 
+/** What the other program itself thinks of its servers, if it checks them and tells. */
+export interface ServerHealth {
+  /** Servers that get traffic, with those that people have listed by hand. */
+  readonly up: number;
+  /** By name, the members that should get traffic. Those that we took out are absent. */
+  readonly members: ReadonlyMap<string, ServerVerdict>;
+}
+
+export interface ServerVerdict {
+  readonly isUp: boolean;
+  /** For people: "HAProxy has web3 DOWN: connection timed out". */
+  readonly text: string;
+}
+
 /** What the other program serves now, compared with what the members call for. */
 export type Verdict =
-  | { readonly is: "same" }
+  | { readonly is: "same"; readonly servers?: ServerHealth }
   /** For people: "HAProxy has web3 with the weight 1, not 5". */
-  | { readonly is: "different"; readonly text: string }
+  | {
+    readonly is: "different";
+    readonly text: string;
+    readonly servers?: ServerHealth;
+  }
   /** The program cannot be asked. The text says why, and what would help. */
   | { readonly is: "unknown"; readonly text?: string };
 

@@ -20,7 +20,13 @@ import type { LiveView, Published, Work } from "../views/published.ts";
 import { Cycle, type CycleOutcome, retryMs } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
-import { type Plugin, PluginError, type PluginTools } from "./plugin.ts";
+import { coldText } from "./findings.ts";
+import {
+  type Plugin,
+  PluginError,
+  type PluginTools,
+  type ServerHealth,
+} from "./plugin.ts";
 
 /** A cycle that takes longer is reported, ms. Plug-ins promise to end earlier. */
 const STUCK_MS = 90_000;
@@ -100,7 +106,14 @@ export class RunningPlugin {
     const wrong = members.filter((each) =>
       nodes.has(each.name) && takesWork(each) === isDraining
     );
-    if (!isConcerned || this.isInStep && wrong.length === 0) return undefined;
+    if (!isConcerned) return undefined;
+    if (this.isInStep && wrong.length === 0) {
+      // A drain has ended when the member gets traffic again, not when we have allowed that.
+      const verdicts = isDraining
+        ? []
+        : [...nodes].map((node) => this.servers?.members.get(node));
+      return verdicts.find((verdict) => verdict?.isUp === false)?.text;
+    }
     if (this.#error !== null) return this.#error.text;
     for (const member of isDraining ? [] : wrong) {
       const { state, checks } = healthOf(member);
@@ -109,6 +122,12 @@ export class RunningPlugin {
       if (state === "critical") return `${name} fails: ${checks.join(", ")}`;
     }
     return "not in step yet";
+  }
+
+  /** What the other program has said of its servers in the last cycle; absent if nothing. */
+  get servers(): ServerHealth | undefined {
+    const { verdict } = this.#last;
+    return verdict?.is === "unknown" ? undefined : verdict?.servers;
   }
 
   /** Whether its list gives a member work; `undefined` if the member is not in it. */
@@ -123,13 +142,25 @@ export class RunningPlugin {
     const { name, kind: { name: use } } = this.entry;
     const { file, warnings = [] } = this.#plugin;
     const { fileError, verdict } = this.#last;
+    const { servers } = this;
+    const hold = this.#followsMembers ? heldJson(held) : null;
     return {
       name,
       use,
       ...(file !== undefined && { file }),
       in_step: this.isInStep,
       verified: this.isInStep && verdict?.is === "same",
+      ...(servers && {
+        servers: {
+          up: servers.up,
+          down: [...servers.members].filter(([, { isUp }]) => !isUp)
+            .map(([member, { text }]) => ({ member, text })),
+        },
+      }),
       warnings: [
+        ...(hold?.by === "cold"
+          ? [`The plug-in has been ${coldText(hold.since)}`]
+          : []),
         ...(fileError ? [fileWarning(fileError)] : []),
         ...(verdict?.is === "unknown" && verdict.text ? [verdict.text] : []),
         ...warnings,
@@ -138,7 +169,7 @@ export class RunningPlugin {
         ),
       ],
       members: members.filter(({ status }) => status !== "left").length,
-      held: this.#followsMembers ? heldJson(held) : null,
+      held: hold,
       error: this.#error,
       last_change: this.#lastChange,
     };

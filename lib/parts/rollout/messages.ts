@@ -133,6 +133,10 @@ const ANSWER = openObject({
   plugins: optional(
     oneOf(["none", "late", "ready"], "To `check`; if late, `text` says why"),
   ),
+  down: optional(list(
+    text("Name"),
+    "To `check`: members that its load balancers have down by their own checks; the first ones",
+  )),
   plan: optional(PLAN),
   begunMs: optional(number("To `look`: when it began, since 1970")),
   notes: optional(NOTES),

@@ -48,6 +48,7 @@ import type { Member } from "../../serf/member/member.ts";
 import type { Answerer, LoadedPart, OpenPart, PartAgent } from "../part.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { RolloutSettings } from "./part.ts";
+import { groupsOf } from "../../kit/name_groups.ts";
 import { DRAIN } from "../questions.ts";
 import { DRAIN_DONE, drainChanges } from "./drain.ts";
 import { decodeClaim, pushedNameOf } from "../pushed_files/claim.ts";
@@ -61,12 +62,17 @@ import {
 
 /** Characters of the handlers' output that the answer has room for. */
 const TEXT_MAX = 200;
+/** Bytes that the answer has for the names of members that are down. */
+const DOWN_BYTES_MAX = 400;
 /** Time between two looks whether the command still lives, ms. */
 const LOOK_EVERY_MS = 500;
 
 interface DeployingAgent extends PartAgent {
   readonly handlers: EventHandlers;
-  readonly plugins: Pick<AgentPlugins, "areLoaded" | "lateText">;
+  readonly plugins: Pick<
+    AgentPlugins,
+    "areLoaded" | "lateText" | "downMembers"
+  >;
   /** Absent if it takes no configs. */
   readonly pushedFiles: PushedFileKeeper | undefined;
   members(): readonly Member[];
@@ -179,6 +185,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   ): Promise<void> {
     const { plugins } = this.#agent;
     const late = await plugins.lateText(new Set(nodes), isDraining);
+    const [down] = groupsOf(plugins.downMembers(), DOWN_BYTES_MAX);
     const answer: RolloutAnswer = {
       id: "",
       state: "unknown",
@@ -188,6 +195,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         ? "ready"
         : "late",
       ...(late !== undefined && { text: late.slice(0, TEXT_MAX) }),
+      ...(down !== undefined && { down: [...down] }),
     };
     this.#agent.answer(query, encodeAnswer(answer));
   }

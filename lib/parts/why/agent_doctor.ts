@@ -402,18 +402,25 @@ function servicesOf({ services, work }: Observations): Check {
   );
 }
 
-function pluginsOf({ plugins }: Observations): Check {
+function pluginsOf({ plugins, otherPlugins }: Observations): Check {
   const well = plugins.length === 0
     ? "No plug-ins are configured"
     : "All plug-ins are in step";
   const advice = "`serf plugin status` tells more.";
   const bad = faults(plugins.map(({ name, error }) => [name, error]));
   const odd = faults(plugins.map(({ name, warning }) => [name, warning]));
+  const elsewhere = (wanted: Level) =>
+    otherPlugins.filter(({ level }) => level === wanted)
+      .map(({ agent, plugin, text }) => `${plugin} at ${agent}: ${text}`);
+  const adviceFor = (level: Level) =>
+    elsewhere(level).length === 0
+      ? advice
+      : "`serf plugin status` at that member tells more.";
   return check(
     "plugins",
     well,
-    anyOf(bad, "fail", advice),
-    anyOf(odd, "warn", advice),
+    anyOf([...bad, ...elsewhere("fail")], "fail", adviceFor("fail")),
+    anyOf([...odd, ...elsewhere("warn")], "warn", adviceFor("warn")),
   );
 }
 

@@ -9,6 +9,7 @@ import { isMemberEvent } from "../../serf/event.ts";
 import { isDraining, viewMember } from "../views/member.ts";
 import { timeText } from "../views/member_json.ts";
 import type { FailedChecks } from "./ask_checks.ts";
+import { ToldFindings } from "./balancers.ts";
 import { companionsOf, Inquiry, type Trial } from "./evidence.ts";
 import { reportOf, type WhyReport } from "./report.ts";
 import type { FailingCheck, SeenWork } from "../views/work_text.ts";
@@ -48,7 +49,7 @@ export interface ExaminedAgent extends PartAgent {
     recentMetrics(): RpcMetricsReport;
   };
   readonly journal: Pick<Journal, "recent">;
-  readonly plugins: Pick<AgentPlugins, "workOf">;
+  readonly plugins: Pick<AgentPlugins, "workOf" | "findings">;
   readonly views: ViewSource & Pick<AgentViews, "workOf">;
   recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[];
 }
@@ -74,7 +75,10 @@ export async function whyOf(
   const companions = companionsOf(engine.members(), own, inquiry);
   const tried = tryMembers(driver, [node, ...companions], self);
   const checked = failingChecks(agent, node, others);
-  if (all) await inquire(driver, inquiry);
+  const told = new ToldFindings(self);
+  if (all) {
+    await inquire(driver, inquiry, (from, payload) => told.add(from, payload));
+  }
   const trials = await tried;
   const nowMs = monotonicMs();
   const known = inquiry.end(engine.testimony(node, nowMs), nowMs);
@@ -84,7 +88,12 @@ export async function whyOf(
     );
   if (!isKnown) throw new RangeError(`There is no member '${node}'`);
   const work = await workOf(agent, node);
-  return reportOf({ ...known, trials, checks: await checked, work });
+  const here = agent.plugins.findings(node).map((each) => ({
+    ...each,
+    agent: self,
+  }));
+  const balancers = [...here, ...told.all];
+  return reportOf({ ...known, trials, checks: await checked, work, balancers });
 }
 
 /**

@@ -10,6 +10,7 @@ import {
 } from "../../facts/testimony.ts";
 import type { OperationResult } from "../../serf/output.ts";
 import type { FailingCheck, SeenWork } from "../views/work_text.ts";
+import type { AgentFinding } from "./balancers.ts";
 
 export interface Case {
   readonly subject: string;
@@ -26,6 +27,8 @@ export interface Case {
   /** The checks of its services that fail now, the critical ones first. */
   readonly checks?: readonly FailingCheck[];
   readonly work?: SeenWork | undefined;
+  /** What load balancers that should send it traffic say of it. */
+  readonly balancers?: readonly AgentFinding[];
 }
 
 /** Which ways to a member work. */
@@ -83,6 +86,7 @@ export class Evidence {
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
   readonly work: SeenWork | undefined;
+  readonly balancers: readonly AgentFinding[];
   /** All trials of this moment, of the member and of its companions. */
   readonly trials: readonly Trial[];
   /** Companions that are silent, as opposed to those that answer, refuse or hang. */
@@ -95,6 +99,7 @@ export class Evidence {
     this.answerMs = given.answerMs ?? 0;
     this.check = given.checks?.[0];
     this.work = given.work;
+    this.balancers = given.balancers ?? [];
     this.subject = subject;
     this.asker = asker;
     this.own = testimonies.get(asker) as Testimony;

@@ -29,6 +29,8 @@ import { workText } from "../views/work_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
+import { troubleOf } from "../plugins/findings.ts";
+import { ToldFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
 import { Inquiry, type Trial } from "./evidence.ts";
 import { reportOf } from "./report.ts";
@@ -102,7 +104,7 @@ async function observeAll(
     keysOf(node, isEncrypted),
     triedFiles(settings),
     loopDelay(),
-    askMembers(node, all),
+    askMembers(node, name, all),
     Promise.race([
       answers.runChecks?.({ name: "" }, asker),
       pause(CHECKS_MS_MAX),
@@ -210,14 +212,16 @@ function triedOf(members: readonly Member[], self: string): string[] {
  *
  * @param isWanted if not, nobody is asked
  */
-async function askMembers(driver: NodeDriver, isWanted: boolean) {
+async function askMembers(driver: NodeDriver, self: string, isWanted: boolean) {
   const inquiry = new Inquiry("", "", monotonicMs());
   const aheadMs = new Map<string, number>();
+  const findings = new ToldFindings(self);
   const askedMs = wallMs();
   if (isWanted) {
     await inquire(driver, inquiry, (from, payload) => {
       const toldMs = wallMsIn(payload);
       const isMember = driver.engine.member(from) !== undefined;
+      if (isMember) findings.add(from, payload);
       if (toldMs === undefined || !isMember) return;
       // It was read between the question and now.
       const nearestMs = Math.min(Math.max(toldMs, askedMs), wallMs());
@@ -226,6 +230,8 @@ async function askMembers(driver: NodeDriver, isWanted: boolean) {
   }
   return {
     aheadMs: comparedWithMost(aheadMs),
+    /** What is wrong with the plug-ins of other members. */
+    otherPlugins: findings.all,
     testimonies: inquiry.testimonies(monotonicMs()),
   };
 }
@@ -343,11 +349,20 @@ async function loopDelay(): Promise<number> {
 }
 
 function pluginsOf({ plugins }: RpcPluginsReport) {
-  return plugins.map(({ name, in_step, error, warnings = [] }) => ({
-    name,
-    ...(!in_step && { error: error?.text ?? "not yet in step" }),
-    ...(warnings[0] !== undefined && { warning: warnings[0] }),
-  }));
+  return plugins.map((status) => {
+    const { name, in_step, held, warnings = [] } = status;
+    const trouble = troubleOf(status);
+    const failure = trouble?.level === "fail" ? trouble.text : undefined;
+    const error = in_step || held?.by === "cold"
+      ? failure
+      : status.error?.text ?? failure ?? "not yet in step";
+    const warning = trouble?.level === "warn" ? trouble.text : warnings[0];
+    return {
+      name,
+      ...(error !== undefined && { error }),
+      ...(warning !== undefined && { warning }),
+    };
+  });
 }
 
 /** What was lost in the last minute, and the usual cause, as the end of a sentence. */

@@ -1,10 +1,15 @@
 /** The answer to `serf why`, as one JSON document for all who show it. */
 
 import { factName } from "../../facts/kinds.ts";
+import { type AgentFinding, findingsText } from "./balancers.ts";
 import type { Case } from "./evidence.ts";
 import { explain } from "./theories.ts";
 import { type Cause, DEEDS, FACT_WORDS, WORDS } from "./words.ts";
-import { type WorkReport, workReport } from "../views/work_text.ts";
+import {
+  type SeenWork,
+  type WorkReport,
+  workReport,
+} from "../views/work_text.ts";
 
 /** One line of the history: what one or several members noted at about one time. */
 export interface WhyLine {
@@ -14,6 +19,15 @@ export interface WhyLine {
   readonly fact: string;
   readonly witnesses: readonly string[];
   readonly count: number;
+  readonly text: string;
+}
+
+/** The verdict of a load balancer's own checks. */
+export interface WhyBalancer {
+  /** The member that has the plug-in, and the name of the plug-in. */
+  readonly agent: string;
+  readonly plugin: string;
+  readonly up: boolean;
   readonly text: string;
 }
 
@@ -33,6 +47,8 @@ export interface WhyReport {
   readonly timeline: readonly WhyLine[];
   /** Whether it gets work; missing if the agent does not know the member. */
   readonly work?: WorkReport;
+  /** What load balancers that should send it traffic say of it; missing if none can tell. */
+  readonly balancers?: readonly WhyBalancer[];
 }
 
 /** Equal notes that follow each other within this time are one line, ms. */
@@ -40,7 +56,7 @@ const SAME_MS = 15_000;
 const LINES_MAX = 100;
 
 export function reportOf(given: Case): WhyReport {
-  const { subject, testimonies, work } = given;
+  const { subject, testimonies, work, balancers = [] } = given;
   const verdict = explain(given);
   const { says, advice } = WORDS[verdict.cause];
   return {
@@ -52,8 +68,38 @@ export function reportOf(given: Case): WhyReport {
     blamed: verdict.blamed,
     witnesses: [...testimonies.keys()].sort(),
     timeline: timelineOf(given),
-    ...(work && { work: workReport(work, verdict.cause) }),
+    ...(work && { work: realWork(work, given, verdict.cause) }),
+    ...(balancers.length > 0 && {
+      balancers: balancers.map(({ agent, plugin, level, text }) => (
+        { agent, plugin, up: level === "ok", text }
+      )),
+    }),
   };
+}
+
+/** What the lists say of a member, corrected by what the balancers do. */
+function realWork(
+  work: SeenWork,
+  { asker, balancers = [] }: Case,
+  cause: Cause,
+): WorkReport {
+  const isDown = ({ level }: AgentFinding) => level === "fail";
+  const isDownIn = (list: string) =>
+    balancers.some((each) =>
+      each.agent === asker && each.plugin === list && isDown(each)
+    );
+  const getsNone = balancers.length > 0 && balancers.every(isDown) &&
+    work.lists.every(isDownIn);
+  const report = workReport(
+    getsNone ? { ...work, getsWork: false, held: undefined } : work,
+    cause,
+  );
+  const unsaid = balancers.filter((each) =>
+    cause !== "balancerDown" || !isDown(each)
+  );
+  const text = [report.text, findingsText(unsaid)].filter((each) => each !== "")
+    .join(". ");
+  return { ...report, text };
 }
 
 interface Draft {

@@ -15,6 +15,7 @@
  */
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
+import { findingsText } from "./balancers.ts";
 import { type Case, Evidence, LATE_MS, type Trial } from "./evidence.ts";
 import type { Cause, Verdict } from "./words.ts";
 import { explainWork, type WorkCause } from "../views/work_text.ts";
@@ -55,7 +56,8 @@ const BACKGROUND: readonly Cause[] = [
   "keysChanged",
 ];
 /** Trouble with the work of a member, which matters less than a way that is closed. */
-const WORK: readonly WorkCause[] = [
+const WORK: readonly Cause[] = [
+  "balancerDown",
   "drained",
   "held",
   "checkFails",
@@ -214,6 +216,17 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   checkFails: work("checkFails"),
   checkWarns: work("checkWarns"),
   flaps: work("flaps"),
+  balancerDown: {
+    // These say that it gets work. The others explain why it gets none.
+    beats: ["held", "checkWarns", "slow", ...BACKGROUND],
+    holds({ answers, balancers, check }) {
+      const down = balancers.filter(({ level }) => level === "fail");
+      if (!answers || down.length === 0) return undefined;
+      const isFailing = check?.isCritical && check.heldUntil === undefined;
+      const also = isFailing ? `; its check ${check.name} fails too` : "";
+      return { isCertain: true, detail: findingsText(down) + also };
+    },
+  },
 
   // --- It is well, and something has happened to it -------------------------------
 

@@ -60,6 +60,7 @@ export type Cause =
   | "tcpFiltered"
   // It runs, but gets no work.
   | WorkCause
+  | "balancerDown"
   // It runs, and something happened to it.
   | "restarted"
   | "restartedBlank"
@@ -207,6 +208,11 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) => `${who} still gets work, although ${detail}`,
     advice:
       "Repair the service, or what all of them need, such as a database. When the hold ends, they get no work.",
+  },
+  balancerDown: {
+    says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
+    advice:
+      "Try the service from the machine of the balancer. Look at firewalls, the tag port, and the address that the service listens on.",
   },
   // It runs, and something happened to it.
   restarted: {

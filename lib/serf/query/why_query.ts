@@ -6,6 +6,10 @@
  * member, which earlier releases neither send nor read:
  *
  *     [1, 1, 3, ..., {"wallMs": 1798040000000}]
+ *
+ * That item may also have `notes`, a list of what the agent around the engine knows of the
+ * subject, such as the verdict of its load balancer. They are not a query of their own, because
+ * agents that do not know a query would run their users' handlers for it.
  */
 
 import {
@@ -19,8 +23,8 @@ import type { SerfCore } from "../core.ts";
 import type { Answers } from "./answer.ts";
 import type { InternalHandler } from "./member_queries.ts";
 
-/** Digits of a time until the year 2286. */
-const CLOCK_BYTES = `,{"wallMs":${"0".repeat(13)}}`.length;
+/** Most bytes of notes. The rest of an answer is for the testimony. */
+const NOTES_BYTES_MAX = 400;
 /** What a relay message adds to an answer, without the name of the asker. */
 const RELAY_BYTES = 128;
 
@@ -54,21 +58,41 @@ export function testimonyOf(
   );
 }
 
-/** Adds the wall clock to the JSON of a testimony. */
-function withClock(testimony: Uint8Array, wallMs: number): Uint8Array {
-  const clock = JSON.stringify({ wallMs: Math.round(wallMs) });
-  return utf8Bytes(`${utf8Text(testimony).slice(0, -1)},${clock}]`);
+/** The last item of an answer as JSON, after a comma; empty if there is nothing to add. */
+function lastItemOf(
+  wallMs: number | undefined,
+  notes: readonly unknown[],
+): string {
+  const fitting = [...notes];
+  while (utf8Bytes(JSON.stringify(fitting)).length > NOTES_BYTES_MAX) {
+    fitting.pop();
+  }
+  const item = JSON.stringify({
+    ...(wallMs !== undefined && { wallMs: Math.round(wallMs) }),
+    ...(fitting.length > 0 && { notes: fitting }),
+  });
+  return item === "{}" ? "" : `,${item}`;
+}
+
+function lastItemIn(answer: Uint8Array): Readonly<Record<string, unknown>> {
+  try {
+    const value: unknown = JSON.parse(utf8Text(answer));
+    return Array.isArray(value) ? value.at(-1) ?? {} : {};
+  } catch {
+    return {};
+  }
 }
 
 /** The wall clock in an answer, which may be anything; `undefined` if it is not told. */
 export function wallMsIn(answer: Uint8Array): number | undefined {
-  try {
-    const value: unknown = JSON.parse(utf8Text(answer));
-    const { wallMs } = Array.isArray(value) ? value.at(-1) ?? {} : {};
-    return Number.isSafeInteger(wallMs) ? wallMs : undefined;
-  } catch {
-    return undefined;
-  }
+  const { wallMs } = lastItemIn(answer);
+  return Number.isSafeInteger(wallMs) ? wallMs as number : undefined;
+}
+
+/** The notes in an answer. Both may be anything. */
+export function notesIn(answer: Uint8Array): readonly unknown[] {
+  const { notes } = lastItemIn(answer);
+  return Array.isArray(notes) ? notes : [];
 }
 
 /** Makes the handler that answers, unless facts are switched off. */
@@ -81,15 +105,20 @@ export function whyHandler(core: SerfCore, answers: Answers): InternalHandler {
     const name = utf8Text(query.payload) || self;
     const asker = name === self ? query.sourceNode : "";
     const testimony = testimonyOf(swim, name, core.nowMs, asker);
-    // The copies that other members carry are longer.
-    const wrapBytes = RELAY_BYTES + utf8Bytes(query.sourceNode).length +
-      CLOCK_BYTES;
-    const payload = encodeTestimony(
-      testimony,
-      ({ length }) => answers.fits(query, new Uint8Array(length + wrapBytes)),
-    );
-    if (payload === undefined) return;
-    const told = wallMs === undefined ? payload : withClock(payload, wallMs());
-    answers.respondInternally(query, told, "why");
+    const answerWith = (notes: readonly unknown[]): Uint8Array | undefined => {
+      const lastItem = lastItemOf(wallMs?.(), notes);
+      // The copies that other members carry are longer.
+      const wrapBytes = RELAY_BYTES +
+        utf8Bytes(query.sourceNode + lastItem).length;
+      const payload = encodeTestimony(
+        testimony,
+        ({ length }) => answers.fits(query, new Uint8Array(length + wrapBytes)),
+      );
+      return payload &&
+        utf8Bytes(`${utf8Text(payload).slice(0, -1)}${lastItem}]`);
+    };
+    const notes = core.whyNotes?.(utf8Text(query.payload)) ?? [];
+    const told = answerWith(notes) ?? answerWith([]);
+    if (told !== undefined) answers.respondInternally(query, told, "why");
   };
 }

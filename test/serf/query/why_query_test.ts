@@ -6,7 +6,11 @@ import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import type { SerfCore } from "../../../lib/serf/core.ts";
 import type { QueryEvent } from "../../../lib/serf/event.ts";
 import type { Answers } from "../../../lib/serf/query/answer.ts";
-import { wallMsIn, whyHandler } from "../../../lib/serf/query/why_query.ts";
+import {
+  notesIn,
+  wallMsIn,
+  whyHandler,
+} from "../../../lib/serf/query/why_query.ts";
 
 const QUERY = {
   payload: utf8Bytes("web"),
@@ -17,6 +21,7 @@ function answersTo(
   facts: FactRing | undefined,
   queries: number,
   wallMs?: () => number,
+  whyNotes?: (subject: string) => readonly unknown[],
 ): Uint8Array[] {
   const sent: Uint8Array[] = [];
   const answers = {
@@ -30,7 +35,12 @@ function answersTo(
     members: () => [],
     liveCount: 1,
   };
-  const core = { swim, seeds: { wallMs }, nowMs: 0 } as unknown as SerfCore;
+  const core = {
+    swim,
+    seeds: { wallMs },
+    nowMs: 0,
+    whyNotes,
+  } as unknown as SerfCore;
   const handle = whyHandler(core, answers);
   for (let i = 0; i < queries; i++) handle(QUERY);
   return sent;
@@ -60,5 +70,23 @@ Deno.test("an answer has the wall clock, which earlier releases pass over", () =
   assert.deepEqual(decodeTestimony(answer), decodeTestimony(earlier));
   for (const strange of ["", "{}", "[]", "[null]", '[{"wallMs":"x"}]']) {
     assert.equal(wallMsIn(utf8Bytes(strange)), undefined);
+  }
+});
+
+Deno.test("an answer has as many notes as fit beside the testimony", () => {
+  const facts = new FactRing(100);
+  for (let i = 0; i < 100; i++) {
+    facts.add(FactKind.accused, 0, "web", `accuser-${i}`, i);
+  }
+  const notesOn = (
+    subject: string,
+  ) => [subject, "é".repeat(150), "x".repeat(150)];
+  const [answer = EMPTY_BYTES] = answersTo(facts, 1, () => 1, notesOn);
+  assert.deepEqual(notesIn(answer), notesOn("web").slice(0, 2));
+  assert.ok(answer.length < 1_000 - 128);
+  assert.ok((decodeTestimony(answer)?.facts.length ?? 0) > 5);
+  assert.equal(wallMsIn(answer), 1);
+  for (const strange of ["", "[null]", "[1]", '[{"notes":"x"}]']) {
+    assert.deepEqual(notesIn(utf8Bytes(strange)), []);
   }
 });

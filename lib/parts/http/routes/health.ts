@@ -71,7 +71,9 @@ export function addHealth(app: App): void {
     about: "Check whether this agent knows the cluster and takes part in it",
     query: {
       plugins: optional(
-        text("Names of plug-ins that must be in step, with commas between"),
+        text(
+          "Names of plug-ins that must be in step and not have all servers down, with commas between",
+        ),
       ),
     },
     answer: REPORT,
@@ -160,12 +162,19 @@ export function readyChecks(
   ];
 }
 
-/** Whether a plug-in is in step. The reason may name members and files: see `/v1/plugins`. */
+/**
+ * Whether a plug-in is in step, and its program can serve. Some servers may be down, since every
+ * balancer would fail together otherwise. The reason may name members and files: see `/v1/plugins`.
+ */
 function pluginCheck(
   name: string,
-  plugins: readonly Pick<RpcPlugin, "name" | "in_step">[],
+  plugins: readonly Pick<RpcPlugin, "name" | "in_step" | "servers">[],
 ): Check {
   const plugin = plugins.find((each) => each.name === name);
+  const { up = 0, down = [] } = plugin?.servers ?? {};
+  if (up === 0 && down.length > 0) {
+    return check(`plugin ${name}`, false, "All its servers are down");
+  }
   const text = plugin === undefined
     ? "Is not configured"
     : `Is ${plugin.in_step ? "" : "not "}in step`;

@@ -22,6 +22,18 @@ const PLUGIN = object({
   verified: optional(flag(
     "Whether the other program itself has said so; false if it cannot be asked",
   )),
+  servers: optional(object({
+    up: integer(
+      "How many servers the other program sends traffic to, by its own account",
+    ),
+    down: list(
+      object({
+        member: text("Its name"),
+        text: text("The verdict of the other program, with its reason"),
+      }),
+      "Members that should get traffic, but fail the checks of the other program",
+    ),
+  })),
   warnings: optional(list(
     text("Such as a member without a port"),
     "What people should know although it is in step",

@@ -38,6 +38,15 @@ const REPORT = object({
     ),
     text: text("What the verdict does not say of that"),
   })),
+  balancers: optional(list(
+    object({
+      agent: text("The member that has the plug-in"),
+      plugin: text("The name of the plug-in"),
+      up: flag("Whether the balancer sends it traffic"),
+      text: text("The same in a sentence, with the reason"),
+    }),
+    "What load balancers that should send it traffic have found by their own checks",
+  )),
   timeline: list(
     object({
       ago_ms: integer("When it began, ms ago"),

@@ -16,7 +16,8 @@
  * had left. So no request is lost. When the first one is gone, the member gets its name
  * back in the same way, because rules of people may name it.
  *
- * `haproxy_config.ts` reads the rest of the file, `haproxy_process.ts` speaks with HAProxy.
+ * `haproxy_config.ts` reads the rest of the file, `haproxy_process.ts` speaks with HAProxy, and
+ * `haproxy_health.ts` reports what HAProxy's own checks have found.
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
@@ -55,6 +56,7 @@ import {
   slotsOf,
   wordsOf,
 } from "./haproxy_config.ts";
+import { askForHealth } from "./haproxy_health.ts";
 import { fileFindings, processFindings } from "./haproxy_inspect.ts";
 import {
   askForBackend,
@@ -143,7 +145,9 @@ class Haproxy implements Plugin {
   warnings: readonly string[] = [];
   /** What the file should have in our block. */
   #wanted: readonly HaproxyServer[] = [];
-  /** The same as lines, with remarks; absent before the first `render`. */
+  /** The names of the members that should get traffic, by the names of their servers. */
+  #expected: ReadonlyMap<string, string> = new Map();
+  /** The wanted servers as lines, with remarks; absent before the first `render`. */
   #lines: readonly string[] | undefined;
   /** The file, and what it has outside of our block. */
   #text: string | undefined;
@@ -197,6 +201,10 @@ class Haproxy implements Plugin {
       const weight = server === undefined ? 1 : weightOf(server);
       return haproxyServer(name, server, { args, words, weight });
     };
+    const slots = count === 0
+      ? servers
+      // The file may be behind.
+      : slotsOf(servers, count, this.#lines ?? block.lines);
     if (count === 0) {
       const inFile = fixedWordsIn(block.lines);
       this.#wanted = servers.map((server) => {
@@ -204,8 +212,6 @@ class Haproxy implements Plugin {
         return { ...made, name: this.#nameFor(made, inFile) };
       });
     } else {
-      // The file may be behind.
-      const slots = slotsOf(servers, count, this.#lines ?? block.lines);
       this.#wanted = slots.map((server, i) => ({
         ...serverOf(`slot${i + 1}`, server),
         ...(server && { owner: server.name }),
@@ -217,6 +223,10 @@ class Haproxy implements Plugin {
           ),
       );
     }
+    this.#expected = new Map(this.#wanted.flatMap(({ name, mode }, i) => {
+      const member = slots[i]?.member.name;
+      return mode === "ready" && member !== undefined ? [[name, member]] : [];
+    }));
     this.warnings = [
       ...(members.length > 0 && servers.length === 0
         ? [`${this.part} has no servers, so its clients get errors`]
@@ -340,9 +350,14 @@ class Haproxy implements Plugin {
   async verify(): Promise<Verdict> {
     const { found, running } = await this.#look();
     await this.#takeLeave(running);
-    if (found.length === 0) return { is: "same" };
+    const servers = await askForHealth(this.#options, this.#expected, running);
+    if (found.length === 0) return { is: "same", servers };
     const texts = found.map(({ server, text }) => `${server} ${text}`);
-    return { is: "different", text: `In HAProxy, ${shown(texts).join("; ")}` };
+    return {
+      is: "different",
+      text: `In HAProxy, ${shown(texts).join("; ")}`,
+      servers,
+    };
   }
 
   /** Compares the running HAProxy with what the file should have. */

@@ -38,6 +38,12 @@ const WORDS_ABOUT_NAMES = new Set([
   "resolve-prefer",
 ]);
 
+/**
+ * The administrative flags for maintenance and drain. 0x04, "disabled in the file", is not
+ * among them: it stays set when the server is enabled.
+ */
+const OUT_OF_SERVICE = 0x01 | 0x02 | 0x08 | 0x10 | 0x20;
+
 export type Mode = "ready" | "drain" | "maint";
 
 /** A server as HAProxy should have it, in its file and in its memory. */
@@ -66,6 +72,8 @@ export interface RunningServer {
   readonly connections: number;
   /** Whether it uses connections more than once. */
   readonly reuses: boolean;
+  /** Whether HAProxy sends it new clients, by its own checks and by what it was told. */
+  readonly isUp: boolean;
 }
 
 type CheckState = "none" | "off" | "on";
@@ -285,12 +293,20 @@ export function readRunningServers(output: string): Map<string, RunningServer> {
       agentCheck: checkStateOf(Number(row.get("srv_agent_state"))),
       connections: Number(connections.get(name)?.get("used_cur") ?? 0),
       reuses: connections.get(name)?.get("purge_delay") !== "0",
+      isUp: isUp(row),
     }];
   }));
 }
 
+/** The operational states 1 and 2 are "warming up" and "running"; 0 and 3 get no new clients. */
+function isUp(row: Row): boolean {
+  return ["1", "2"].includes(row.get("srv_op_state") ?? "") &&
+    (Number(row.get("srv_admin_state")) & OUT_OF_SERVICE) === 0 &&
+    Number(row.get("srv_uweight")) > 0;
+}
+
 /** The cells of a row by the names of their columns. */
-type Row = ReadonlyMap<string, string>;
+export type Row = ReadonlyMap<string, string>;
 
 /** Rows under a heading. @param first the first word of the heading */
 function readTable(
@@ -304,8 +320,16 @@ function readTable(
   const columns = names.split(separator);
   const end = rows.findIndex((row) => row === "" || row.startsWith("#"));
   return rows.slice(0, end === -1 ? rows.length : end).map((row) =>
-    new Map(row.split(separator).map((cell, i) => [columns[i] ?? "", cell]))
+    new Map(cellsOf(row, separator).map((cell, i) => [columns[i] ?? "", cell]))
   );
+}
+
+/** The statistics put a cell in quotes if it has a comma or a quote, which they double. */
+function cellsOf(row: string, separator: string): string[] {
+  if (separator !== "," || !row.includes('"')) return row.split(separator);
+  return `${row},`.matchAll(/(?:"((?:[^"]|"")*)"|([^,]*)),/gy)
+    .map(([, quoted, plain = ""]) => quoted?.replaceAll('""', '"') ?? plain)
+    .toArray();
 }
 
 /** What only the statistics tell, by the name of the server. */

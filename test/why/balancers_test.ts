@@ -1,0 +1,104 @@
+/** What `serf why` says when load balancers have a verdict of their own. */
+
+import assert from "node:assert/strict";
+import type { Testimony } from "../../lib/facts/testimony.ts";
+import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import {
+  type AgentFinding,
+  ToldFindings,
+} from "../../lib/parts/why/balancers.ts";
+import type { Case } from "../../lib/parts/why/evidence.ts";
+import { reportOf, type WhyReport } from "../../lib/parts/why/report.ts";
+
+const ALIVE: Testimony = {
+  state: "alive",
+  live: 2,
+  known: 2,
+  facts: [],
+  tallies: [],
+  lost: [],
+  back: [],
+};
+const DOWN: AgentFinding = {
+  agent: "lb",
+  plugin: "web",
+  level: "fail",
+  text: "HAProxy has x DOWN",
+};
+const UP: AgentFinding = {
+  agent: "lb2",
+  plugin: "web",
+  level: "ok",
+  text: "HAProxy has x UP",
+};
+
+function reportWith(more: Partial<Case>): WhyReport {
+  return reportOf({
+    subject: "x",
+    asker: "lb",
+    testimonies: new Map([["lb", ALIVE], ["x", ALIVE]]),
+    trials: new Map([["x", { shortMs: 1, longMs: 1, stream: "answered" }]]),
+    work: { getsWork: true, lists: ["web"] },
+    ...more,
+  });
+}
+
+Deno.test("a member that a balancer has down is not well", () => {
+  const { cause, verdict, work } = reportWith({ balancers: [DOWN] });
+  assert.equal(cause, "balancerDown");
+  assert.equal(
+    verdict,
+    "The agent of x answers, but HAProxy has x DOWN (plug-in web at lb)",
+  );
+  assert.equal(work?.gets_work, false);
+  assert.equal(reportWith({ balancers: [UP] }).cause, "healthy");
+});
+
+Deno.test("it still gets work if another program has it", () => {
+  const { cause, work } = reportWith({ balancers: [DOWN, UP] });
+  assert.deepEqual([cause, work?.gets_work], ["balancerDown", true]);
+  assert.match(work?.text ?? "", /HAProxy has x UP \(plug-in web at lb2\)$/);
+  const both = { getsWork: true, lists: ["web", "nginx"] };
+  assert.equal(
+    reportWith({ balancers: [DOWN], work: both }).work?.gets_work,
+    true,
+  );
+});
+
+Deno.test("a held list gives no work to a server that is down", () => {
+  const { verdict, work } = reportWith({
+    balancers: [DOWN],
+    checks: [{ name: "http", isCritical: true, output: "", since: "" }],
+    work: {
+      getsWork: true,
+      obstacle: "check",
+      held: "all failed",
+      lists: ["web"],
+    },
+  });
+  assert.match(verdict, /DOWN .*; its check http fails too$/);
+  assert.doesNotMatch(`${verdict} ${work?.text}`, /still gets work/);
+});
+
+Deno.test("a crash explains more than the verdict of a balancer", () => {
+  const { cause, work } = reportWith({
+    balancers: [DOWN],
+    trials: new Map([["x", {
+      shortMs: undefined,
+      longMs: undefined,
+      stream: "refused",
+    }]]),
+  });
+  assert.equal(cause, "crashed");
+  assert.match(work?.text ?? "", /HAProxy has x DOWN/);
+});
+
+Deno.test("ToldFindings takes only findings, and only those of others", () => {
+  const { agent: _, ...note } = DOWN;
+  const notes = [null, { ...note, level: "odd" }, { ...note, agent: "forged" }];
+  const told = new ToldFindings("self");
+  for (const from of ["self", "lb"]) {
+    told.add(from, utf8Bytes(JSON.stringify([1, { notes }])));
+  }
+  assert.deepEqual(told.all, [DOWN]);
+});
