@@ -18,8 +18,8 @@ import {
   awaitUse,
   isFine,
   planWaves,
+  type PushedUse,
   readVersion,
-  takers,
   triers,
 } from "../../lib/operator/pushed_files.ts";
 import { ClientCluster } from "../../lib/operator/rollout_cluster.ts";
@@ -39,7 +39,7 @@ import type { AgentCall } from "../command.ts";
 import { copiesText, SENDING } from "../large_payload.ts";
 import { countsText, steer } from "../rollout_output.ts";
 import type { PushCall } from "./push_flags.ts";
-import { nodesJson, nodesText } from "./status.ts";
+import { awayText, nodesJson, nodesText } from "./status.ts";
 
 /** Longest time until members notice that a push has stopped, ms. */
 const RETURN_MS = 20_000;
@@ -67,7 +67,10 @@ export async function pushFile(
   }
   const push = async () => {
     const timeoutMs = wait ? timeout : undefined;
-    const end = await pushToAll(call, client, name, content, timeoutMs);
+    const end = await pushToAll(call, client, name, content, {
+      timeoutMs,
+      displace: displaceOf(call),
+    });
     const code = call.print(end);
     return end.isFine ? code : 1;
   };
@@ -101,28 +104,39 @@ export async function pushTried(
       "Run 'serf config push' again, with the file",
     );
   }
-  return await pushToAll(call, client, name, content, timeoutMs);
+  return await pushToAll(call, client, name, content, {
+    timeoutMs,
+    displace: [],
+  });
 }
 
-/**
- * @param timeoutMs how long to wait for the members; `undefined` for not at all
- * @throws {Error} with the text for the user if it was not pushed
- */
+function displaceOf({ values }: PushCall): readonly string[] {
+  return values.displace.split(",").filter((name) => name !== "");
+}
+
+interface PushOptions {
+  /** How long to wait for the members; `undefined` for not at all. */
+  readonly timeoutMs: number | undefined;
+  /** Configs that the members may forget to make room. */
+  readonly displace: readonly string[];
+}
+
+/** @throws {Error} with the text for the user if it was not pushed */
 async function pushToAll(
   call: AgentCall,
   client: RpcClient,
   name: string,
   content: Uint8Array,
-  timeoutMs: number | undefined,
+  { timeoutMs, displace }: PushOptions,
 ): Promise<PushEnd> {
   const copies = await call.countDown(
     SENDING,
-    () => client.pushConfig(name, content),
+    () => client.pushConfig(name, content, { displace }),
   );
   call.tell(`Config '${name}' pushed. ${copiesText(copies)}\n`);
   const json = { name, size: content.length, copies };
   if (timeoutMs === undefined) return { text: "", json, isFine: true };
-  let use: Awaited<ReturnType<typeof awaitUse>>;
+  let use: PushedUse;
   try {
     use = await call.countDown(
       { what: "Waiting for the members", limitMs: timeoutMs },
@@ -135,13 +149,9 @@ async function pushToAll(
     call.terminal.err(`${text}\n`);
     return { text: "", json, isFine: true };
   }
-  const { nodes, successor } = use;
-  const away = takers(await client.members({ status: "failed" }));
+  const { nodes, away, successor } = use;
   return {
-    text: nodesText(nodes) +
-      (away.length === 0
-        ? ""
-        : `Away now, and get it when they are back: ${shortList(away)}\n`) +
+    text: nodesText(nodes) + awayText(away) +
       (successor
         ? `Somebody else has pushed ${successor.slice(0, 12)} since\n`
         : ""),
@@ -175,7 +185,7 @@ async function pushInWaves(
   const waves = { batch: batch || "1/1", canary, settleMs, timeoutMs };
   const plan = await call.countDown(
     SENDING,
-    () => planWaves(client, name, content, waves),
+    () => planWaves(client, name, content, waves, displaceOf(call)),
   );
   let code = 1;
   const { steering: { rollout }, error } = await steer(

@@ -20,6 +20,9 @@ export const PUSH_FLAGS = {
     How long the members may take to use it.`,
     60_000,
   ),
+  "displace": textFlag(`displace=NAMES
+    Configs that all members may forget if there is no room,
+    separated by commas. A push that needs this names them.`),
   "wait": booleanFlag(
     "Wait until the members use it. -wait=false does not.",
     true,

@@ -2,8 +2,10 @@
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
-import { oneLine } from "../../lib/kit/visible.ts";
+import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
+  awayTakers,
+  isAlive,
   isFine,
   type NodeStatus,
   type PushedOverview,
@@ -26,7 +28,8 @@ export async function showStatus(
   }
   const [wanted] = call.positionals;
   const names = wanted === undefined ? [...known.keys()].sort() : [wanted];
-  const members = await client.members({ status: "alive" });
+  const all = await client.members();
+  const [members, away] = [all.filter(isAlive), awayTakers(all)];
   const statusFor = async (name: string) =>
     statusOf(name, members, await versionsAt(client, name, takers(members)));
   const configs = await call.askMembers(
@@ -36,7 +39,7 @@ export async function showStatus(
   const code = call.print({
     text: configs.length === 0
       ? "No config has been pushed\n"
-      : configs.map(statusText).join("\n"),
+      : configs.map(statusText).join("\n") + awayText(away),
     json: {
       configs: configs.map(({ name, newest, nodes }) => ({
         name,
@@ -44,6 +47,7 @@ export async function showStatus(
         pushed: newest === undefined ? null : timeText(newest.pushedMs),
         nodes: nodesJson(nodes),
       })),
+      away,
     },
   });
   return configs.every(({ nodes }) => nodes.every(isFine)) ? code : 1;
@@ -84,6 +88,12 @@ export function nodesText(nodes: readonly NodeStatus[]): string {
   return nodes.map((each) =>
     `  ${cellText(each.node).padEnd(width)}  ${nodeText(each)}\n`
   ).join("");
+}
+
+export function awayText(away: readonly string[]): string {
+  return away.length === 0
+    ? ""
+    : `Away now, and get it when they are back: ${shortList(away)}\n`;
 }
 
 function nodeText(

@@ -279,7 +279,11 @@ checkCalls(RpcClient, {
     }),
   },
   largeEvent: { ...is.COMMON_CALLS.userEvent, payload: is.payload },
-  pushConfig: { name: is.text, content: is.payload },
+  pushConfig: {
+    name: is.text,
+    content: is.payload,
+    options: is.maybe({ displace: is.list(is.text) }),
+  },
   keyHabits: { record: is.optional(is.text) },
 });
 

@@ -534,9 +534,15 @@ export class RpcClient {
    * join later. As `largeEvent` otherwise.
    *
    * @param name 1 to 64 letters, digits, `_`, `-` and `.`
+   * @param options `displace`: configs that the members may forget to make room. A push
+   * for which they would forget another one is refused, and the error names it
    */
-  async pushConfig(name: string, content: Payload): Promise<number> {
-    const event = { name, coalesce: false, isConfig: true };
+  async pushConfig(
+    name: string,
+    content: Payload,
+    { displace = [] }: { readonly displace?: readonly string[] } = {},
+  ): Promise<number> {
+    const event = { name, coalesce: false, isConfig: true, displace };
     return await this.#sendParts(event, content);
   }
 
@@ -568,7 +574,7 @@ export class RpcClient {
   }
 
   async #sendParts(
-    event: Pick<RpcEventPart, "name" | "isConfig" | "coalesce">,
+    event: Pick<RpcEventPart, "name" | "isConfig" | "coalesce" | "displace">,
     payload: Payload,
   ): Promise<number> {
     // Loaded here, because few clients send files.

@@ -52,6 +52,18 @@ export function takers(members: readonly RpcMember[]): readonly string[] {
     .map(({ name }) => name);
 }
 
+/**
+ * Names of the members that take files, but cannot be asked now. Those that have left count,
+ * because an agent also leaves when its service restarts.
+ */
+export function awayTakers(members: readonly RpcMember[]): readonly string[] {
+  return takers(members.filter((member) => !isAlive(member)));
+}
+
+export function isAlive({ status }: RpcMember): boolean {
+  return status === "alive";
+}
+
 export async function versionsAt(
   client: RpcClient,
   name: string,
@@ -88,9 +100,10 @@ export async function planWaves(
     RolloutPlan,
     "batch" | "canary" | "settleMs" | "timeoutMs"
   >,
+  displace: readonly string[],
 ): Promise<RolloutPlan> {
   const payload = await sendInParts(
-    { name, isConfig: true, coalesce: false },
+    { name, isConfig: true, coalesce: false, displace },
     content,
     (part) => client.call(keepConfig, part),
   );
@@ -112,7 +125,11 @@ export async function awaitReturn(
   let left = nodes;
   const late = await awaitNone(limitMs, async () => {
     const answers = await versionsAt(client, name, left);
-    left = left.filter((node) => answers.get(node)?.isTrial ?? true);
+    left = left.filter((node) => {
+      const { isTrial = true, hasPlugin = false } = answers.get(node) ?? {};
+      // With `hasPlugin`, a plug-in has not written the version before yet.
+      return isTrial || hasPlugin;
+    });
     return left.length === 0 ? undefined : left;
   });
   return late ?? [];
@@ -140,23 +157,29 @@ export function isFine({ state, isNewest }: NodeStatus): boolean {
   return state === "unable" || (isNewest && state !== "refused");
 }
 
-/**
- * Waits until the members use a file that was just pushed.
- *
- * @returns with `successor`, the digest of a version that somebody has pushed after ours
- */
+/** What has become of a push. Each member that takes files is in `nodes` or in `away`. */
+export interface PushedUse {
+  readonly nodes: readonly NodeStatus[];
+  readonly away: readonly string[];
+  /** The digest of a version that somebody has pushed after ours. */
+  readonly successor: string | undefined;
+}
+
+/** Waits until the members use a file that was just pushed. */
 export async function awaitUse(
   client: RpcClient,
   name: string,
   content: Uint8Array,
   timeoutMs: number,
-): Promise<{ nodes: readonly NodeStatus[]; successor?: string | undefined }> {
+): Promise<PushedUse> {
   const sha256 = await digestOf(content);
   // Absent if the agent does not tell it.
   const versions = await client.call(configVersions, { name }).catch(() => []);
   const ours = versions.find((each) => each.sha256 === sha256);
   const pushedMs = ours?.pushedMs ?? 0;
-  const members = await client.members({ status: "alive" });
+  // One list for both, or a member that returns meanwhile would be in neither.
+  const all = await client.members();
+  const members = all.filter(isAlive);
   const answers = new Map<string, PushedStatus>();
   const startMs = monotonicMs();
   let left = takers(members);
@@ -189,6 +212,7 @@ export async function awaitUse(
         ? { ...each, state: "refused", problem }
         : each
     ),
+    away: awayTakers(all),
     successor: successorOf()?.sha256,
   };
 }

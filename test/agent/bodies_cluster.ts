@@ -109,11 +109,13 @@ export async function hasStatus(
   });
 }
 
-/** Lets an agent write the config `app` to a file. */
+/** Lets an agent write the config `app` to a file for each entry. */
 export async function syncConfig(
   { agent }: TestAgent,
-  options: Omit<EntryJson, "use">,
+  ...options: readonly Omit<EntryJson, "use">[]
 ): Promise<void> {
-  const entry = rawEntry({ use: "config-sync", config: "app", ...options });
-  await agent.plugins.replace(await checkEntries([entry]));
+  const entries = options.map((each) =>
+    rawEntry({ use: "config-sync", config: "app", ...each })
+  );
+  await agent.plugins.replace(await checkEntries(entries));
 }

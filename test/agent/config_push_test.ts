@@ -3,7 +3,9 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { command } from "../../cmd/config.ts";
+import { command as leave } from "../../cmd/leave.ts";
 import { command as rollout } from "../../cmd/rollout.ts";
+import { PUSHED_FILES_MAX } from "../../lib/parts/pushed_files/limits.ts";
 import { SmallDisk } from "../faults/small_disk.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
@@ -77,7 +79,7 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
     /^Rollout \w+ of config:app at 3 members\nWave 1: b\n {2}b failed after \S+: sh: exit status 1: not b\nStopped, because the canary failed: .*\nNothing was pushed: all members have the version before\n$/,
   );
   assert.equal(fleet.loads("a"), "one\n");
-  assert.ok(fleet.loads("b").endsWith("not b\none\n"));
+  assert.match(fleet.loads("b"), /not b\n(one\n)+$/);
   // A later wave, after which the first member has to go back.
   const late = await fleet.push("not b\n", "-batch=1");
   assert.equal(late.code, 1);
@@ -240,6 +242,56 @@ Deno.test("a push does not claim what is not so any more", async () => {
   assert.match(a.stdout, /Somebody else has pushed \w{12} since\n$/);
 });
 
+Deno.test("a push waits for all plug-ins, displaces only what it may, and names who has left", async () => {
+  await using fleet = await Fleet.start("a", "b");
+  const [a, b] = [fleet.cluster.at(0).agent, fleet.cluster.at(1).agent];
+  // The second plug-in is slower, and refuses what the first one takes.
+  const check = ["sh", "-c", "sleep 0.3; ! grep bad $0", "{file}"];
+  await syncConfig(
+    fleet.cluster.at(1),
+    { name: "fast", file: fleet.fileOf("b") },
+    { name: "slow", file: fleet.fileOf("slow"), check },
+  );
+  assert.equal((await fleet.push("one\n")).code, 0);
+  const refused = await fleet.push("bad\n", "-canary=b");
+  assert.match(refused.stdout, /Nothing was pushed: all members have the/);
+  assert.ok(await hasContent(fleet.fileOf("b"), "one\n"));
+
+  // Only b knows that the table is full, as if a had just joined.
+  const [version] = b.pushedFiles?.versionsOf("app") ?? [];
+  assert.ok(version);
+  for (let n = 1; n < PUSHED_FILES_MAX; n++) {
+    const pushedMs = version.pushedMs + n;
+    await b.pushedFiles?.learn({ ...version, name: `c${n}`, pushedMs }, []);
+  }
+  const more = ["more", fleet.fileOf("b")];
+  const full = await fleet.config("push", ...more);
+  assert.equal(full.code, 1);
+  assert.match(full.stdout, /no room for 'more': .* add -displace=app\n$/);
+  assert.ok(b.pushedFiles?.digests().has("app"));
+  const forced = await fleet.config("push", "-displace=app", ...more);
+  assert.equal(forced.code, 0, forced.stdout);
+  await until(
+    "the plug-ins to miss their config",
+    () =>
+      b.plugins.report().every(({ in_step, error }) =>
+        !in_step && error?.text.includes("forgotten to make room for 'more'")
+      ),
+  );
+  assert.ok(await hasContent(fleet.fileOf("b"), "one\n"));
+
+  // A restart of the service is a leave.
+  await run(fleet.cluster.at(1), leave, []);
+  await until(
+    "the leave",
+    () => a.members().some(({ status }) => status === "left"),
+  );
+  const away =
+    /\n {2}a {2}has it\nAway now, and get it when they are back: b\n$/;
+  assert.match((await fleet.config("push", ...more)).stdout, away);
+  assert.match((await fleet.config("status", "more")).stdout, away);
+});
+
 Deno.test("serf config rollback returns to the version before, also after a restart", async () => {
   await using fleet = await Fleet.start("a", "b");
   for (const text of ["one\n", "two\n", "three\n"]) await fleet.push(text);
@@ -290,6 +342,15 @@ Deno.test("a token that may only push does so, and is told that the rest is unkn
   const tokensFile = folder.at("tokens");
   await using cluster = await Cluster.start(["a"], () => ({ tokensFile }));
   const args = ["-rpc-auth=secret", "app", tokensFile];
+  // It must not make the members forget what it could not replace.
+  const other = await run(
+    cluster.at(0),
+    command,
+    ["push", "-displace=db"],
+    ...args,
+  );
+  assert.equal(other.code, 1);
+  assert.match(other.stdout, /event:config:db/);
   assert.deepEqual(await run(cluster.at(0), command, ["push"], ...args), {
     code: 0,
     stdout: "Config 'app' pushed. No other member has it yet.\n",

@@ -11,6 +11,7 @@ import { until } from "../tools/until.ts";
 function bench(kept: readonly PushedVersion[] = []) {
   const refusals = new Map<string, string>();
   const tables: string[] = [];
+  const log: string[] = [];
   const there = new Set<string>();
   const here = new Set<string>();
   const store = {
@@ -37,9 +38,9 @@ function bench(kept: readonly PushedVersion[] = []) {
       });
     },
     tableOfAnother: () => Promise.resolve(undefined),
-    log: () => {},
+    log: (level, text) => log.push(`${level} ${text}`),
   });
-  return { keeper, there, here, refusals, tables };
+  return { keeper, there, here, refusals, tables, log };
 }
 
 function version(digit: string, pushedMs: number): PushedVersion {
@@ -100,6 +101,10 @@ Deno.test("a config that is gone from the disk is fetched again", async () => {
   here.clear();
   assert.equal(await keeper.read("app"), undefined);
   assert.equal(keeper.statusOf("app").state, "fetching");
+  assert.equal(
+    keeper.absenceText("app"),
+    "Waits for another member to send 'app'",
+  );
   assert.equal(await keeper.learn(only, ["a"]), "here");
   assert.equal(calls, 1);
   assert.notEqual(await keeper.read("app"), undefined);
@@ -126,3 +131,88 @@ Deno.test("no push can be the last one", async () => {
   assert.equal(await keeper.learn(last, ["a"]), "older");
   assert.equal(await keeper.learn(next, ["a"]), "here");
 });
+
+Deno.test("a version is in use when all plug-ins say so, and refused when one does", async () => {
+  const { keeper, there } = bench();
+  const [good, bad] = [version("1", 1), version("2", 2)];
+  there.add(good.sha256).add(bad.sha256);
+  let calls = 0;
+  const slow = keeper.subscribe("app", () => calls++);
+  const fast = keeper.subscribe("app", () => {});
+  const state = () => keeper.statusOf("app").state;
+  await keeper.learn(good, ["a"]);
+  fast.report(good.sha256);
+  assert.deepEqual([state(), keeper.statusOf("app").hasPlugin], ["kept", true]);
+  slow.report(good.sha256);
+  assert.equal(state(), "used");
+
+  const trial = keeper.tryOut(bad, ["a"], new AbortController().signal);
+  await until("the trial", () => calls === 2);
+  fast.report(bad.sha256);
+  assert.equal(state(), "kept");
+  slow.report(bad.sha256, "no");
+  // Each plug-in reports again after each of its cycles.
+  fast.report(bad.sha256);
+  assert.equal(state(), "refused");
+  assert.equal(await trial, "no");
+  // A plug-in that was removed has no say.
+  slow.close();
+  assert.equal(state(), "used");
+});
+
+Deno.test("a config that is absent is explained, with the names that are known", async () => {
+  const { keeper, there } = bench();
+  const waits = "Waits for a first version of 'ap'";
+  assert.equal(keeper.absenceText("ap"), `${waits}; no config is known here`);
+  there.add(version("1", 1).sha256);
+  await keeper.learn(version("1", 1), ["a"]);
+  assert.equal(keeper.absenceText("ap"), `${waits}; known are: app`);
+});
+
+for (
+  const [limit, count, size] of [["names", 64, 1], [
+    "bytes",
+    3,
+    2 ** 24,
+  ]] as const
+) {
+  Deno.test(`no config is displaced in silence by the limit of ${limit}`, async () => {
+    const { keeper, there, log } = bench();
+    const app = version("1", 1);
+    there.add(app.sha256);
+    const other = (n: number) => ({
+      ...app,
+      name: `c${n}`,
+      size,
+      pushedMs: 1 + n,
+    });
+    const fitting = [
+      app,
+      ...Array.from({ length: count - 1 }, (_, n) => other(n + 1)),
+    ];
+    const last = other(count);
+    const refusal = /no room for 'c\d+': .* add -displace=app$/;
+    // An agent that has just joined goes by the tables of others.
+    assert.throws(() => keeper.checkRoom(last, [], fitting), refusal);
+    for (const each of fitting) {
+      keeper.checkRoom(each, []);
+      await keeper.learn(each, ["a"]);
+    }
+    assert.throws(() => keeper.checkRoom(last, ["c1"]), refusal);
+    keeper.checkRoom(last, ["app"]);
+    // A new version takes the room of the old one.
+    keeper.checkRoom({ ...other(1), pushedMs: 1_000 }, []);
+
+    let calls = 0;
+    keeper.subscribe("app", () => calls++);
+    await keeper.learn(last, ["a"]);
+    assert.deepEqual(log.filter((line) => line.startsWith("WARN")), [
+      `WARN agent: Config app is forgotten to make room for ${last.name}`,
+    ]);
+    assert.deepEqual([calls, await keeper.read("app")], [1, undefined]);
+    assert.match(
+      keeper.absenceText("app"),
+      /^Waits for a new push of 'app', which was forgotten to make room for 'c\d+'\. .*; known are: c1, /,
+    );
+  });
+}

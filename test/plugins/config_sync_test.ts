@@ -1,7 +1,10 @@
 /** The plug-in config-sync with pushed files that the test gives it. */
 
 import assert from "node:assert/strict";
-import type { PushedFiles } from "../../lib/parts/plugins/plugin.ts";
+import type {
+  PushedFiles,
+  PushedSubscription,
+} from "../../lib/parts/plugins/plugin.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 import { PluginBench } from "./harness.ts";
@@ -44,13 +47,19 @@ class Bench implements AsyncDisposable, PushedFiles {
     return Promise.resolve(content && { sha256, content });
   }
 
-  subscribe(_: string, listener: () => void): () => void {
-    this.#listener = listener;
-    return () => {};
+  absenceText(name: string): string {
+    return `no ${name}`;
   }
 
-  report(_: string, sha256: string, problem?: string): void {
-    this.reports.push(problem === undefined ? sha256 : `${sha256}: ${problem}`);
+  subscribe(_: string, listener: () => void): PushedSubscription {
+    this.#listener = listener;
+    return {
+      report: (sha256, problem) =>
+        this.reports.push(
+          problem === undefined ? sha256 : `${sha256}: ${problem}`,
+        ),
+      close() {},
+    };
   }
 
   push(content: string | Uint8Array<ArrayBuffer>): void {
@@ -79,9 +88,13 @@ class Bench implements AsyncDisposable, PushedFiles {
 
 Deno.test("config-sync writes any bytes, with the wanted permissions", async () => {
   await using bench = await Bench.start(() => ({ mode: "0600" }));
+  // Before the first version, it is not in step.
+  assert.equal(await bench.plugin?.failure(), "no app");
+  assert.equal(bench.plugin?.status.in_step, false);
   const bytes = Uint8Array.from({ length: 256 }, (_, i) => i);
   bench.push(bytes);
   await bench.reported("1");
+  await bench.plugin?.inStep();
   assert.deepEqual(await Deno.readFile(bench.file), bytes);
   if (Deno.build.os !== "windows") {
     assert.equal(((await Deno.stat(bench.file)).mode ?? 0) & 0o777, 0o600);

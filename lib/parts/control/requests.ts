@@ -184,6 +184,18 @@ const part = {
   payload: ["Payload", bytes],
 } as const;
 
+const room = {
+  /** Configs that the members may forget if there is no room for this one otherwise. */
+  displace: ["Displace", list(text)],
+} as const;
+
+/** To let the members forget a config takes the right to replace it. */
+function scopesToDisplace(
+  { displace = [] }: { readonly displace?: readonly string[] | undefined },
+) {
+  return displace.map((name) => `event:config:${name}` as const);
+}
+
 /**
  * A part of an event whose payload is too large for gossip, or of a config. The parts come in
  * order, and the event is sent after the last one. Answers with how many other members have
@@ -195,9 +207,9 @@ export const eventPart = request("event-part", {
     isConfig: ["Config", bool],
     coalesce: ["Coalesce", bool],
     ...part,
-  }),
+  }, room),
   answer: only("Copies", u32),
-  scope: (part) => [`event:${eventNameOf(part)}`],
+  scope: (part) => [`event:${eventNameOf(part)}`, ...scopesToDisplace(part)],
   // One line for all parts.
   change: (part) =>
     part.offset + part.payload.length < part.size
@@ -219,9 +231,9 @@ function eventNameOf(
  * claim that they need (`lib/parts/pushed_files/claim.ts`); empty before the last part.
  */
 export const keepConfig = request("keep-config", {
-  args: record({ name: ["Name", text], ...part }),
+  args: record({ name: ["Name", text], ...part }, room),
   answer: only("Claim", anyText),
-  scope: ({ name }) => [`event:config:${name}`],
+  scope: (part) => [`event:config:${part.name}`, ...scopesToDisplace(part)],
 });
 
 /** The versions of a config that are remembered, the newest first. */

@@ -153,25 +153,23 @@ export class Cycle {
     outcome: CycleOutcome,
   ): Promise<void> {
     const { file } = this.#plugin;
-    const versions: FileVersions | undefined = file === undefined
+    const versions: FileVersions = file === undefined
       ? {}
       : await inTurn(file, () => this.#write(file, members));
-    if (versions !== undefined) {
-      const { text, before } = versions;
-      if (!isSame(text, before)) {
-        outcome.diff = differences(before, text);
-        this.#phase = "changed";
-      }
-      try {
-        await this.#tell(members, outcome);
-      } catch (error) {
-        if (isRefusal(error) && file !== undefined) {
-          await inTurn(file, () => this.#restore(file, versions));
-        }
-        throw error;
-      }
-      this.#good = { text, members };
+    const { text, before } = versions;
+    if (!isSame(text, before)) {
+      outcome.diff = differences(before, text);
+      this.#phase = "changed";
     }
+    try {
+      await this.#tell(members, outcome);
+    } catch (error) {
+      if (isRefusal(error) && file !== undefined) {
+        await inTurn(file, () => this.#restore(file, versions));
+      }
+      throw error;
+    }
+    this.#good = { text, members };
     outcome.isDone = true;
   }
 
@@ -243,15 +241,11 @@ export class Cycle {
     this.#phase = "applied";
   }
 
-  /**
-   * Writes the file if it is not as it should be.
-   *
-   * @returns `undefined` if there is nothing to write yet
-   */
+  /** Writes the file if it is not as it should be. */
   async #write(
     file: string,
     members: readonly ViewMember[],
-  ): Promise<FileVersions | undefined> {
+  ): Promise<FileVersions> {
     const plugin = this.#plugin;
     let before: FileContent | undefined;
     let text: FileContent | undefined;
@@ -260,7 +254,6 @@ export class Cycle {
       text = contentFor(plugin, members, before);
     } else {
       text = await plugin.content();
-      if (text === undefined) return undefined;
       before = await readTargetBytes(file);
     }
     if (isSame(text, before)) return { text, before };

@@ -54,16 +54,22 @@ export interface PluginTools {
 
 /** The files that `serf config push` has brought to this member. */
 export interface PushedFiles {
-  /** @returns the newest version that is here; `undefined` before the first one */
+  /** @returns the newest version that is here; `undefined` if there is none */
   read(name: string): Promise<PushedFile | undefined>;
-  /** Calls the listener after each new version. @returns ends that */
-  subscribe(name: string, listener: () => void): () => void;
+  /** Why `read` has found nothing, for people. */
+  absenceText(name: string): string;
+  /** Calls the listener after each new version, and when the config has gone. */
+  subscribe(name: string, listener: () => void): PushedSubscription;
+}
+
+export interface PushedSubscription {
   /**
-   * Tells `serf config status` what became of a version.
+   * Tells `serf config push` and `status` what this plug-in has made of a version.
    *
    * @param problem why it is not in use; absent if it is
    */
-  report(name: string, sha256: string, problem?: string): void;
+  report(sha256: string, problem?: string): void;
+  close(): void;
 }
 
 export interface PushedFile {
@@ -127,9 +133,9 @@ export interface Plugin {
    * For a file that does not follow from the members: asked instead of `render`, at
    * the start and after each `wake`, even before any members are known.
    *
-   * @returns `undefined` to leave the file as it is, without check and apply
+   * @throws {PluginError} if there is none; the file stays as it is
    */
-  content?(): Promise<Uint8Array | undefined>;
+  content?(): Promise<Uint8Array>;
   /**
    * Lets the other program check the new file, before it replaces the old one beside it.
    *

@@ -16,6 +16,7 @@ import {
   type Claim,
   decodeClaim,
   encodeClaim,
+  isFileSize,
   isPushedName,
   pushedNameOf,
   pushEventName,
@@ -43,7 +44,11 @@ import { checkUsable } from "../../net/disk/usable.ts";
 import { listenErrorText } from "../../net/system_error.ts";
 import { TroubleLog } from "../../net/trouble_log.ts";
 import type { ArgsOf } from "../control/request.ts";
-import type { configContent, RpcEventPart } from "../control/requests.ts";
+import type {
+  configContent,
+  keepConfig,
+  RpcEventPart,
+} from "../control/requests.ts";
 import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
@@ -54,7 +59,7 @@ import { PushedFileKeeper } from "./pushed_files.ts";
 import type { EventHandlers } from "../handlers/event_handlers.ts";
 import { handlerInput, type ScriptEvent } from "../handlers/input.ts";
 import { AgentStartError } from "../start_error.ts";
-import { type UploadPart, Uploads } from "./uploads.ts";
+import { Uploads } from "./uploads.ts";
 
 const LISTENING = "Error starting listener for bodies: ";
 const PORT_MAX = 65_535;
@@ -77,6 +82,8 @@ const TAKEN_PAUSE_MS_MAX = 2_560;
 const CONTENT_PART_BYTES = 524_288;
 /** Members that are asked in vain to take a copy before the event is sent. */
 const REFUSALS_MAX = 4;
+
+type ConfigPart = ArgsOf<typeof keepConfig>;
 
 export interface FileHost {
   readonly name: string;
@@ -279,11 +286,12 @@ export class FileExchange implements OpenPart {
     const { name, isConfig, coalesce, sha256, size } = part;
     const host = this.#host;
     if (host === undefined) throw new Error("The agent has not started yet");
-    if (isConfig) checkName(name);
+    if (isConfig) this.#checkConfig(part);
     if (!await this.#uploads.add(part)) return 0;
     const copies = await this.#copyAhead(sha256, size);
     const claim = { sha256, size, holders: [host.name, ...copies] };
     if (isConfig) {
+      this.#checkConfig(part, (await this.#tablesOf(copies)).flat());
       const pushedMs = this.pushedFiles.pushTime(name);
       const payload = encodeClaim({ ...claim, pushedMs });
       host.userEvent(pushEventName(name), payload, false);
@@ -307,9 +315,9 @@ export class FileExchange implements OpenPart {
    *
    * @returns what they need to know after the last part; before, an empty text
    */
-  async keep(part: UploadPart & { readonly name: string }): Promise<string> {
+  async keep(part: ConfigPart): Promise<string> {
     const { name, sha256, size } = part;
-    checkName(name);
+    this.#checkConfig(part);
     if (!await this.#uploads.add(part)) return "";
     const holders = this.#host === undefined ? [] : [this.#host.name];
     const pushedMs = this.pushedFiles.pushTime(name);
@@ -343,11 +351,7 @@ export class FileExchange implements OpenPart {
     members: readonly string[],
   ): Promise<boolean> {
     for (let pauseMs = 10; pauseMs <= TAKEN_PAUSE_MS_MAX; pauseMs *= 2) {
-      const tables = await Promise.all(members.map((name) => {
-        const at = this.#peers().get(name);
-        return at && askForPushedTable(at, this.#tools.sealer);
-      }));
-      const answers = tables.filter((table) => table !== undefined);
+      const answers = await this.#tablesOf(members);
       const isTaken = answers.flat().some((theirs) =>
         theirs.name === version.name && !isNewer(version, theirs)
       );
@@ -356,6 +360,33 @@ export class FileExchange implements OpenPart {
       await pause(pauseMs);
     }
     return false;
+  }
+
+  /** The tables of those members that answer. */
+  async #tablesOf(
+    members: readonly string[],
+  ): Promise<(readonly PushedVersion[])[]> {
+    const tables = await Promise.all(members.map((name) => {
+      const at = this.#peers().get(name);
+      return at && askForPushedTable(at, this.#tools.sealer);
+    }));
+    return tables.filter((table) => table !== undefined);
+  }
+
+  /**
+   * @param theirs the configs of other members
+   * @throws {Error} with the text for the user if the config must not be pushed
+   */
+  #checkConfig(
+    { name, sha256, size, displace = [] }: ConfigPart,
+    theirs: readonly PushedVersion[] = [],
+  ): void {
+    checkName(name);
+    // `Uploads` refuses other sizes, with the better reason.
+    if (!isFileSize(size)) return;
+    const pushedMs = this.pushedFiles.pushTime(name);
+    const version = { name, sha256, size, pushedMs };
+    this.pushedFiles.checkRoom(version, displace, theirs);
   }
 
   /** Lets some members fetch a file from us. @returns their names */

@@ -11,7 +11,7 @@ export const KEPT_BYTES_MAX = 64 * 1_048_576;
  * fits beside them. Earlier versions have what the newest ones leave.
  */
 export const PUSHED_BYTES_MAX = 48 * 1_048_576;
-/** Names of configs; the one pushed longest ago goes first. */
+/** Names of configs. The one pushed longest ago goes first, if a push allows that. */
 export const PUSHED_FILES_MAX = 64;
 /** Versions of each config that are remembered, the newest one included. */
 export const PUSHED_VERSIONS_MAX = 5;

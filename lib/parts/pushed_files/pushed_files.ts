@@ -30,7 +30,14 @@ import type { Found, WantedFile } from "./fetcher.ts";
 import { FORMAT_FIELDS } from "../../net/disk/stored_format.ts";
 import { pause, wallMs } from "../../net/clock.ts";
 import { systemErrorText } from "../../net/system_error.ts";
-import type { PushedFile, PushedFiles } from "../plugins/plugin.ts";
+import { shortList } from "../../kit/visible.ts";
+import type {
+  PushedFile,
+  PushedFiles,
+  PushedSubscription,
+} from "../plugins/plugin.ts";
+import { PUSHED_BYTES_MAX, PUSHED_FILES_MAX } from "./limits.ts";
+import { Subscribers } from "./subscribers.ts";
 import type { PushedStatus } from "./pushed_status.ts";
 
 /** Time between two looks at the table of another member, ms. */
@@ -79,12 +86,9 @@ export class PushedFileKeeper implements PushedFiles {
    * it. A cluster tries one version at a time.
    */
   #lastTrial: PushedVersion | undefined;
-  readonly #listeners = new Map<string, Set<() => void>>();
-  /** What plug-ins said about a version, by the name of the config. */
-  readonly #outcomes = new Map<
-    string,
-    { readonly sha256: string; readonly problem: string | undefined }
-  >();
+  readonly #subscribers = new Subscribers();
+  /** For configs that a plug-in used and that had to go: the config that took their room. */
+  readonly #displacers = new Map<string, string>();
   readonly #missing = new Map<string, string>();
   readonly #closing = new AbortController();
   /** Fulfilled when the table was written, or could not be. */
@@ -158,6 +162,36 @@ export class PushedFileKeeper implements PushedFiles {
     return this.#known.pushTime(name, wallMs());
   }
 
+  /**
+   * Refuses a push for which the members would forget another config.
+   *
+   * @param mayGo the configs that the operator gives up
+   * @param theirs what other members have; we may have joined only just now
+   * @throws {Error} with the text for the user
+   */
+  checkRoom(
+    version: PushedVersion,
+    mayGo: readonly string[],
+    theirs: readonly PushedVersion[] = [],
+  ): void {
+    const table = new PushedTable();
+    for (const each of [...this.#here.all(), ...this.#known.all(), ...theirs]) {
+      if (!isFromFuture(each)) table.put(each);
+    }
+    const displaced = table.displacedBy(version).sort();
+    if (displaced.every((name) => mayGo.includes(name))) return;
+    const limits = `${PUSHED_FILES_MAX} configs with ${
+      PUSHED_BYTES_MAX / 1_048_576
+    } MiB together`;
+    throw new Error(
+      `There is no room for '${version.name}': members keep ${limits}, and would ` +
+        `forget what was pushed longest ago: ${
+          shortList(displaced)
+        }. To allow that, ` +
+        `add -displace=${displaced.join(",")}`,
+    );
+  }
+
   /** Forgets a push that no other member takes. The next comparison brings theirs. */
   withdraw(version: PushedVersion): void {
     this.#known.remove(version);
@@ -191,13 +225,16 @@ export class PushedFileKeeper implements PushedFiles {
     }
     if (!isNewest()) return "older";
     this.#missing.delete(name);
+    const displaced = this.#here.displacedBy(version);
     if (!this.#here.put(version)) return "here";
+    this.#displacers.delete(name);
+    for (const gone of displaced) this.#onDisplaced(gone, name);
     log("INFO", `agent: Config ${name} is now ${sha256.slice(0, 12)}`);
     this.#save();
     const trial = this.#trials.get(name);
     this.#trials.delete(name);
     // Plug-ins have it already after a trial, and would only reload their programs.
-    if (trial?.sha256 !== sha256) this.#askListeners(name);
+    if (trial?.sha256 !== sha256) this.#subscribers.wake(name);
     return "here";
   }
 
@@ -205,7 +242,7 @@ export class PushedFileKeeper implements PushedFiles {
    * Has the plug-ins use a version that is not pushed yet, until the next push or `endTrial`.
    *
    * @param stopSignal ends the wait for them
-   * @returns why they do not use it; `undefined` if they do, or if there are none
+   * @returns why one of them does not use it; `undefined` if all do, or if there are none
    */
   async tryOut(
     version: PushedVersion,
@@ -221,15 +258,15 @@ export class PushedFileKeeper implements PushedFiles {
     }
     this.#trials.set(name, version);
     this.#lastTrial = version;
-    this.#askListeners(name);
+    this.#subscribers.wake(name);
     const signal = AbortSignal.any([stopSignal, this.closeSignal]);
-    while (this.hasPlugin(name)) {
-      const outcome = this.#outcomes.get(name);
-      if (outcome?.sha256 === sha256) return outcome.problem;
+    while (true) {
+      const use = this.#subscribers.useOf(name, sha256);
+      if (use.is === "refused") return use.problem;
+      if (use.is !== "pending") return undefined;
       if (this.#trials.get(name) !== version) return "another push ended it";
       if (!await pause(OUTCOME_EVERY_MS, signal)) return "aborted";
     }
-    return undefined;
   }
 
   /**
@@ -243,39 +280,48 @@ export class PushedFileKeeper implements PushedFiles {
     this.#trials.delete(name);
     const text = `agent: Config ${name} is no longer ${sha256.slice(0, 12)}`;
     this.#options.log("INFO", `${text}, which was not pushed to all members`);
-    this.#askListeners(name);
+    this.#subscribers.wake(name);
     return true;
   }
 
   hasPlugin(name: string): boolean {
-    return this.#listeners.has(name);
+    return this.#subscribers.has(name);
   }
 
   async read(name: string): Promise<PushedFile | undefined> {
     const version = this.#trials.get(name) ?? this.#here.get(name);
     if (version === undefined) return undefined;
     const { sha256 } = version;
-    const content = await this.#options.store.read(sha256);
+    const { store } = this.#options;
+    const content = await store.read(sha256);
     if (content !== undefined) return { sha256, content };
-    // It is gone from the disk. The next comparison brings it again.
-    this.#here.remove(version);
+    // If it is gone from the disk, the next comparison brings it again.
+    if (!store.has(sha256)) this.#here.remove(version);
     return undefined;
   }
 
-  subscribe(name: string, listener: () => void): () => void {
-    const listeners = this.#listeners.get(name) ?? new Set();
-    this.#listeners.set(name, listeners);
-    // Another function each time, since one listener may subscribe twice.
-    const call = () => listener();
-    listeners.add(call);
-    return () => {
-      listeners.delete(call);
-      if (listeners.size === 0) this.#listeners.delete(name);
-    };
+  absenceText(name: string): string {
+    if (this.#trials.has(name) || this.#here.get(name) !== undefined) {
+      return `Cannot read the agent's copy of '${name}'`;
+    }
+    const problem = this.#missing.get(name);
+    if (problem !== undefined) return `Cannot fetch '${name}': ${problem}`;
+    if (this.#known.get(name) !== undefined) {
+      return `Waits for another member to send '${name}'`;
+    }
+    const displacer = this.#displacers.get(name);
+    const names = this.#here.all().map((each) => each.name);
+    const awaited = displacer === undefined
+      ? `Waits for a first version of '${name}'`
+      : `Waits for a new push of '${name}', which was forgotten to make room for ` +
+        `'${displacer}'. The file stays as it is`;
+    return names.length === 0
+      ? `${awaited}; no config is known here`
+      : `${awaited}; known are: ${shortList(names)}`;
   }
 
-  report(name: string, sha256: string, problem?: string): void {
-    this.#outcomes.set(name, { sha256, problem });
+  subscribe(name: string, listener: () => void): PushedSubscription {
+    return this.#subscribers.add(name, listener);
   }
 
   /** As `statusOf`, after a look whether the file is still on the disk. */
@@ -305,19 +351,23 @@ export class PushedFileKeeper implements PushedFiles {
       return { state: "fetching", ...version, ...problem };
     }
     if (here === undefined) return { state: "none", ...version };
-    const outcome = this.#outcomes.get(name);
-    if (outcome?.sha256 !== here.sha256) {
-      return { state: "kept", ...version, hasPlugin: this.hasPlugin(name) };
+    const use = this.#subscribers.useOf(name, here.sha256);
+    switch (use.is) {
+      case "used":
+        return { state: "used", ...version };
+      case "refused":
+        return { state: "refused", ...version, problem: use.problem };
+      case "pending":
+      case "unwanted":
+        return { state: "kept", ...version, hasPlugin: use.is === "pending" };
     }
-    return outcome.problem === undefined
-      ? { state: "used", ...version }
-      : { state: "refused", ...version, problem: outcome.problem };
   }
 
-  #askListeners(name: string): void {
-    // Also for the same content: the reason of a refusal may be gone.
-    this.#outcomes.delete(name);
-    for (const listener of [...this.#listeners.get(name) ?? []]) listener();
+  #onDisplaced(name: string, by: string): void {
+    const text = `Config ${name} is forgotten to make room for ${by}`;
+    this.#options.log("WARN", `agent: ${text}`);
+    if (this.hasPlugin(name)) this.#displacers.set(name, by);
+    this.#subscribers.wake(name);
   }
 
   /** Forgets the version that we have, if it does not count. */

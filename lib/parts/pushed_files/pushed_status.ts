@@ -19,8 +19,8 @@ const ANSWER_BYTES_MAX = 800;
  * | -------- | ------------------------------------------------------ |
  * | none     | knows no version                                       |
  * | fetching | fetches a newer version than the one it answers with   |
- * | kept     | has it, and no plug-in of it has said anything         |
- * | used     | has it in use, says a plug-in                          |
+ * | kept     | has it, and no plug-in, or one that has not answered   |
+ * | used     | has it in use, say all plug-ins                        |
  * | refused  | has it, but a plug-in went back to the version before  |
  */
 const STATES = ["none", "fetching", "kept", "used", "refused"] as const;

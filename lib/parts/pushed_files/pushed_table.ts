@@ -88,8 +88,15 @@ export class PushedTable {
     ]);
     this.#versions.set(name, { ...newest, before });
     if (!isNewest) return false;
-    this.#forgetOldest();
+    for (const gone of withoutRoom(this.all())) this.#versions.delete(gone);
     return this.#versions.has(name);
+  }
+
+  /** The names of the other configs that `put` would forget to make room for a version. */
+  displacedBy(version: PushedVersion): string[] {
+    const others = this.all().filter(({ name }) => name !== version.name);
+    return withoutRoom([...others, version])
+      .filter((name) => name !== version.name);
   }
 
   /** Forgets a version, if it is the one in the table. */
@@ -103,18 +110,17 @@ export class PushedTable {
   pushTime(name: string, nowMs: number): number {
     return Math.max(nowMs, (this.#versions.get(name)?.pushedMs ?? 0) + 1);
   }
+}
 
-  #forgetOldest(): void {
-    const newestFirst = [...this.#versions.values()]
-      .sort((a, b) => isNewer(a, b) ? -1 : 1);
-    let bytes = 0;
-    for (const [index, { name, size }] of newestFirst.entries()) {
+/** The names of the configs that are beyond the limits. All releases must agree on this. */
+function withoutRoom(versions: readonly PushedVersion[]): string[] {
+  let bytes = 0;
+  return versions.toSorted((a, b) => isNewer(a, b) ? -1 : 1)
+    .filter(({ size }, index) => {
       bytes += size;
-      if (index >= PUSHED_FILES_MAX || bytes > PUSHED_BYTES_MAX) {
-        this.#versions.delete(name);
-      }
-    }
-  }
+      return index >= PUSHED_FILES_MAX || bytes > PUSHED_BYTES_MAX;
+    })
+    .map(({ name }) => name);
 }
 
 /** All versions of a config, the newest first. */

@@ -7,7 +7,8 @@
  *              old file stays       old file restored, and reloaded
  *
  * `serf config status` shows the outcome. A version that was rolled back is not tried
- * again, since each trial disturbs the other program; the next version is.
+ * again, since each trial disturbs the other program; the next version is. Without any
+ * version, the file stays as it is and the plug-in is not in step.
  */
 
 import { ANY_CONTENT } from "../as_root.ts";
@@ -66,7 +67,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let isNew = false;
     /** The version that was rolled back last, and why. */
     let refused: { sha256: string; error: PluginError } | undefined;
-    const unsubscribe = pushedFiles?.subscribe(config, () => {
+    const subscription = pushedFiles?.subscribe(config, () => {
       // Whoever pushes the same version again may have mended what was wrong.
       refused = undefined;
       wake();
@@ -101,7 +102,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         isNew = false;
         if (refused?.sha256 !== sha256) refused = undefined;
         if (refused !== undefined) throw refused.error;
-        return pushed?.content;
+        if (pushed !== undefined) return pushed.content;
+        throw new PluginError(pushedFiles.absenceText(config));
       },
       async check(candidate) {
         isNew = true;
@@ -114,9 +116,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         if (verify !== undefined) await run(verify, true);
       },
       onCycleEnd(problem) {
-        if (sha256 !== undefined) pushedFiles?.report(config, sha256, problem);
+        if (sha256 !== undefined) subscription?.report(sha256, problem);
       },
-      close: () => Promise.resolve(unsubscribe?.()),
+      close: () => Promise.resolve(subscription?.close()),
     };
   },
 };
