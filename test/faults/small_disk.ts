@@ -1,4 +1,4 @@
-/** A disk of 64 KiB that a test can fill: a mounted file system in memory. */
+/** A small disk that a test can fill: a mounted file system in memory. */
 
 import assert from "node:assert/strict";
 
@@ -19,9 +19,9 @@ export class SmallDisk implements Disposable {
   }
 
   /** @throws {AssertionError} where nothing may be mounted */
-  static make(): SmallDisk {
+  static make(sizeKib: number = SIZE_KIB): SmallDisk {
     const path = Deno.makeTempDirSync({ prefix: "serf_disk_" });
-    const options = `size=${SIZE_KIB}k`;
+    const options = `size=${sizeKib}k`;
     if (run("mount", "-t", "tmpfs", "-o", options, "serf-test", path)) {
       return new SmallDisk(path);
     }

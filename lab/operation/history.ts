@@ -1,0 +1,121 @@
+/**
+ * The record of a run: what the test did, and what it saw from outside. The promises are
+ * checked on this record alone. All times are milliseconds since the start of the plan.
+ */
+
+import type { Name } from "./names.ts";
+
+export interface Span {
+  readonly fromMs: number;
+  readonly untilMs: number;
+}
+
+/** Something that was wrong with machines for a while. */
+export interface Trouble extends Span {
+  /**
+   * - `agentDown`: from the signal until the new agent answers
+   * - `off`: a reboot, from the first signal until the machine is on again
+   * - `sick`: the web service fails
+   * - `cut`: these machines and the others are apart; `firewall`: only their agents are
+   * - `full`: the disk
+   */
+  readonly kind: "agentDown" | "off" | "sick" | "cut" | "firewall" | "full";
+  readonly machines: readonly Name[];
+}
+
+export type CommandKind =
+  | "drain"
+  | "undo"
+  | "rollout"
+  | "push"
+  | "rotate"
+  | "reload";
+
+/** A command of the operator. */
+export interface Command extends Span {
+  readonly kind: CommandKind;
+  /** Where it was typed. */
+  readonly at: Name;
+  readonly args: readonly string[];
+  /** The members that it is about. */
+  readonly about: readonly Name[];
+  /** The release, the content of the file, the key or the value of the tag. */
+  readonly value: string;
+  readonly code: number;
+  readonly output: string;
+  /** The members of `about` at which the test did not find it done when it had ended. */
+  readonly notDoneAt: readonly Name[];
+}
+
+/** A run of the handler of a rollout, and the requests that the server got meanwhile. */
+export interface Deploy extends Span {
+  readonly server: Name;
+  readonly release: string;
+  readonly requests: number;
+}
+
+export type ListKind =
+  | "haproxy"
+  | "haproxy.cfg"
+  | "dns"
+  | "consul"
+  | "servers-file";
+
+/** What a list contains from a time on. */
+export interface Reading {
+  readonly atMs: number;
+  /** The servers that get new work; `null` if the list gave no answer, or an error. */
+  readonly servers: readonly Name[] | null;
+}
+
+export interface List {
+  readonly kind: ListKind;
+  /** The machine whose agent feeds it. */
+  readonly reader: Name;
+  /** One for each change. */
+  readonly readings: readonly Reading[];
+}
+
+/** A request through HAProxy. */
+export interface Request extends Span {
+  /** 0 without an answer. */
+  readonly status: number;
+}
+
+/** A machine at the end, when all faults are over and the cluster has had time. */
+export interface Outcome {
+  readonly machine: Name;
+  /** The members that its agent lists as alive. */
+  readonly sees: readonly Name[];
+  /** Whether its agent has the tag `drain`. */
+  readonly isDrained: boolean;
+  /** The content of the pushed file; empty if there is none. */
+  readonly config: string;
+}
+
+export interface History {
+  readonly endMs: number;
+  readonly troubles: readonly Trouble[];
+  readonly commands: readonly Command[];
+  readonly deploys: readonly Deploy[];
+  readonly lists: readonly List[];
+  readonly requests: readonly Request[];
+  readonly outcomes: readonly Outcome[];
+}
+
+export function overlap(a: Span, b: Span): boolean {
+  return a.fromMs <= b.untilMs && b.fromMs <= a.untilMs;
+}
+
+export function isWithin(atMs: number, spans: readonly Span[]): boolean {
+  return spans.some(({ fromMs, untilMs }) => fromMs <= atMs && atMs <= untilMs);
+}
+
+/** What a list contained at a time; `null` if it gave no answer. */
+export function serversAt(list: List, atMs: number): readonly Name[] | null {
+  return list.readings.findLast((each) => each.atMs <= atMs)?.servers ?? null;
+}
+
+export function timeText(ms: number): string {
+  return `${(ms / 1_000).toFixed(1)}s`;
+}

@@ -1,0 +1,155 @@
+/** Types the commands of an operator, and looks at the machines for what they have done. */
+
+import { delay, eventually } from "./clock.ts";
+import type { Command, Deploy } from "./history.ts";
+import type { Machine } from "./machine.ts";
+import { MACHINES, type Name, SERVERS } from "./names.ts";
+import { DEPLOY_LOG, FOLDER } from "./settings.ts";
+import { randomKey, type Site } from "./site.ts";
+
+/** Requests take 20 ms and a deploy 1 s, so the waits can be short. */
+const ROLLOUT_FLAGS = ["-drain-wait=1s", "-settle=1s", "-timeout=20s"];
+const PUSH_FLAGS = ["-timeout=20s"];
+/** How long an operator waits for the agent of a machine before giving up. */
+const LOGIN_MS_MAX = 60_000;
+const RESUMES_MAX = 4;
+const RESUME_AFTER_MS = 10_000;
+
+export class Operator {
+  /** The commands that have ended, in that order. */
+  readonly commands: Command[] = [];
+  #versions = 0;
+
+  constructor(private readonly site: Site) {}
+
+  /** @param via where it is typed */
+  async drain(kind: "drain" | "undo", server: Name, via: Name): Promise<void> {
+    const args = ["drain", ...(kind === "undo" ? ["-undo"] : []), server];
+    await this.#type(
+      { kind, at: via, args, about: [server], value: "" },
+      async (machine) => {
+        const tags = await machine.tags();
+        return tags === undefined || ("drain" in tags) === (kind === "drain");
+      },
+    );
+  }
+
+  async rollout(at: Name, flags: readonly string[]): Promise<void> {
+    const value = this.#nextVersion();
+    const args = ["rollout", "-where=role=web", ...ROLLOUT_FLAGS, ...flags];
+    await this.#type(
+      {
+        kind: "rollout",
+        at,
+        args: [...args, "deploy", value],
+        about: SERVERS,
+        value,
+      },
+      ({ name }) =>
+        this.deploys().some(({ server, release }) =>
+          server === name && release === value
+        ),
+    );
+  }
+
+  async push(at: Name, flags: readonly string[]): Promise<void> {
+    const value = this.#nextVersion();
+    const file = `${FOLDER}/${value}`;
+    Deno.writeTextFileSync(file, value);
+    const waves = flags.length === 0 ? [] : ["-settle=1s", ...flags];
+    const args = ["config", "push", ...PUSH_FLAGS, ...waves, "app", file];
+    await this.#type(
+      { kind: "push", at, args, about: MACHINES, value },
+      (machine) => machine.read("app.conf") === value,
+    );
+  }
+
+  /** Resumes a rotation that has begun and then stopped, as its messages advise. */
+  async rotate(at: Name): Promise<void> {
+    const value = randomKey();
+    const primaryOf = (machine: Machine): unknown =>
+      JSON.parse(machine.read("keyring.json") || "[]")[0];
+    const rotation = { kind: "rotate", at, about: MACHINES, value } as const;
+    let { code, output } = await this.#type(
+      { ...rotation, args: ["keys", "-rotate", `-new=${value}`] },
+      (machine) => primaryOf(machine) === value,
+    );
+    if (!output.includes("Changing the key from")) return;
+    for (let count = 0; code !== 0 && count < RESUMES_MAX; count++) {
+      await delay(RESUME_AFTER_MS);
+      // It may finish the rotation of another step, with another key.
+      ({ code } = await this.#type(
+        { ...rotation, args: ["keys", "-rotate", "-resume"] },
+        (machine) => primaryOf(machine) === primaryOf(this.site.machine(at)),
+      ));
+    }
+  }
+
+  async reload(at: Name): Promise<void> {
+    const value = this.#nextVersion();
+    this.site.machine(at).setRevision(value);
+    await this.#type(
+      { kind: "reload", at, args: ["reload"], about: [at], value },
+      async (machine) => ((await machine.tags())?.revision ?? value) === value,
+    );
+  }
+
+  /** The handlers of rollouts that have run to their end. */
+  deploys(): Deploy[] {
+    const lines = Deno.readTextFileSync(DEPLOY_LOG).split("\n").slice(0, -1);
+    return lines.map((line) => {
+      const [server, release, from, until] = line.split(" ") as [
+        Name,
+        string,
+        string,
+        string,
+      ];
+      const during = this.site.machine(server).requestTimesMs.filter((ms) =>
+        Number(from) <= ms && ms <= Number(until)
+      );
+      return {
+        server,
+        release,
+        fromMs: this.site.timeOf(Number(from)),
+        untilMs: this.site.timeOf(Number(until)),
+        requests: during.length,
+      };
+    });
+  }
+
+  #nextVersion(): string {
+    return `v${++this.#versions}`;
+  }
+
+  /**
+   * Waits until the agent of the machine runs, and types a command there.
+   *
+   * @param isDoneAt tells, when the command has ended, whether a machine shows its effect
+   */
+  async #type(
+    order: Pick<Command, "kind" | "at" | "args" | "about" | "value">,
+    isDoneAt: (machine: Machine) => boolean | Promise<boolean>,
+  ): Promise<Command> {
+    const { site } = this;
+    const here = site.machine(order.at);
+    await eventually(
+      async () => !here.isAgentStopped && await here.members() !== undefined,
+      { withinMs: LOGIN_MS_MAX },
+    );
+    const fromMs = site.nowMs();
+    const result = await here.serf(order.args);
+    const isDone = await Promise.all(
+      order.about.map((name) => isDoneAt(site.machine(name))),
+    );
+    const notDoneAt = order.about.filter((_, i) => !isDone[i]);
+    const command = {
+      ...order,
+      ...result,
+      notDoneAt,
+      fromMs,
+      untilMs: site.nowMs(),
+    };
+    this.commands.push(command);
+    return command;
+  }
+}

@@ -1,0 +1,217 @@
+/**
+ * What happens in a run, and when: drawn from a seed, printed, and read again.
+ *
+ *     0s sick w3,w4 for 30s; 16s rollout mon -drain -batch=2; 20s drain w1 via lb
+ *
+ * A step includes its own end (`for`), so every part of a plan is a plan, too.
+ */
+
+import { Random } from "../../lib/kit/random.ts";
+import {
+  isName,
+  isServer,
+  MACHINES,
+  type Name,
+  READERS,
+  SERVERS,
+} from "./names.ts";
+
+/**
+ * The kinds of steps, each with its weight when a plan is drawn. A step that lasts is more
+ * often the first of a round, and the others then happen while it lasts.
+ */
+const WEIGHTS = {
+  /** `serf drain` for servers, and `serf drain -undo` at the end, if the step has one. */
+  drain: { first: 5, later: 3 },
+  /** `serf rollout` to all servers, typed at the machine. */
+  rollout: { first: 1, later: 6 },
+  /** `serf config push` of a new file. */
+  push: { first: 0, later: 2 },
+  /** `serf keys -rotate`, and `-resume` if it was interrupted. */
+  rotate: { first: 1, later: 4 },
+  /** A tag changes in the configuration, then `serf reload`. */
+  reload: { first: 0, later: 2 },
+  /** The agent leaves and starts again, as with `systemctl restart`. */
+  restart: { first: 0, later: 4 },
+  /** The same on all servers, or on all machines, at once. */
+  upgrade: { first: 1, later: 3 },
+  /** All programs stop, the machine is off, and all programs start again. */
+  reboot: { first: 4, later: 1 },
+  /** The agent is killed, and started again at the end. */
+  crash: { first: 2, later: 2 },
+  /** The machine sends and receives nothing. */
+  silence: { first: 2, later: 1 },
+  /** No packet passes between these machines and the others. */
+  cut: { first: 2, later: 1 },
+  /** The same for the ports of the agents only. Requests still pass. */
+  firewall: { first: 2, later: 1 },
+  /** The web service answers everything with the status 500. */
+  sick: { first: 4, later: 1 },
+  /** The disk with the files of the agent, and of HAProxy, is full. */
+  full: { first: 2, later: 1 },
+} as const;
+
+export type Kind = keyof typeof WEIGHTS;
+export const KINDS = Object.keys(WEIGHTS) as readonly Kind[];
+
+export interface Step {
+  readonly atS: number;
+  readonly kind: Kind;
+  /** The machines that it happens to, or at which the command is typed. */
+  readonly machines: readonly Name[];
+  /** Where a drain is typed, if not at the server itself. */
+  readonly via?: Name;
+  /** How long it lasts. A drain without it is never undone. */
+  readonly forS?: number;
+  /** Further flags of a rollout or a push. */
+  readonly flags?: readonly string[];
+}
+
+/** Steps in the order of their times. */
+export type Plan = readonly Step[];
+
+const ROUNDS = 3;
+/** Kinds that cannot do without `for`. */
+const LASTING: readonly Kind[] = [
+  "reboot",
+  "crash",
+  "silence",
+  "cut",
+  "firewall",
+  "sick",
+  "full",
+];
+
+/** Three rounds, each with two or three steps that overlap. */
+export function planOf(seed: number): Plan {
+  const random = new Random(seed);
+  const steps: Step[] = [];
+  let startS = 0;
+  for (let round = 0; round < ROUNDS; round++) {
+    const first = drawStep(random, "first", startS, 15 + random.below(21));
+    // A command is over after about that long.
+    const lengthS = first.forS ?? 10;
+    steps.push(first);
+    for (let more = 1 + random.below(2); more > 0; more--) {
+      const atS = startS + 1 + random.below(lengthS - 5);
+      steps.push(drawStep(random, "later", atS, 5 + random.below(11)));
+    }
+    startS += lengthS + 5 + random.below(6);
+  }
+  return steps.sort((a, b) => a.atS - b.atS);
+}
+
+function drawStep(
+  random: Random,
+  place: "first" | "later",
+  atS: number,
+  forS: number,
+): Step {
+  const one = <T>(items: readonly T[]) =>
+    items[random.below(items.length)] as T;
+  const some = (names: readonly Name[], countMax: number) => {
+    const shuffled = [...names];
+    random.shuffle(shuffled);
+    const chosen = shuffled.slice(0, 1 + random.below(countMax));
+    return names.filter((name) => chosen.includes(name));
+  };
+  const kind = one(
+    KINDS.flatMap((kind) => Array<Kind>(WEIGHTS[kind][place]).fill(kind)),
+  );
+  // Most depends on the balancer, so it is hit more often than the others.
+  const anyMachine = [one([...MACHINES, "lb", "lb"] as const)];
+  const step = { atS, kind, machines: anyMachine };
+  switch (kind) {
+    case "drain":
+      return {
+        ...step,
+        machines: some(SERVERS, 3),
+        ...(random.chance(0.6) && { via: one(READERS) }),
+        ...(random.chance(0.8) && { forS }),
+      };
+    case "rollout": {
+      const batch = `-batch=${one(["1", "2", "1/2", "3", "4"])}`;
+      return {
+        ...step,
+        flags: random.chance(0.75) ? ["-drain", batch] : [batch],
+      };
+    }
+    case "push":
+      return random.chance(0.3) ? { ...step, flags: ["-batch=1/2"] } : step;
+    case "rotate":
+      return step;
+    case "reload":
+      return { ...step, machines: some(MACHINES, 4) };
+    case "restart":
+      return random.chance(0.5)
+        ? step
+        : { ...step, machines: some(SERVERS, 2) };
+    case "upgrade":
+      return { ...step, machines: random.chance(0.5) ? SERVERS : MACHINES };
+    case "reboot":
+    case "silence":
+      return { ...step, forS };
+    case "crash":
+    case "full":
+    case "firewall":
+      return random.chance(0.6)
+        ? { ...step, forS }
+        : { ...step, machines: some(SERVERS, 4), forS };
+    case "cut":
+      return { ...step, machines: some(MACHINES, 3), forS };
+    case "sick":
+      return { ...step, machines: some(SERVERS, 3), forS };
+  }
+}
+
+export function planText(plan: Plan): string {
+  return plan.map(stepText).join("; ");
+}
+
+export function stepText(
+  { atS, kind, machines, via, forS, flags = [] }: Step,
+): string {
+  return [
+    `${atS}s ${kind} ${machines.join(",")}`,
+    ...(via === undefined ? [] : [`via ${via}`]),
+    ...(forS === undefined ? [] : [`for ${forS}s`]),
+    ...flags,
+  ].join(" ");
+}
+
+const STEP =
+  /^(\d+)s (\w+) ([\w,]+)(?: via (\w+))?(?: for (\d+)s)?((?: -\S+)*)$/;
+
+/** @throws {SyntaxError} unless the text is what `planText` prints */
+export function parsePlan(text: string): Plan {
+  return text.split(";").map((part) => parseStep(part.trim()))
+    .sort((a, b) => a.atS - b.atS);
+}
+
+function parseStep(text: string): Step {
+  const mistake = (why: string) =>
+    new SyntaxError(`Cannot read the step "${text}": ${why}`);
+  const nameIn = (word: string): Name => {
+    if (isName(word)) return word;
+    throw mistake(`the machines are ${MACHINES.join(", ")}`);
+  };
+  const [, atS, word, names = "", via, forS, flags] = STEP.exec(text) ?? [];
+  if (atS === undefined) throw mistake(`write it like "5s crash w1 for 10s"`);
+  const kind = KINDS.find((each) => each === word);
+  if (kind === undefined) throw mistake(`the kinds are ${KINDS.join(", ")}`);
+  if (forS === undefined && LASTING.includes(kind)) {
+    throw mistake(`it needs an end, such as "for 10s"`);
+  }
+  const machines = names.split(",").map(nameIn);
+  if ((kind === "drain" || kind === "sick") && !machines.every(isServer)) {
+    throw mistake(`the servers are ${SERVERS.join(", ")}`);
+  }
+  return {
+    atS: Number(atS),
+    kind,
+    machines,
+    ...(via !== undefined && { via: nameIn(via) }),
+    ...(forS !== undefined && { forS: Number(forS) }),
+    ...(flags && { flags: flags.trim().split(" ") }),
+  };
+}

@@ -1,0 +1,83 @@
+/** Plans: how they are drawn, printed, read and made shorter. */
+
+import assert from "node:assert/strict";
+import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
+import { shrink } from "./shrink.ts";
+
+const PLANS = Array.from({ length: 200 }, (_, seed) => planOf(seed));
+
+Deno.test("planOf() depends on the seed alone", () => {
+  assert.deepEqual(planOf(7), PLANS[7]);
+  assert.equal(new Set(PLANS.map(planText)).size, PLANS.length);
+});
+
+Deno.test("any forty seeds in a row have each kind of step", () => {
+  for (let first = 0; first + 40 <= PLANS.length; first++) {
+    const steps = PLANS.slice(first, first + 40).flat();
+    const kinds = new Set(steps.map(({ kind }) => kind));
+    assert.deepEqual(KINDS.filter((kind) => !kinds.has(kind)), []);
+  }
+});
+
+Deno.test("each kind of step happens during each kind that lasts", () => {
+  const pairs = new Set<string>();
+  for (let seed = 0; seed < 2_000; seed++) {
+    const plan = planOf(seed);
+    for (const { kind, atS, forS = 0 } of plan) {
+      for (const other of plan) {
+        if (atS < other.atS && other.atS < atS + forS) {
+          pairs.add(`${other.kind} during ${kind}`);
+        }
+      }
+    }
+  }
+  const lasting = new Set(
+    PLANS.flat().filter(({ forS }) => forS).map(({ kind }) => kind),
+  );
+  assert.equal(pairs.size, lasting.size * KINDS.length);
+});
+
+Deno.test("parsePlan() reads what planText() prints", () => {
+  for (const plan of PLANS) assert.deepEqual(parsePlan(planText(plan)), plan);
+});
+
+Deno.test("parsePlan() says what is wrong with a step", () => {
+  const mistakes = {
+    "": /write it like/,
+    "5s melt w1": /the kinds are/,
+    "5s restart w9": /the machines are/,
+    "5s crash w1": /needs an end/,
+    "5s sick db for 5s": /the servers are/,
+  };
+  for (const [text, message] of Object.entries(mistakes)) {
+    assert.throws(() => parsePlan(text), message);
+  }
+});
+
+const LONG = parsePlan(
+  "0s cut db for 20s; 5s push lb; 40s drain w1,w2,w3; 42s reload mon; " +
+    "45s restart w2; 70s rotate lb",
+);
+
+/** Fails if the agent of w2 restarts while w2 is drained. */
+function breaks(plan: Plan): Promise<boolean> {
+  return Promise.resolve(/drain [\w,]*w2.*restart w2/.test(planText(plan)));
+}
+
+Deno.test("shrink() keeps only the steps and machines that matter", async () => {
+  const plan = await shrink(LONG, { atMs: 46_000, breaks, replays: 20 });
+  assert.equal(planText(plan), "0s drain w2; 5s restart w2");
+});
+
+Deno.test("shrink() replays no more often than it may", async () => {
+  for (const replays of [0, 1, 3]) {
+    let count = 0;
+    const plan = await shrink(LONG, {
+      atMs: 46_000,
+      replays,
+      breaks: (plan) => (count++, breaks(plan)),
+    });
+    assert.equal(count, replays);
+    assert.ok(await breaks(plan));
+  }
+});

@@ -1,0 +1,227 @@
+/**
+ * What was true in a run, and from when the agents could know it. This follows from what
+ * the test did, never from what an agent says.
+ */
+
+import {
+  type Command,
+  type History,
+  type List,
+  overlap,
+  type Span,
+  type Trouble,
+} from "./history.ts";
+import { type Name, SERVERS } from "./names.ts";
+
+/** The time that the agents get to learn of a change, ms. */
+export const GRACE_MS = {
+  /** That a server has failed. A check takes 12 s, a silent machine 5 to 9 s. */
+  detection: 20_000,
+  /** That a service works again. A check takes 11 s, and longer if it failed before. */
+  recovery: 35_000,
+  /** That a cut has healed. Agents try failed members and their seeds every 30 s. */
+  reunion: 35_000,
+  /** That an agent has started and joined. */
+  start: 10_000,
+  /** That a drain has begun or ended. */
+  gossip: 5_000,
+  /** That a disk has room again. Plug-ins try again after 30 s at most. */
+  disk: 35_000,
+  /** That the command of a rollout is gone. Drained members wait 30 s for it. */
+  abandoned: 35_000,
+} as const;
+
+const GRACE_AFTER: Readonly<Record<Trouble["kind"], number>> = {
+  agentDown: GRACE_MS.start,
+  off: GRACE_MS.recovery,
+  sick: GRACE_MS.recovery,
+  cut: GRACE_MS.reunion,
+  firewall: GRACE_MS.reunion,
+  full: GRACE_MS.disk,
+};
+
+function extended({ fromMs, untilMs }: Span, byMs: number): Span {
+  return { fromMs, untilMs: untilMs + byMs };
+}
+
+function withGrace(trouble: Trouble): Span {
+  return extended(trouble, GRACE_AFTER[trouble.kind]);
+}
+
+function separates({ machines }: Trouble, a: Name, b: Name): boolean {
+  return machines.includes(a) !== machines.includes(b);
+}
+
+/** The faults that keep a server from serving the requests of a machine. */
+export function faultsOf(
+  { troubles }: History,
+  server: Name,
+  reader: Name,
+): Trouble[] {
+  return troubles.filter((trouble) =>
+    trouble.kind === "cut"
+      ? separates(trouble, server, reader)
+      : ["off", "sick"].includes(trouble.kind) &&
+        trouble.machines.includes(server)
+  );
+}
+
+function commandsAbout(
+  { commands }: History,
+  kind: "drain" | "undo",
+  server: Name,
+): Command[] {
+  return commands.filter((command) =>
+    command.kind === kind && command.about.includes(server)
+  );
+}
+
+export function drainingRollouts({ commands }: History): Command[] {
+  return commands.filter(({ kind, args }) =>
+    kind === "rollout" && args.includes("-drain")
+  );
+}
+
+/**
+ * When a server may be drained on purpose, until an undo has succeeded. A `serf drain`
+ * that failed may have done it, too. So may a deploy during which the agent ended, because
+ * a member whose deploy has failed stays drained.
+ */
+export function possibleDrains(history: History, server: Name): Span[] {
+  const releases = drainingRollouts(history).filter(({ code }) => code !== 0)
+    .map(({ value }) => value);
+  const brokenDeploys = history.deploys.filter((deploy) =>
+    deploy.server === server && releases.includes(deploy.release) &&
+    history.troubles.some((trouble) =>
+      trouble.kind === "agentDown" && trouble.machines.includes(server) &&
+      overlap(trouble, deploy)
+    )
+  );
+  const undos = commandsAbout(history, "undo", server);
+  return [...commandsAbout(history, "drain", server), ...brokenDeploys].map((
+    { fromMs, untilMs },
+  ) => ({
+    fromMs,
+    untilMs: undos.find((undo) => undo.code === 0 && undo.fromMs >= untilMs)
+      ?.untilMs ?? Infinity,
+  }));
+}
+
+/** When a server must be drained: from a drain that succeeded until any undo begins. */
+export function certainDrains(history: History, server: Name): Span[] {
+  const undos = commandsAbout(history, "undo", server);
+  return commandsAbout(history, "drain", server)
+    .filter(({ code }) => code === 0)
+    .map(({ fromMs, untilMs }) => ({
+      fromMs: untilMs,
+      untilMs: undos.find((undo) => undo.untilMs >= fromMs)?.fromMs ?? Infinity,
+    }));
+}
+
+/** When news of a server cannot get into a list, with the time to catch up afterwards. */
+export function blindSpans(
+  { troubles }: History,
+  server: Name,
+  { kind, reader }: List,
+): Span[] {
+  const isFile = kind === "haproxy.cfg" || kind === "servers-file";
+  // HAProxy starts with what its file has.
+  const restartsAfter = (full: Trouble) =>
+    kind === "haproxy" &&
+    troubles.some((off) =>
+      off.kind === "off" && off.machines.includes(reader) &&
+      overlap(off, withGrace(full))
+    );
+  return troubles.filter((trouble) => {
+    const { machines } = trouble;
+    switch (trouble.kind) {
+      case "agentDown":
+        return machines.includes(server) || machines.includes(reader);
+      case "cut":
+      case "firewall":
+        return separates(trouble, server, reader);
+      case "full":
+        return machines.includes(reader) && (isFile || restartsAfter(trouble));
+      default:
+        return false;
+    }
+  }).map(withGrace);
+}
+
+/** Extends a span to the end of all blind spans that continue it. */
+export function through(span: Span, blind: readonly Span[]): Span {
+  let { untilMs } = span;
+  for (const next of blind.toSorted((a, b) => a.fromMs - b.fromMs)) {
+    if (next.fromMs <= untilMs) untilMs = Math.max(untilMs, next.untilMs);
+  }
+  return { fromMs: span.fromMs, untilMs };
+}
+
+/** When a server must not, or cannot, serve the requests of a machine. */
+export function unfitSpans(
+  history: History,
+  server: Name,
+  reader: Name,
+): Span[] {
+  return [
+    ...faultsOf(history, server, reader),
+    ...possibleDrains(history, server),
+  ];
+}
+
+/** For each time that a server was lost to a list: from then until the list must know. */
+function lossesOf(history: History, server: Name, list: List): Span[] {
+  const noticed = ({ fromMs }: Span, afterMs: number, source: Name) =>
+    through(
+      { fromMs, untilMs: fromMs + afterMs },
+      blindSpans(history, source, list),
+    );
+  return [
+    // The reader notices by itself that a machine is gone. All else is told by the server.
+    ...faultsOf(history, server, list.reader).map((fault) =>
+      noticed(
+        fault,
+        GRACE_MS.detection,
+        fault.kind === "sick" ? server : list.reader,
+      )
+    ),
+    ...possibleDrains(history, server).map((drain) =>
+      noticed(drain, GRACE_MS.gossip, server)
+    ),
+  ];
+}
+
+/**
+ * When a list need not count on a server. That is so while the server is unfit, and until
+ * its recovery can have reached the list.
+ *
+ * A healthy server whose agent is away, or that a rollout drains, still counts. But it may
+ * be taken out while others serve. If one of those is lost at that time, or was lost too
+ * shortly before to be noticed, the list cannot know better.
+ */
+export function excusedSpans(
+  history: History,
+  server: Name,
+  list: List,
+): Span[] {
+  const blind = blindSpans(history, server, list);
+  const unfit = [
+    ...faultsOf(history, server, list.reader).map(withGrace),
+    ...possibleDrains(history, server).map((drain) =>
+      extended(drain, GRACE_MS.gossip)
+    ),
+  ];
+  const rollouts = drainingRollouts(history).map((rollout) =>
+    extended(rollout, rollout.code === 0 ? GRACE_MS.gossip : GRACE_MS.abandoned)
+  );
+  const losses = SERVERS.filter((other) => other !== server)
+    .flatMap((other) => lossesOf(history, other, list));
+  const unlucky = [...blind, ...rollouts].map((span) => through(span, blind))
+    .flatMap((absence) =>
+      losses.filter((loss) => overlap(loss, absence)).map((loss) => ({
+        fromMs: Math.max(loss.fromMs, absence.fromMs),
+        untilMs: absence.untilMs,
+      }))
+    );
+  return [...unfit.map((span) => through(span, blind)), ...unlucky];
+}
