@@ -209,12 +209,34 @@ listen stats from first
     defaults: ["maxconn", "50", "ssl"],
     hasLateDefaults: true,
     cookies: "named",
+    redispatches: false,
     place: 12,
   });
   const names = ["a", "b", "c", "c3", "c3x", "d", "http"];
   assert.deepEqual(names.filter((name) => isListed(web, name)), ["b", "c3"]);
   assert.deepEqual(readBackend(lines, "stats")?.defaults, ["maxconn", "9"]);
   assert.equal(readBackend(lines, "none"), undefined);
+});
+
+Deno.test("readBackend() knows whether a request is tried at another server", () => {
+  for (
+    const [defaults, own, expected] of [
+      ["", "option redispatch 1", true],
+      ["option\tredispatch", "", true],
+      ["retries 0", "option redispatch -1\nretries 2", true],
+      ["", "# option redispatch", false],
+      ["option redispatch", "no option redispatch", false],
+      ["option redispatch", "option redispatch 0", false],
+      ["option redispatch", "retries 0", false],
+    ] as const
+  ) {
+    const text = `defaults\n${defaults}\nbackend web\n${own}`;
+    assert.equal(
+      readBackend(text.split("\n"), "web")?.redispatches,
+      expected,
+      text,
+    );
+  }
 });
 
 Deno.test("wordsOf() reads a line as HAProxy does", () => {

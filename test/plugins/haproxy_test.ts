@@ -213,6 +213,10 @@ test(
     assert.deepEqual(good?.[0]?.options, { backend: "web" });
     assert.deepEqual(good?.map(({ isGood }) => isGood), [true, true]);
     assert.match(good?.[1]?.text ?? "", /^HAProxy [\d.]+ answers at /);
+    haproxy.edit("option redispatch", "");
+    const risky = await kind.inspect?.({ file, socket, slots: 0 });
+    assert.deepEqual(risky?.map(({ isGood }) => isGood), [true, false, true]);
+    assert.match(risky?.[1]?.advice ?? "", /^Add "option redispatch 1"/);
     const bad = await kind.inspect?.({
       file: "/none",
       socket: `${socket}.none`,
@@ -307,6 +311,46 @@ test("a mistake elsewhere in its file does not keep members out", async (haproxy
   haproxy.edit("blance", "balance");
   await until("the file", () => plugin.status.warnings?.length === 0);
   assert.match(await Deno.readTextFile(haproxy.file), /server b 127/);
+});
+
+test("the backend of the web service page repeats only what may be repeated", async (haproxy) => {
+  const page = await Deno.readTextFile("docs/web-service.md");
+  const [, lines = ""] = /^backend web\n([^`]+)/m.exec(page) ?? [];
+  haproxy.edit(
+    "    option redispatch\n    retry-on all-retryable-errors\n",
+    "",
+  );
+  haproxy.edit("\nbackend web\n", `\nbackend web\n${lines}`);
+  await haproxy.reload();
+  // It takes a request, and dies without an answer.
+  using dying = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  (async () => {
+    for await (using conn of dying) await conn.read(new Uint8Array(4_096));
+  })().catch(() => {});
+  const good = serving(haproxy, "good")();
+  // Without checks, HAProxy never finds out.
+  const entry = entryFor(haproxy, { server_args: "" });
+  await using plugin = await PluginBench.start(entry, [
+    good,
+    memberAt("9")("closed"),
+  ]);
+  const statuses = async (method: string) => {
+    await plugin.inStep();
+    const found = new Set<number>();
+    for (let i = 0; i < 6; i++) {
+      const response = await fetch(haproxy.url, {
+        method,
+        headers: { connection: "close" },
+      });
+      await response.body?.cancel();
+      found.add(response.status);
+    }
+    return [...found].sort();
+  };
+  assert.deepEqual(await statuses("POST"), [200]);
+  plugin.set([good, memberAt(`${dying.addr.port}`)("dying")]);
+  assert.deepEqual(await statuses("GET"), [200]);
+  assert.deepEqual(await statuses("POST"), [200, 502]);
 });
 
 test("its own verdict on the servers is reported", async (haproxy) => {

@@ -382,7 +382,13 @@ END
           done
           until serf plugin status | grep 'in step'; do sleep 0.2; done`,
       },
-      "serf members": { first: "pkill -f 'bind 10.0.0.3'" },
+      "serf members": {
+        // Nobody has noticed yet, so only the retries save these requests.
+        first: `
+          pkill -f 'bind 10.0.0.3'
+          curl --fail --fail-early --cacert site.crt \\
+            'https://www.example.com/health?[1-4]'`,
+      },
     },
     after: `
       for i in 1 2 3 4; do

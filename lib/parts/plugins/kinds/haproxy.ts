@@ -113,7 +113,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   instructions: ({ backend, file, socket }) =>
     `${file} needs the backend, and a frontend that uses it:\n\n` +
     "    frontend all\n        bind :80\n" +
-    `        default_backend ${backend}\n\n    backend ${backend}\n\n` +
+    `        default_backend ${backend}\n\n    backend ${backend}\n` +
+    "        option redispatch 1\n        retries 3\n\n" +
     "The servers are written into the backend. All other lines stay as they are.\n" +
     "To take a server out by hand, use `serf drain` on its machine: what is\n" +
     `changed at ${socket} is changed back.`,

@@ -30,6 +30,8 @@ export interface Backend {
   readonly hasLateDefaults: boolean;
   /** Whether servers get cookies by themselves, or only by a word of their own. */
   readonly cookies: "none" | "named" | "dynamic";
+  /** Whether a request that cannot connect to one server is tried at another. */
+  readonly redispatches: boolean;
   /** The index of the line after which a block has its place. */
   readonly place: number;
 }
@@ -85,8 +87,20 @@ export function readBackend(
       : cookies.words.includes("dynamic") && hasKey
       ? "dynamic"
       : "named",
+    redispatches: redispatches(both),
     place: ownDefaults.at(-1)?.index ?? opening.index,
   };
+}
+
+/** The last line of each kind counts. An interval of 0, or no retries, switch it off. */
+function redispatches(lines: readonly Line[]): boolean {
+  const texts = lines.map(({ words }) => words.join(" "));
+  const option = texts.findLast((text) =>
+    /^(no |default )?option redispatch\b/.test(text)
+  );
+  const retries = texts.findLast((text) => text.startsWith("retries "));
+  return /^option redispatch(?! 0$)/.test(option ?? "") &&
+    retries !== "retries 0";
 }
 
 /** The lines of a section without the first one. */

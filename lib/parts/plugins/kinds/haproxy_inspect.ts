@@ -31,7 +31,7 @@ export async function fileFindings(
   const isGiven = backend !== undefined;
   const name = isGiven ? backend : backends.length === 1 ? only : "";
   const { others } = readBlock(text, name);
-  const servers = readBackend(others, name)?.servers ?? [];
+  const { servers = [], redispatches = true } = readBackend(others, name) ?? {};
   return [
     {
       isGood: isGiven ? backends.includes(backend) : only !== "",
@@ -44,6 +44,13 @@ export async function fileFindings(
       isGood: false,
       text: `No frontend in ${file} uses the backend ${name}`,
       advice: `Add "default_backend ${name}" to a frontend`,
+    }]),
+    ...(redispatches ? [] : [{
+      isGood: false,
+      text:
+        `The backend ${name} does not retry at another server, so requests fail until a dead server is noticed`,
+      advice:
+        'Add "option redispatch 1", "retries 3" and a short "timeout connect", such as 500ms',
     }]),
     ...(servers.length === 0 ? [] : [{
       isGood: false,
