@@ -78,6 +78,16 @@ const PROGRAMS = {
     use: "control of named",
     isInstalled: true,
   },
+  knotd: {
+    debian: "knot",
+    use: "a secondary name server",
+    isInstalled: true,
+  },
+  nsd: {
+    debian: "nsd",
+    use: "a secondary name server",
+    isInstalled: true,
+  },
   dig: {
     debian: "bind9-dnsutils",
     use: "questions to name servers",

@@ -65,7 +65,11 @@ Deno.test("secondaries are told of changes until they confirm it", async () => {
     dnsNotify: [`127.0.0.1:${port}`],
   });
   const next = async () => {
-    const [bytes, from] = await secondary.receive();
+    let [bytes, from] = await secondary.receive();
+    // It is asked for its serial, and does not answer.
+    if (read(bytes).opcode === "QUERY") {
+      [bytes, from] = await secondary.receive();
+    }
     const { id, opcode, answers: [soa] } = read(bytes);
     assert.equal(opcode, "NOTIFY");
     bytes[2]! |= 0x80;

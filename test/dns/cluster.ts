@@ -1,6 +1,7 @@
 /** Agents with a DNS port, and the programs that ask it. */
 
 import { DnsPort } from "../../lib/parts/dns/dns_port.ts";
+import type { DnsSettings } from "../../lib/parts/dns/part.ts";
 import type { SettingsLayer } from "../../lib/agent/config/table.ts";
 import { readSettings } from "../agent/read_settings.ts";
 import { TestAgent } from "../agent/test_agent.ts";
@@ -19,11 +20,20 @@ export class DnsCluster implements AsyncDisposable {
   readonly #ports: PortSource;
   readonly folder = Deno.makeTempDirSync({ prefix: "serf_dns_" });
 
-  private constructor(readonly first: TestAgent, readonly dns: DnsPort) {
+  readonly #settings: DnsSettings;
+  #dns: DnsPort;
+
+  private constructor(
+    readonly first: TestAgent,
+    settings: DnsSettings,
+    dns: DnsPort,
+  ) {
+    this.#settings = settings;
+    this.#dns = dns;
     this.#ports = this.#ends.use(new PortSource());
     this.#ends.defer(() => Deno.remove(this.folder, { recursive: true }));
     this.#ends.use(first);
-    this.#ends.use(dns);
+    this.#ends.defer(() => this.#dns[Symbol.asyncDispose]());
   }
 
   /** @param layer further settings of the first member */
@@ -33,7 +43,23 @@ export class DnsCluster implements AsyncDisposable {
       dnsAddr: "127.0.0.1:0",
       ...layer,
     }], { hostname: () => "first" });
-    return new DnsCluster(first, await DnsPort.open(first.agent, settings));
+    const dns = await DnsPort.open(first.agent, settings);
+    return new DnsCluster(first, settings, dns);
+  }
+
+  get dns(): DnsPort {
+    return this.#dns;
+  }
+
+  /**
+   * Opens the DNS port anew, as a restart of the agent does. `dnsAddr` must name its number.
+   *
+   * @param meanwhile what happens while it is closed
+   */
+  async restartDns(meanwhile: () => Promise<unknown>): Promise<void> {
+    await this.#dns[Symbol.asyncDispose]();
+    await meanwhile();
+    this.#dns = await DnsPort.open(this.first.agent, this.#settings);
   }
 
   takeAddress(): FreeAddress {
@@ -61,8 +87,12 @@ export class DnsCluster implements AsyncDisposable {
   }
 
   /** Starts a program that is killed with the cluster. */
-  run(program: string, args: readonly string[]): Program {
-    return this.#ends.use(new Program(program, args));
+  run(
+    program: string,
+    args: readonly string[],
+    endSignal?: Deno.Signal,
+  ): Program {
+    return this.#ends.use(new Program(program, args, endSignal));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -74,9 +104,16 @@ export class DnsCluster implements AsyncDisposable {
 export class Program implements AsyncDisposable {
   readonly #child: Deno.ChildProcess;
   readonly #outputs: Promise<void>[];
+  readonly #endSignal: Deno.Signal;
   output = "";
 
-  constructor(program: string, args: readonly string[]) {
+  /** @param endSignal SIGTERM for a program that has to end its own children */
+  constructor(
+    program: string,
+    args: readonly string[],
+    endSignal: Deno.Signal = "SIGKILL",
+  ) {
+    this.#endSignal = endSignal;
     this.#child = new Deno.Command(program, {
       args: [...args],
       stdin: "null",
@@ -96,7 +133,7 @@ export class Program implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     try {
-      this.#child.kill("SIGKILL");
+      this.#child.kill(this.#endSignal);
     } catch {
       // It has ended by itself.
     }

@@ -1,47 +1,85 @@
-/** Other programs follow the members by DNS: dig, unbound, BIND and HAProxy. */
+/** Other programs follow the members by DNS: BIND, Knot, NSD and HAProxy. */
 
 import assert from "node:assert/strict";
 import { PortSource } from "../e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { lacks } from "../programs.ts";
-import { answers, bindConfig, DnsCluster, serversInUse } from "./cluster.ts";
+import { answers, dig, DnsCluster, serversInUse } from "./cluster.ts";
+import { SECONDARIES } from "./secondaries.ts";
 
 const WEB = "_web._tcp.serf";
 
-Deno.test("BIND follows a join as a secondary name server", {
-  ignore: lacks("dig", "named"),
-}, async () => {
+/** They share one cluster. Each one that is missing is named at the end of the run. */
+const PRESENT = SECONDARIES.filter(({ program }) => !lacks("dig", program));
+
+Deno.test("secondary name servers follow the cluster, also over restarts", {
+  ignore: PRESENT.length === 0,
+}, async (t) => {
   using ports = new PortSource();
-  const at = ports.take("127.0.0.1");
+  const primary = ports.take("127.0.0.1");
+  const places = PRESENT.map((each) => ({
+    ...each,
+    at: ports.take("127.0.0.1"),
+  }));
   await using cluster = await DnsCluster.start({
+    dnsAddr: primary.text,
     dnsTransfer: ["127.0.0.1"],
-    dnsNotify: [at.text],
+    dnsNotify: places.map(({ at }) => at.text),
   });
   const web2 = await cluster.join(2);
-  const { folder } = cluster;
-  const named = cluster.run("named", [
-    "-g",
-    "-c",
-    cluster.writeFile(
-      "named.conf",
-      bindConfig(
-        folder,
-        at,
-        `zone "serf" {
-  type secondary;
-  primaries { 127.0.0.1 port ${cluster.dns.at.port}; };
-  file "serf.zone";
-};
-`,
-        "recursion no; dnssec-validation no;",
-      ),
-    ),
-  ]);
-  await answers(at, ["SRV", WEB], ["0 256 80 web2.node.serf."], named);
-  await cluster.join(3);
-  await answers(at, ["web.role.serf"], ["127.0.0.2", "127.0.0.3"], named);
-  await web2.agent.leaveCluster();
-  await answers(at, ["web.role.serf"], ["127.0.0.3"], named);
+  const servers = places.map(({ at, start }) => ({
+    at,
+    program: start(cluster, at, primary),
+  }));
+  const allAnswer = (question: readonly string[], wanted: readonly string[]) =>
+    Promise.all(
+      servers.map(({ at, program }) => answers(at, question, wanted, program)),
+    );
+  const allHave = (...numbers: number[]) =>
+    allAnswer(["web.role.serf"], numbers.map((number) => `127.0.0.${number}`));
+  const drain = (isDrained: boolean) =>
+    web2.agent.tags.change({
+      set: new Map(isDrained ? [["drain", "yes"]] : []),
+      delete: isDrained ? [] : ["drain"],
+    });
+  const serial = async () =>
+    Number((await dig(primary, "SOA", "serf"))[0]?.split(" ")[2]);
+
+  await allAnswer(["SRV", WEB], ["0 256 80 web2.node.serf."]);
+  const web3 = await cluster.join(3);
+  const web4 = await cluster.join(4);
+  await allHave(2, 3, 4);
+
+  await t.step("a leave during a restart, after many changes", async () => {
+    const view = await cluster.first.agent.views.open({});
+    for (let change = 0; change < 10; change++) {
+      const { index } = view.published;
+      await drain(change % 2 === 0);
+      await until("the change", () => view.published.index !== index);
+    }
+    view.close();
+    assert.ok(await serial() <= Date.now() / 1_000, "ahead of the clock");
+    await cluster.restartDns(() => web3.agent.leaveCluster());
+    await allHave(2, 4);
+  });
+
+  await t.step(
+    "a restart when the secondaries have a serial from the future",
+    async () => {
+      // Earlier releases ran ahead after many changes, and clocks are set back.
+      const { now } = Date;
+      Date.now = () => now() + 3_600_000;
+      try {
+        await web4.agent.leaveCluster();
+        await allHave(2);
+      } finally {
+        Date.now = now;
+      }
+      assert.ok(await serial() > Date.now() / 1_000);
+      await cluster.restartDns(() => cluster.join(5));
+      await allHave(2, 5);
+    },
+  );
 });
 
 Deno.test(

@@ -35,6 +35,7 @@ import {
 } from "../../net/system_error.ts";
 import { TroubleLog } from "../../net/trouble_log.ts";
 import { UdpSocket } from "../../net/udp.ts";
+import { WakeUp } from "../../net/wake_up.ts";
 import { bindUdp, localAddresses } from "../../platform/deno.ts";
 import {
   decodeQuery,
@@ -59,6 +60,7 @@ import { DOMAIN_CHARS_MAX, isDnsName } from "./names.ts";
 import type { DnsSettings } from "./part.ts";
 import { placeOf } from "./record_ring.ts";
 import { addressesIn, Notifier, Transfers } from "./secondaries.ts";
+import { ZoneSerial } from "./serial.ts";
 import { Zone, type ZoneOptions } from "./zone.ts";
 
 const DNS_PORT = 53;
@@ -165,7 +167,9 @@ export class DnsPort implements OpenPart {
   });
   readonly #sweeper: ReturnType<typeof setInterval>;
   #isClosed = false;
-  #serial = 0;
+  readonly #serial = new ZoneSerial(wallMs());
+  /** Set while a change waits for its serial. */
+  readonly #nextSerial = new WakeUp(() => this.#zoneChanged());
   /** The zone of the last question, and what it was made of. */
   #zone: Zone | undefined;
   #published: Published | undefined;
@@ -212,6 +216,9 @@ export class DnsPort implements OpenPart {
       send: (to, bytes) => this.#toSecondaries?.send(to, bytes),
       onSilent: (name) =>
         this.#log("WARN", `${name} did not confirm that the zone has changed`),
+      onSerial: (theirs) => {
+        if (this.#serial.catchUp(theirs)) this.#zoneChanged();
+      },
     });
     if (secondaries.length > 0) {
       const from = bindUdp({ hostname: listenHostOf(at.host), port: 0 });
@@ -243,6 +250,7 @@ export class DnsPort implements OpenPart {
     this.#isClosed = true;
     this.#view.close();
     clearInterval(this.#sweeper);
+    this.#nextSerial.set();
     this.#notifier.close();
     this.#toSecondaries?.close();
     this.#listener.close();
@@ -254,24 +262,28 @@ export class DnsPort implements OpenPart {
   // --- The zone -----------------------------------------------------------------
 
   /**
-   * Gives the zone its next serial number: the time, s. So it also grows over a restart,
-   * and a secondary can ask several agents.
+   * Gives the zone its next serial and tells the secondaries, now or in the next second. Answers
+   * have the change at once in any case.
    */
   #zoneChanged(): void {
-    this.#serial = Math.max(this.#serial + 1, Math.floor(wallMs() / 1_000));
+    const waitMs = this.#serial.raise(wallMs());
+    if (waitMs > 0) return this.#nextSerial.set(monotonicMs() + waitMs);
+    this.#nextSerial.set();
     this.#notifier.zoneChanged();
   }
 
   #current(): Zone {
     const { published } = this.#view;
-    if (this.#zone !== undefined && published === this.#published) {
+    const serial = this.#serial.value;
+    if (
+      this.#zone?.options.serial === serial && published === this.#published
+    ) {
       return this.#zone;
     }
     this.#published = published;
     const isCold = published.held?.by === "cold";
     // Agents that start together find each other by these answers.
     const members = isCold ? published.current : published.members;
-    const serial = this.#serial;
     return this.#zone = new Zone(members, { ...this.#options, serial, isCold });
   }
 

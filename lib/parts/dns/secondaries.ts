@@ -10,6 +10,8 @@ import type { Random } from "../../kit/random.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { rest } from "../../net/rest.ts";
 import { decodeNotifyAnswer, type DnsQuery } from "../../wire/dns/query.ts";
+import { TYPE } from "../../wire/dns/record.ts";
+import { decodeResponse, encodeQuestion } from "../../wire/dns/response.ts";
 import { encodeNotify, transferZone } from "./answer.ts";
 import type { Zone } from "./zone.ts";
 
@@ -94,18 +96,27 @@ export interface NotifierOptions {
   zone(): Zone;
   send(to: string, bytes: Uint8Array): void;
   onSilent(secondary: string): void;
+  /** Called at most once for each secondary, with the serial of its copy of the zone. */
+  onSerial(serial: number): void;
 }
 
 interface Secondary {
   readonly address: string;
   /** Of the last packet to it. */
   id?: number | undefined;
+  /** Of the last question for its serial; `answered` when it need not be asked again. */
+  question?: number | "answered";
   attempts: number;
   sentMs: number;
   timer?: ReturnType<typeof setTimeout>;
 }
 
-/** Tells secondaries that the zone has changed, until they confirm it. */
+/**
+ * Tells secondaries that the zone has changed, until they confirm it.
+ *
+ * A secondary also confirms a serial that is lower than its own, and then keeps its old copy. So
+ * each is asked for its serial, too, until it has answered once.
+ */
 export class Notifier {
   readonly #options: NotifierOptions;
   readonly #secondaries: readonly Secondary[];
@@ -127,14 +138,23 @@ export class Notifier {
 
   handlePacket(from: string, bytes: Uint8Array): void {
     const id = decodeNotifyAnswer(bytes);
-    if (id === undefined) return;
-    for (const { address, id: asked, timer } of this.#secondaries) {
-      if (address === from && asked === id) clearTimeout(timer);
+    for (const each of this.#secondaries) {
+      if (each.address !== from) continue;
+      if (id === undefined) this.#handleSerial(each, bytes);
+      else if (id === each.id) clearTimeout(each.timer);
     }
   }
 
   close(): void {
     for (const { timer } of this.#secondaries) clearTimeout(timer);
+  }
+
+  #handleSerial(secondary: Secondary, bytes: Uint8Array): void {
+    const response = decodeResponse(bytes);
+    if (response === undefined || response.id !== secondary.question) return;
+    secondary.question = "answered";
+    const { isAuthoritative, serial } = response;
+    if (isAuthoritative && serial !== undefined) this.#options.onSerial(serial);
   }
 
   #later(secondary: Secondary, waitMs: number): void {
@@ -149,6 +169,11 @@ export class Notifier {
     if (current.options.isCold) return;
     if (secondary.attempts === ATTEMPTS_MAX) {
       return onSilent(secondary.address);
+    }
+    if (secondary.question !== "answered") {
+      secondary.question = random.below(0x1_0000);
+      const soa = { name: current.options.domain, type: TYPE.SOA };
+      send(secondary.address, encodeQuestion(secondary.question, soa));
     }
     secondary.id = random.below(0x1_0000);
     secondary.sentMs = monotonicMs();

@@ -138,13 +138,23 @@ function readRecords(
         isDnssecOk: (uint16(bytes, at + 6) & DNSSEC_FLAG) !== 0,
       };
     } else if (type === TYPE.SOA) {
-      const numbers = skipName(bytes, skipName(bytes, data));
-      if (numbers + 20 > next) return undefined;
-      serial = uint16(bytes, numbers) * 0x1_0000 + uint16(bytes, numbers + 2);
+      serial = serialIn(bytes, data, next);
+      if (serial === undefined) return undefined;
     }
     at = next;
   }
   return { edns, serial };
+}
+
+/** The serial number in the data of an SOA record; `undefined` if they are malformed. */
+export function serialIn(
+  bytes: Uint8Array,
+  start: number,
+  end: number,
+): number | undefined {
+  const numbers = skipName(bytes, skipName(bytes, start));
+  if (numbers + 20 > end) return undefined;
+  return uint16(bytes, numbers) * 0x1_0000 + uint16(bytes, numbers + 2);
 }
 
 /** Where a name ends; beyond the packet if it is malformed. */

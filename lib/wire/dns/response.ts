@@ -6,7 +6,7 @@
 
 import { formatIp } from "../../kit/address.ts";
 import { utf8Text } from "../../kit/bytes.ts";
-import { HEADER_BYTES, skipName, uint16 } from "./query.ts";
+import { HEADER_BYTES, serialIn, skipName, uint16 } from "./query.ts";
 import { TYPE } from "./record.ts";
 import { PacketWriter } from "./writer.ts";
 
@@ -33,6 +33,8 @@ export interface DnsResponse {
   readonly isTruncated: boolean;
   /** Addresses and texts, whatever names they belong to. */
   readonly values: readonly string[];
+  /** The serial number of the zone, if the answer is an SOA record. */
+  readonly serial: number | undefined;
 }
 
 export function encodeQuestion(id: number, question: DnsQuestion): Uint8Array {
@@ -47,6 +49,7 @@ export function decodeResponse(bytes: Uint8Array): DnsResponse | undefined {
   const flags = uint16(bytes, 2);
   if ((flags & ANSWER) === 0 || uint16(bytes, 4) !== 1) return undefined;
   const values: string[] = [];
+  let serial: number | undefined;
   let at = skipName(bytes, HEADER_BYTES) + 4;
   for (let left = uint16(bytes, 6); left > 0; left--) {
     at = skipName(bytes, at);
@@ -57,6 +60,7 @@ export function decodeResponse(bytes: Uint8Array): DnsResponse | undefined {
     if (at > bytes.length) return undefined;
     const value = valueOf(type, bytes.subarray(data, at));
     if (value !== undefined) values.push(value);
+    if (type === TYPE.SOA) serial = serialIn(bytes, data, at);
   }
   return {
     id: uint16(bytes, 0),
@@ -64,6 +68,7 @@ export function decodeResponse(bytes: Uint8Array): DnsResponse | undefined {
     isAuthoritative: (flags & AUTHORITATIVE) !== 0,
     isTruncated: (flags & TRUNCATED) !== 0,
     values,
+    serial,
   };
 }
 

@@ -11,7 +11,7 @@
  * name of a new member, and BIND would refuse the whole zone.
  *
  * The serial changes with the records, and only then. It is the time in seconds, so that
- * it grows even if the file was lost.
+ * it grows even if the file was lost. For that, the file changes at most once a second.
  *
  * BIND refuses a zone in which a name has more than 100 records of a type, unless
  * `max-records-per-type` says otherwise, and only its log tells. So all members get the
@@ -150,6 +150,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       heading: HEADING,
       // Somebody may have restarted it.
       pollMs: 30_000,
+      // With more than one change in a second, the serial would run ahead of the clock.
+      applyEveryMs: 1_000,
       get warnings() {
         const { count, room } = shared;
         const most = Math.min(sharedMax, room);
