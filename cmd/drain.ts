@@ -1,20 +1,27 @@
 /** `serf drain`: asks the programs that follow the cluster for no new work for a member. */
 
+import { checkDrainReason } from "../lib/kit/drain_tags.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { drain, DRAIN_MS_MAX } from "../lib/operator/drain.ts";
 import { agentCommand, type Command } from "./command.ts";
-import { booleanFlag } from "./flags.ts";
+import { booleanFlag, textFlag } from "./flags.ts";
 
 export const command: Command = agentCommand({
   help: `drain [options] [node]
     Takes a member out of the load balancers, for example before maintenance:
     its tag drain=yes tells the programs that follow the cluster to give it no
-    new work. Without a node, this is the agent itself. Another one must allow
-    it with "allow_drain": true in its configuration.
-    $ serf drain web3
+    new work. If its agent has a snapshot, that lasts over restarts, until
+    -undo. Without a node, this is the agent itself. Another one must allow it
+    with "allow_drain": true in its configuration.
+    $ serf drain -reason="new disk" web3
     $ serf drain -undo web3`,
   flags: {
-    "undo": booleanFlag("Delete the mark, so that the member gets work again."),
+    "reason": textFlag(`reason=TEXT
+      Why, in at most 100 bytes. 'serf members' and 'serf why'
+      show it.`),
+    "undo": booleanFlag(`
+      End the drain, so that the member gets work again. This
+      also ends the drain after a failed rollout.`),
   },
   takesArguments: true,
 
@@ -23,14 +30,31 @@ export const command: Command = agentCommand({
     if (others.length > 0) {
       return call.failUsage("Too many command line arguments.");
     }
-    const isDraining = !call.values.undo;
+    const { reason, undo } = call.values;
+    if (undo && reason !== "") {
+      return call.failUsage("-reason is for a drain, not for -undo.");
+    }
+    try {
+      checkDrainReason(reason);
+    } catch (error) {
+      return call.fail(`Error: ${(error as Error).message}`);
+    }
     return await call.withClient("Error draining", async (client) => {
-      const name = await drain(client, node, isDraining);
+      const outcome = await drain(client, { node, isDraining: !undo, reason });
+      for (const warning of outcome.warnings) {
+        call.terminal.err(`Warning: ${warning}.\n`);
+      }
+      const result = !undo
+        ? "gets no new work"
+        : outcome.isHeldByRollout
+        ? "is being deployed, and gets work again when that has succeeded"
+        : "gets work again";
       return call.print({
-        text: isDraining
-          ? `${oneLine(name)} gets no new work\n`
-          : `${oneLine(name)} gets work again\n`,
-        json: { node: name, draining: isDraining },
+        text: `${oneLine(outcome.node)} ${result}\n`,
+        json: {
+          node: outcome.node,
+          draining: !undo || outcome.isHeldByRollout,
+        },
       });
     }, { wait: { what: "Telling the cluster", limitMs: DRAIN_MS_MAX } });
   },

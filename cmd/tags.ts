@@ -2,6 +2,8 @@
 
 import { quoteText } from "../lib/kit/quote.ts";
 import { serviceTagDoubts } from "../lib/kit/service_tags.ts";
+import { drainWarnings, ownDrainReport } from "../lib/operator/drain.ts";
+import { DRAIN_TAG, isDraining } from "../lib/parts/views/member.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { listFlag, pairFlag, parsePairs } from "./flags.ts";
 import { formatFlag } from "./format.ts";
@@ -44,6 +46,15 @@ export const command: Command = agentCommand({
       }
       for (const doubt of serviceTagDoubts(set)) {
         call.terminal.err(`${doubt}.\n`);
+      }
+      if (isDraining(set) || deleted.includes(DRAIN_TAG)) {
+        // A token for tags need not allow to read.
+        const report = await ownDrainReport(client).catch(() => undefined);
+        for (
+          const warning of report ? drainWarnings(report, isDraining(set)) : []
+        ) {
+          call.terminal.err(`Warning: ${warning}.\n`);
+        }
       }
       return call.print({
         text: "Successfully updated agent tags\n",

@@ -5,11 +5,14 @@ import { Journal } from "../parts/journal/journal.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { wallMs } from "../net/clock.ts";
 import type { SnapshotStore } from "../net/disk/snapshot_store.ts";
+import { META_BYTES_MAX } from "../swim/config.ts";
+import { encodeTags } from "../wire/serf_messages.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import { AgentAccess } from "../parts/access/access.ts";
 import type { FileExchange } from "../parts/pushed_files/exchange.ts";
 import type { AgentSettings, PlainSettings } from "./config/agent_settings.ts";
 import { engineProblems } from "./config/engine_config.ts";
+import { OwnDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import { openPart } from "./config/parts.ts";
 import type { OpenParts } from "./open_parts.ts";
@@ -23,7 +26,11 @@ import type { AgentLog } from "../parts/log/log.ts";
 const TOLD = /^\S+ \S+ \[\w+\] agent(?:\.(access))?: ((?:token=|View of ).*)$/;
 
 export interface AgentFiles {
+  /** Those of the user, with an operator's drain from the last run. */
   readonly tags: ReadonlyMap<string, string>;
+  /** What rollouts add to them at the start. */
+  readonly rolloutTags: ReadonlyMap<string, string>;
+  readonly drain: OwnDrain;
   readonly journal: Journal;
   readonly keyRecord: RotationRecord | undefined;
   readonly access: AgentAccess;
@@ -47,7 +54,7 @@ export async function openFiles(
 ): Promise<AgentFiles> {
   const { keyringFile, snapshotPath } = settings;
   const warn = (text: string) => log.log("WARN", `agent: ${text}`);
-  const tags = await openTags(settings, log);
+  const configured = await openTags(settings, log);
   const keyring = await openKeyring(settings, log);
   const keyRecord = keyringFile === ""
     ? undefined
@@ -69,10 +76,24 @@ export async function openFiles(
     ({ FileExchange }) =>
       FileExchange.open({ settings, keyring, metrics, warn }),
   );
+  const drain = await OwnDrain.open(settings, log);
+  ends.defer(() => drain.close());
+  const fits = (tags: ReadonlyMap<string, string>) =>
+    encodeTags(
+      new Map([...tags, ...exchange?.tags ?? []]),
+      settings.protocolVersion,
+    ).length <= META_BYTES_MAX;
+  const tags = await drain.restore(configured, settings.tagsFile, fits);
+  const rolloutTags = drain.rolloutTags(
+    tags,
+    (more) => fits(new Map([...tags, ...more])),
+  );
   const [problem] = engineProblems({ ...settings, tags });
   if (problem !== undefined) throw problem;
   return {
     access,
+    drain,
+    rolloutTags,
     exchange,
     journal,
     keyring,

@@ -1,37 +1,124 @@
 /** Takes a member out of the load balancers, or ends that (`lib/parts/rollout/drain.ts`). */
 
 import type { RpcClient } from "../api/rpc_client.ts";
+import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
 import { oneLine } from "../kit/visible.ts";
-import { DRAIN } from "../parts/questions.ts";
-import { DRAIN_DONE, drainChanges } from "../parts/rollout/drain.ts";
+import { DRAIN, DRAIN_NOTE } from "../parts/questions.ts";
+import {
+  DRAIN_DONE,
+  drainChanges,
+  type DrainReport,
+  drainReportOf,
+} from "../parts/rollout/drain.ts";
 import { ask } from "./ask.ts";
 
 /** Longest wait for another member, which must tell the cluster first, ms. */
 export const DRAIN_MS_MAX = 10_000;
+/** Longest wait for its report, in each of two rounds, ms. Earlier releases send none. */
+const REPORT_MS_MAX = 2_000;
 
-/**
- * @param node by default the member of the client's agent
- * @returns its name
- * @throws {Error} unless the member has done it
- */
+export interface DrainOrder {
+  /** By default the member of the client's agent. */
+  readonly node: string | undefined;
+  readonly isDraining: boolean;
+  /** May be empty. */
+  readonly reason: string;
+}
+
+export interface DrainOutcome {
+  readonly node: string;
+  /** Whether a rollout keeps the member drained, although the operator's drain has ended. */
+  readonly isHeldByRollout: boolean;
+  /** Parts of sentences, each one line. */
+  readonly warnings: readonly string[];
+}
+
+/** @throws {Error} unless the member has done it */
 export async function drain(
   client: RpcClient,
-  node: string | undefined,
-  isDraining: boolean,
-): Promise<string> {
-  const own = (await client.stats()).get("agent")?.get("name") ?? "";
-  if (node === undefined || node === own) {
-    await client.changeTags(drainChanges(isDraining));
-    return own;
+  order: DrainOrder,
+): Promise<DrainOutcome> {
+  const { isDraining, reason } = order;
+  const stats = await client.stats();
+  const own = stats.get("agent")?.get("name") ?? "";
+  const node = order.node ?? own;
+  const report = node === own
+    ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
+    : await drainOther(client, node, order);
+  const warnings = report === undefined ? [] : drainWarnings(report, true);
+  if (report === undefined && isDraining) {
+    const lost = reason === "" || node === own ? "" : ", and takes no reason";
+    warnings.push(
+      "the agent did not say that the drain will last. An agent before " +
+        `0.2.1 forgets it at a restart unless it has a tags file${lost}`,
+    );
   }
-  const options = { of: [node], timeoutMs: DRAIN_MS_MAX };
+  const isHeldByRollout = !isDraining && report?.rollout !== undefined;
+  return { node, isHeldByRollout, warnings };
+}
+
+/** @returns `undefined` if the agent is not drained, or is of an earlier release */
+export async function ownDrainReport(
+  client: RpcClient,
+): Promise<DrainReport | undefined> {
+  const section = (await client.stats()).get("drain");
+  return section && drainReportOf(section);
+}
+
+/**
+ * What the operator should know after a change of the drain.
+ *
+ * @param isExpected whether the operator knows that the member is drained now
+ */
+export function drainWarnings(
+  { rollout, warning, refused }: DrainReport,
+  isExpected: boolean,
+): string[] {
+  const warnings: string[] = [];
+  if (refused !== undefined) {
+    warnings.push(`the reason was not set: ${refused}`);
+  }
+  if (rollout !== undefined && !isExpected) {
+    warnings.push(`the rollout of ${rollout} keeps the member drained for now`);
+  }
+  if (warning !== undefined) warnings.push(warning);
+  return warnings.map(oneLine);
+}
+
+/** @param hasReason whether there is a reason to delete, which earlier releases would keep */
+async function drainOwn(
+  client: RpcClient,
+  { isDraining, reason }: DrainOrder,
+  hasReason = false,
+): Promise<DrainReport | undefined> {
+  const { set, delete: deleted } = drainChanges(isDraining, reason);
+  const stale = hasReason && !isDraining ? [DRAIN_REASON_TAG] : [];
+  await client.changeTags({ set, delete: [...deleted, ...stale] });
+  return await ownDrainReport(client);
+}
+
+async function drainOther(
+  client: RpcClient,
+  node: string,
+  { isDraining, reason }: DrainOrder,
+): Promise<DrainReport | undefined> {
+  const of = [node];
+  const options = { of, timeoutMs: DRAIN_MS_MAX };
   const { acks, answers } = await ask(client, DRAIN, isDraining, options);
   const answer = answers.get(node);
-  if (answer === DRAIN_DONE) return node;
-  if (answer !== undefined) throw new Error(oneLine(`${node}: ${answer}`));
-  throw new Error(
-    acks.has(node)
-      ? `${node}: its agent does not know this request`
-      : `${node} did not answer`,
-  );
+  if (answer === undefined) {
+    throw new Error(
+      acks.has(node)
+        ? `${node}: its agent does not know this request`
+        : `${node} did not answer`,
+    );
+  }
+  if (answer !== DRAIN_DONE) throw new Error(oneLine(`${node}: ${answer}`));
+  try {
+    const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
+    return (await ask(client, DRAIN_NOTE, reason, briefly)).answers.get(node);
+  } catch {
+    // The drain is done. At an agent of an earlier release, a token may not allow this query.
+    return undefined;
+  }
 }

@@ -20,6 +20,7 @@ import {
   FILES_TAG,
   type PushedStatus,
 } from "./pushed_files/pushed_status.ts";
+import { decodeDrainReport, type DrainReport } from "./rollout/drain.ts";
 import {
   decodeAnswer,
   encodeMessage,
@@ -62,6 +63,17 @@ export const DRAIN: AgentQuestion<boolean, string> = {
   encode: (isDraining) => utf8Bytes(isDraining ? "yes" : ""),
   decode: utf8Text,
   acks: true,
+};
+
+/**
+ * Follows `DRAIN`: gives the reason, if it is not empty, and asks how the drain stands. It is a
+ * question of its own, because earlier releases take any other payload than "yes" for the end
+ * of the drain.
+ */
+export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
+  name: "serf-drain-note",
+  encode: utf8Bytes,
+  decode: decodeDrainReport,
 };
 
 /** How far a member is on the way to encryption, or the next step. */

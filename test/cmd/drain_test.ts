@@ -42,8 +42,26 @@ Deno.test("serf drain marks the agent itself, and another one if it consents", a
     "willing gets no new work\n",
   ]);
   await until("the tag", () => drainTag(a, "willing") === "yes");
+  const explained = await serf(["drain", "-reason=new disk", "willing"], {
+    agent: a,
+  });
+  assert.match(explained.stderr, /^Warning: the drain ends with the agent, /);
+  const shown = async (...args: string[]) =>
+    (await serf(args, { agent: a })).stdout;
+  await until(
+    "the reason",
+    async () => (await shown("members")).includes("drain.reason=new disk"),
+  );
+  assert.match(await shown("why", "willing"), /\(new\s+disk\)/);
+  for (const reason of ["x".repeat(101), "two\nlines"]) {
+    const [code, text] = await drain(a, `-reason=${reason}`);
+    assert.equal(code, 1);
+    assert.match(text, /^Error: The reason for a drain /);
+    assert.equal(drainTag(a, "a"), undefined);
+  }
   assert.equal((await drain(a, "-undo", "willing"))[0], 0);
   await until("its end", () => drainTag(a, "willing") === undefined);
+  assert.doesNotMatch(await shown("members"), /reason/);
 
   assert.deepEqual(await drain(a, "un\nwilling"), [
     1,

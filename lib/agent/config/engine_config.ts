@@ -25,6 +25,7 @@ const COALESCE_PERIOD_MS = 3_000;
 const QUIESCENT_PERIOD_MS = 1_000;
 
 interface EngineParts {
+  readonly rolloutTags?: ReadonlyMap<string, string>;
   readonly keyring?: Keyring | undefined;
   readonly keyRecord?: RotationRecord | undefined;
   readonly exchange?:
@@ -35,11 +36,15 @@ interface EngineParts {
 /** The settings of the engine. Those of the same name follow from their rows. */
 export function engineConfig(
   settings: AgentSettings,
-  { keyring, keyRecord, exchange }: EngineParts,
+  { keyring, keyRecord, exchange, rolloutTags }: EngineParts,
 ): DriverConfig {
   return {
     ...pickValues(SERF_SETTINGS, settings),
-    tags: new Map([...settings.tags, ...exchange?.tags ?? []]),
+    tags: new Map([
+      ...settings.tags,
+      ...rolloutTags ?? [],
+      ...exchange?.tags ?? [],
+    ]),
     coalescePeriodMs: COALESCE_PERIOD_MS,
     quiescentPeriodMs: QUIESCENT_PERIOD_MS,
     userCoalescePeriodMs: COALESCE_PERIOD_MS,

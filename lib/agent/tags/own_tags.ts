@@ -21,9 +21,13 @@
  * cannot be read, the change is refused and the file stays as it is. If it is gone, it is
  * written again.
  *
+ * A drain also lasts without a tags file, and rollouts have a drain of their own; see
+ * `own_drain.ts`.
+ *
  * Source: serf `agent.go` (setupAgent, loadTagsFile, SetTags), `ipc.go` (handleTags).
  */
 
+import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
 import { inOneLine } from "../../kit/saved_text.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { isSameTags } from "../../serf/member/member.ts";
@@ -32,6 +36,10 @@ import type { TagChoice } from "../../parts/part.ts";
 import type { AgentLog } from "../../parts/log/log.ts";
 import { setupText, starting } from "../../parts/start_error.ts";
 import type { TagChanges } from "../../parts/control/requests.ts";
+import { DRAIN_TAG, isDraining } from "../../parts/views/member.ts";
+import type { DrainStep } from "../../parts/rollout/drain.ts";
+import { OwnDrain } from "./own_drain.ts";
+import { afterStep, afterUndo } from "./rollout_drain.ts";
 import { readTagsFile, refuseOtherTags, writeTagsFile } from "./tags_file.ts";
 
 type TagSettings = Pick<AgentSettings, "tags" | "tagsFile">;
@@ -69,20 +77,27 @@ export class OwnTags {
   readonly #fixed: Tags;
   readonly #log: Pick<AgentLog, "log">;
   readonly #tagsFile: string;
+  readonly #drain: OwnDrain;
   #ofUser: Tags;
-  /** What `change` has done since the start. */
-  readonly #changed = new Map<string, string | undefined>();
+  /** What `change` has done since the start, and the drain of the last run. */
+  readonly #changed: Map<string, string | undefined>;
   #ofParts: TagChoice = () => new Map();
   /** Fulfilled when the last requested change has been made. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  /** @param fixed those of the agent itself that never change */
+  /**
+   * @param settings their tags include those that `drain` has restored
+   * @param fixed those of the agent itself that never change
+   */
   constructor(
     driver: NodeDriver,
     { tags, tagsFile }: TagSettings,
     fixed: Tags = new Map(),
     log: Pick<AgentLog, "log">,
+    drain: OwnDrain = new OwnDrain(),
   ) {
+    this.#drain = drain;
+    this.#changed = new Map(drain.restored);
     this.#driver = driver;
     this.#ofUser = tags;
     this.#tagsFile = tagsFile;
@@ -92,7 +107,8 @@ export class OwnTags {
 
   /**
    * Deletes some of our tags, then sets some. Writes them to the tags file, if there is one,
-   * and waits until a peer knows them.
+   * and waits until a peer knows them. The end of a drain also deletes its reason, and ends the
+   * drain after a failed rollout.
    *
    * @throws {Error} with the text for the user. Nothing has changed then,
    * unless the tags were announced and no peer confirmed them in time.
@@ -102,8 +118,13 @@ export class OwnTags {
       ...deleted.map((name) => [name, undefined] as const),
       ...set,
     ];
+    const endsDrain = changes.some(([name]) => name === DRAIN_TAG) &&
+      !isDraining(set);
     try {
       await this.#inTurn(async (stored = this.#ofUser) => {
+        if (endsDrain && stored.has(DRAIN_REASON_TAG)) {
+          changes.unshift([DRAIN_REASON_TAG, undefined]);
+        }
         const next = withChanges(stored, changes);
         this.#check(next);
         await this.#save(next);
@@ -115,6 +136,8 @@ export class OwnTags {
           throw error;
         }
         for (const [name, value] of changes) this.#changed.set(name, value);
+        if (endsDrain) this.#drain.rollout = afterUndo(this.#drain.rollout);
+        await this.#saveDrain(next);
         return next;
       });
     } catch (error) {
@@ -140,6 +163,35 @@ export class OwnTags {
       this.#logKept(configured, next);
       return hasFile && !isEdited ? undefined : next;
     });
+  }
+
+  /**
+   * Changes the drain that rollouts have put on this member. Does not wait until a peer knows:
+   * the command of the rollout asks the load balancers.
+   *
+   * @param name of the rollout
+   * @throws {Error} if `drain` or `deploy` cannot be announced; nothing has changed then
+   */
+  async stepRollout(step: DrainStep, name: string): Promise<void> {
+    const turn = this.#turn.then(async () => {
+      if (step === "drain" || step === "deploy") {
+        this.#check(new Map(this.#ofUser).set(DRAIN_TAG, "yes"));
+      }
+      this.#drain.rollout = afterStep(this.#drain.rollout, step, name);
+      await this.#saveDrain(this.#ofUser);
+      if (step === "deploy") return;
+      // The agent may be leaving, or no peer confirms it in time.
+      this.#announce().catch((error: Error) =>
+        this.#log.log("DEBUG", `agent: Telling of a drain: ${error.message}`)
+      );
+    });
+    this.#turn = turn.catch(() => {});
+    await turn;
+  }
+
+  /** See `OwnDrain.report`. */
+  get drainReport(): ReadonlyMap<string, string> {
+    return this.#drain.report(this.#ofUser);
   }
 
   /** Replaces what the parts say. Fulfilled when a peer knows. */
@@ -178,12 +230,18 @@ export class OwnTags {
 
   /** @throws {Error} if these tags cannot be announced */
   #check(ofUser: Tags): void {
-    this.#driver.engine.checkTags(new Map([...ofUser, ...this.#fixed]));
+    this.#driver.engine.checkTags(this.#required(ofUser));
   }
 
-  /** Parts get the room that the other tags leave. */
+  /** The tags that are announced in any case. */
+  #required(ofUser: Tags): Tags {
+    const ofRollouts = this.#drain.rolloutTags(ofUser, () => false);
+    return new Map([...ofUser, ...ofRollouts, ...this.#fixed]);
+  }
+
+  /** Parts get the room that the other tags leave, and then the reason of a rollout does. */
   async #announce(): Promise<void> {
-    const others = new Map([...this.#ofUser, ...this.#fixed]);
+    const others = this.#required(this.#ofUser);
     const fits = (tags: Tags) => {
       try {
         this.#driver.engine.checkTags(new Map([...others, ...tags]));
@@ -194,9 +252,18 @@ export class OwnTags {
       }
     };
     const ofParts = this.#ofParts(fits);
-    await this.#driver.request((engine, nowMs) =>
-      engine.setTags(new Map([...others, ...ofParts]), nowMs)
+    const ofRollouts = this.#drain.rolloutTags(
+      this.#ofUser,
+      (tags) => fits(new Map([...ofParts, ...tags])),
     );
+    await this.#driver.request((engine, nowMs) =>
+      engine.setTags(new Map([...others, ...ofRollouts, ...ofParts]), nowMs)
+    );
+  }
+
+  #saveDrain(ofUser: Tags): Promise<void> {
+    const isOrdered = this.#changed.has(DRAIN_TAG);
+    return this.#drain.save(ofUser, isOrdered && this.#tagsFile === "");
   }
 
   async #load(): Promise<Tags | undefined> {

@@ -6,7 +6,7 @@
  *     unreadable          is set aside, and the log says so
  *
  * So no file that the agent cannot read is overwritten. A newer file is set aside, too, if
- * other members have its contents. The position of a handler never is: its events wait until
+ * other members have its contents, or if it is a drain (`drain_file.ts`). The position of a handler never is: its events wait until
  * somebody has looked (`resumed_handlers.ts`).
  *
  * A file says its format in its first line, or as JSON in two fields next to each other:

@@ -9,6 +9,8 @@ import { utf8Text } from "../../kit/bytes.ts";
 import type { AgentQueryName } from "../../serf/query/member_queries.ts";
 import type { Scope } from "./rights.ts";
 
+const DRAIN: AgentQueryName = "serf-drain";
+const DRAIN_NOTE: AgentQueryName = "serf-drain-note";
 const ENCRYPT: AgentQueryName = "serf-encrypt";
 const PUSHED: AgentQueryName = "serf-config";
 const ROLLOUT: AgentQueryName = "serf-rollout";
@@ -22,6 +24,7 @@ export function queryScopes(
   payload: Uint8Array,
 ): readonly Scope[] {
   if (name === ENCRYPT) return ["keys"];
+  if (name === DRAIN_NOTE) return [`query:${DRAIN}`];
   if (name !== ROLLOUT) return [`query:${name}`];
   const { action, rollout } = steeringIn(payload);
   if (rollout === undefined) return ["rollout"];
@@ -38,6 +41,7 @@ export function queryChange(
   payload: Uint8Array,
 ): string | undefined {
   if (name === PUSHED) return undefined;
+  if (name === DRAIN_NOTE && payload.length === 0) return undefined;
   const { action, rollout } = name === ROLLOUT ? steeringIn(payload) : {};
   if (action === undefined) return `query ${name}`;
   if (action === "abort") return `rollout -abort ${rollout}`;

@@ -9,6 +9,7 @@
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 5.
  */
 
+import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
 import { queryChange, queryScopes } from "../access/query_rights.ts";
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../../kit/duration.ts";
@@ -380,6 +381,8 @@ export const tags = request("tags", {
     const names = [...set.keys(), ...deleted];
     // Even a change of none is gossiped.
     return (names.length === 0 ? [""] : names)
+      // Who may drain a member may also say why.
+      .map((name) => name === DRAIN_REASON_TAG ? "drain" : name)
       .map((name) => `tags:${name}` as const);
   },
   change: ({ set, delete: deleted }) =>

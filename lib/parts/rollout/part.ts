@@ -16,7 +16,7 @@ export type RolloutSettings = ValuesOf<typeof SETTINGS>;
 
 export const rollouts = {
   settings: SETTINGS,
-  queries: ["serf-drain", "serf-rollout"],
+  queries: ["serf-drain", "serf-drain-note", "serf-rollout"],
   isOnDemand: true,
   load: () => import("./rollout.ts"),
 } satisfies Part;

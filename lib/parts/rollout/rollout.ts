@@ -43,14 +43,19 @@ import {
   type RolloutRequest,
 } from "./messages.ts";
 import type { QueryEvent } from "../../serf/event.ts";
-import { DRAIN_TAG } from "../views/member.ts";
-import type { Member } from "../../serf/member/member.ts";
+import { checkDrainReason } from "../../kit/drain_tags.ts";
 import type { Answerer, LoadedPart, OpenPart, PartAgent } from "../part.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
-import { DRAIN } from "../questions.ts";
-import { DRAIN_DONE, drainChanges } from "./drain.ts";
+import { DRAIN, DRAIN_NOTE } from "../questions.ts";
+import {
+  DRAIN_DONE,
+  type DrainableTags,
+  drainChanges,
+  drainReportOf,
+  encodeDrainReport,
+} from "./drain.ts";
 import { decodeClaim, pushedNameOf } from "../pushed_files/claim.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
 import type { PushedVersion } from "../pushed_files/pushed_table.ts";
@@ -75,7 +80,9 @@ interface DeployingAgent extends PartAgent {
   >;
   /** Absent if it takes no configs. */
   readonly pushedFiles: PushedFileKeeper | undefined;
-  members(): readonly Member[];
+  readonly tags:
+    & PartAgent["tags"]
+    & DrainableTags;
 }
 
 export const part = {
@@ -126,6 +133,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
 
   #answer(query: QueryEvent): void | Promise<void> {
     if (query.name === DRAIN.name) return this.#answerDrain(query);
+    if (query.name === DRAIN_NOTE.name) return this.#answerDrainNote(query);
     const request = decodeRequest(query.payload);
     const from = quoteText(query.sourceNode);
     if (request === undefined) {
@@ -162,7 +170,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         break;
       case "endDrain":
         this.#work?.stop.abort();
-        this.#endDrain(`${from} has stopped ${name}`);
+        this.#giveBack(rollout, `${from} has stopped ${name}`);
         break;
       case "kill":
         this.#agent.log("WARN", `agent: ${from} aborts ${name}`);
@@ -222,10 +230,31 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     this.#agent.answer(query, utf8Bytes(answer));
   }
 
+  /** Adds a reason to an operator's drain, and tells how the drain stands. */
+  async #answerDrainNote(query: QueryEvent): Promise<void> {
+    const { tags } = this.#agent;
+    const reason = utf8Text(query.payload);
+    let refused: string | undefined;
+    if (!this.#settings.allowDrain) return;
+    if (reason !== "" && drainReportOf(tags.drainReport).isByOperator) {
+      try {
+        checkDrainReason(reason);
+        await tags.change(drainChanges(true, reason));
+      } catch (error) {
+        refused = (error as Error).message;
+      }
+    }
+    const report = drainReportOf(tags.drainReport);
+    this.#agent.answer(
+      query,
+      encodeDrainReport({ ...report, ...(refused && { refused }) }),
+    );
+  }
+
   async #drain(rollout: MemberRollout): Promise<void> {
     this.#awaitCommand(rollout);
     try {
-      await this.#setDrain(true);
+      await this.#agent.tags.stepRollout("drain", rollout.plan.name);
     } catch (error) {
       rollout.ended(false, (error as Error).message, 0);
     }
@@ -242,32 +271,37 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       return;
     }
     rollout.giveUp();
-    this.#endDrain(`The command of rollout ${rollout.id} is gone`);
+    this.#giveBack(rollout, `The command of rollout ${rollout.id} is gone`);
   }
 
-  async #endDrain(reason: string): Promise<void> {
-    this.#agent.log(
-      "INFO",
-      `agent: ${reason}, so this member takes work again`,
-    );
-    try {
-      await this.#setDrain(false);
-    } catch {
-      // The agent has logged it.
-    }
+  /** Ends the drain of a rollout whose handlers have not begun. Other drains stay. */
+  #giveBack({ plan }: MemberRollout, reason: string): void {
+    this.#agent.log("INFO", `agent: ${reason}, so its drain ends here`);
+    this.#ledger.drainEnded(monotonicMs());
+    this.#agent.tags.stepRollout("giveBack", plan.name);
   }
 
-  /** @throws {Error} if the tags stay as they were */
-  async #setDrain(isDraining: boolean): Promise<void> {
-    if (!isDraining) this.#ledger.drainEnded(monotonicMs());
-    try {
-      await this.#agent.tags.change(drainChanges(isDraining));
-    } catch (error) {
-      // Without a confirmation in time, the others will still hear of it.
-      const { name } = this.#agent;
-      const self = this.#agent.members().find((each) => each.name === name);
-      if (self?.tags.has(DRAIN_TAG) !== isDraining) throw error;
-    }
+  /** Runs the handlers, and keeps the member drained unless they succeed. */
+  async #deploy(
+    rollout: MemberRollout,
+    query: QueryEvent,
+    stopSignal: AbortSignal,
+  ): Promise<HandlerResult> {
+    const { name, payload, drainMs } = rollout.plan;
+    const { handlers, tags } = this.#agent;
+    const drains = drainMs !== undefined;
+    // Before the handlers, which may end the agent.
+    if (drains) await tags.stepRollout("deploy", name);
+    const event = { ...query, name, payload: utf8Bytes(payload) };
+    const result = await handlers.perform(event, stopSignal);
+    // Going back to the last release needs no drain to end that of the failed one.
+    const endsDrain = drains ||
+      drainReportOf(tags.drainReport).failedRollout === name;
+    if (!endsDrain) return result;
+    const isOk = result.failure === undefined;
+    if (isOk) this.#ledger.drainEnded(monotonicMs());
+    await tags.stepRollout(isOk ? "succeed" : "fail", name);
+    return result;
   }
 
   async #run(
@@ -276,7 +310,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     stopSignal: AbortSignal,
   ): Promise<void> {
     const { id, plan } = rollout;
-    const { handlers, pushedFiles } = this.#agent;
+    const { pushedFiles } = this.#agent;
     const startMs = monotonicMs();
     let result: HandlerResult;
     try {
@@ -285,16 +319,15 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       }
       rollout.state = "running";
       const trial = pushedFiles && trialIn(plan);
-      const { name, payload } = plan;
-      const event = { ...query, name, payload: utf8Bytes(payload) };
       result = trial
         ? await tryConfig(pushedFiles, rollout, trial, stopSignal)
-        : await handlers.perform(event, stopSignal);
-      if (result.failure === undefined && plan.drainMs !== undefined) {
-        await this.#setDrain(false);
-      }
+        : await this.#deploy(rollout, query, stopSignal);
     } catch (error) {
       result = { output: utf8Bytes(""), failure: (error as Error).message };
+    }
+    // A config goes back by itself, and a deploy that could not begin has changed nothing.
+    if (drainReportOf(this.#agent.tags.drainReport).rollout !== undefined) {
+      this.#giveBack(rollout, `Rollout ${id} is over`);
     }
     const { output, failure } = result;
     const isOk = failure === undefined;

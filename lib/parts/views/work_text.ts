@@ -5,6 +5,9 @@
  * member says of its checks. That is certain, unless the agent was started after the failure.
  */
 
+import { DRAIN_REASON_BYTES_MAX } from "../../kit/drain_tags.ts";
+import { shortText } from "../../kit/short_text.ts";
+import { oneLine } from "../../kit/visible.ts";
 import type { Work } from "./published.ts";
 
 /** Why a member gets no work, or does so in spite of something. */
@@ -44,6 +47,8 @@ export interface SeenWork extends Omit<Work, "held" | "returnsMs"> {
   readonly until?: string | undefined;
   /** Since when it drains; absent if the agent does not remember. */
   readonly drainsSince?: string | undefined;
+  /** Why it drains, in the words of whoever has drained it. */
+  readonly drainReason?: string | undefined;
   /** The plug-ins of the asked agent that have it in their lists as one that takes work. */
   readonly lists: readonly string[];
 }
@@ -71,11 +76,14 @@ export function explainWork({ check, work }: {
     isCertain = true,
   ): WorkVerdict => ({ cause, detail, isCertain });
   if (work?.obstacle === "drain") {
-    const { drainsSince } = work;
+    const { drainsSince, drainReason } = work;
     const text = drainsSince === undefined
       ? "it drains"
       : `it has been draining since ${drainsSince}`;
-    return verdict("drained", text);
+    const why = drainReason === undefined
+      ? ""
+      : ` (${oneLine(shortText(drainReason, DRAIN_REASON_BYTES_MAX))})`;
+    return verdict("drained", text + why);
   }
   const flapping = flappingText(work);
   if (check?.isCritical) {

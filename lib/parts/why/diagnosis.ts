@@ -2,6 +2,7 @@
 
 import type { Journal } from "../journal/journal.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
+import { drainReasonIn } from "../../kit/drain_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
@@ -103,7 +104,7 @@ export async function whyOf(
  * @returns `undefined` if the agent does not know the member
  */
 export async function workOf(
-  { plugins, views, journal }: ExaminedAgent,
+  { plugins, views, journal, node: { engine } }: ExaminedAgent,
   node: string,
 ): Promise<SeenWork | undefined> {
   const all = plugins.workOf(node);
@@ -120,6 +121,7 @@ export async function workOf(
     held: held?.text,
     until: untilMs === undefined ? undefined : endText(untilMs),
     drainsSince: drainMs === undefined ? undefined : momentText(drainMs),
+    drainReason: drainReasonIn(engine.member(node)?.tags ?? new Map()),
     lists: using.map(([name]) => name),
   };
 }

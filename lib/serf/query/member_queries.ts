@@ -66,6 +66,11 @@ export const MEMBER_QUERIES = {
     costs: "one change of its tags",
     changes: "its tag `drain`, if `allow_drain` is set",
   },
+  "serf-drain-note": {
+    needsKey: "never",
+    costs: "one change of its tags",
+    changes: "the reason for its drain, if `allow_drain` is set",
+  },
   "serf-encrypt": {
     needsKey: "to change",
     costs: "one reading of its configuration, for all that wait",

@@ -1,5 +1,6 @@
 /** The agent itself: its figures, tags, and place in the cluster. */
 
+import { checkDrainReason, DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
 import * as requests from "../../control/requests.ts";
 import { VERSION } from "../../../kit/version.ts";
 import { DRAIN_TAG } from "../../views/member.ts";
@@ -79,10 +80,13 @@ export function addAgent(app: App): void {
     scope: `tags:${DRAIN_TAG}`,
     body: object({
       undo: optional(flag("Whether the service takes new work again")),
+      reason: optional(text("Why it is drained, in a short line")),
     }),
     change: ({ body }) => body.undo ? "drain -undo" : "drain",
-  }, async ({ ask, body: { undo = false } }) => {
+  }, async ({ ask, body: { undo = false, reason = "" } }) => {
+    checkDrainReason(reason);
     const set = new Map(undo ? [] : [[DRAIN_TAG, "yes"]]);
+    if (!undo && reason !== "") set.set(DRAIN_REASON_TAG, reason);
     await ask(requests.tags, { set, delete: undo ? [DRAIN_TAG] : [] });
   });
 

@@ -1,0 +1,150 @@
+/**
+ * The drain of this member: who has ordered it, and what lasts of it over a restart.
+ *
+ * | Ordered by              | Is kept in                                                     |
+ * | ----------------------- | -------------------------------------------------------------- |
+ * | an operator, at runtime | the tags file if there is one, otherwise the drain file        |
+ * | the settings            | nothing: they say it again at the next start                   |
+ * | a rollout               | the drain file, from the start of its handlers to their success |
+ *
+ * An operator's drain is among the tags of the user (`own_tags.ts`). That of a rollout is not
+ * (`rollout_drain.ts`), so neither can end the other by accident.
+ */
+
+import {
+  DRAIN_REASON_BYTES_MAX,
+  DRAIN_REASON_TAG,
+} from "../../kit/drain_tags.ts";
+import { quoteText } from "../../kit/quote.ts";
+import type { AgentLog } from "../../parts/log/log.ts";
+import { DRAIN_TAG, isDraining } from "../../parts/views/member.ts";
+import type { AgentSettings } from "../config/agent_settings.ts";
+import type { DrainFile } from "./drain_file.ts";
+import {
+  type RolloutDrain,
+  rolloutReason,
+  unfinishedRollout,
+} from "./rollout_drain.ts";
+import { writeTagsFile } from "./tags_file.ts";
+
+type Tags = ReadonlyMap<string, string>;
+
+export class OwnDrain {
+  readonly #file: DrainFile | undefined;
+  /** The tags of an operator's drain from the last run. */
+  restored: Tags;
+  rollout: RolloutDrain;
+
+  /** @param file absent if the agent keeps no files */
+  constructor(file?: DrainFile) {
+    const { operator, rollout } = file?.restored ?? {};
+    this.#file = file;
+    this.restored = operator ? drainTags(operator.reason) : new Map();
+    this.rollout = rollout === undefined ? {} : { failed: rollout };
+  }
+
+  /** Reads the drain of the last run, and logs it. Never throws. */
+  static async open(
+    { snapshotPath, tagsFile }: Pick<
+      AgentSettings,
+      "snapshotPath" | "tagsFile"
+    >,
+    log: Pick<AgentLog, "log">,
+  ): Promise<OwnDrain> {
+    const neighbour = snapshotPath || tagsFile;
+    if (neighbour === "") return new OwnDrain();
+    const { DrainFile } = await import("./drain_file.ts");
+    const file = await DrainFile.open(neighbour, log);
+    const drain = new OwnDrain(file);
+    const reason = file.restored.operator?.reason ??
+      rolloutReason(drain.rollout);
+    if (reason !== undefined) {
+      const why = reason === "" ? "" : ` (${quoteText(reason)})`;
+      log.log(
+        "INFO",
+        `agent: This member is still drained${why}, as ${file.path} says. ` +
+          "'serf drain -undo' ends that",
+      );
+    }
+    return drain;
+  }
+
+  /**
+   * The tags of the user at the start, with the drain of the last run.
+   *
+   * @param tagsFile empty if there is none; takes over a drain from before it was configured
+   * @param fits whether tags have room; the reason is left out if it has none
+   */
+  async restore(
+    configured: Tags,
+    tagsFile: string,
+    fits: (tags: Tags) => boolean,
+  ): Promise<Tags> {
+    if (this.restored.size === 0) return configured;
+    if (!fits(new Map([...configured, ...this.restored]))) {
+      this.restored = drainTags("");
+    }
+    const tags = new Map([...configured, ...this.restored]);
+    if (tagsFile !== "") {
+      // If that fails, the drain file keeps the drain.
+      await writeTagsFile(tagsFile, tags)
+        .then(() => this.save(tags, false), () => {});
+    }
+    return tags;
+  }
+
+  /**
+   * The tags that rollouts add to those of the user. An operator's drain keeps its own reason.
+   *
+   * @param fits whether tags have room; the reason is left out if it has none
+   */
+  rolloutTags(ofUser: Tags, fits: (tags: Tags) => boolean): Tags {
+    const reason = rolloutReason(this.rollout);
+    if (reason === undefined || isDraining(ofUser)) return new Map();
+    const explained = drainTags(reason);
+    return reason.length <= DRAIN_REASON_BYTES_MAX && fits(explained)
+      ? explained
+      : drainTags("");
+  }
+
+  /**
+   * Never throws; see `report`.
+   *
+   * @param keepsOperator whether a drain among the user's tags is to be stored, too
+   */
+  async save(ofUser: Tags, keepsOperator: boolean): Promise<void> {
+    const rollout = unfinishedRollout(this.rollout);
+    const reason = ofUser.get(DRAIN_REASON_TAG) ?? "";
+    await this.#file?.save({
+      ...(keepsOperator && isDraining(ofUser) && { operator: { reason } }),
+      ...(rollout !== undefined && { rollout }),
+    });
+  }
+
+  /**
+   * The section `drain` of `serf info`, which `serf drain` reads. It is empty if the member is
+   * not drained and all is well.
+   */
+  report(ofUser: Tags): ReadonlyMap<string, string> {
+    const lines = new Map<string, string>();
+    const { current, failed } = this.rollout;
+    if (isDraining(ofUser)) lines.set("operator", "true");
+    if (current !== undefined) lines.set("rollout", current.name);
+    if (failed !== undefined) lines.set("failed_rollout", failed);
+    const warning = this.#file === undefined && lines.size > 0
+      ? "the drain ends with the agent, because it has no snapshot; see -snapshot"
+      : this.#file?.warning;
+    if (warning !== undefined) lines.set("warning", warning);
+    return lines;
+  }
+
+  async close(): Promise<void> {
+    await this.#file?.close();
+  }
+}
+
+/** @param reason may be empty */
+function drainTags(reason: string): Tags {
+  const tags = new Map([[DRAIN_TAG, "yes"]]);
+  return reason === "" ? tags : tags.set(DRAIN_REASON_TAG, reason);
+}

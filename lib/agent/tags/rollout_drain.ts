@@ -1,0 +1,64 @@
+/**
+ * The drain that rollouts put on a member. It is kept apart from an operator's drain, and the
+ * member is drained while either of them is in force.
+ *
+ *     none ──drain──▶ current ──deploy──▶ current, begun ──succeed──▶ none
+ *       ▲                │                      └──fail, or the agent ends──▶ failed
+ *       └───giveBack─────┘
+ *
+ * `failed` ends with a later rollout that succeeds, or when an operator ends the drain. A later
+ * rollout that gives its drain back leaves `failed` as it was. An operator cannot end the drain
+ * of the current rollout, because its handlers may be stopping the service.
+ */
+
+import { unreachable } from "../../kit/assert.ts";
+import type { DrainStep } from "../../parts/rollout/drain.ts";
+
+export interface RolloutDrain {
+  /** The rollout that is at work here, and whether its handlers have begun. */
+  readonly current?: { readonly name: string; readonly hasBegun: boolean };
+  /** The name of a rollout whose handlers have begun here, and have not succeeded. */
+  readonly failed?: string;
+}
+
+/** @param name of the rollout that takes the step */
+export function afterStep(
+  { failed }: RolloutDrain,
+  step: DrainStep,
+  name: string,
+): RolloutDrain {
+  const earlier = failed === undefined ? {} : { failed };
+  switch (step) {
+    case "drain":
+    case "deploy":
+      return { ...earlier, current: { name, hasBegun: step === "deploy" } };
+    case "giveBack":
+      return earlier;
+    case "fail":
+      return { failed: name };
+    case "succeed":
+      return {};
+    default:
+      return unreachable(step);
+  }
+}
+
+/** An operator has ended the drain. */
+export function afterUndo({ current }: RolloutDrain): RolloutDrain {
+  return current === undefined ? {} : { current };
+}
+
+/** The rollout that counts as failed if the agent ends now. */
+export function unfinishedRollout(
+  { current, failed }: RolloutDrain,
+): string | undefined {
+  return current?.hasBegun ? current.name : failed;
+}
+
+/** Why rollouts keep the member drained; `undefined` if they do not. */
+export function rolloutReason(
+  { current, failed }: RolloutDrain,
+): string | undefined {
+  if (current !== undefined) return `rollout ${current.name}`;
+  return failed === undefined ? undefined : `rollout ${failed} did not succeed`;
+}

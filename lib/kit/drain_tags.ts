@@ -1,0 +1,30 @@
+/** The tags of a drained member: `drain=yes`, and optionally `drain.reason=new disk`. */
+
+import { utf8Bytes } from "./bytes.ts";
+import { isYes } from "./service_tags.ts";
+
+export const DRAIN_REASON_TAG = "drain.reason";
+/** Longest reason, bytes. All tags of a member share 512. */
+export const DRAIN_REASON_BYTES_MAX = 100;
+
+/** @throws {RangeError} unless the text is one short line */
+export function checkDrainReason(reason: string): void {
+  if (utf8Bytes(reason).length > DRAIN_REASON_BYTES_MAX) {
+    throw new RangeError(
+      `The reason for a drain may have at most ${DRAIN_REASON_BYTES_MAX} bytes`,
+    );
+  }
+  if (/\p{Cc}/u.test(reason)) {
+    throw new RangeError(
+      "The reason for a drain must be one line without control characters",
+    );
+  }
+}
+
+/** @returns `undefined` if the member is not drained, or gives no reason */
+export function drainReasonIn(
+  tags: ReadonlyMap<string, string>,
+): string | undefined {
+  if (!isYes(tags.get("drain"))) return undefined;
+  return tags.get(DRAIN_REASON_TAG) || undefined;
+}

@@ -1,0 +1,156 @@
+/** What lasts of a drain when the agent ends, and how operators and rollouts share the tag. */
+
+import assert from "node:assert/strict";
+import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
+import {
+  drainChanges,
+  type DrainStep,
+} from "../../../lib/parts/rollout/drain.ts";
+import { serf } from "../../tools/command.ts";
+import { tempFolder } from "../../tools/folder.ts";
+import { until } from "../../tools/until.ts";
+import { TestAgent } from "../test_agent.ts";
+
+/** The reason of the drain, `yes` if it has none, or `no` without a drain. */
+function drainOf({ agent }: TestAgent): string {
+  const { tags } = agent.node.engine.localMember();
+  return tags.get("drain.reason") ?? tags.get("drain") ?? "no";
+}
+
+/** The drain with which an agent starts. */
+async function drainAtStart(layer: SettingsLayer): Promise<string> {
+  await using again = await TestAgent.start("a", layer);
+  return drainOf(again);
+}
+
+type Step = DrainStep | "order" | "undo";
+
+const HELD = "rollout v2";
+const FAILED = "rollout v2 did not succeed";
+
+/** Steps, the drain after them, and the drain after a restart. */
+const STORIES: readonly (readonly [readonly Step[], string, string])[] = [
+  [["order"], "disk", "disk"],
+  [["order", "undo"], "no", "no"],
+  [["drain"], HELD, "no"],
+  [["drain", "giveBack"], "no", "no"],
+  [["drain", "deploy"], HELD, FAILED],
+  [["drain", "deploy", "succeed"], "no", "no"],
+  [["drain", "deploy", "fail"], FAILED, FAILED],
+  [["drain", "deploy", "fail", "undo"], "no", "no"],
+  [["drain", "deploy", "fail", "drain", "giveBack"], FAILED, FAILED],
+  [["drain", "deploy", "fail", "drain", "deploy", "succeed"], "no", "no"],
+  [["drain", "deploy", "fail", "order", "succeed"], "disk", "disk"],
+  [["order", "drain", "giveBack"], "disk", "disk"],
+  [["order", "drain", "deploy", "succeed"], "disk", "disk"],
+  [["drain", "deploy", "order", "succeed"], "disk", "disk"],
+  [["order", "drain", "undo"], HELD, "no"],
+  [["order", "drain", "deploy", "undo"], HELD, FAILED],
+  [["order", "drain", "deploy", "undo", "succeed"], "no", "no"],
+];
+
+for (const setting of ["snapshotPath", "tagsFile"] as const) {
+  Deno.test(`operators and rollouts keep their own drains, with ${setting}`, async () => {
+    for (const [steps, now, afterRestart] of STORIES) {
+      using folder = tempFolder({});
+      const layer = { [setting]: folder.at("kept") };
+      {
+        await using a = await TestAgent.start("a", layer);
+        const { tags } = a.agent;
+        for (const step of steps) {
+          await (step === "order" || step === "undo"
+            ? tags.change(drainChanges(step === "order", "disk"))
+            : tags.stepRollout(step, "v2"));
+        }
+        await tags.reload(new Map());
+        assert.equal(drainOf(a), now, steps.join());
+      }
+      assert.equal(await drainAtStart(layer), afterRestart, steps.join());
+    }
+  });
+}
+
+Deno.test("a restored drain is logged, and lasts over reloads and further restarts", async () => {
+  using folder = tempFolder({});
+  const layer = { snapshotPath: folder.at("snap") };
+  {
+    await using agent = await TestAgent.start("a", layer);
+    const { stderr } = await serf(["tags", "-set", "drain=yes"], { agent });
+    assert.equal(stderr, "");
+    assert.match(folder.read("snap.drain"), /"format":1,"serf":"\d[^"]*"\}$/);
+  }
+  {
+    await using a = await TestAgent.start("a", layer);
+    assert.match(a.lines.join("\n"), /This member is still drained, as /);
+    await a.agent.tags.reload(new Map([["role", "web"]]));
+    await a.agent.tags.change({ set: new Map([["x", "1"]]), delete: [] });
+    assert.equal(drainOf(a), "yes");
+  }
+  // A tags file takes it over.
+  const tagsFile = folder.at("tags");
+  assert.equal(await drainAtStart({ ...layer, tagsFile }), "yes");
+  assert.deepEqual(JSON.parse(folder.read("tags")), { drain: "yes" });
+});
+
+Deno.test("a drain in the settings is not stored", async () => {
+  using folder = tempFolder({});
+  const layer = { snapshotPath: folder.at("snap") };
+  {
+    const tags = new Map([["drain", "yes"]]);
+    await using a = await TestAgent.start("a", { ...layer, tags });
+    await a.agent.tags.change({ set: new Map([["x", "1"]]), delete: [] });
+  }
+  assert.equal(await drainAtStart(layer), "no");
+});
+
+Deno.test("a drain that cannot be stored takes effect, with a warning", async () => {
+  using folder = tempFolder({});
+  const layer = { snapshotPath: folder.at("snap") };
+  // The temporary file cannot be created, whoever runs the test.
+  const obstacle = folder.at("snap.drain.new");
+  Deno.mkdirSync(`${obstacle}/full`, { recursive: true });
+  {
+    await using agent = await TestAgent.start("a", layer);
+    for (const args of [["drain"], ["tags", "-set", "drain=yes"]]) {
+      const { code, stderr } = await serf(args, { agent });
+      assert.equal(code, 0);
+      assert.match(stderr, /^Warning: the drain will not last over a restart/);
+    }
+    assert.equal(drainOf(agent), "yes");
+    Deno.removeSync(obstacle, { recursive: true });
+    await agent.agent.tags.change({ set: new Map([["x", "1"]]), delete: [] });
+    await until(
+      "it is stored",
+      () => !agent.agent.tags.drainReport.has("warning"),
+    );
+  }
+  assert.equal(await drainAtStart(layer), "yes");
+});
+
+Deno.test("an agent starts drained if it cannot read its drain file", async () => {
+  const unreadable = "the stored drain could not be read";
+  const files = [
+    ['{"operator":{"reason":"disk"},"more":1}', "disk"],
+    ["", "no"],
+    ['{"operator":{"rea', unreadable],
+    ['{"drains":[],"format":9,"serf":"9.1.0"}', unreadable],
+  ] as const;
+  for (const [text, expected] of files) {
+    using folder = tempFolder({ "snap.drain": text });
+    const layer = { snapshotPath: folder.at("snap") };
+    assert.equal(await drainAtStart(layer), expected);
+    assert.equal(await drainAtStart(layer), expected, "the second time");
+    const aside = [...Deno.readDirSync(folder.path)]
+      .filter(({ name }) => name.includes(".aside-"))
+      .map(({ name }) => folder.read(name));
+    assert.deepEqual(aside, expected === unreadable ? [text] : []);
+  }
+});
+
+Deno.test("a reason that has no room does not keep the agent from starting", async () => {
+  const stored = { operator: { reason: "r".repeat(100) } };
+  using folder = tempFolder({ "snap.drain": JSON.stringify(stored) });
+  const tags = new Map([["long", "x".repeat(450)]]);
+  const layer = { snapshotPath: folder.at("snap"), tags };
+  assert.equal(await drainAtStart(layer), "yes");
+});
