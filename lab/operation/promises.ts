@@ -81,19 +81,28 @@ function listName({ kind, reader }: List): string {
 function checkList(history: History, list: List): Violation[] {
   const servers = SERVERS.map((name) => ({
     name,
-    excused: excusedSpans(history, name, list),
+    excused: {
+      "no healthy server": excusedSpans(history, name, list, [
+        "fault",
+        "drain",
+      ]),
+      // A list may be wrong about which servers have failed, but never drops them all.
+      "empty list": excusedSpans(history, name, list, ["drain"]),
+    },
     unfit: unfitSpans(history, name, list.reader),
   }));
   const found: { rule: Rule; ticks: number[]; text: string }[] = [];
   for (const atMs of ticksOf({ fromMs: 0, untilMs: history.endMs })) {
     const listed = serversAt(list, atMs);
-    const healthy = servers.filter(({ excused }) => !isWithin(atMs, excused));
-    if (listed === null || healthy.length === 0) continue;
+    if (listed === null) continue;
+    const rule = listed.length === 0 ? "empty list" : "no healthy server";
+    const healthy = servers.filter(({ excused }) =>
+      !isWithin(atMs, excused[rule])
+    );
     const hasFit = servers.some(({ name, unfit }) =>
       listed.includes(name) && !isWithin(atMs, unfit)
     );
-    if (hasFit) continue;
-    const rule = listed.length === 0 ? "empty list" : "no healthy server";
+    if (hasFit || healthy.length === 0) continue;
     const last = found.at(-1);
     if (last?.rule === rule && last.ticks.at(-1) === atMs - TICK_MS) {
       last.ticks.push(atMs);
@@ -125,7 +134,9 @@ function checkRequests(history: History): Violation[] {
     // HAProxy's own checks have to rise.
     untilMs: untilMs + GRACE_MS.start,
   }));
-  const excused = SERVERS.map((server) => excusedSpans(history, server, list));
+  const excused = SERVERS.map((server) =>
+    excusedSpans(history, server, list, ["fault", "drain"])
+  );
   const failed = history.requests.filter((request) =>
     request.status !== 200 &&
     !faults.some((fault) => overlap(fault, request)) &&

@@ -103,11 +103,13 @@ Deno.test("promise 1: sick servers are no substitute for a healthy one", () => {
 Deno.test("promise 1: a rollout must know of old losses, but not of new ones", () => {
   const parts = {
     commands: [command("rollout", SERVERS, 50, WITH_DRAIN)],
-    lists: haproxy({ 50: [], 52: ["w1"] }),
+    lists: haproxy({ 50: ["w2"], 52: ["w1"] }),
   };
   const sickFrom = (atS: number) => [trouble("sick", OTHERS, atS, 100)];
-  assertBreaks({ ...parts, troubles: sickFrom(10) }, "empty list");
+  assertBreaks({ ...parts, troubles: sickFrom(10) }, "no healthy server");
   assertBreaks({ ...parts, troubles: sickFrom(45) });
+  const lists = haproxy({ 50: [], 52: ["w1"] });
+  assertBreaks({ ...parts, lists, troubles: sickFrom(45) }, "empty list");
 });
 
 Deno.test("promise 1: no request fails while all servers are healthy", () => {

@@ -169,26 +169,34 @@ export function unfitSpans(
   ];
 }
 
+/** The ways to lose a server. */
+export type Loss = "fault" | "drain";
+
 /** For each time that a server was lost to a list: from then until the list must know. */
-function lossesOf(history: History, server: Name, list: List): Span[] {
+function lossesOf(
+  history: History,
+  server: Name,
+  list: List,
+  loss: Loss,
+): Span[] {
   const noticed = ({ fromMs }: Span, afterMs: number, source: Name) =>
     through(
       { fromMs, untilMs: fromMs + afterMs },
       blindSpans(history, source, list),
     );
-  return [
-    // The reader notices by itself that a machine is gone. All else is told by the server.
-    ...faultsOf(history, server, list.reader).map((fault) =>
-      noticed(
-        fault,
-        GRACE_MS.detection,
-        fault.kind === "sick" ? server : list.reader,
-      )
-    ),
-    ...possibleDrains(history, server).map((drain) =>
+  if (loss === "drain") {
+    return possibleDrains(history, server).map((drain) =>
       noticed(drain, GRACE_MS.gossip, server)
-    ),
-  ];
+    );
+  }
+  // The reader notices by itself that a machine is gone. A sickness is told by the server.
+  return faultsOf(history, server, list.reader).map((fault) =>
+    noticed(
+      fault,
+      GRACE_MS.detection,
+      fault.kind === "sick" ? server : list.reader,
+    )
+  );
 }
 
 /**
@@ -198,11 +206,14 @@ function lossesOf(history: History, server: Name, list: List): Span[] {
  * A healthy server whose agent is away, or that a rollout drains, still counts. But it may
  * be taken out while others serve. If one of those is lost at that time, or was lost too
  * shortly before to be noticed, the list cannot know better.
+ *
+ * @param excuses the losses of other servers that count for this
  */
 export function excusedSpans(
   history: History,
   server: Name,
   list: List,
+  excuses: readonly Loss[],
 ): Span[] {
   const blind = blindSpans(history, server, list);
   const unfit = [
@@ -215,7 +226,9 @@ export function excusedSpans(
     extended(rollout, rollout.code === 0 ? GRACE_MS.gossip : GRACE_MS.abandoned)
   );
   const losses = SERVERS.filter((other) => other !== server)
-    .flatMap((other) => lossesOf(history, other, list));
+    .flatMap((other) =>
+      excuses.flatMap((loss) => lossesOf(history, other, list, loss))
+    );
   const unlucky = [...blind, ...rollouts].map((span) => through(span, blind))
     .flatMap((absence) =>
       losses.filter((loss) => overlap(loss, absence)).map((loss) => ({
