@@ -51,6 +51,8 @@ export interface Command extends Span {
 export interface Deploy extends Span {
   readonly server: Name;
   readonly release: string;
+  /** Whether it ran to its end. If not, its span has no length. */
+  readonly isFinished: boolean;
   readonly requests: number;
 }
 
@@ -96,6 +98,8 @@ export interface Outcome {
 export interface History {
   readonly endMs: number;
   readonly troubles: readonly Trouble[];
+  /** When the machine that runs the test had too much to do, so that all was late. */
+  readonly stalls: readonly Span[];
   readonly commands: readonly Command[];
   readonly deploys: readonly Deploy[];
   readonly lists: readonly List[];

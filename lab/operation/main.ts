@@ -120,7 +120,7 @@ function logFolderOf({ logs }: Options, name: string): string {
 /** Plays a plan, checks it, and writes its story and its history beside the logs. */
 async function run(plan: Plan, logFolder: string): Promise<{
   readonly violations: readonly Violation[];
-  readonly failures: readonly string[];
+  readonly notes: readonly string[];
   readonly story: string;
   readonly happened: readonly string[];
 }> {
@@ -132,7 +132,12 @@ async function run(plan: Plan, logFolder: string): Promise<{
   const story = `${planText(plan)}\n\n${storyOf(history, violations)}`;
   Deno.writeTextFileSync(`${logFolder}/story.txt`, story);
   Deno.writeTextFileSync(`${logFolder}/history.json`, JSON.stringify(history));
-  return { violations, failures, story, happened: happenedIn(plan, history) };
+  const { length } = history.stalls;
+  const notes = length === 0 ? failures : [
+    ...failures,
+    `This machine was overloaded ${length} times, which made the graces longer`,
+  ];
+  return { violations, notes, story, happened: happenedIn(plan, history) };
 }
 
 /** The first violation of each rule, and how many others there are. */
@@ -151,17 +156,17 @@ async function playSeed(
 ): Promise<{ readonly isKept: boolean; readonly happened: readonly string[] }> {
   const plan = planOf(seed);
   const folder = logFolderOf(options, `seed-${seed}`);
-  const { violations, failures, happened } = await run(plan, folder);
+  const { violations, notes, happened } = await run(plan, folder);
   const [first] = violations;
   const print = (...lines: string[]) => console.log(lines.join("\n  "));
   if (first === undefined) {
-    print(`seed ${seed}: all promises kept`, ...failures);
+    print(`seed ${seed}: all promises kept`, ...notes);
     return { isKept: true, happened };
   }
   print(
     `seed ${seed}: BROKEN, see ${folder}/story.txt`,
     ...summaryOf(violations),
-    ...failures,
+    ...notes,
     `deno task operation --replay '${planText(plan)}'`,
   );
   if (options.replays > 0) {
@@ -243,14 +248,14 @@ async function main(options: Options): Promise<number> {
     return 0;
   }
   if (options.replay === undefined) return await sweep(options);
-  const { story, failures, violations } = await run(
+  const { story, notes, violations } = await run(
     options.replay,
     logFolderOf(options, "replay"),
   );
   const verdict = violations.length === 0
     ? ["All promises kept"]
     : summaryOf(violations);
-  console.log([story, ...failures, ...verdict].join("\n"));
+  console.log([story, ...notes, ...verdict].join("\n"));
   return violations.length === 0 ? 0 : 1;
 }
 

@@ -46,8 +46,8 @@ export class Operator {
         value,
       },
       ({ name }) =>
-        this.deploys().some(({ server, release }) =>
-          server === name && release === value
+        this.deploys().some(({ server, release, isFinished }) =>
+          server === name && release === value && isFinished
         ),
     );
   }
@@ -94,27 +94,23 @@ export class Operator {
     );
   }
 
-  /** The handlers of rollouts that have run to their end. */
+  /** The handlers of rollouts that have begun. */
   deploys(): Deploy[] {
+    const deploys = new Map<string, Deploy>();
     const lines = Deno.readTextFileSync(DEPLOY_LOG).split("\n").slice(0, -1);
-    return lines.map((line) => {
-      const [server, release, from, until] = line.split(" ") as [
-        Name,
-        string,
-        string,
-        string,
-      ];
-      const during = this.site.machine(server).requestTimesMs.filter((ms) =>
-        Number(from) <= ms && ms <= Number(until)
-      );
-      return {
-        server,
-        release,
-        fromMs: this.site.timeOf(Number(from)),
-        untilMs: this.site.timeOf(Number(until)),
-        requests: during.length,
-      };
-    });
+    for (const line of lines) {
+      const [name, release = "", from, until] = line.split(" ");
+      const server = name as Name;
+      const [fromMs, untilMs] = [Number(from), Number(until ?? from)];
+      const requests = this.site.machine(server).requestTimesMs
+        .filter((ms) => fromMs <= ms && ms < untilMs).length;
+      deploys.set(`${server} ${from}`, {
+        ...{ server, release, requests, isFinished: until !== undefined },
+        fromMs: this.site.timeOf(fromMs),
+        untilMs: this.site.timeOf(untilMs),
+      });
+    }
+    return [...deploys.values()];
   }
 
   #nextVersion(): string {

@@ -1,7 +1,7 @@
 /** Plays a plan on a site, and records its history. Only for the inside of `sandbox.ts`. */
 
 import { sendRequests } from "./clients.ts";
-import { delay, eventually } from "./clock.ts";
+import { delay, eventually, watchStalls } from "./clock.ts";
 import type { History } from "./history.ts";
 import type { Repair } from "./machine.ts";
 import type { Name } from "./names.ts";
@@ -20,6 +20,7 @@ const HEALING_MS_MAX = 75_000;
 export async function play(site: Site, plan: Plan): Promise<History> {
   const operator = new Operator(site);
   const requests = sendRequests(PORTS.recipe, REQUESTS_PER_SECOND, site.nowMs);
+  const stalls = watchStalls(site.nowMs);
   await Promise.all(plan.map(async (step) => {
     await delay(step.atS * 1_000 - site.nowMs());
     await perform(step, site, operator);
@@ -33,6 +34,7 @@ export async function play(site: Site, plan: Plan): Promise<History> {
     deploys: operator.deploys(),
     lists: site.lists,
     requests,
+    stalls,
   });
   await eventually(
     // A drain that is gone does not come back, so there is no need to wait for it.

@@ -9,7 +9,7 @@ import { type Rule, violationsIn } from "./promises.ts";
 function assertBreaks(parts: Partial<History>, ...rules: Rule[]): void {
   const violations = violationsIn({
     endMs: 200_000,
-    ...{ troubles: [], commands: [], deploys: [] },
+    ...{ troubles: [], stalls: [], commands: [], deploys: [] },
     ...{ lists: [], requests: [], outcomes: [] },
     ...parts,
   });
@@ -145,6 +145,7 @@ Deno.test("promise 2: a drained deploy gets no requests, unless the balancer is 
       {
         server: "w1",
         release: "v1",
+        isFinished: true,
         fromMs: 10_100,
         untilMs: 10_900,
         requests: 3,
@@ -159,6 +160,11 @@ Deno.test("promise 2: a drain gets into each list that can hear of it", () => {
   const commands = [command("drain", ["w1"], 10)];
   const lists = haproxy({ 60: OTHERS });
   assertBreaks({ commands, lists }, "drain not followed");
+  assertBreaks({
+    commands,
+    lists,
+    stalls: [{ fromMs: 12_000, untilMs: 50_000 }],
+  });
   assertBreaks({
     commands,
     lists,
@@ -179,6 +185,16 @@ Deno.test("promise 3: a drain lasts until it is undone", () => {
   assertBreaks({ commands, outcomes: outcomes({}) }, "drain ended");
   commands.push(command("undo", ["w1"], 50));
   assertBreaks({ commands, lists, outcomes: outcomes({}) });
+});
+
+Deno.test("promise 3: a drain that a full disk cannot keep needs a warning", () => {
+  const drain = (output: string): Partial<History> => ({
+    troubles: [trouble("full", ["w1"], 5, 50)],
+    commands: [command("drain", ["w1"], 10, { output })],
+    outcomes: outcomes({}),
+  });
+  assertBreaks(drain("w1 gets no new work"), "drain ended");
+  assertBreaks(drain("w1 gets no new work\nWarning: no space left"));
 });
 
 Deno.test("promise 3: the last pushed file is everywhere in the end", () => {

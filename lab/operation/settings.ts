@@ -20,9 +20,13 @@ export const HAPROXY_SOCKET = `${FOLDER}/haproxy.sock`;
 export const DEPLOY_LOG = `${FOLDER}/deploys`;
 export const DEPLOY_SCRIPT = `${FOLDER}/deploy.sh`;
 
-/** The handler of rollouts. It leaves the service alone, so a deploy is no fault. */
+/**
+ * The handler of rollouts. It leaves the service alone, so a deploy is no fault. It
+ * writes a line when it begins, and a longer one when it ends.
+ */
 export const DEPLOY_SCRIPT_TEXT = `read release
 from=$(date +%s%3N)
+echo "$SERF_SELF_NAME $release $from" >> ${DEPLOY_LOG}
 sleep 1
 echo "$SERF_SELF_NAME $release $from $(date +%s%3N)" >> ${DEPLOY_LOG}
 echo "$release runs"
@@ -114,10 +118,13 @@ frontend without_serf
 backend fixed
 ${fixedServers.join("\n")}
 
-backend web
-    option redispatch 1
-    retries 3
-    retry-on conn-failure empty-response
-    timeout connect 500ms
-`;
+${recipeBackend()}`;
+}
+
+/** The backend as the page has it, so that the test follows the page. */
+function recipeBackend(): string {
+  const page = new URL("../../docs/web-service.md", import.meta.url);
+  const backend = /^backend web\n(?: .*\n)*/m.exec(Deno.readTextFileSync(page));
+  if (backend === null) throw new Error(`Cannot find "backend web" in ${page}`);
+  return backend[0];
 }

@@ -6,7 +6,7 @@ import { type Violation, violationText } from "./promises.ts";
 
 /** Troubles, commands with their output, changes of lists and violations, by time. */
 export function storyOf(
-  { troubles, commands, deploys, lists }: History,
+  { troubles, stalls, commands, deploys, lists }: History,
   violations: readonly Violation[],
 ): string {
   const lines: (readonly [atMs: number, text: string])[] = [
@@ -15,6 +15,9 @@ export function storyOf(
         [fromMs, `${kind} ${machines} begins`],
         [untilMs, `${kind} ${machines} ends`],
       ] as const
+    ),
+    ...stalls.map(({ fromMs, untilMs }) =>
+      [fromMs, `the test is late by ${timeText(untilMs - fromMs)}`] as const
     ),
     ...commands.flatMap(({ at, args, code, output, fromMs, untilMs }) => {
       const typed = `${at}$ serf ${args.join(" ")}`;

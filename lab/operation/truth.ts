@@ -29,6 +29,8 @@ export const GRACE_MS = {
   disk: 35_000,
   /** That the command of a rollout is gone. Drained members wait 30 s for it. */
   abandoned: 35_000,
+  /** After the machine that runs the test was overloaded. Agents suffer more than a timer. */
+  stall: 15_000,
 } as const;
 
 const GRACE_AFTER: Readonly<Record<Trouble["kind"], number>> = {
@@ -94,7 +96,7 @@ export function possibleDrains(history: History, server: Name): Span[] {
     deploy.server === server && releases.includes(deploy.release) &&
     history.troubles.some((trouble) =>
       trouble.kind === "agentDown" && trouble.machines.includes(server) &&
-      overlap(trouble, deploy)
+      overlap(trouble, extended(deploy, GRACE_MS.gossip))
     )
   );
   const undos = commandsAbout(history, "undo", server);
@@ -107,11 +109,20 @@ export function possibleDrains(history: History, server: Name): Span[] {
   }));
 }
 
-/** When a server must be drained: from a drain that succeeded until any undo begins. */
+/**
+ * When a server must be drained: from a drain that succeeded until any undo begins. A drain
+ * on a full disk cannot be stored, and does not count if the command has warned.
+ */
 export function certainDrains(history: History, server: Name): Span[] {
   const undos = commandsAbout(history, "undo", server);
+  const isUnstored = (drain: Command) =>
+    /warning/i.test(drain.output) &&
+    history.troubles.some((trouble) =>
+      trouble.kind === "full" && trouble.machines.includes(server) &&
+      overlap(trouble, drain)
+    );
   return commandsAbout(history, "drain", server)
-    .filter(({ code }) => code === 0)
+    .filter((drain) => drain.code === 0 && !isUnstored(drain))
     .map(({ fromMs, untilMs }) => ({
       fromMs: untilMs,
       untilMs: undos.find((undo) => undo.untilMs >= fromMs)?.fromMs ?? Infinity,
@@ -120,7 +131,7 @@ export function certainDrains(history: History, server: Name): Span[] {
 
 /** When news of a server cannot get into a list, with the time to catch up afterwards. */
 export function blindSpans(
-  { troubles }: History,
+  { troubles, stalls }: History,
   server: Name,
   { kind, reader }: List,
 ): Span[] {
@@ -145,7 +156,8 @@ export function blindSpans(
       default:
         return false;
     }
-  }).map(withGrace);
+  }).map(withGrace)
+    .concat(stalls.map((stall) => extended(stall, GRACE_MS.stall)));
 }
 
 /** Extends a span to the end of all blind spans that continue it. */
