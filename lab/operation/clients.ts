@@ -139,7 +139,11 @@ async function askDns(reader: Name): Promise<Addresses> {
       delay(ANSWER_MS_MAX),
     ]);
     if (received === undefined) return undefined;
-    const { rcode, answers } = dnsPacket.decode(Buffer.from(received[0]));
+    const { rcode, answers, flag_tc } = dnsPacket.decode(
+      Buffer.from(received[0]),
+    );
+    // An agent that is overloaded refers its clients to TCP.
+    if (flag_tc) return undefined;
     // Resolvers believe these two codes. After any other, they keep what they have.
     if (rcode !== "NOERROR" && rcode !== "NXDOMAIN") return undefined;
     return answers.map(({ data }: { data: string }) => data);
