@@ -58,6 +58,16 @@ const GAUGES = {
 /** What to do about an intent: pass on a `new` one; `refute` one that is about us and wrong. */
 export type LeaveVerdict = "new" | "known" | "refute";
 
+/** The members that we knew before our start, as the snapshot remembers them. */
+export interface EarlierMembers {
+  /** As `Roster.awaySince`. It may also name members of the roster, which knows better. */
+  awaySince(): Iterable<[string, number]>;
+  /** A member that is gone was forced to leave, so it is not expected back. */
+  forcedOut(name: string): void;
+  /** Another member lists this one as left, and knows more about it than we do. */
+  leftElsewhere(name: string): void;
+}
+
 /** A member that may be changed. Simulations have very many of these, so it must stay small. */
 export class Row {
   /** Tells the compiler that a `KnownRow` is none of these. */
@@ -78,6 +88,8 @@ export class Roster {
   readonly #coordinates: Coordinates;
   readonly intents = new RecentIntents();
   readonly pruned = new PrunedNames();
+  /** Absent without a snapshot. */
+  earlier: EarlierMembers | undefined;
   readonly #rows: Map<string, KnownRow>;
   /** Exactly the rows with these statuses, and since when each is gone, in that order. */
   readonly #gone = {
@@ -212,6 +224,11 @@ export class Roster {
     for (const [{ node: { name } }, goneMs] of this.#gone[status]) {
       if (!this.#forcedOut.has(name)) yield [name, goneMs];
     }
+    if (status === "failed") return;
+    // These count as left, which keeps the wait short: they may have been retired meanwhile.
+    for (const [name, goneMs] of this.earlier?.awaySince() ?? []) {
+      if (!this.#rows.has(name)) yield [name, goneMs];
+    }
   }
 
   hasOthersAlive(): boolean {
@@ -343,11 +360,12 @@ export class Roster {
   /** Handles an intent that a member is leaving, from itself or another member. */
   leaveIntent(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
     const row = this.#rows.get(intent.node);
-    const wasGone = row !== undefined && this.#goneMs(row) !== undefined;
+    const wasGone = row === undefined || this.#goneMs(row) !== undefined;
     const verdict = this.#takeLeave(intent);
     // A member that is gone sends nothing, so this intent is from another one.
-    if (wasGone && verdict === "new" && !intent.prune) {
-      this.#forcedOut.add(intent.node);
+    if (wasGone && verdict === "new") {
+      if (this.#rows.has(intent.node)) this.#forcedOut.add(intent.node);
+      this.earlier?.forcedOut(intent.node);
     }
     return verdict;
   }
@@ -408,6 +426,7 @@ export class Roster {
       return this.#takeLeave({ ltime, node, prune: false });
     }
     this.#core.clock.witness(ltime);
+    this.earlier?.leftElsewhere(node);
     this.intents.upsert(node, "left", ltime, this.#core.nowMs);
     this.#followClock();
     return "known";
@@ -541,9 +560,8 @@ export class Roster {
     if (status === "failed" || status === "left") {
       this.#gone[status].set(row, goneMs ?? nowMs);
     }
-    if (status !== "alive") return;
-    this.#cancelPrune(row);
-    this.#forcedOut.delete(row.node.name);
+    if (status === "alive") this.#cancelPrune(row);
+    if (status !== "left") this.#forcedOut.delete(row.node.name);
   }
 
   #countStatus(status: MemberStatus, change: 1 | -1): void {

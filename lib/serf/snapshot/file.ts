@@ -12,6 +12,7 @@
  *                            ignores the leave
  *     # failed: NAME ADDR    it failed, and may be found again; only we use this line,
  *                            to HashiCorp's Serf it is a comment
+ *     # left: NAME TIME      it left then, ms since 1970, and may come back; also ours
  *     # ...                  comments, and `coordinate: ...`: ignored
  *
  * After a crash, the last line may be incomplete, and there are runs of NUL bytes if the file
@@ -37,6 +38,8 @@ const COORDINATE_PREFIX = "coordinate: ";
 const COMMENT_PREFIX = "#";
 /** A comment that we understand. */
 export const FAILED_PREFIX = "# failed: ";
+/** Another one. */
+export const LEFT_PREFIX = "# left: ";
 
 /** How the lines of the clocks begin, and what the log calls each clock. */
 export const CLOCK_LINES = {
@@ -53,6 +56,8 @@ export const LINE_BYTES_MAX = 2_048;
 const MEMBERS_MAX = 65_536;
 /** Most failed members kept. One that answers is enough, and trying so many already takes hours. */
 export const FAILED_MEMBERS_MAX = 1_024;
+/** Most members kept that have left. Only the latest ones matter. */
+export const LEFT_MEMBERS_MAX = 64;
 /** Most complaints in full; further ones are only counted. */
 const COMPLAINTS_MAX = 64;
 const SHOWN_MAX = 256;
@@ -66,7 +71,8 @@ const latin1 = new TextDecoder("latin1");
 
 /** How the lines begin that a snapshot has and other files lack. */
 const RECORDS: readonly string[] = [
-  ...[ALIVE_PREFIX, NOT_ALIVE_PREFIX, FAILED_PREFIX, COORDINATE_PREFIX],
+  ...[ALIVE_PREFIX, NOT_ALIVE_PREFIX, FAILED_PREFIX, LEFT_PREFIX],
+  COORDINATE_PREFIX,
   ...CLOCK_NAMES.map((name) => CLOCK_LINES[name].prefix),
 ];
 
@@ -85,6 +91,8 @@ export interface RestoredSnapshot {
   readonly members: ReadonlyMap<string, string>;
   /** In the same form, members that had failed and were not forgotten. */
   readonly failed: ReadonlyMap<string, string>;
+  /** When members have left that may come back, ms since 1970; absent if there are none. */
+  readonly left?: ReadonlyMap<string, number>;
   /** Newest times seen by the three clocks, 0 if none; unsigned 64 bits. */
   readonly clock: bigint;
   readonly eventClock: bigint;
@@ -180,6 +188,7 @@ class Reader {
   readonly #options: ReadSnapshotOptions;
   readonly #members = new Map<string, string>();
   readonly #failed = new Map<string, string>();
+  readonly #left = new Map<string, number>();
   #clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   readonly #complaints: SnapshotComplaint[] = [];
   #omitted = 0;
@@ -229,6 +238,7 @@ class Reader {
     return {
       members: this.#members,
       failed: this.#failed,
+      ...(this.#left.size > 0 && { left: this.#left }),
       ...this.#clocks,
       complaints,
       isDamaged: this.#cuts > 0,
@@ -250,6 +260,7 @@ class Reader {
       const name = line.slice(NOT_ALIVE_PREFIX.length);
       this.#members.delete(name);
       this.#failed.delete(name);
+      this.#left.delete(name);
     } else if (clock !== undefined) {
       this.#readClock(clock, line.slice(CLOCK_LINES[clock].prefix.length));
     } else if (line.startsWith(COORDINATE_PREFIX)) {
@@ -260,6 +271,11 @@ class Reader {
       // No complaint, because the line may be any comment.
       const info = line.slice(FAILED_PREFIX.length);
       this.#readMember(info, this.#failed, FAILED_MEMBERS_MAX);
+    } else if (line.startsWith(LEFT_PREFIX)) {
+      const info = line.slice(LEFT_PREFIX.length);
+      const [, name, time] = /^(.*) (\d{1,15})\r?$/s.exec(info) ?? [];
+      if (name === undefined) return;
+      putNewest(this.#left, name, Number(time), LEFT_MEMBERS_MAX);
     } else if (!line.startsWith(COMMENT_PREFIX)) {
       this.#complainAboutLine();
     }
@@ -273,6 +289,7 @@ class Reader {
     const name = info.slice(0, space);
     this.#members.delete(name);
     this.#failed.delete(name);
+    this.#left.delete(name);
     putNewest(table, name, info.slice(space + 1).replace(/\r$/, ""), most);
     return true;
   }
@@ -300,6 +317,7 @@ class Reader {
     }
     this.#members.clear();
     this.#failed.clear();
+    this.#left.clear();
     this.#clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   }
 

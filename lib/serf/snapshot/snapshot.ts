@@ -15,6 +15,8 @@
  *   after a restart.
  * - A failed member stays in the file until it is forgotten, so that a node that is stopped
  *   during an outage looks for it afterwards.
+ * - So does the time at which a member has left. A change of the key must wait for such a member
+ *   even if all others have been restarted since, and no longer list it.
  * - A rewritten file means the same as before, even after a leave: it holds the earlier members
  *   and clocks, the leave, and then the clock.
  * - A restored clock that is too far ahead to be right is ignored: it was written during an
@@ -35,6 +37,7 @@ import type { SerfCore } from "../core.ts";
 import type { MemberEventType, SerfEvent } from "../event.ts";
 import { type LamportClock, nextLTime } from "../lamport.ts";
 import type { Member } from "../member/member.ts";
+import type { EarlierMembers } from "../member/roster.ts";
 import {
   ALIVE_PREFIX,
   CLOCK_LINES,
@@ -42,6 +45,8 @@ import {
   FAILED_MEMBERS_MAX,
   FAILED_PREFIX,
   LEAVE_LINE,
+  LEFT_MEMBERS_MAX,
+  LEFT_PREFIX,
   LINE_BYTES_MAX,
   NOT_ALIVE_PREFIX,
 } from "./file.ts";
@@ -87,13 +92,17 @@ class RecordedClock {
   }
 }
 
-export class Snapshot {
+export class Snapshot implements EarlierMembers {
   readonly #core: SerfCore;
   readonly #compactBytesMin: number;
   /** The members that are alive according to the file, or were when we left. */
   readonly #alive: Map<string, string>;
   /** The members that have failed, in the same way. */
   readonly #failed: Map<string, string>;
+  /** When members have left that may come back, ms since 1970. */
+  readonly #left: Map<string, number>;
+  /** When we first saw an event, which is our own join. */
+  #startMs: number | undefined;
   readonly #clock: RecordedClock;
   readonly #eventClock: RecordedClock;
   readonly #queryClock: RecordedClock;
@@ -119,6 +128,8 @@ export class Snapshot {
     this.#compactBytesMin = compactBytesMin;
     this.#alive = new Map(restored.members);
     this.#failed = new Map(restored.failed);
+    this.#left = new Map(restored.left);
+    core.roster.earlier = this;
     this.#bytes = restored.bytes;
     for (const { level, text } of restored.complaints) core.log(level, text);
     const clockOf = (name: ClockName) =>
@@ -132,6 +143,7 @@ export class Snapshot {
   }
 
   record(event: SerfEvent): void {
+    this.#startMs ??= this.#core.nowMs;
     if (this.#hasLeft) return;
     switch (event.type) {
       case "user":
@@ -183,10 +195,35 @@ export class Snapshot {
     this.#append(LEAVE_LINE, true);
   }
 
-  /** Removes a failed member, which we no longer look for. */
+  /** Removes a member that has failed or left, and that we no longer expect. */
   forget(name: string): void {
-    if (this.#hasLeft || !this.#failed.has(name)) return;
-    this.#recordGone(name);
+    const isGone = this.#failed.has(name) || this.#left.has(name);
+    if (isGone && !this.#hasLeft) this.#recordGone(name);
+  }
+
+  *awaySince(): Generator<[string, number]> {
+    const { config, nowMs, seeds } = this.#core;
+    const wallMs = seeds.wallMs?.() ?? Infinity;
+    for (const [name, leftMs] of this.#left) {
+      const ageMs = Math.max(0, wallMs - leftMs);
+      if (ageMs <= config.tombstoneTimeoutMs) yield [name, nowMs - ageMs];
+    }
+    // If we have not met the others again, all we know is that they were missing at our start.
+    const startMs = this.#startMs ?? nowMs;
+    if (nowMs - startMs > config.tombstoneTimeoutMs) return;
+    for (const members of [this.#failed, this.#alive]) {
+      for (const name of members.keys()) yield [name, startMs];
+    }
+  }
+
+  forcedOut(name: string): void {
+    this.leftElsewhere(name);
+    this.forget(name);
+  }
+
+  leftElsewhere(name: string): void {
+    const isExpected = this.#alive.has(name) || this.#failed.has(name);
+    if (isExpected && !this.#hasLeft) this.#recordGone(name);
   }
 
   /** Replaces the file by a shorter one that means the same. */
@@ -204,7 +241,8 @@ export class Snapshot {
         return this.#note(ALIVE_PREFIX, member, this.#alive, membersMax);
       }
       case "member-leave":
-        return this.#recordGone(name);
+        this.#recordGone(name);
+        return this.#recordLeft(name);
       case "member-failed":
         this.#recordGone(name);
         return this.#note(
@@ -231,6 +269,7 @@ export class Snapshot {
     const line = `${prefix}${name} ${address}`;
     if (!this.#isWritable(name, line)) return;
     this.#failed.delete(name);
+    this.#left.delete(name);
     // As the reader does, so that our tables always match the file.
     putNewest(members, name, address, membersMax);
     this.#append(line);
@@ -241,6 +280,18 @@ export class Snapshot {
     if (!this.#isWritable(name, line)) return;
     this.#alive.delete(name);
     this.#failed.delete(name);
+    this.#left.delete(name);
+    this.#append(line);
+  }
+
+  /** Without a wall clock, the next start could not tell how long ago it was. */
+  #recordLeft(name: string): void {
+    const { wallMs } = this.#core.seeds;
+    if (wallMs === undefined || name === this.#core.name) return;
+    const leftMs = Math.round(wallMs());
+    const line = `${LEFT_PREFIX}${name} ${leftMs}`;
+    if (!this.#isWritable(name, line)) return;
+    putNewest(this.#left, name, leftMs, LEFT_MEMBERS_MAX);
     this.#append(line);
   }
 
@@ -286,6 +337,9 @@ export class Snapshot {
     }
     for (const [name, address] of this.#failed) {
       lines.push(`${FAILED_PREFIX}${name} ${address}`);
+    }
+    for (const [name, leftMs] of this.#left) {
+      lines.push(`${LEFT_PREFIX}${name} ${leftMs}`);
     }
     const clockLine = this.#clock.line;
     lines.push(clockLine, this.#eventClock.line, this.#queryClock.line);

@@ -148,6 +148,7 @@ Deno.test("isForeign() recognizes files that were never a snapshot", () => {
   const own = [
     ...["", "\n", "\0\0\0", "ali", "alive: a 1.1", "clo\0\0\0\n", "leave\n"],
     ...["garbage\nclock: 3\n", "\uFEFFclock: 3\r\n", "# failed: a 1.1.1.1:1\n"],
+    "# left: a 1\n",
     ...["cl\0\0x\nnot-alive: a\n"],
   ];
   for (const text of own) {

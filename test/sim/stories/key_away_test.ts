@@ -8,6 +8,7 @@
 import assert from "node:assert/strict";
 import { type KeyTask, planChange } from "../../../lib/operator/key_change.ts";
 import type { RotationEnd } from "../../../lib/operator/keys.ts";
+import { SerfEngine } from "../../../lib/serf/engine.ts";
 import { Story } from "./key_story.ts";
 
 const DAY_MS = 86_400_000;
@@ -95,6 +96,39 @@ Deno.test("an agent that has started after members went away learns of them from
   assert.equal(story.cluster.node(1).engine?.members().length, 3);
   await story.interrupt(1, changeTo(2));
   assert.deepEqual(story.keptFor, ["n4", "n3"]);
+});
+
+Deno.test("members that were all restarted remember from their snapshots who is away", async () => {
+  let story: AwayStory | undefined = undefined;
+  const wallMs = () => story?.cluster.nowMs ?? 0;
+  story = new AwayStory(6, 0, {
+    snapshots: { rejoinAfterLeave: true },
+    makeEngine: (config, seeds) => new SerfEngine(config, { ...seeds, wallMs }),
+  });
+  const { cluster } = story;
+  const forceOut = (target: number) =>
+    cluster.perform({ kind: "forceLeave", node: 0, target, prune: false });
+  // n2 is retired, n3 fails, n4 leaves, and n5 goes down together with the rest.
+  story.stop(2);
+  forceOut(2);
+  story.pass(2_000);
+  cluster.crash(cluster.node(3));
+  story.stop(4);
+  story.pass(60_000);
+  for (const index of [0, 1, 5]) cluster.crash(cluster.node(index));
+  story.start(0, 1);
+  story.start(1, 0);
+  story.pass(5_000);
+  assert.equal(cluster.node(0).engine?.members().length, 2);
+  await story.interrupt(0, changeTo(2));
+  assert.deepEqual(story.keptFor.toSorted(), ["n3", "n4", "n5"]);
+
+  story.start(4, 0);
+  story.pass(5_000);
+  for (const index of [3, 5]) forceOut(index);
+  story.pass(2_000);
+  await story.rotate(1, RESUME);
+  assert.deepEqual(story.rings(), { "2": 3, "1": 3 });
 });
 
 Deno.test("a member that is away during two changes gets the last key", async () => {
