@@ -5,6 +5,7 @@
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import { lookAtStages } from "../lib/operator/encryption.ts";
+import { NO_ANSWER } from "../lib/operator/keys.ts";
 import {
   type Progress,
   progressOf,
@@ -21,10 +22,16 @@ const GO_ON = "`serf keys -encrypt` takes it";
 /** Runs the command. @returns 0 if all members have one key and are at one stage */
 export async function showKeyStatus(call: AgentCall): Promise<number> {
   return await call.withClient("Error asking for keys", async (client) => {
-    const { rings, habits, failed, left, record, members: followers } =
-      await call
-        .askMembers(client, () => lookAtStages(client));
-    const members = [...followers].map(([name, { key, stage }]) => ({
+    const survey = await call.askMembers(client, () => lookAtStages(client));
+    const { rings, habits, unknown, failed, left, record } = survey;
+    // We know nothing about these, which is not the same as having no key.
+    const silent = [...survey.members.keys()]
+      .filter((name) => unknown.get(name) === NO_ANSWER && !habits.has(name));
+    const followers = [...survey.members].filter(([name]) =>
+      !silent.includes(name)
+    );
+    if (followers.length === 0) throw new Error("no member has answered");
+    const members = followers.map(([name, { key, stage }]) => ({
       name,
       // They do not list their keys before all members encrypt.
       keys: rings.get(name) ?? (stage === "plain" ? [] : [key]),
@@ -55,8 +62,12 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       ...(failed.length > 0
         ? [`Failed: ${failed.map(oneLine).join(" ")}`]
         : []),
-      ...(left.size > 0 ? [`Left: ${shortList([...left.keys()].sort())}`] : []),
-      progressText(progress, members.length),
+      ...(left.size > 0
+        ? [`Left, and may come back: ${shortList([...left.keys()].sort())}`]
+        : []),
+      silent.length > 0
+        ? `No answer from: ${shortList(silent)}`
+        : progressText(progress, members.length),
       ...(sets.size > 1 && stage === "encrypted" && rotation === undefined
         ? ["Their keys differ: `serf keys -rotate` gives all the same one"]
         : []),
@@ -68,13 +79,14 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     call.print({
       text: `${text}\n`,
       json: {
-        ...{ stage, next, behind, apart, failed },
+        ...{ stage, next, behind, apart, failed, silent },
         left: [...left.keys()].sort(),
         rotation: rotation ? { to: rotation.to, from: rotation.from } : null,
         members,
       },
     });
-    const isUniform = sets.size === 1 && behind.length === members.length &&
+    const isUniform = silent.length === 0 && sets.size === 1 &&
+      behind.length === members.length &&
       members.every(({ trouble }) => trouble === "");
     return isUniform && rotation === undefined ? 0 : 1;
   });

@@ -63,7 +63,8 @@ const RETRY_MS = 1_000;
 const QUESTIONS_MAX = 5;
 /** Time between looks at the members while they need time, ms. */
 const LOOK_EVERY_MS = 5_000;
-const NO_ANSWER = "no answer";
+/** Why the keys of a member are unknown, if it has not said why itself. */
+export const NO_ANSWER = "no answer";
 /** Begins the complaint of a member that has a key only in memory. */
 const NOT_SAVED = "Failed to write keyring file";
 

@@ -84,3 +84,14 @@ Deno.test("serf keys -rotate says that a cluster does not encrypt", async () => 
       "turns it on\n",
   );
 });
+
+Deno.test("serf keys -rotate warns that a member without a keyring file loses the key", async () => {
+  const encryptKey = new Uint8Array(16).fill(1).toBase64();
+  await using agent = await TestAgent.start("a", { encryptKey });
+  // With the key that it has, the command need not wait.
+  const args = ["keys", "-rotate", `-new=${encryptKey}`];
+  const { code, stdout } = await serf(args, { agent });
+  assert.equal(code, 0, stdout);
+  assert.match(stdout, /They lose the new key at their next start.*:\na\n$/);
+  assert.doesNotMatch(stdout, /HashiCorp/);
+});

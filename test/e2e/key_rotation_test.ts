@@ -143,6 +143,7 @@ class Story {
   }
 
   async wake(): Promise<void> {
+    assert.match(this.#printed, /until these members are back: h3, o3\n/);
     for (const name of SLEEPERS) {
       assert.deepEqual(keysIn(this.#file(name)), [this.#oldKey]);
       const agent = await this.#cluster.restart(this.#agent(name), {
