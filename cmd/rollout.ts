@@ -25,15 +25,23 @@ import {
   type RolloutCluster,
 } from "../lib/operator/rollout_cluster.ts";
 import {
+  absenceJson,
+  absenceText,
   adviceText,
   countsText,
+  doneText,
   membersJson,
   reportJson,
   statusText,
   steer,
 } from "./rollout_output.ts";
+import { missedMembers, takeCensus } from "../lib/operator/rollout_away.ts";
 import { abortRollouts, readRollout } from "../lib/operator/rollout_memory.ts";
-import { namesIn, RolloutError } from "../lib/operator/rollout_state.ts";
+import {
+  namesIn,
+  RolloutError,
+  statusList,
+} from "../lib/operator/rollout_state.ts";
 import type { Task } from "../lib/operator/steering.ts";
 
 const FLAGS = {
@@ -53,7 +61,11 @@ const FLAGS = {
   ),
   "drain": booleanFlag(`
     Drain each member before its handlers run, and end that
-    after they have succeeded. See 'serf drain'.`),
+    after they and its checks have succeeded. A member that
+    was drained by 'serf drain' stays so.`),
+  "force": booleanFlag(`
+    Run the waves as planned, even if one leaves no server.
+    Without -drain, also accept checks that fail afterwards.`),
   "drain-wait": durationFlag(
     `drain-wait=5s
     How long a drained member finishes its work.`,
@@ -67,8 +79,8 @@ const FLAGS = {
   ),
   "timeout": durationFlag(
     `timeout=10m
-    How long the handlers of a member may take. After
-    that they go on, but the member counts as unknown.`,
+    How long the handlers and checks of a member may take.
+    After that they go on, but the member counts as unknown.`,
     600_000,
   ),
   "resume": booleanFlag(`
@@ -89,9 +101,11 @@ type Call = AgentCall<typeof FLAGS>;
 export const command: Command = agentCommand({
   help: `rollout [options] name [payload]
     Runs the handlers of the query <name> at the members, a wave at a time.
-    A member succeeds when its handlers exit with 0. When too many fail, no
-    further wave begins. The members remember what has happened, so any node
-    can show it with -status, continue with -resume, or end it with -abort.
+    A member succeeds when its handlers exit with 0 and its checks pass. When
+    too many fail, no further wave begins. Members without traffic go first,
+    and -drain stops before the last server of a role. The members remember
+    what has happened, so any node can show it with -status, continue with
+    -resume, or end it with -abort.
     $ serf rollout deploy v1.2 -where=role=web -batch=2
     $ serf rollout -status deploy`,
   flags: FLAGS,
@@ -111,7 +125,8 @@ export const command: Command = agentCommand({
     }
     const [mode] = ["status", "abort", "resume"]
       .filter((flag) => call.given.includes(flag));
-    const others = call.flagsBeside(["status", "abort", "resume", "retry"]);
+    const others = call.flagsBeside(["status", "abort", "resume", "retry"])
+      .filter((flag) => flag !== "force" || mode !== "resume");
     if (mode !== undefined && others.length > 0) {
       // Scripts repeat the call with -resume.
       const names = others.map((name) => `-${name}`).join(", ");
@@ -182,7 +197,7 @@ async function deploy(
   task: Task,
 ): Promise<number> {
   let push: PushEnd | undefined;
-  const { steering: { rollout, late }, error: reason } = await steer(
+  const { steering, error: reason } = await steer(
     call,
     new ClientCluster(client, name),
     task,
@@ -192,19 +207,25 @@ async function deploy(
       const { pushTried } = await import("./config/push.ts");
       push = await pushTried(call, client, plan);
     },
+    call.values.force,
   );
+  const { rollout } = steering;
   let error = reason === "Interrupted"
     ? "Interrupted. Members at work finish alone"
     : reason;
   if (rollout === undefined) return call.fail(error ?? "Nothing has begun");
-  const advice = error === undefined ? "" : adviceText(rollout, late);
+  const advice = error === undefined ? "" : adviceText(rollout, steering);
   if (push?.isFine === false) error ??= "Not all members use the file";
   return call.conclude({
     text: (push?.text ?? "") +
-      `${error ?? "Done"}: ${
+      `${error ?? doneText(steering)}: ${
         countsText(rollout.members, rollout.gone)
-      }\n${advice}`,
-    json: { ...reportJson(rollout, error), ...(push && { push: push.json }) },
+      }\n${absenceText(rollout, steering)}${advice}`,
+    json: {
+      ...reportJson(rollout, error),
+      ...absenceJson(steering),
+      ...(push && { push: push.json }),
+    },
   }, error);
 }
 
@@ -230,8 +251,11 @@ async function showStatus(
 ): Promise<number> {
   const rollout = await readRollout(cluster, name);
   const { id, plan, members, gone } = rollout;
+  const missed = missedMembers(await takeCensus(cluster, plan.where), members);
+  const absences = { missed, unconfirmed: new Map<string, string>() };
+  const away = missed.size === 0 ? "" : `Away: ${statusList(missed)}\n`;
   return call.print({
-    text: statusText(`Rollout ${id} of ${plan.name}`, members, gone),
-    json: reportJson(rollout),
+    text: statusText(`Rollout ${id} of ${plan.name}`, members, gone) + away,
+    json: { ...reportJson(rollout), ...absenceJson(absences) },
   });
 }

@@ -2,7 +2,7 @@
 
 import { formatDuration } from "../lib/kit/duration.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
-import { oneLine } from "../lib/kit/visible.ts";
+import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { RolloutCluster } from "../lib/operator/rollout_cluster.ts";
 import {
   failedCount,
@@ -11,6 +11,7 @@ import {
   namesIn,
   type Rollout,
   RolloutError,
+  statusList,
   stopReason,
 } from "../lib/operator/rollout_state.ts";
 import {
@@ -42,11 +43,16 @@ export async function steer(
   cluster: RolloutCluster,
   task: Task,
   conclude: (plan: RolloutPlan) => Promise<void>,
+  isForced = false,
 ): Promise<{ readonly steering: Steering; readonly error?: string }> {
   const screen = values.format === "text"
     ? new LiveScreen(terminal)
     : undefined;
-  const steering = new Steering(cluster, screen);
+  const warn = (text: string) => {
+    screen?.clearStatus();
+    terminal.err(`Warning: ${oneLine(text)}.\n`);
+  };
+  const steering = new Steering(cluster, { screen, warn, isForced });
   try {
     const end = await untilInterrupted(
       terminal,
@@ -99,6 +105,16 @@ class LiveScreen implements RolloutScreen {
     this.#say(`  next wave in ${formatDuration(ms)}`);
   }
 
+  remark(node: string, text: string): void {
+    this.#say(`  ${oneLine(node)} ${oneLine(text)}`);
+    this.#showStatus();
+  }
+
+  clearStatus(): void {
+    if (this.#hasStatus) this.terminal.control(CLEAR_LINE);
+    this.#hasStatus = false;
+  }
+
   #tell(node: string): void {
     const { state = "", text = "", ms = 0 } = this.#members.get(node) ?? {};
     const after = ms > 0 ? ` after ${formatDuration(ms)}` : "";
@@ -107,8 +123,7 @@ class LiveScreen implements RolloutScreen {
   }
 
   #say(line: string): void {
-    if (this.#hasStatus) this.terminal.control(CLEAR_LINE);
-    this.#hasStatus = false;
+    this.clearStatus();
     this.terminal.out(`${line}\n`);
   }
 
@@ -148,12 +163,10 @@ export function statusText(title: string, members: Members, gone = 0): string {
 
 /**
  * How to go on with a rollout that has stopped; empty if nothing is left to do.
- *
- * @param late members whose handlers still run
  */
 export function adviceText(
   rollout: Rollout,
-  late: readonly string[],
+  { late, needsForce }: Pick<Steering, "late" | "needsForce">,
 ): string {
   const name = oneLine(rollout.plan.name);
   const command = (flags: string) => `'serf rollout ${flags} ${name}'`;
@@ -162,6 +175,12 @@ export function adviceText(
       `${command("-resume")} waits for them again,\n` +
       `${command("-abort")} kills them\n`;
   }
+  if (needsForce) {
+    return `${
+      command("-resume")
+    } continues when another server gets traffic,\n` +
+      `${command("-resume -force")} continues without one\n`;
+  }
   const { length } = namesIn(rollout.members, "waiting", "draining", "running");
   return (length > 0 && stopReason(rollout) === undefined
     ? `${command("-resume")} continues, also at another node\n`
@@ -169,6 +188,46 @@ export function adviceText(
     (failedCount(rollout) > 0
       ? `${command("-resume -retry")} also runs it again where it has failed\n`
       : "");
+}
+
+type Absences = Pick<Steering, "missed" | "unconfirmed">;
+
+/** How a rollout has ended that has not stopped. */
+export function doneText({ missed, unconfirmed }: Absences): string {
+  const names = (members: Absences["missed"]) => shortList([...members.keys()]);
+  const gaps = [
+    ...(missed.size > 0 ? [`not at ${names(missed)}`] : []),
+    ...(unconfirmed.size > 0 ? [`not confirmed by ${names(unconfirmed)}`] : []),
+  ];
+  return gaps.length === 0 ? "Done" : `Done, but ${gaps.join(", and ")}`;
+}
+
+/** Names the members that a rollout has not reached; empty if there are none. */
+export function absenceText(
+  { plan }: Rollout,
+  { missed, unconfirmed }: Absences,
+): string {
+  const lines = [
+    ...(missed.size === 0 ? [] : [
+      `Not deployed, because they were away: ${statusList(missed)}`,
+      `'serf rollout -resume -retry ${
+        oneLine(plan.name)
+      }' deploys them when they are back`,
+    ]),
+    ...(unconfirmed.size === 0 ? [] : [
+      `Away during the drains: ${statusList(unconfirmed)}`,
+      "A load balancer there may have sent requests to members during their deploys",
+    ]),
+  ];
+  return lines.map((line) => `${line}\n`).join("");
+}
+
+export function absenceJson(
+  { missed, unconfirmed }: Absences,
+): Readonly<Record<string, JsonValue>> {
+  const listOf = (members: Absences["missed"]) =>
+    [...members].map(([name, status]) => ({ name, status }));
+  return { away: listOf(missed), unconfirmed: listOf(unconfirmed) };
 }
 
 /** @param error why it has stopped; absent if it has not */

@@ -2,7 +2,12 @@
 
 import { quoteText } from "../lib/kit/quote.ts";
 import { serviceTagDoubts } from "../lib/kit/service_tags.ts";
-import { drainWarnings, ownDrainReport } from "../lib/operator/drain.ts";
+import {
+  drainWarnings,
+  lastServerWarning,
+  ownDrainReport,
+  roleThatNeeds,
+} from "../lib/operator/drain.ts";
 import { DRAIN_TAG, isDraining } from "../lib/parts/views/member.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { listFlag, pairFlag, parsePairs } from "./flags.ts";
@@ -35,9 +40,17 @@ export const command: Command = agentCommand({
     if (given.length === 0 && deleted.length === 0) return call.showHelp();
     return await call.withClient("Error setting tags", async (client) => {
       const set = parsePairs(given);
-      const self = deleted.length > 0 ? await ownMember(client) : undefined;
+      const self = deleted.length > 0 || isDraining(set)
+        ? await ownMember(client)
+        : undefined;
       const missing = deleted.filter((key) => self && !self.tags?.has(key));
+      const role = self && isDraining(set)
+        ? await roleThatNeeds(client, self.name)
+        : undefined;
       await client.changeTags({ set, delete: deleted });
+      if (self !== undefined && role !== undefined) {
+        call.terminal.err(`Warning: ${lastServerWarning(self.name, role)}.\n`);
+      }
       for (const key of missing) {
         const more = key.includes(",")
           ? "; for several tags, repeat -delete"

@@ -15,7 +15,7 @@
 import { pause } from "../net/clock.ts";
 import { type AgentOfParts, type PartAnswers, PARTS } from "../parts/list.ts";
 import type { Asker } from "../parts/control/port/answers.ts";
-import type { Answerer, OpenPart, Part } from "../parts/part.ts";
+import type { Answerer, OpenPart, Part, ServiceHealth } from "../parts/part.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";
 import {
   isOn,
@@ -143,6 +143,11 @@ export class OpenParts {
     const name = askedBy(query);
     const part = name && this.#slots.get(name)?.part;
     return part?.prove?.(payload, ltime) ?? payload;
+  }
+
+  /** `undefined` while the member has no checks. */
+  get health(): ServiceHealth | undefined {
+    return this.#slots.get("checks")?.part?.health;
   }
 
   /** What the parts do for clients. */

@@ -10,7 +10,9 @@ import {
   type DrainReport,
   drainReportOf,
 } from "../parts/rollout/drain.ts";
+import { neededServer, roleOf } from "../parts/rollout/servers.ts";
 import { ask } from "./ask.ts";
+import { listMembers } from "./members.ts";
 
 /** Longest wait for another member, which must tell the cluster first, ms. */
 export const DRAIN_MS_MAX = 10_000;
@@ -42,6 +44,7 @@ export async function drain(
   const stats = await client.stats();
   const own = stats.get("agent")?.get("name") ?? "";
   const node = order.node ?? own;
+  const role = isDraining ? await roleThatNeeds(client, node) : undefined;
   const report = node === own
     ? await drainOwn(client, order, stats.get("tags")?.has(DRAIN_REASON_TAG))
     : await drainOther(client, node, order);
@@ -53,8 +56,28 @@ export async function drain(
         `0.2.1 forgets it at a restart unless it has a tags file${lost}`,
     );
   }
+  if (role !== undefined) warnings.unshift(lastServerWarning(node, role));
   const isHeldByRollout = !isDraining && report?.rollout !== undefined;
   return { node, isHeldByRollout, warnings };
+}
+
+/** The role of a member, if it is the last server of that role that gets traffic. */
+export async function roleThatNeeds(
+  client: RpcClient,
+  node: string,
+): Promise<string | undefined> {
+  const members = await listMembers(client);
+  const member = members.find(({ name }) => name === node);
+  const role = member === undefined ? "" : roleOf(member);
+  if (role === "") return undefined;
+  const peers = members.filter((each) => roleOf(each) === role);
+  return neededServer(peers, new Set([node])) === node ? role : undefined;
+}
+
+export function lastServerWarning(node: string, role: string): string {
+  return oneLine(
+    `${node} was the last server of role ${role} that got traffic`,
+  );
 }
 
 /** @returns `undefined` if the agent is not drained, or is of an earlier release */

@@ -2,13 +2,16 @@
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { groupsOf } from "../kit/name_groups.ts";
 import { monotonicMs, pause } from "../net/clock.ts";
 import { ROLLOUT } from "../parts/questions.ts";
 import type {
   RolloutAnswer,
   RolloutRequest,
 } from "../parts/rollout/messages.ts";
+import type { ViewMember } from "../parts/views/member.ts";
 import { type Answers, ask, type AskOptions } from "./ask.ts";
+import { listMembers } from "./members.ts";
 
 /**
  * Longest wait for answers that come immediately, ms. It doubles when some members have
@@ -16,12 +19,17 @@ import { type Answers, ask, type AskOptions } from "./ask.ts";
  */
 const ANSWER_MS_MIN = 2_000;
 const ANSWER_MS_MAX = 8_000;
+/** Bytes of names in a request whose answer may repeat them. */
+const NAMES_BYTES = 400;
 
 /** Without what is private, so that tests can have a cluster of their own. */
 export type RolloutCluster = Pick<ClientCluster, keyof ClientCluster>;
 
 export class ClientCluster {
   #answerMs = ANSWER_MS_MIN;
+  /** Members that have left, and are not expected back. */
+  readonly #longGone = new Set<string>();
+  #tellsLeaves = true;
   readonly now = monotonicMs;
   readonly pause: (ms: number) => Promise<unknown> = pause;
 
@@ -46,10 +54,44 @@ export class ClientCluster {
     return able ? names.filter((name) => able.has(name)) : names;
   }
 
+  /** Members in any status, those with matching tags if some are given. */
+  async members(
+    tags?: Readonly<Record<string, string>>,
+  ): Promise<readonly ViewMember[]> {
+    const members = await listMembers(this.client, tags);
+    for (const { name, status } of members) {
+      if (status !== "left") this.#longGone.delete(name);
+    }
+    return members;
+  }
+
+  /**
+   * Of some members that have left, those that did so lately and were not forced to. If our
+   * agent does not tell, as one of an earlier release, all of them count.
+   */
+  async leftLately(names: readonly string[]): Promise<readonly string[]> {
+    const unknown = names.filter((name) => !this.#longGone.has(name));
+    if (unknown.length === 0) return [];
+    const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
+    for (const nodes of groupsOf(unknown, NAMES_BYTES)) {
+      if (!this.#tellsLeaves) break;
+      const { answers } = await this.ask(
+        { do: "check", nodes, isDraining: false, asks: "away" },
+        { of: [own] },
+      );
+      const away = answers.get(own)?.away;
+      this.#tellsLeaves = away !== undefined;
+      for (const name of nodes) {
+        if (away?.includes(name) === false) this.#longGone.add(name);
+      }
+    }
+    return unknown.filter((name) => !this.#longGone.has(name));
+  }
+
   /** Sends a request. Waits for answers for some seconds. */
   async ask(
     request: RolloutRequest,
-    options: Pick<AskOptions, "of" | "toAll">,
+    options: Pick<AskOptions, "of" | "rounds" | "toAll">,
   ): Promise<Answers<RolloutAnswer>> {
     const replies = await ask(this.client, ROLLOUT, this.#named(request), {
       ...options,

@@ -1,13 +1,16 @@
 /** A rollout as a command knows it, and whether it may go on. */
 
-import { oneLine } from "../kit/visible.ts";
+import { oneLine, shortList } from "../kit/visible.ts";
 import type {
   MemberState,
   RolloutAnswer,
   RolloutPlan,
 } from "../parts/rollout/messages.ts";
 
-export type MemberReport = Pick<RolloutAnswer, "state" | "text" | "ms">;
+export type MemberReport = Pick<
+  RolloutAnswer,
+  "state" | "text" | "ms" | "isDrained"
+>;
 
 export interface Rollout {
   readonly id: string;
@@ -28,6 +31,18 @@ export class RolloutError extends Error {
   constructor(...lines: readonly string[]) {
     super(lines.map(oneLine).join("\n"));
   }
+}
+
+/** The rollout has stopped, because it would leave no server. `-force` goes on. */
+export class LastServerError extends RolloutError {
+  override name = "LastServerError";
+}
+
+/** `web3 (failed), web4 (left)`. */
+export function statusList(statuses: ReadonlyMap<string, string>): string {
+  return shortList(
+    [...statuses].map(([name, status]) => `${name} (${status})`),
+  );
 }
 
 /** Whether nothing more will happen at a member. */

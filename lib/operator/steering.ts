@@ -11,6 +11,9 @@
  *
  *     drain ──all load balancers have it──▶ run ──▶ settle ──all have it back──▶ next wave
  *
+ * Before each wave and until its handlers begin, it makes sure that a server is left
+ * (`rollout_traffic.ts`).
+ *
  * The members do the work and remember it (`lib/parts/rollout/ledger.ts`). This side only asks
  * them, again and again, so it may be killed at any time, and lost packets do no harm.
  *
@@ -28,8 +31,6 @@ import type {
   RolloutAnswer,
   RolloutPlan,
 } from "../parts/rollout/messages.ts";
-import { nextWave } from "../parts/rollout/waves.ts";
-import { pluginCheck } from "./plugin_check.ts";
 import { awaitNone, PAUSE_MS_MAX } from "./polling.ts";
 import type { RolloutCluster } from "./rollout_cluster.ts";
 import {
@@ -43,21 +44,30 @@ import {
 import {
   failedCount,
   hasEnded,
+  LastServerError,
   type MemberReport,
   namesIn,
   type Rollout,
   RolloutError,
   stopReason,
 } from "./rollout_state.ts";
-
-/** Longest wait until all load balancers have a drain, or its end, ms. */
-const BALANCERS_MS = 60_000;
+import { RolloutTraffic } from "./rollout_traffic.ts";
 
 export interface RolloutScreen {
   begun(rollout: Rollout): void;
   waveBegun(nodes: readonly string[]): void;
   changed(node: string, report: MemberReport): void;
   settling(ms: number): void;
+  /** Something to know about a member, besides its state. */
+  remark(node: string, text: string): void;
+}
+
+export interface SteeringOptions {
+  readonly screen?: RolloutScreen | undefined;
+  /** Gets each warning, as a sentence without its period. */
+  readonly warn?: (text: string) => void;
+  /** Whether waves may leave no server. Members do not remember it. */
+  readonly isForced?: boolean;
 }
 
 /** What to do: a new rollout, or the rest of an old one. */
@@ -73,8 +83,8 @@ export type Task =
 export class Steering {
   readonly #by = newRunId();
   readonly #members = new Map<string, MemberReport>();
-  /** See `pluginCheck`. */
-  readonly #acksOnly = new Map<string, number>();
+  /** Members whose wait for a check has been shown. */
+  readonly #remarked = new Set<string>();
   /** Members that remember rollouts, live ones outside of this one included. */
   #keepers: readonly string[] = [];
   #id = "";
@@ -83,10 +93,16 @@ export class Steering {
   rollout: Rollout | undefined;
   /** Members whose handlers still run after their time. */
   readonly late: string[] = [];
+  /** Whether it has stopped to keep a server. */
+  needsForce = false;
+  /** Statuses of members that match, and were away. */
+  missed: ReadonlyMap<string, string> = new Map();
+  /** Statuses of members that were away, and may have load balancers. */
+  unconfirmed: ReadonlyMap<string, string> = new Map();
 
   constructor(
     private readonly cluster: RolloutCluster,
-    private readonly screen?: RolloutScreen,
+    private readonly options: SteeringOptions = {},
   ) {}
 
   /**
@@ -99,13 +115,21 @@ export class Steering {
   ): Promise<void> {
     const rollout = await this.#begin(task);
     this.rollout = rollout;
+    const { isForced = false, warn = () => {} } = this.options;
+    const traffic = new RolloutTraffic(this.cluster, rollout, isForced, warn);
+    this.unconfirmed = traffic.unconfirmed;
     try {
       this.#hold();
       this.screen?.begun(rollout);
-      await this.#runWaves(rollout);
+      await this.#runWaves(rollout, traffic);
       await conclude?.(rollout.plan);
+    } catch (error) {
+      this.needsForce = error instanceof LastServerError;
+      throw error;
     } finally {
       await this.end();
+      // A connection that has ended is reported by the step that it has stopped.
+      this.missed = await traffic.missed().catch(() => traffic.missedAtFirst);
     }
   }
 
@@ -117,7 +141,8 @@ export class Steering {
       do: "end",
       ...this.#sender,
       ...(isCancelled && { isCancelled }),
-    });
+      ...(this.needsForce && { givesBack: true }),
+    }, this.needsForce ? 3 : 1);
     // Members that were only drained take work again, and wait for the next command.
     for (const node of namesIn(this.#members, "draining")) {
       const answer = answers.get(node);
@@ -222,15 +247,14 @@ export class Steering {
 
   // --- Waves --------------------------------------------------------------------
 
-  async #runWaves(rollout: Rollout): Promise<void> {
-    const { plan, members } = rollout;
-    // Finds the load balancers before the first member is drained.
-    if (plan.drainMs !== undefined) await this.#awaitReturn([]);
+  async #runWaves(rollout: Rollout, traffic: RolloutTraffic): Promise<void> {
+    const { members } = rollout;
+    await traffic.begin();
     // Members that were at work when the last command was killed.
     const busy = namesIn(members, "draining", "running");
-    if (busy.length > 0) await this.#runWave(rollout, busy);
+    if (busy.length > 0) await this.#runWave(rollout, traffic, busy);
     // The pause after the last wave may have been cut short.
-    else await this.#endWave(rollout, namesIn(members, "ok"));
+    else await this.#endWave(rollout, traffic, namesIn(members, "ok"));
     while (true) {
       const reason = stopReason(rollout);
       if (reason !== undefined) {
@@ -238,34 +262,42 @@ export class Steering {
       }
       const waiting = namesIn(members, "waiting");
       if (waiting.length === 0) break;
-      const total = plan.total ?? members.size;
-      await this.#runWave(rollout, nextWave(waiting, plan, total));
+      await this.#runWave(rollout, traffic, await traffic.nextWave(waiting));
     }
     const failed = failedCount(rollout);
     if (failed > 0) throw new RolloutError(`${failed} failed`);
   }
 
-  async #runWave(rollout: Rollout, wave: readonly string[]): Promise<void> {
+  async #runWave(
+    rollout: Rollout,
+    traffic: RolloutTraffic,
+    wave: readonly string[],
+  ): Promise<void> {
     this.screen?.waveBegun(wave);
     const { ours = [], foreign = [] } = Object.groupBy(
       wave,
       (node) => this.#keepers.includes(node) ? "ours" : "foreign",
     );
     await Promise.all([
-      this.#runOurs(rollout.plan, ours),
+      this.#runOurs(rollout.plan, traffic, ours),
       this.#runForeign(rollout.plan, foreign),
     ]);
-    await this.#endWave(rollout, wave);
+    await this.#endWave(rollout, traffic, wave);
   }
 
-  async #endWave(rollout: Rollout, wave: readonly string[]): Promise<void> {
+  async #endWave(
+    rollout: Rollout,
+    traffic: RolloutTraffic,
+    wave: readonly string[],
+  ): Promise<void> {
     const { plan: { settleMs, drainMs }, members } = rollout;
-    const isLast = namesIn(members, "waiting").length === 0 ||
+    const isLast = () =>
+      namesIn(members, "waiting").length === 0 ||
       stopReason(rollout) !== undefined;
-    if (isLast || wave.length === 0) return;
+    if (wave.length === 0) return;
     const successful = () =>
       wave.filter((node) => members.get(node)?.state === "ok");
-    if (settleMs > 0) {
+    if (settleMs > 0 && !isLast()) {
       this.screen?.settling(settleMs);
       await this.cluster.pause(settleMs);
       const alive = new Set(await this.cluster.alive());
@@ -274,7 +306,11 @@ export class Steering {
         if (!alive.has(node)) this.#change(node, { state: "failed", text });
       }
     }
-    if (drainMs !== undefined) await this.#awaitReturn(successful());
+    if (drainMs === undefined) return;
+    for (const [node, text] of await traffic.unhealthy(successful())) {
+      this.#change(node, { state: "failed", text });
+    }
+    if (!isLast()) await traffic.awaitReturn(successful());
   }
 
   /**
@@ -282,47 +318,51 @@ export class Steering {
    *
    * @returns those that are still to be deployed
    */
-  async #drain(nodes: readonly string[]): Promise<readonly string[]> {
-    const check = pluginCheck(this.cluster, this.#acksOnly, true);
+  async #drain(
+    traffic: RolloutTraffic,
+    nodes: readonly string[],
+  ): Promise<readonly string[]> {
+    const check = traffic.drainCheck();
     let left = nodes;
-    await this.#awaitBalancers(async () => {
+    await traffic.awaitBalancers(async () => {
       left = await this.#askWave("drain", left);
-      const stateOf = (node: string) => this.#members.get(node)?.state;
-      const undrained = left.find((node) => stateOf(node) === "waiting");
-      if (undrained !== undefined) return `${undrained} is not drained`;
-      const drained = left.filter((node) => stateOf(node) === "draining");
-      return drained.length === 0 ? undefined : await check(drained);
+      const [undrained] = this.#inState(left, "waiting");
+      const drained = this.#inState(left, "draining");
+      const lateText = undrained !== undefined
+        ? `${undrained} is not drained`
+        : drained.length === 0
+        ? undefined
+        : await check(drained);
+      await traffic.requireOthers(this.#inState(left, "waiting", "draining"));
+      return lateText;
     });
     return left;
   }
 
-  async #awaitReturn(nodes: readonly string[]): Promise<void> {
-    const check = pluginCheck(this.cluster, this.#acksOnly, false);
-    await this.#awaitBalancers(async () => {
-      const alive = new Set(await this.cluster.alive());
-      return await check(nodes.filter((node) => alive.has(node)));
-    });
-  }
-
-  /** @param lateText looks once; gives the reason to wait, if there is one */
-  async #awaitBalancers(
-    lateText: () => Promise<string | undefined>,
-  ): Promise<void> {
-    const text = await awaitNone(BALANCERS_MS, lateText, this.cluster);
-    if (text === undefined) return;
-    const limit = formatDuration(BALANCERS_MS);
-    throw new RolloutError(`Stopped after ${limit}, because ${text}`);
-  }
-
   async #runOurs(
     { drainMs, timeoutMs }: RolloutPlan,
+    traffic: RolloutTraffic,
     nodes: readonly string[],
   ): Promise<void> {
-    let left = drainMs === undefined ? nodes : await this.#drain(nodes);
+    let left = drainMs === undefined
+      ? nodes
+      : await this.#drain(traffic, nodes);
     const late = await awaitNone((drainMs ?? 0) + timeoutMs, async () => {
       left = await this.#askWave("run", left);
+      await traffic.requireOthers(this.#inState(left, "draining"));
       return left.length === 0 ? undefined : left;
     }, this.cluster);
+    for (const node of this.#inState(nodes, "ok")) {
+      const { isDrained } = this.#members.get(node) ?? {};
+      if (isDrained) this.screen?.remark(node, "stays drained");
+      const isUndone = isDrained === undefined && traffic.wasDrained(node);
+      if (isUndone && drainMs !== undefined) {
+        this.options.warn?.(
+          `${node} was drained before the rollout, and its agent of an ` +
+            "earlier release has ended that; 'serf drain' drains it again",
+        );
+      }
+    }
     const text = `not finished within ${formatDuration(timeoutMs)}`;
     for (const node of late ?? []) {
       this.late.push(node);
@@ -340,8 +380,9 @@ export class Steering {
     nodes: readonly string[],
   ): Promise<readonly string[]> {
     if (nodes.length === 0) return nodes;
+    const { isForced } = this.options;
     const { answers } = await this.cluster.ask(
-      { do: request, ...this.#sender },
+      { do: request, ...this.#sender, ...(isForced && { isForced }) },
       { of: nodes },
     );
     for (const [node, answer] of answers) {
@@ -349,6 +390,10 @@ export class Steering {
         throw new RolloutError(`${node}: ${answer.refused}`);
       }
       this.#change(node, answer);
+      if (answer.waitsFor !== undefined && !this.#remarked.has(node)) {
+        this.#remarked.add(node);
+        this.screen?.remark(node, `is not healthy yet: ${answer.waitsFor}`);
+      }
     }
     const left = nodes.filter((node) => {
       const report = this.#members.get(node);
@@ -405,8 +450,21 @@ export class Steering {
 
   // --- Small steps ----------------------------------------------------------------
 
+  private get screen(): RolloutScreen | undefined {
+    return this.options.screen;
+  }
+
   get #sender(): { readonly id: string; readonly by: string } {
     return { id: this.#id, by: this.#by };
+  }
+
+  #inState(
+    nodes: readonly string[],
+    ...states: readonly MemberState[]
+  ): string[] {
+    return nodes.filter((node) =>
+      states.some((state) => this.#members.get(node)?.state === state)
+    );
   }
 
   #change(node: string, report: MemberReport): void {
@@ -415,8 +473,8 @@ export class Steering {
     this.screen?.changed(node, report);
   }
 
-  async #askKeepers(request: Parameters<RolloutCluster["ask"]>[0]) {
-    const options = { of: this.#keepers, toAll: "always" } as const;
+  async #askKeepers(request: Parameters<RolloutCluster["ask"]>[0], rounds = 1) {
+    const options = { of: this.#keepers, toAll: "always", rounds } as const;
     return await this.cluster.ask(request, options);
   }
 

@@ -119,6 +119,8 @@ export interface OpenPart<Settings = unknown> extends Partial<AsyncDisposable> {
   readonly answers?: AnswersTo<Requests>;
   /** Prepares the answers to all queries that wait, such as by reading files. Never throws. */
   answerer?(): Answerer | Promise<Answerer>;
+  /** Only the part that runs the checks of this member has it. */
+  readonly health?: ServiceHealth;
   /** Adds a proof to a query of our own. @param ltime the time of the query */
   prove?(payload: Uint8Array, ltime: bigint): Uint8Array;
   /**
@@ -128,6 +130,28 @@ export interface OpenPart<Settings = unknown> extends Partial<AsyncDisposable> {
    * @throws {Error} with the reason; the reload then changes nothing
    */
   prepareReload?(next: Settings): Promise<() => readonly (keyof Settings)[]>;
+}
+
+/** What the checks of a member tell a rollout. */
+export interface ServiceHealth {
+  /** The names of the checks whose last result was critical. */
+  failing(): readonly string[];
+  /**
+   * Runs the checks anew until they pass, or the services have had enough time to start.
+   *
+   * @returns why the member is not healthy; `undefined` if it is
+   */
+  verify(options: Verification): Promise<string | undefined>;
+}
+
+export interface Verification {
+  /** The names of checks that do not count. */
+  readonly ignored: readonly string[];
+  /** Whether to wait for a new report of applications that report by themselves. */
+  readonly awaitsReports: boolean;
+  readonly stopSignal: AbortSignal;
+  /** Gets the reason each time that it waits. */
+  onWait(text: string): void;
 }
 
 /** A row of the table that the agent prints when it is up. */

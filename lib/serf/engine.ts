@@ -51,6 +51,7 @@ export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";
 /** The part of an engine that needs neither the time nor a `drain` afterwards. */
 export type SerfView = Pick<
   SerfEngine,
+  | "awaySince"
   | "checkTags"
   | "coordinate"
   | "facts"
@@ -488,6 +489,11 @@ export class SerfEngine implements Engine<Output> {
   /** The member with that name, whatever its status. */
   member(name: string): Member | undefined {
     return this.#core.roster.member(name);
+  }
+
+  /** Members that are gone and were not forced to leave, each with the time when it went, ms. */
+  awaySince(status: "failed" | "left"): Iterable<[string, number]> {
+    return this.#core.roster.awaySince(status);
   }
 
   /** How long ago a member failed or left, ms; `undefined` if it has not. */

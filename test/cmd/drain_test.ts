@@ -19,6 +19,27 @@ function drainTag({ agent }: TestAgent, name: string): string | undefined {
     ?.tags.get("drain");
 }
 
+Deno.test("serf drain of the last server of a role is done, with a warning", async () => {
+  const layer = { allowDrain: true, tags: new Map([["role", "web"]]) };
+  await using a = await TestAgent.start("a", layer);
+  await using b = await TestAgent.start("b", layer);
+  await b.agent.join([a.gossipAddress], false);
+  const warning =
+    /^Warning: a was the last server of role web that got traffic/;
+  assert.doesNotMatch(
+    (await serf(["drain", "b"], { agent: a })).stderr,
+    /last/,
+  );
+  await until("the tag", () => drainTag(a, "b") === "yes");
+  for (const args of [["drain"], ["tags", "-set", "drain=yes"]]) {
+    const { code, stderr } = await serf(args, { agent: a });
+    assert.equal(code, 0);
+    assert.match(stderr, warning);
+    assert.equal(drainTag(a, "a"), "yes");
+    await drain(a, "-undo");
+  }
+});
+
 Deno.test("serf drain marks the agent itself, and another one if it consents", async () => {
   await using a = await TestAgent.start("a");
   assert.deepEqual(await drain(a), [0, "a gets no new work\n"]);

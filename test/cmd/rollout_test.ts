@@ -153,6 +153,88 @@ Deno.test("serf rollout -drain deploys a member when a slow load balancer has it
   }
 });
 
+Deno.test("serf rollout -drain keeps an operator's drain, a server, and a failed member drained", async () => {
+  await using fleet = await Fleet.start("n1", "n2");
+  const [n1, n2] = fleet.agents as [TestAgent, TestAgent];
+  const { path } = fleet.folder;
+  const script = `cd ${path}; test ! -e sick || { echo seen > log; exit 2; }`;
+  const check = new Map<string, string | string[]>([["name", "web"], [
+    "exec",
+    ["sh", "-c", script],
+  ]]);
+  for (const agent of fleet.agents) {
+    await agent.reload({
+      allowDrain: true,
+      eventHandlers: [`query:deploy=cd ${path}; eval "$(cat)"`],
+      checks: agent === n1 ? [check] : [],
+    });
+  }
+  const drainOf = ({ agent }: TestAgent) =>
+    agent.node.engine.localMember().tags.get("drain.reason");
+  await serf(["drain", "-reason=disk"], { agent: n2 });
+  await until(
+    "n1 knows it",
+    () => n1.agent.members().some(({ tags }) => tags.has("drain")),
+  );
+  const flags = ["-drain", "-drain-wait=0s", "-force"];
+
+  // The handler succeeds, and the release is broken until the test repairs it.
+  const work = fleet.rollout(0, "deploy", "touch sick", ...flags);
+  await until("the check has run", () => fleet.log.includes("seen"));
+  assert.equal(drainOf(n1), "rollout deploy");
+  await fleet.rollout(1, "-abort", "deploy");
+  const { code, stdout, stderr } = await work;
+  assert.equal(code, 1);
+  assert.match(stdout, /Wave 1: n2\n {2}n2 ok .*\n {2}n2 stays drained\n/);
+  assert.match(stderr, /no server of role web gets traffic while n1 is drai/);
+  assert.deepEqual([n1, n2].map(drainOf), [
+    "rollout deploy did not succeed",
+    "disk",
+  ]);
+
+  // Going back needs no drain to end that of the failed deploy.
+  assert.equal((await fleet.rollout(0, "deploy", "rm -f sick")).code, 0);
+  assert.deepEqual([n1, n2].map(drainOf), [undefined, "disk"]);
+});
+
+Deno.test("serf rollout keeps a server in the list of a plug-in, and names who is away", async () => {
+  await using fleet = await Fleet.start("n1", "n2", "n3", "n4");
+  const [n1, n2, , n4] = fleet.agents as [
+    TestAgent,
+    TestAgent,
+    TestAgent,
+    TestAgent,
+  ];
+  for (const agent of fleet.agents) {
+    await agent.reload({
+      allowDrain: true,
+      eventHandlers: ["query:deploy=true"],
+    });
+  }
+  for (const agent of [n1, n2]) await serf(["tags", "-set=dc=east"], { agent });
+  const file = fleet.folder.at("servers");
+  const entry = { use: "servers-file", file, where: { "tag.dc": "east" } };
+  await n1.agent.plugins.replace(await checkEntries([rawEntry(entry)]));
+  await n4.agent.leaveCluster();
+  await until(
+    "n1 knows all that",
+    () =>
+      n1.agent.members().filter(({ status, tags }) =>
+        status === "left" || tags.has("dc")
+      ).length === 3,
+  );
+  const flags = ["-drain", "-drain-wait=0s", "-batch=2"];
+  const { code, stdout } = await fleet.rollout(0, "deploy", ...flags);
+  assert.equal(code, 0, stdout);
+  assert.match(stdout, /Wave 1: n1, n3\n[^]*Wave 2: n2\n/);
+  assert.match(stdout, /\nDone, but not at n4: 3 ok\n.*: n4 \(left\)\n/);
+  // An operator has given it up.
+  const status = () => fleet.rollout(0, "-status");
+  assert.match((await status()).stdout, /\nAway: n4 \(left\)\n$/);
+  await serf(["force-leave", "n4"], { agent: n1 });
+  assert.doesNotMatch((await status()).stdout, /n4/);
+});
+
 Deno.test("serf rollout begins only if all members can take part", async () => {
   await using fleet = await Fleet.start("n1", "n2");
   const cases: [string[], RegExp][] = [

@@ -15,6 +15,8 @@ import type {
   RolloutAnswer,
   RolloutRequest,
 } from "../../lib/parts/rollout/messages.ts";
+import { type ViewMember, viewMember } from "../../lib/parts/views/member.ts";
+import type { Member } from "../../lib/serf/member/member.ts";
 
 /** A clock that moves when everything waits for it. */
 class Clock {
@@ -107,7 +109,11 @@ interface FakeMember {
   ledger?: RolloutLedger;
   /** How often its handler has run. */
   runs: number;
-  /** Its tag `drain`. */
+  /** Its other tags; `drain` here is the drain of an operator. */
+  tags?: Readonly<Record<string, string>>;
+  /** `alive` by default. */
+  status?: Member["status"];
+  /** Whether a rollout has set its tag `drain`. */
   isDraining: boolean;
   /** When the last news of it has reached all, ms. */
   heardMs: number;
@@ -125,6 +131,8 @@ export class FakeCluster {
   readonly random: Random;
   /** Share of requests that get lost, and of answers. */
   loss = 0;
+  /** Members that have left long ago. */
+  readonly retired = new Set<string>();
   readonly broken = new Set<string>();
   /** Members whose handlers never end. */
   readonly hung = new Set<string>();
@@ -174,12 +182,12 @@ export class FakeCluster {
       pause: (ms) => alive(clock.pause(ms)),
       alive: (tags) =>
         alive(Promise.resolve(
-          [...this.members.keys()].filter((name) =>
-            tags === undefined ||
-            !name.startsWith("b") &&
-              new RegExp(`^${tags.name ?? ".*"}$`, "s").test(name)
-          ),
+          this.#list(tags).filter(({ status }) => status === "alive")
+            .map(({ name }) => name),
         )),
+      members: (tags) => alive(Promise.resolve(this.#list(tags))),
+      leftLately: (names) =>
+        alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
       ask: (request, options) => alive(this.#ask(request, options)),
       tell: (request) =>
         alive(
@@ -187,6 +195,24 @@ export class FakeCluster {
         ),
       query: (_, __, options) => alive(this.#query(options)),
     };
+  }
+
+  /** Changes the tags or the status of a member. */
+  set(name: string, change: Pick<FakeMember, "tags" | "status">): void {
+    Object.assign(this.members.get(name) as FakeMember, change);
+  }
+
+  /** @param where `name` selects by name; no tags select the names that begin with "b" */
+  #list(where?: Readonly<Record<string, string>>): ViewMember[] {
+    return [...this.members].flatMap(([name, member]) => {
+      const { status = "alive", isDraining } = member;
+      const tags = new Map(Object.entries(member.tags ?? {}));
+      if (isDraining) tags.set("drain", "yes");
+      const isSelected = where === undefined || !name.startsWith("b") &&
+          new RegExp(`^${where.name ?? ".*"}$`, "s").test(name);
+      const shown = { name, ip: "", status, tags } as unknown as Member;
+      return isSelected ? [viewMember(shown, 0)] : [];
+    });
   }
 
   async #ask(
@@ -197,9 +223,9 @@ export class FakeCluster {
     const answers = new Map<string, RolloutAnswer>();
     const asked = toAll === "always" ? [...this.members.keys()] : of;
     for (const name of asked) {
-      if (this.random.chance(this.loss)) continue;
+      const { ledger, status = "alive" } = this.members.get(name) as FakeMember;
+      if (status !== "alive" || this.random.chance(this.loss)) continue;
       acks.add(name);
-      const { ledger } = this.members.get(name) as FakeMember;
       if (ledger === undefined) continue;
       const answer = request.do === "check"
         ? this.#checkPlugins(name, request)
@@ -236,6 +262,10 @@ export class FakeCluster {
     if (task?.do === "endDrain" || task?.do === "kill") member?.stop?.();
     if (task?.do === "endDrain") this.#setDrain(name, false);
     if (task?.do === "run") this.#deploy(name, ledger, task);
+    if (request.do === "run" || request.do === "recall") {
+      const isDrained = member?.isDraining || member?.tags?.drain === "yes";
+      return { ...answer, isDrained };
+    }
     // The handlers are dead before the answer.
     return task?.do === "kill"
       ? ledger.handle(request, nowMs, nowMs).answer

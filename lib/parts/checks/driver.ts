@@ -14,21 +14,27 @@ import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { seededRandom } from "../../net/entropy.ts";
 import { WakeUp } from "../../net/wake_up.ts";
 import type { ArgsOf } from "../control/request.ts";
-import type { PartAgent, TagChoice } from "../part.ts";
+import type {
+  PartAgent,
+  ServiceHealth,
+  TagChoice,
+  Verification,
+} from "../part.ts";
 import { encodeFailed } from "../views/failed_check.ts";
 import { timeText } from "../views/member_json.ts";
 import { printableOutput, runCheck } from "./run.ts";
+import { verifyChecks } from "./verify.ts";
 
 interface Run {
   readonly end: Promise<void>;
   readonly stop: AbortController;
 }
 
-export class CheckDriver {
+export class CheckDriver implements ServiceHealth {
   readonly #metrics: InstrumentsOf<typeof CHECK_METRICS>;
   readonly #engine = new CheckEngine(seededRandom());
   readonly #runs = new Map<CheckSpec, Run>();
-  #isClosed = false;
+  readonly #closing = new AbortController();
   /** Whether the log says that the tags are full. */
   #hasWarned = false;
   readonly #wakeUp = new WakeUp(() => {
@@ -84,6 +90,32 @@ export class CheckDriver {
     return await Promise.all(names.map((name) => this.run(name)));
   }
 
+  failing(): readonly string[] {
+    return this.#engine.checks.filter(({ last }) => last?.level === "critical")
+      .map(({ spec }) => spec.name);
+  }
+
+  verify(options: Verification): Promise<string | undefined> {
+    const stopSignal = AbortSignal.any([
+      options.stopSignal,
+      this.#closing.signal,
+    ]);
+    return verifyChecks(this.#engine.checks, async (check) => {
+      const { spec } = check;
+      // A run that is under way may be about the old release.
+      await this.#runs.get(spec)?.end;
+      const result = await runCheck(spec, stopSignal);
+      const hasRecovered = result.level !== "critical" &&
+        check.last?.level === "critical";
+      if (hasRecovered && !check.isRunning && !stopSignal.aborted) {
+        // Others need not wait for the next regular run to hear of it.
+        this.#engine.handleResult(spec, result, monotonicMs());
+        this.#perform();
+      }
+      return result;
+    }, { ...options, stopSignal });
+  }
+
   /** @throws {RangeError} if there is no such state, and as `handleReport` */
   report({ name, state, output }: ArgsOf<typeof reportCheck>): void {
     const level = LEVELS.find((each) => each === state);
@@ -98,7 +130,7 @@ export class CheckDriver {
 
   /** Ends the programs that are running. */
   close(): void {
-    this.#isClosed = true;
+    this.#closing.abort();
     for (const { stop } of this.#runs.values()) stop.abort();
     this.#wakeUp.set();
   }
@@ -124,7 +156,9 @@ export class CheckDriver {
     this.#metrics.failing.set(
       states.filter((state) => ["starting", "critical"].includes(state)).length,
     );
-    if (!this.#isClosed) this.#wakeUp.set(this.#engine.nextDeadlineMs());
+    if (!this.#closing.signal.aborted) {
+      this.#wakeUp.set(this.#engine.nextDeadlineMs());
+    }
   }
 
   #begin(spec: CheckSpec): void {

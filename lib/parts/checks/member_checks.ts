@@ -30,6 +30,7 @@ export const part: LoadedPart<CheckedSettings> = {
         runChecks: async ({ name }) =>
           name === "" ? await driver.runAll() : [await driver.run(name)],
       } satisfies AnswersTo<typeof requests>,
+      health: driver,
       answerer: () => (query) => agent.answer(query, driver.failed()),
       prepareReload(next) {
         const specs = checksOf(next);

@@ -11,6 +11,7 @@ import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { pause } from "../../net/clock.ts";
 import type { RpcPlugin } from "../control/protocol.ts";
+import type { ViewMember } from "../views/member.ts";
 import type { ViewSource, Work } from "../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { type PluginFinding, troubleOf } from "./findings.ts";
@@ -62,6 +63,13 @@ export class AgentPlugins {
   /** Whether there are any, or have been. */
   get areLoaded(): boolean {
     return this.#replacing !== undefined;
+  }
+
+  /** The lists of the plug-ins that follow members, by name of the plug-in. */
+  lists(): readonly (readonly [plugin: string, list: readonly ViewMember[]])[] {
+    return [...this.#running].flatMap(([name, { list }]) =>
+      list === undefined ? [] : [[name, list] as const]
+    );
   }
 
   /** Whether the lists of the plug-ins give a member work. Those without it are left out. */

@@ -130,6 +130,11 @@ export class RunningPlugin {
     return verdict?.is === "unknown" ? undefined : verdict?.servers;
   }
 
+  /** The members of its list as they are now; absent if it follows none. */
+  get list(): Published["current"] | undefined {
+    return this.#followsMembers ? this.#host.view.published.current : undefined;
+  }
+
   /** Whether its list gives a member work; `undefined` if the member is not in it. */
   workOf(node: string): Work | undefined {
     const { view } = this.#host;

@@ -15,7 +15,8 @@
  * A member runs its handlers only once after `waiting`, so repeated requests and a second
  * command cannot deploy it twice. A drained member is released when the load balancers
  * have the drain, which only the command knows. If the command ends before that, the
- * member takes work again, and can be deployed later.
+ * member takes work again, and can be deployed later. So does a released member whose
+ * handlers have not begun, if the command ends because the other servers have gone.
  *
  * A restart forgets everything. So a member that first hears of a rollout when it is resumed
  * may have been deployed already: its state is `unknown`, and it does not run.
@@ -74,6 +75,8 @@ export class MemberRollout {
   abortedBy: string | undefined;
   /** While it drains: whether the handlers run afterwards, whatever happens. */
   isReleased = false;
+  /** A check that fails after the handlers, while the service may still be starting. */
+  waitsFor: string | undefined;
   text: string;
   ms = 0;
 
@@ -126,6 +129,7 @@ export class MemberRollout {
   /** The handlers have ended. */
   ended(isOk: boolean, text: string, ms: number): void {
     this.state = isOk ? "ok" : "failed";
+    this.waitsFor = undefined;
     this.text = text;
     this.ms = ms;
   }
@@ -333,29 +337,31 @@ export class RolloutLedger {
         if (notes.size < NOTES_MAX || notes.has(node)) notes.set(node, state);
       }
     }
-    const task = this.#taskFor(request.do, rollout, nowMs);
+    const task = this.#taskFor(request, rollout, nowMs);
     const answer = this.#answerOf(id);
     return { answer, ...(task && { task: { do: task, rollout } }) };
   }
 
   /** Changes the state as the request wants it, if the present one allows that. */
   #taskFor(
-    request: RolloutRequest["do"],
+    request: RolloutRequest,
     rollout: MemberRollout,
     nowMs: number,
   ): MemberTask["do"] | undefined {
     const { plan, state, isReleased } = rollout;
     const isHeldBack = state === "draining" && !isReleased;
-    if (request === "end" && isHeldBack) {
+    const givesBack = request.do === "end" &&
+      (isHeldBack || state === "draining" && request.givesBack === true);
+    if (givesBack) {
       rollout.state = "waiting";
       return "endDrain";
     }
-    if (request === "run" && isHeldBack) {
+    if (request.do === "run" && isHeldBack) {
       rollout.isReleased = true;
       return "run";
     }
     const first = plan.drainMs === undefined ? "run" : "drain";
-    if (request !== first || state !== "waiting") return undefined;
+    if (request.do !== first || state !== "waiting") return undefined;
     if (first === "drain" && nowMs < this.#drainEndMs + DRAIN_GAP_MS) {
       return undefined;
     }

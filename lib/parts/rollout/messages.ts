@@ -83,11 +83,19 @@ const REQUESTS = {
   /** Drains the member. Its handlers wait for `run`. */
   drain: SENDER,
   /** Runs the handlers, once. If the plan has a drain, only after `drain`. */
-  run: SENDER,
+  run: {
+    ...SENDER,
+    isForced: optional(
+      flag("Without a drain: whether checks may fail after it"),
+    ),
+  },
   /** Asks whether the plug-ins of an agent have a change of some members. */
   check: {
     nodes: NODES,
     isDraining: flag("Whether they are drained, or take work again"),
+    asks: optional(
+      oneOf(["away", "needed"], "A field that the answer is to have"),
+    ),
   },
   /** Remembers the states of members that cannot do so themselves. */
   note: { ...SENDER, notes: NOTES },
@@ -102,6 +110,7 @@ const REQUESTS = {
   end: {
     ...SENDER,
     isCancelled: optional(flag("Whether to forget it: nothing was deployed")),
+    givesBack: optional(flag("Whether released members end their drains, too")),
   },
 };
 
@@ -137,6 +146,17 @@ const ANSWER = openObject({
     text("Name"),
     "To `check`: members that its load balancers have down by their own checks; the first ones",
   )),
+  hasLists: optional(flag("To `check`: whether plug-ins follow members")),
+  needed: optional(openObject({
+    node: text("To `check`: without this member, a list would have no server"),
+    plugin: text("Whose list that is"),
+  })),
+  away: optional(list(text("Name"), "To `check`: those that have left lately")),
+  waitsFor: optional(text("To `run`: a check that fails after the handlers")),
+  isDrained: optional(
+    flag("To `run` and `recall`: whether it has the tag now"),
+  ),
+  isHealthy: optional(flag("To `recall`: whether no check is critical now")),
   plan: optional(PLAN),
   begunMs: optional(number("To `look`: when it began, since 1970")),
   notes: optional(NOTES),
@@ -161,7 +181,7 @@ export function rolloutNameOf(request: RolloutRequest): string | undefined {
 /** Cuts the end of its text or reason off if the answer would be too long. */
 export function encodeAnswer(answer: RolloutAnswer): Uint8Array {
   const bytes = encodeMessage(answer);
-  const key = (["text", "refused", "inability"] as const)
+  const key = (["text", "refused", "inability", "waitsFor"] as const)
     .find((each) => answer[each]);
   if (bytes.length <= ANSWER_BYTES_MAX || key === undefined) return bytes;
   const text = answer[key] ?? "";

@@ -1,10 +1,12 @@
 /**
  * An agent's part in a rollout (`serf rollout`): it runs its own handlers when asked.
  *
- *     run ──▶ handlers of query:NAME ──▶ ok or failed
+ *     run ──▶ handlers of query:NAME ──▶ checks ──▶ ok or failed
  *
- *     drain ──▶ run ──▶ finish open work ──▶ handlers ──0──▶ end the drain ──▶ ok
+ *     drain ──▶ run ──▶ finish open work ──▶ handlers, checks ──pass──▶ end the drain ──▶ ok
  *       └──command ends──▶ end the drain         └──otherwise──▶ stay drained ──▶ failed
+ *
+ * The drain is the rollout's own: that of an operator stays (`lib/agent/tags/rollout_drain.ts`).
  *
  * After `run`, it finishes alone, even if the command is killed meanwhile. So no member is
  * left drained by accident, and one whose new release does not start gets no work. Only an
@@ -44,7 +46,13 @@ import {
 } from "./messages.ts";
 import type { QueryEvent } from "../../serf/event.ts";
 import { checkDrainReason } from "../../kit/drain_tags.ts";
-import type { Answerer, LoadedPart, OpenPart, PartAgent } from "../part.ts";
+import type {
+  Answerer,
+  LoadedPart,
+  OpenPart,
+  PartAgent,
+  ServiceHealth,
+} from "../part.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
@@ -56,9 +64,10 @@ import {
   drainReportOf,
   encodeDrainReport,
 } from "./drain.ts";
-import { decodeClaim, pushedNameOf } from "../pushed_files/claim.ts";
+import { trialIn, tryConfig } from "./config_trial.ts";
+import { neededServer } from "./servers.ts";
+import { isDraining } from "../views/member.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
-import type { PushedVersion } from "../pushed_files/pushed_table.ts";
 import {
   type EventHandlers,
   type HandlerResult,
@@ -69,20 +78,29 @@ import {
 const TEXT_MAX = 200;
 /** Bytes that the answer has for the names of members that are down. */
 const DOWN_BYTES_MAX = 400;
-/** Time between two looks whether the command still lives, ms. */
-const LOOK_EVERY_MS = 500;
+/** A member that has left is expected back for this long, as after a reboot, ms. */
+const LEFT_LATELY_MS = 3_600_000;
 
 interface DeployingAgent extends PartAgent {
   readonly handlers: EventHandlers;
   readonly plugins: Pick<
     AgentPlugins,
-    "areLoaded" | "lateText" | "downMembers"
+    "areLoaded" | "lateText" | "downMembers" | "lists"
   >;
+  readonly parts: { readonly health: ServiceHealth | undefined };
   /** Absent if it takes no configs. */
   readonly pushedFiles: PushedFileKeeper | undefined;
   readonly tags:
     & PartAgent["tags"]
     & DrainableTags;
+}
+
+/** The request that has started a deploy. */
+interface RunOrder {
+  readonly query: QueryEvent;
+  /** Whether a deploy without a drain may leave checks failing. */
+  readonly isForced: boolean;
+  readonly stopSignal: AbortSignal;
 }
 
 export const part = {
@@ -97,7 +115,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** The handlers that run, or wait for the end of open work. */
   #work:
-    | { readonly stop: AbortController; readonly end: Promise<void> }
+    | {
+      readonly rollout: MemberRollout;
+      readonly stop: AbortController;
+      readonly end: Promise<void>;
+    }
     | undefined;
 
   constructor(agent: DeployingAgent, settings: RolloutSettings) {
@@ -146,7 +168,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
     const decide = () => this.#ledger.handle(request, monotonicMs(), wallMs());
     const { answer, task } = decide();
-    if (task !== undefined) this.#perform(task, query);
+    if (task !== undefined) this.#perform(task, query, request);
     if (task?.do === "kill") {
       this.#work?.end.then(() =>
         this.#agent.answer(query, encodeAnswer(decide().answer))
@@ -154,10 +176,28 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       return;
     }
     // The command expects no answer to this one, which everybody gets all the time.
-    if (request.do !== "hold") this.#agent.answer(query, encodeAnswer(answer));
+    if (request.do === "hold") return;
+    const present = this.#presentState(request.do);
+    this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
   }
 
-  #perform({ do: what, rollout }: MemberTask, query: QueryEvent): void {
+  /** What the command needs to know of this member besides its state in the rollout. */
+  #presentState(request: RolloutRequest["do"]): Partial<RolloutAnswer> {
+    if (request !== "run" && request !== "recall") return {};
+    const { node, parts } = this.#agent;
+    const isDrained = isDraining(node.engine.localMember().tags);
+    if (request === "recall") {
+      return { isDrained, isHealthy: !parts.health?.failing().length };
+    }
+    const waitsFor = this.#work?.rollout.waitsFor;
+    return { isDrained, ...(waitsFor !== undefined && { waitsFor }) };
+  }
+
+  #perform(
+    { do: what, rollout }: MemberTask,
+    query: QueryEvent,
+    request: RolloutRequest,
+  ): void {
     clearTimeout(this.#timer);
     const from = quoteText(query.sourceNode);
     const name = `rollout ${rollout.id} of ${rollout.plan.name}`;
@@ -179,7 +219,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       case "run": {
         log("deploys this member");
         const stop = new AbortController();
-        this.#work = { stop, end: this.#run(rollout, query, stop.signal) };
+        const isForced = request.do === "run" && request.isForced === true;
+        const order = { query, isForced, stopSignal: stop.signal };
+        this.#work = { rollout, stop, end: this.#run(rollout, order) };
         break;
       }
       default:
@@ -189,11 +231,14 @@ class RolloutMember implements OpenPart<RolloutSettings> {
 
   async #checkPlugins(
     query: QueryEvent,
-    { nodes, isDraining }: Extract<RolloutRequest, { do: "check" }>,
+    { nodes, isDraining, asks }: Extract<RolloutRequest, { do: "check" }>,
   ): Promise<void> {
     const { plugins } = this.#agent;
     const late = await plugins.lateText(new Set(nodes), isDraining);
-    const [down] = groupsOf(plugins.downMembers(), DOWN_BYTES_MAX);
+    // The answer has room for one list of names.
+    const [down] = asks === "away"
+      ? []
+      : groupsOf(plugins.downMembers(), DOWN_BYTES_MAX);
     const answer: RolloutAnswer = {
       id: "",
       state: "unknown",
@@ -204,8 +249,37 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         : "late",
       ...(late !== undefined && { text: late.slice(0, TEXT_MAX) }),
       ...(down !== undefined && { down: [...down] }),
+      hasLists: plugins.lists().length > 0,
+      ...(asks === "needed" && this.#neededOf(new Set(nodes), isDraining)),
+      ...(asks === "away" && { away: this.#leftLately(new Set(nodes)) }),
     };
     this.#agent.answer(query, encodeAnswer(answer));
+  }
+
+  /**
+   * One of these members that the list of a plug-in needs, unless it is alone in it. Members
+   * that the load balancer has down by its own checks are no servers.
+   */
+  #neededOf(
+    nodes: ReadonlySet<string>,
+    areDrained: boolean,
+  ): Pick<RolloutAnswer, "needed"> {
+    const { plugins } = this.#agent;
+    const down = new Set(plugins.downMembers());
+    for (const [plugin, list] of plugins.lists()) {
+      if (list.filter(({ status }) => status !== "left").length < 2) continue;
+      const usable = list.filter(({ name }) => !down.has(name));
+      const node = neededServer(usable, nodes, areDrained);
+      if (node !== undefined) return { needed: { node, plugin } };
+    }
+    return {};
+  }
+
+  #leftLately(nodes: ReadonlySet<string>): string[] {
+    const sinceMs = monotonicMs() - LEFT_LATELY_MS;
+    return [...this.#agent.node.engine.awaySince("left")]
+      .filter(([name, leftMs]) => nodes.has(name) && leftMs >= sinceMs)
+      .map(([name]) => name);
   }
 
   /** Drains this member for good, or ends that, if its settings allow it. */
@@ -281,34 +355,43 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     this.#agent.tags.stepRollout("giveBack", plan.name);
   }
 
-  /** Runs the handlers, and keeps the member drained unless they succeed. */
+  /** Runs the handlers and then the checks, and keeps the member drained unless all succeed. */
   async #deploy(
     rollout: MemberRollout,
-    query: QueryEvent,
-    stopSignal: AbortSignal,
+    { query, isForced, stopSignal }: RunOrder,
   ): Promise<HandlerResult> {
     const { name, payload, drainMs } = rollout.plan;
-    const { handlers, tags } = this.#agent;
+    const { handlers, parts, tags } = this.#agent;
     const drains = drainMs !== undefined;
     // Before the handlers, which may end the agent.
     if (drains) await tags.stepRollout("deploy", name);
+    const failingBefore = parts.health?.failing() ?? [];
     const event = { ...query, name, payload: utf8Bytes(payload) };
-    const result = await handlers.perform(event, stopSignal);
+    let { output, failure } = await handlers.perform(event, stopSignal);
+    const { failedRollout, isByOperator } = drainReportOf(tags.drainReport);
     // Going back to the last release needs no drain to end that of the failed one.
-    const endsDrain = drains ||
-      drainReportOf(tags.drainReport).failedRollout === name;
-    if (!endsDrain) return result;
-    const isOk = result.failure === undefined;
-    if (isOk) this.#ledger.drainEnded(monotonicMs());
-    await tags.stepRollout(isOk ? "succeed" : "fail", name);
-    return result;
+    const endsDrain = drains || failedRollout === name;
+    // A member that gets traffic back must be healthy. Others must be no worse than before,
+    // unless they are in maintenance, or the operator means to stop them.
+    const getsTrafficBack = endsDrain && !isByOperator;
+    const isVerified = endsDrain || !isByOperator && !isForced;
+    if (failure === undefined && isVerified) {
+      failure = await parts.health?.verify({
+        ignored: getsTrafficBack ? [] : failingBefore,
+        awaitsReports: getsTrafficBack,
+        stopSignal,
+        onWait: (text) => rollout.waitsFor = text.slice(0, TEXT_MAX),
+      });
+    }
+    if (endsDrain) {
+      if (failure === undefined) this.#ledger.drainEnded(monotonicMs());
+      await tags.stepRollout(failure === undefined ? "succeed" : "fail", name);
+    }
+    return { output, ...(failure !== undefined && { failure }) };
   }
 
-  async #run(
-    rollout: MemberRollout,
-    query: QueryEvent,
-    stopSignal: AbortSignal,
-  ): Promise<void> {
+  async #run(rollout: MemberRollout, order: RunOrder): Promise<void> {
+    const { stopSignal } = order;
     const { id, plan } = rollout;
     const { pushedFiles } = this.#agent;
     const startMs = monotonicMs();
@@ -321,7 +404,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       const trial = pushedFiles && trialIn(plan);
       result = trial
         ? await tryConfig(pushedFiles, rollout, trial, stopSignal)
-        : await this.#deploy(rollout, query, stopSignal);
+        : await this.#deploy(rollout, order);
     } catch (error) {
       result = { output: utf8Bytes(""), failure: (error as Error).message };
     }
@@ -341,45 +424,4 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         (isOk ? "" : `: ${text}`),
     );
   }
-}
-
-// --- The rollout of a config --------------------------------------------------
-
-/** A version that a rollout brings. */
-interface Trial {
-  readonly version: PushedVersion;
-  /** Names of members that have the file. */
-  readonly holders: readonly string[];
-}
-
-/** @returns `undefined` for a rollout that runs the handlers of a query */
-function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
-  const config = pushedNameOf(name);
-  const claim = decodeClaim(utf8Bytes(payload));
-  if (config === undefined || claim?.pushedMs === undefined) return undefined;
-  const { holders, sha256, size, pushedMs } = claim;
-  return { version: { name: config, sha256, size, pushedMs }, holders };
-}
-
-/** @param stopSignal ends the wait for the plug-ins */
-async function tryConfig(
-  files: PushedFileKeeper,
-  rollout: MemberRollout,
-  { version, holders }: Trial,
-  stopSignal: AbortSignal,
-): Promise<HandlerResult> {
-  /** Goes back when the command has ended, unless it has pushed the version to all. */
-  const followCommand = async () => {
-    while (rollout.isSteered(monotonicMs())) {
-      if (!await pause(LOOK_EVERY_MS, files.closeSignal)) return;
-    }
-    if (files.endTrial(version)) {
-      rollout.text = "went back, because it was not pushed";
-    }
-  };
-  const failure = await files.tryOut(version, holders, stopSignal);
-  if (failure === undefined) followCommand();
-  else files.endTrial(version);
-  const text = files.hasPlugin(version.name) ? "in use" : "has it";
-  return { output: utf8Bytes(text), ...(failure && { failure }) };
 }

@@ -1,6 +1,4 @@
-/** Divides the members of a rollout into waves. */
-
-import type { RolloutPlan } from "./messages.ts";
+/** The size of the waves of a rollout. `lib/operator/rollout_waves.ts` chooses their members. */
 
 /**
  * Members that go together.
@@ -21,14 +19,4 @@ export function batchSize(batch: string, total: number): number {
     );
   }
   return Math.min(size, total);
-}
-
-/** The next members to deploy. @param total as above, so that a resumed one has equal waves */
-export function nextWave(
-  waiting: readonly string[],
-  { batch, canary }: Pick<RolloutPlan, "batch" | "canary">,
-  total: number,
-): readonly string[] {
-  if (waiting.includes(canary)) return [canary];
-  return [...waiting].sort().slice(0, batchSize(batch, total));
 }

@@ -1,0 +1,23 @@
+/** The members of an agent in the form that the rule for traffic takes. */
+
+import type { RpcClient } from "../api/rpc_client.ts";
+import type { Member } from "../serf/member/member.ts";
+import { type ViewMember, viewMember } from "../parts/views/member.ts";
+
+/**
+ * @param tags expressions that the tags of the members must match; all members by default
+ * @returns members in any status, without their addresses and times
+ */
+export async function listMembers(
+  client: Pick<RpcClient, "members">,
+  tags?: Readonly<Record<string, string>>,
+): Promise<readonly ViewMember[]> {
+  return (await client.members(tags && { tags })).map((member) =>
+    viewMember({
+      ...member,
+      ip: "",
+      tags: member.tags ?? new Map(),
+      status: member.status as Member["status"],
+    }, 0)
+  );
+}

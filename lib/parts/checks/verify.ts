@@ -1,0 +1,62 @@
+/**
+ * Finds out whether the services of a member are healthy after a deploy.
+ *
+ * The state of a check cannot tell that: its last result may be about the old release, and it
+ * changes only after several results. So each check is run anew until it passes, or until the
+ * service has had enough time to start. These runs do not count as failures of the check, which
+ * would make a service that starts slowly look like one that flaps.
+ */
+
+import { monotonicMs, pause } from "../../net/clock.ts";
+import type { Verification } from "../part.ts";
+import type { Check, CheckResult } from "./check.ts";
+
+/** Time that a service gets to start, unless `start` of its check is longer, ms. */
+const START_MS = 20_000;
+/** Pause between two runs of a check that fails, ms. */
+const RETRY_MS = 1_000;
+
+/**
+ * @param run runs a check once
+ * @returns why the member is not healthy; `undefined` if all checks pass
+ */
+export async function verifyChecks(
+  checks: readonly Check[],
+  run: (check: Check) => Promise<CheckResult>,
+  { ignored, awaitsReports, stopSignal, onWait }: Verification,
+  clock: {
+    now(): number;
+    pause(ms: number, signal: AbortSignal): Promise<boolean>;
+  } = { now: monotonicMs, pause },
+): Promise<string | undefined> {
+  const beganMs = clock.now();
+
+  /** @returns `undefined` if the check passes */
+  const troubleOf = async (check: Check) => {
+    const { name, target, startMs } = check.spec;
+    const isReported = target.kind === "ttl";
+    const result = isReported ? check.last : await run(check);
+    const isOver = clock.now() >= beganMs + Math.max(START_MS, startMs);
+    if (result?.level === "critical") {
+      const [line = ""] = result.output.split("\n");
+      const text = `its check ${name} fails${line && `: ${line}`}`;
+      return { check, text, isOver };
+    }
+    // An application may report less often than we can wait. Then its last report counts.
+    const isStale = isReported && awaitsReports && check.lastMs < beganMs;
+    if (!isStale || isOver) return undefined;
+    return { check, text: `its check ${name} has no new report`, isOver };
+  };
+
+  let left = checks.filter(({ spec }) => !ignored.includes(spec.name));
+  while (true) {
+    const troubles = (await Promise.all(left.map(troubleOf)))
+      .filter((trouble) => trouble !== undefined);
+    if (stopSignal.aborted) return "aborted before its checks had passed";
+    const first = troubles.find(({ isOver }) => isOver) ?? troubles[0];
+    if (first === undefined || first.isOver) return first?.text;
+    onWait(first.text);
+    left = troubles.map(({ check }) => check);
+    await clock.pause(RETRY_MS, stopSignal);
+  }
+}

@@ -1,0 +1,55 @@
+/**
+ * Tells which members a list cannot do without, for rollouts and `serf drain`.
+ *
+ * Not for: who gets traffic (`lib/parts/views/traffic.ts`). This file only asks that rule what
+ * would be if some members were drained, or were not.
+ */
+
+import { ROLE_TAG, type ViewMember } from "../views/member.ts";
+import { offerAt, trafficOf } from "../views/traffic.ts";
+
+const NOBODY: ReadonlySet<string> = new Set();
+
+/**
+ * The names of the members of a list that are healthy and get traffic.
+ *
+ * @param drained members to count as drained
+ * @param undrained members to count as not drained
+ */
+export function serversOf(
+  list: readonly ViewMember[],
+  drained: ReadonlySet<string> = NOBODY,
+  undrained: ReadonlySet<string> = NOBODY,
+): string[] {
+  const assumed = list.map((member) => {
+    const isDraining = drained.has(member.name);
+    return isDraining || undrained.has(member.name)
+      ? { ...member, service: { ...member.service, isDraining } }
+      : member;
+  });
+  return trafficOf(assumed, offerAt(""))
+    .filter(({ state, obstacle }) =>
+      state === "active" && obstacle === undefined
+    )
+    .map(({ member }) => member.name);
+}
+
+/**
+ * A server that must stay if a list is to keep one while some members are drained.
+ *
+ * @param areDrained whether a rollout has drained them already, and could give that back
+ * @returns `undefined` if the list keeps a server anyway, or has none to lose
+ */
+export function neededServer(
+  list: readonly ViewMember[],
+  drained: ReadonlySet<string>,
+  areDrained = false,
+): string | undefined {
+  if (serversOf(list, drained).length > 0) return undefined;
+  return serversOf(list, NOBODY, areDrained ? drained : NOBODY).sort().at(-1);
+}
+
+/** Empty for a member without a role. */
+export function roleOf({ tags }: ViewMember): string {
+  return tags.get(ROLE_TAG) ?? "";
+}
