@@ -75,11 +75,14 @@ export class ClientCluster {
     const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
     for (const nodes of groupsOf(unknown, NAMES_BYTES)) {
       if (!this.#tellsLeaves) break;
-      const { answers } = await this.ask(
+      const away = await this.ask(
         { do: "check", nodes, isDraining: false, asks: "away" },
         { of: [own] },
+      ).then(
+        ({ answers }) => answers.get(own)?.away,
+        // A token may only allow to look at a rollout.
+        () => undefined,
       );
-      const away = answers.get(own)?.away;
       this.#tellsLeaves = away !== undefined;
       for (const name of nodes) {
         if (away?.includes(name) === false) this.#longGone.add(name);

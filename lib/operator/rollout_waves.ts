@@ -40,12 +40,18 @@ export interface Wave {
 
 export class Roles {
   readonly #census: Census;
+  readonly #alive: ReadonlySet<string>;
   /** By name of a member, the members that can replace it, itself included. */
   readonly #peers = new Map<string, readonly ViewMember[]>();
 
   constructor(census: Census) {
     this.#census = census;
     const { members, matching } = census;
+    this.#alive = new Set(
+      members.filter(({ status }) => status === "alive").map(({ name }) =>
+        name
+      ),
+    );
     const counted = members.filter((member) =>
       roleOf(member) !== "" || matching.has(member.name)
     );
@@ -80,15 +86,20 @@ export class Roles {
       left.set(peers, servers);
       return servers;
     };
-    const { idle = [], busy = [] } = Object.groupBy(
+    const { idle = [], busy = [], away = [] } = Object.groupBy(
       [...waiting].sort(),
       (node) =>
-        serversLeft(node).has(node) && !down?.has(node) ? "busy" : "idle",
+        !this.#alive.has(node)
+          ? "away"
+          : serversLeft(node).has(node) && !down?.has(node)
+          ? "busy"
+          : "idle",
     );
     const nodes = new Set<string>();
     const deferred: string[] = [];
     const last: string[] = [];
-    for (const node of [...idle, ...busy]) {
+    // A member that has gone away since the beginning may be back by its turn.
+    for (const node of [...idle, ...busy, ...away]) {
       if (nodes.size === size) break;
       const peers = this.#peersOf(node);
       const servers = serversLeft(node);

@@ -188,6 +188,15 @@ Deno.test("a rollout counts the servers anew before each wave, and can be forced
   assert.deepEqual([forced.waves, forced.error], ["n1", ""]);
 });
 
+Deno.test("a member that is away for a moment gets the last turn", async () => {
+  const cluster = clusterOf(WEB, WEB, WEB);
+  const { waves, error } = await roll(cluster, DRAINING, {
+    onWave: (count) =>
+      cluster.set("n1", { status: count === 1 ? "failed" : "alive" }),
+  });
+  assert.deepEqual([waves, error], ["n0, n2, n1", ""]);
+});
+
 Deno.test("a wave gives its drain back if the other servers go before it begins", async () => {
   // While the load balancer is late, and while the member finishes its work.
   for (const afterMs of [0, 15_000]) {
