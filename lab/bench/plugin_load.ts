@@ -56,6 +56,7 @@ export async function measure(
     startedMs: monotonicMs(),
     metrics,
     engine: {
+      isPruned: () => false,
       members: () => [...members],
       member: (name) => members[indexes.get(name) ?? -1],
       statusMs: () => 0,

@@ -56,6 +56,7 @@ export type SerfView = Pick<
   | "coordinate"
   | "facts"
   | "goneForMs"
+  | "isPruned"
   | "localMember"
   | "member"
   | "memberList"
@@ -507,6 +508,11 @@ export class SerfEngine implements Engine<Output> {
    */
   statusMs(name: string): number | undefined {
     return this.#core.roster.row(name)?.statusMs;
+  }
+
+  /** Whether a member was forgotten because an operator removed it, and not by time. */
+  isPruned(name: string): boolean {
+    return this.#core.roster.pruned.has(name);
   }
 
   /** The Lamport time that our next query gets, if none of another member comes first. */

@@ -146,6 +146,10 @@ Deno.test("an agent that has not met the cluster leaves the file alone", async (
   const target = new Target();
   await Deno.writeTextFile(target.file, "a b ");
   await using plugin = await PluginBench.start(target.entry());
+  // It has met the cluster, but none of the servers.
+  await until("it waits", () => plugin.status.held?.by === "cold");
+  assert.equal(target.written, "a b ");
+  plugin.host.release("template");
   await plugin.inStep();
   assert.equal(target.written, "");
 

@@ -75,7 +75,8 @@ Deno.test(
     const { v, members: [first] } = JSON.parse(
       await Deno.readTextFile(`${folder}/input`),
     );
-    const [, named = ""] = /Each member has([^]*?)\. `render`/.exec(text) ?? [];
+    const [, named = ""] = /Each member has([^]*?)\.\s`render`/.exec(text) ??
+      [];
     const fields = [...named.matchAll(/`(\w+)`/g)].map(([, field]) => field);
     assert.deepEqual([v, Object.keys(first)], [1, fields]);
   },

@@ -60,9 +60,10 @@ Deno.test("a file of the agent's own is not kept", async () => {
   await Deno.writeTextFile(file, "# Written by serf\n7\n");
   await using plugin = await PluginBench.start(
     { use: "template", template, file },
+    [viewMember("a")],
   );
   await plugin.inStep();
-  assert.equal(await Deno.readTextFile(file), "# Written by serf\n0\n");
+  assert.equal(await Deno.readTextFile(file), "# Written by serf\n1\n");
   const names = [...Deno.readDirSync(folder)].map(({ name }) => name).sort();
   assert.deepEqual(names, ["web.liquid", "web.servers"]);
 });

@@ -76,7 +76,7 @@ Deno.test(
     await plugin.inStep();
     assert.equal(await askDns(port, "n2.serf.example AAAA"), "");
     assert.equal(await askDns(port, "n4.serf.example"), "10.0.0.4");
-    assert.equal(await askDns(port, "web.serf.example"), "10.0.0.3 10.0.0.7");
+    assert.equal(await askDns(port, "web.serf.example"), "10.0.0.7");
     assert.equal(
       await askDns(port, "_web._tcp.serf.example SRV"),
       "0 3 8080 n1.serf.example. 1 1 8080 n3.serf.example.",

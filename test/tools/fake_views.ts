@@ -27,6 +27,8 @@ export class FakeViews implements ViewSource {
       members,
       current: members,
       held: undefined,
+      lastServers: [],
+      forgotten: [],
     };
   }
 
@@ -36,7 +38,13 @@ export class FakeViews implements ViewSource {
     held?: Held,
     current = members,
   ): void {
-    this.published = { index: `e-${++this.#count}`, members, current, held };
+    this.published = {
+      ...this.published,
+      index: `e-${++this.#count}`,
+      members,
+      current,
+      held,
+    };
     for (const listener of this.#listeners) listener(this.published);
   }
 

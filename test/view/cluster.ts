@@ -34,7 +34,12 @@ export function memberNamed(
   status: MemberStatus = "alive",
   tags: Readonly<Record<string, string>> = {},
 ): Member {
-  return member(name, { ip: "10.0.0.1", status, tags });
+  // Each name has its own port, since views notice when a member takes the address of another.
+  const port = [...name].reduce(
+    (sum, each) => (31 * sum + each.charCodeAt(0)) % 60_000,
+    0,
+  );
+  return member(name, { ip: "10.0.0.1", port, status, tags });
 }
 
 /** What a view driver asks its node, for a list that a test changes. */
@@ -46,6 +51,7 @@ export function rosterOf(
     members: () => [...members()],
     member: (name) => members().find((member) => member.name === name),
     statusMs: () => statusMs,
+    isPruned: () => false,
   };
 }
 
@@ -54,6 +60,7 @@ export class FakeCluster {
   readonly engine: ViewEngine;
   readonly #members = new Map<string, Member>();
   readonly #statusMs = new Map<string, number>();
+  readonly #pruned = new Set<string>();
   #epochs = 0;
   nowMs = 0;
 
@@ -63,6 +70,7 @@ export class FakeCluster {
       rules: { ...RULES, ...rules },
       startedMs: 0,
       wallMs: (nowMs) => nowMs,
+      isPruned: (name) => this.#pruned.has(name),
     });
   }
 
@@ -72,13 +80,15 @@ export class FakeCluster {
 
   /** Gives members a status, all in one change. */
   set(
-    status: MemberStatus | "forgotten",
+    status: MemberStatus | "forgotten" | "pruned",
     names: string,
     tags?: Readonly<Record<string, string>>,
   ): void {
     for (const name of names.split(" ")) {
-      if (status === "forgotten") this.#members.delete(name);
-      else {
+      if (status === "pruned") this.#pruned.add(name);
+      if (status === "forgotten" || status === "pruned") {
+        this.#members.delete(name);
+      } else {
         const known = this.#members.get(name);
         const old = Object.fromEntries(known?.tags ?? []);
         if (known?.status !== status) this.#statusMs.set(name, this.nowMs);

@@ -115,7 +115,13 @@ function brokenRules(
     look();
     wait(waitMs);
   }
-  wait(RULES.viewHoldMs + RULES.viewFlapWaitMaxMs + RULES.viewWaitMaxMs);
+  const longestMs = RULES.viewHoldMs + RULES.viewFlapWaitMaxMs +
+    RULES.viewWaitMaxMs;
+  wait(longestMs);
+  // Time alone ends no hold that would leave nothing.
+  cluster.set("alive", "a b", {});
+  look();
+  wait(longestMs);
   const { list } = watched[0] as typeof watched[0] & object;
   const members = cluster.members.sort((a, b) => a.name < b.name ? -1 : 1);
   assert.deepEqual(

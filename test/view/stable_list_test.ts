@@ -95,14 +95,14 @@ Deno.test("a held list has the members as they are beside it, and current number
   assert.equal(list.published.current, list.published.members);
   cluster.set("failed", "a b c");
   cluster.advance(10_000);
-  const untilMs = list.published.held?.untilMs;
+  const sinceMs = list.published.held?.sinceMs;
   cluster.set("failed", "d");
   assert.equal(shown(list), "a* b* c* d* e | alone");
   assert.equal(current(list), "a:failed b:failed c:failed d:failed e");
   assert.equal(shown(failed), "| alone");
   assert.equal(current(failed), "a:failed b:failed c:failed d:failed");
   assert.match(list.published.held?.text ?? "", /^this agent lost 4 of 5 /);
-  assert.equal(list.published.held?.untilMs, untilMs);
+  assert.equal(list.published.held?.sinceMs, sinceMs);
   cluster.set("alive", "a b c");
   cluster.advance(250);
   assert.equal(shown(list), "a b c d:failed e");
@@ -238,20 +238,20 @@ Deno.test("cold: the members must still be there when the first list is publishe
   assert.equal(shown(list), "a b c d:failed");
 });
 
-Deno.test("a cold view is published after `hold`, or when it is released", () => {
+Deno.test("a cold view that has met some is published after `hold`, or when it is released", () => {
   const cluster = new FakeCluster({ expect: 3 });
-  cluster.set("alive", "a");
+  cluster.set("alive", "a b");
   const [list, released] = [cluster.open(), cluster.open()];
   released.release(cluster.nowMs);
-  assert.equal(shown(released), "a");
+  assert.equal(shown(released), "a b");
   cluster.advance(599_999);
   assert.equal(shown(list), "| cold");
   cluster.advance(1);
-  assert.equal(shown(list), "a");
+  assert.equal(shown(list), "a b");
 });
 
 Deno.test("a view opened during an incident shows what an older one shows", () => {
-  const cluster = formed("a b c d e f g h i");
+  const cluster = formed("a b c d e f g h i j");
   const old = cluster.open();
   for (const names of ["a b", "c d", "e", "f g h"]) {
     cluster.set("failed", names);

@@ -47,8 +47,15 @@ Deno.test("a member whose check fails gets no work, unless most fail with it", (
   cluster.advance(1_000);
   assert.equal(list.published, before, "the list has not changed");
   cluster.advance(600_000);
+  assert.deepEqual(workOf("a"), {
+    getsWork: true,
+    obstacle: "check",
+    isLastServer: true,
+  });
+  cluster.set("alive", "e", WEB);
+  cluster.advance(250);
   assert.deepEqual(workOf("a"), { getsWork: false, obstacle: "check" });
-  assert.equal(working(list), "");
+  assert.equal(working(list), "e");
 });
 
 Deno.test("the reason of a hold is that of the member's role", () => {

@@ -5,7 +5,8 @@
  *    drained do not count.
  * 2. *alone*: no loss is published while the agent has recently lost more than
  *    `viewAlonePercent` of the cluster.
- * 3. *released*: no loss is held back for longer than `viewHoldMs`.
+ * 3. *released*: no loss is held back for longer than `viewHoldMs`, unless no member of the
+ *    view works, or the agent has no other member.
  * 4. *late*: leaves are published immediately, and everything else within `viewWaitMaxMs`,
  *    except losses that are held back and returns of members that flap.
  * 5. *cold*: nothing is published before `expect` members were met.
@@ -67,6 +68,12 @@ export class ViewChecker {
   readonly #pasts = new Map<string, Past>();
   #acceptedMs = -Infinity;
   #wasMet = false;
+  #hasMetAny = false;
+  /** Until when the agent knew no other member, ms; `Infinity` while that is so. */
+  #unmetMs = -Infinity;
+  #wasLastResort = false;
+  /** The last time at which the end of a hold would have left nothing, ms. */
+  #lastResortMs = -Infinity;
 
   constructor(options: ViewCheckerOptions) {
     this.#options = options;
@@ -93,6 +100,10 @@ export class ViewChecker {
     const { expect } = this.#options.rules;
     const met = members.filter(({ status }) => status !== "failed").length;
     this.#wasMet ||= met >= expect;
+    this.#hasMetAny ||= met > 1;
+    if (met <= 1 || this.#unmetMs === Infinity) {
+      this.#unmetMs = met <= 1 ? Infinity : nowMs;
+    }
     this.#noteLosses(members, nowMs);
     this.#notePasts(members, nowMs);
     const previous = this.#published;
@@ -187,13 +198,14 @@ export class ViewChecker {
   ): void {
     const { rules, startedMs, report } = this.#options;
     if (published.held?.by === "cold") return;
-    const isCold = !this.#wasMet && nowMs < startedMs + rules.viewHoldMs;
+    const isCold = !this.#wasMet &&
+      (nowMs < startedMs + rules.viewHoldMs || !this.#hasMetAny);
     if (isCold && published.members.length > 0) {
       report("cold", `published ${published.members.length} members too early`);
     }
-    const heldMs = previous?.held?.untilMs ?? Infinity;
+    const heldMs = (previous?.held?.sinceMs ?? Infinity) + rules.viewHoldMs;
     if (nowMs >= heldMs - ROUNDING_MS) this.released(nowMs);
-    const shown = shownBy(published, nowMs);
+    const shown = shownBy(knownIn(published, members), nowMs);
     const last = this.#recent.at(-1);
     const hasNewFailures = last !== undefined &&
       [...shown.failed].some((name) => last.live.has(name));
@@ -249,11 +261,18 @@ export class ViewChecker {
     }
     const { rules, selects, report } = this.#options;
     const shown = new Map(
-      published.members.map((member) => [member.name, member]),
+      knownIn(published, members).map((member) => [member.name, member]),
     );
     const truths = new Map(
       members.filter(selects).map((member) => [member.name, member]),
     );
+    const isLastResort = members.filter(isHere).length <= 1 ||
+      ![...truths.values()].some((each) =>
+        isLive(each) && !this.#mayFlap(each.name, nowMs)
+      );
+    if (isLastResort || this.#wasLastResort) this.#lastResortMs = nowMs;
+    this.#wasLastResort = isLastResort;
+    const mayHold = nowMs <= this.#lastResortMs + rules.viewWaitMaxMs;
     const names = [...shown.keys(), ...truths.keys(), ...this.#staleMs.keys()];
     for (const name of new Set(names)) {
       const seen = shown.get(name);
@@ -268,6 +287,7 @@ export class ViewChecker {
         truth !== undefined && isLost(truth);
       const isReturn = seen !== undefined && isLost(seen) &&
         truth?.status === "alive";
+      if (isLoss && mayHold) continue;
       const limitMs = isLoss
         ? rules.viewHoldMs
         : isReturn && this.#mayFlap(name, nowMs)
@@ -289,6 +309,7 @@ export class ViewChecker {
   #checkCold({ held }: Published, nowMs: number): void {
     const { rules, startedMs, report } = this.#options;
     if (held === undefined || nowMs <= startedMs + rules.viewHoldMs) return;
+    if (nowMs <= this.#unmetMs + rules.viewWaitMaxMs) return;
     report("released", `still cold after ${nowMs - startedMs} ms`);
   }
 }
@@ -321,7 +342,18 @@ function stateOf(member: Member | undefined): string {
   return member.status + (isHere(member) && isCritical(member) ? "!" : "");
 }
 
-function shownBy({ members }: Published, atMs: number): Shown {
+/** The published members, without forgotten ones that stay because they are the last servers. */
+function knownIn(
+  { members, lastServers }: Published,
+  known: readonly Member[],
+): readonly Member[] {
+  const names = new Set(known.map(({ name }) => name));
+  return members.filter((each) =>
+    names.has(each.name) || !lastServers.includes(each)
+  );
+}
+
+function shownBy(members: readonly Member[], atMs: number): Shown {
   const namesOf = (isWanted: (member: Member) => boolean) =>
     new Set(
       members.filter(isWanted).map(({ name }) => name),

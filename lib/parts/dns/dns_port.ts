@@ -46,7 +46,11 @@ import { PACKET_BYTES_MAX, UDP_BYTES_MAX } from "../../wire/dns/writer.ts";
 import { ClientPlaces } from "../control/client_places.ts";
 import { reachOf } from "../open_ports.ts";
 import type { LoadedPart, OpenPart, PortAgent, StartUpFact } from "../part.ts";
-import type { LiveView, Published } from "../views/published.ts";
+import {
+  type LiveView,
+  type Published,
+  withForgotten,
+} from "../views/published.ts";
 import {
   answerQuery,
   answerTruncated,
@@ -283,7 +287,7 @@ export class DnsPort implements OpenPart {
     this.#published = published;
     const isCold = published.held?.by === "cold";
     // Agents that start together find each other by these answers.
-    const members = isCold ? published.current : published.members;
+    const members = isCold ? published.current : withForgotten(published);
     return this.#zone = new Zone(members, { ...this.#options, serial, isCold });
   }
 

@@ -18,10 +18,14 @@
  * called unknown: resolvers remember unknown names, and some everything below them.
  * For the same reason `role.serf.` exists, below which there are others (RFC 8020).
  *
+ * Each name with tags or a service is a list of its own for `lib/parts/views/traffic.ts`, which
+ * decides whose records it has.
+ *
  * A zone never changes. For other members, make another one.
  */
 
-import { takesWork, type ViewMember } from "../views/member.ts";
+import { roleOfMember, type ViewMember } from "../views/member.ts";
+import { type Offer, trafficOf } from "../views/traffic.ts";
 import {
   ADDR,
   GOSSIP,
@@ -103,6 +107,8 @@ export class Zone {
   readonly #tags: NameIndex;
   readonly #services: NameIndex;
   readonly #reverse: NameIndex;
+  /** Members that are gone, but still targets of SRV records; made when first needed. */
+  #goneTargets: ReadonlySet<ViewMember> | undefined;
 
   /** @param members in any status */
   constructor(members: readonly ViewMember[], options: ZoneOptions) {
@@ -239,7 +245,7 @@ export class Zone {
       }
       return (type) =>
         last === NODE
-          ? nodeRecords(base, type, hosts)
+          ? nodeRecords(base, type, hosts.filter((host) => this.#isNamed(host)))
           : addressRecords(base, type, ipsOf(hosts));
     }
     const { hosts, isWhole } = this.#findTags([...labels, last ?? ""]);
@@ -276,6 +282,13 @@ export class Zone {
     return hosts.length > 0
       ? { hosts, isWhole: true }
       : { hosts: above, isWhole: false };
+  }
+
+  /** Whether the name of a member has records. Clients look up the targets of SRV records. */
+  #isNamed(host: Host): boolean {
+    if (isAlive(host)) return true;
+    this.#goneTargets ??= goneTargetsOf(this.#all);
+    return this.#goneTargets.has(host.view);
   }
 
   #common(a: Hosts, b: Hosts): Hosts {
@@ -346,13 +359,24 @@ function reverseRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
 function memberRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
   if (type === TYPE.SRV) return serviceRecords(base, "", hosts);
   if (type !== TYPE.A && type !== TYPE.AAAA) return [];
-  const serving = hosts.filter(({ view }) => takesWork(view));
-  const first = serving.filter(({ view }) => !view.service.isBackup);
-  return addressRecords(base, type, ipsOf(first.length > 0 ? first : serving));
+  const traffic = trafficOf(hosts.map(({ view }) => view));
+  const active = hosts.filter((_, i) => traffic[i]?.state === "active");
+  return addressRecords(base, type, ipsOf(active));
 }
 
-function nodeRecords(base: Base, type: number, all: Hosts): DnsRecord[] {
-  const hosts = all.filter(isAlive);
+/** The members with a port that are gone, but that the floor of their role keeps. */
+function goneTargetsOf(hosts: Hosts): ReadonlySet<ViewMember> {
+  const offering = hosts.map(({ view }) => view)
+    .filter(({ service }) =>
+      service.port !== undefined || service.ports.size > 0
+    );
+  const kept = Map.groupBy(offering, roleOfMember).values()
+    .flatMap((role) => trafficOf(role))
+    .filter(({ state, obstacle }) => state !== "out" && obstacle === "gone");
+  return new Set(kept.map(({ member }) => member));
+}
+
+function nodeRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
   if (type === TYPE.TXT) {
     const texts = hosts.flatMap(({ view }) =>
       [...view.tags].map(([tag, value]) => `${tag}=${value}`)
@@ -377,16 +401,18 @@ function serviceRecords(
       return { ...base, type, priority: 0, weight: 0, port, target };
     });
   }
-  // One pass, because a role may have thousands of members.
+  const traffic = trafficOf(
+    hosts.map(({ view }) => view),
+    (view) => offerOf(view, service),
+  );
   const { name, ttlS } = base;
   const records: (DnsRecord & { type: typeof type; weight: number })[] = [];
   let heaviest = 0;
-  for (const host of hosts) {
-    const [offer, port] = offerOf(host.view, service);
-    if (!takesWork(host.view, offer)) continue;
-    const { weight, isBackup } = host.view.service;
+  for (const [i, { member, state, port }] of traffic.entries()) {
+    if (state === "out") continue;
+    const { weight, isBackup } = member.service;
     heaviest = Math.max(heaviest, weight);
-    const target = host.serviceName;
+    const target = hosts[i]?.serviceName;
     if (port === undefined || target === undefined) continue;
     const priority = isBackup ? 1 : 0;
     records.push({ name, ttlS, type, priority, weight, port, target });
@@ -397,15 +423,15 @@ function serviceRecords(
   return records;
 }
 
-/** Where a member offers a service, if it does: the name of a `port.NAME` or "", and the port. */
+/** @param name of a service in DNS; the tag `port` stands for it unless a `port.NAME` does */
 function offerOf(
-  { service }: ViewMember,
+  { service: { port, ports } }: ViewMember,
   name: string,
-): readonly [name: string, port: number | undefined] {
+): Offer {
   if (name !== "") {
-    for (const offer of service.ports) {
-      if (serviceNameOf(offer[0]) === name) return offer;
+    for (const [service, port] of ports) {
+      if (serviceNameOf(service) === name) return { service, port };
     }
   }
-  return ["", service.port];
+  return { service: "", port };
 }

@@ -7,7 +7,8 @@
  */
 
 import { formatIp, parseIp } from "../../kit/address.ts";
-import { takesWork, type ViewMember } from "../views/member.ts";
+import type { ViewMember } from "../views/member.ts";
+import { trafficOf } from "../views/traffic.ts";
 import { type OptionsOf, text } from "../../kit/options.ts";
 import { safeNames } from "./servers.ts";
 
@@ -16,6 +17,8 @@ export interface NamedHost {
   readonly name: string;
   /** An IP address: that of the service, or else the one for gossip. */
   readonly address: string;
+  /** Whether its address belongs to the name that all members share. */
+  readonly getsTraffic: boolean;
   readonly member: ViewMember;
 }
 
@@ -51,6 +54,7 @@ export function readHostName(key: string, value: string): string {
 
 /**
  * The alive members that have an IP address, also if they drain: their names are still needed.
+ * Members that are gone count if they still get traffic.
  *
  * @param domain without a dot at the end; "" if there is none
  * @param taken names that no member may have, in small letters
@@ -61,8 +65,13 @@ export function hostsOf(
   taken: readonly string[],
 ): NamedHost[] {
   const suffix = `.${domain.toLowerCase()}`;
+  const states = new Map(
+    trafficOf(members).map(({ member, state }) => [member, state]),
+  );
+  const isNamed = (member: ViewMember) =>
+    member.status === "alive" || states.get(member) !== "out";
   const names = safeNames(
-    members.filter((member) => member.status === "alive" && ipOf(member)),
+    members.filter((member) => isNamed(member) && ipOf(member)),
     {
       nameOf: ({ name }) =>
         domain !== "" && name.toLowerCase().endsWith(suffix)
@@ -76,7 +85,8 @@ export function hostsOf(
     },
   );
   return [...names].map(([member, name]) => {
-    return { name, address: ipOf(member) as string, member };
+    const getsTraffic = states.get(member) === "active";
+    return { name, address: ipOf(member) as string, getsTraffic, member };
   });
 }
 
@@ -126,10 +136,10 @@ export function hostsLines(
       : [`${name}.${domain}`, ...(name.includes(".") ? [] : [name])];
   const shared = sharedName === "" ? [] : namesOf(sharedName);
   const hosts = hostsOf(members, domain, [sharedName.toLowerCase()]);
-  return hosts.flatMap(({ name, address, member }) => {
+  return hosts.flatMap(({ name, address, getsTraffic }) => {
     const names = [
       ...namesOf(name),
-      ...(takesWork(member) ? shared : []),
+      ...(getsTraffic ? shared : []),
     ].filter((each) => !foreign.has(each.toLowerCase()));
     return names.length === 0 ? [] : [[address, ...names].join(" ")];
   });

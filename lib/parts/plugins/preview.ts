@@ -7,7 +7,7 @@ import { parseIp } from "../../kit/address.ts";
 import { readJson } from "../../kit/json_reader.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { contentFor } from "./plugin.ts";
-import { type ListedMember, viewMemberOf } from "./servers.ts";
+import { type ListedMember, viewMemberOf } from "../views/member.ts";
 import { readTarget } from "./target_file.ts";
 
 /**
@@ -18,7 +18,7 @@ export async function previewOf(
   { plugin, selector }: CheckedEntry,
   members: readonly ListedMember[],
 ): Promise<string> {
-  const selected = members.map(viewMemberOf).filter((member) =>
+  const selected = members.map((each) => viewMemberOf(each)).filter((member) =>
     selector.hasNameAndTags(member) && selector.hasStatus(member.status)
   ).sort((a, b) => a.name < b.name ? -1 : 1);
   const current = plugin.file && await readTarget(plugin.file);

@@ -16,11 +16,19 @@ import { WakeUp } from "../../net/wake_up.ts";
 import type { RpcPlugin } from "../control/protocol.ts";
 import { healthOf, takesWork } from "../views/member.ts";
 import { heldJson, timeText } from "../views/member_json.ts";
-import type { LiveView, Published, Work } from "../views/published.ts";
+import {
+  type Held,
+  type LiveView,
+  type Published,
+  withLastServers,
+  type Work,
+} from "../views/published.ts";
+import { lastServersText } from "../views/work_text.ts";
 import { Cycle, type CycleOutcome, retryMs } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { coldText } from "./findings.ts";
+import { FirstServers } from "./first_servers.ts";
 import {
   type Plugin,
   PluginError,
@@ -47,6 +55,9 @@ export class RunningPlugin {
   readonly #plugin: Plugin;
   /** Whether the file has members, and not something that was pushed. */
   readonly #followsMembers: boolean;
+  /** Its option `port`; `undefined` if the kind passes on only addresses. */
+  readonly #port: string | undefined;
+  readonly #firstServers: FirstServers;
   readonly #cycle: Cycle;
   readonly #schedule: Schedule;
   readonly #wakeUp = new WakeUp(() => {
@@ -74,6 +85,9 @@ export class RunningPlugin {
       },
     });
     this.#followsMembers = this.#plugin.content === undefined;
+    const { port } = entry.options as { readonly port?: unknown };
+    this.#port = typeof port === "string" ? port : undefined;
+    this.#firstServers = new FirstServers(entry.plugin);
     this.#cycle = new Cycle(this.#plugin, () => this.hurry());
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
     if (this.#followsMembers) host.view.subscribe(() => this.hurry());
@@ -98,9 +112,9 @@ export class RunningPlugin {
     isDraining: boolean,
   ): string | undefined {
     if (!this.#followsMembers) return undefined;
-    const { members, held } = this.#host.view.published;
+    const { members } = this.#host.view.published;
     // A cold view is empty, but the other program has the members of the last run.
-    const isConcerned = held?.by === "cold" ||
+    const isConcerned = this.#held?.by === "cold" ||
       [...members, ...this.#done?.members ?? []]
         .some(({ name }) => nodes.has(name));
     const wrong = members.filter((each) =>
@@ -138,17 +152,19 @@ export class RunningPlugin {
   /** Whether its list gives a member work; `undefined` if the member is not in it. */
   workOf(node: string): Work | undefined {
     const { view } = this.#host;
-    return this.#followsMembers ? view.workOf(node) : undefined;
+    return this.#followsMembers
+      ? view.workOf(node, { port: this.#port })
+      : undefined;
   }
 
   get status(): RpcPlugin {
-    const { members, held } = this.#host.view.published;
+    const { members, lastServers } = this.#host.view.published;
     const followed = this.#followsMembers ? members : [];
     const { name, kind: { name: use } } = this.entry;
     const { file, warnings = [] } = this.#plugin;
     const { fileError, verdict } = this.#last;
     const { servers } = this;
-    const hold = this.#followsMembers ? heldJson(held) : null;
+    const hold = this.#followsMembers ? heldJson(this.#held) : null;
     return {
       name,
       use,
@@ -166,6 +182,9 @@ export class RunningPlugin {
         ...(hold?.by === "cold"
           ? [`The plug-in has been ${coldText(hold.since)}`]
           : []),
+        ...(this.#followsMembers && lastServers.length > 0
+          ? [`The list ${lastServersText(lastServers)}`]
+          : []),
         ...(fileError ? [fileWarning(fileError)] : []),
         ...(verdict?.is === "unknown" && verdict.text ? [verdict.text] : []),
         ...warnings,
@@ -173,15 +192,23 @@ export class RunningPlugin {
           flapping === undefined ? [] : [`${quoteText(name)} ${flapping}`]
         ),
       ],
-      members: members.filter(({ status }) => status !== "left").length,
+      members:
+        members.filter(({ status, getsWork }) => status !== "left" || getsWork)
+          .length,
       held: hold,
       error: this.#error,
       last_change: this.#lastChange,
     };
   }
 
+  get #held(): Held | undefined {
+    return this.#firstServers.held ?? this.#host.view.published.held;
+  }
+
   release(): void {
+    this.#firstServers.release();
     this.#host.view.release();
+    this.hurry();
   }
 
   /** Ends after the cycle in progress. The other program keeps what it has. */
@@ -220,11 +247,25 @@ export class RunningPlugin {
     const isWoken = this.#isWoken;
     this.#isWoken = false;
     this.#schedule.begin();
+    const members = withLastServers(published);
+    const heldBefore = this.#firstServers.held;
+    if (await this.#firstServers.mustWait(members)) {
+      this.#running = undefined;
+      if (heldBefore === undefined) {
+        this.#host.log(
+          "WARN",
+          "Keeps the list of the last run, because no member that it selects was seen since the start",
+        );
+      }
+      this.#host.onStatus();
+      this.#arm();
+      return;
+    }
     const stuck = setTimeout(
       () => this.#fail(new PluginError("Still waiting for an answer")),
       STUCK_MS,
     );
-    const outcome = await this.#cycle.run(published.members, isWoken);
+    const outcome = await this.#cycle.run(members, isWoken);
     clearTimeout(stuck);
     // To wait for the file is no failure, and must not delay the next change.
     const isDone = outcome.error === undefined;

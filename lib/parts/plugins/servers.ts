@@ -2,7 +2,8 @@
  * The members of a view as servers of another program: where each one takes work, and what
  * it is called there.
  *
- * Most kinds have the option `port` and pass it here, so it means the same everywhere.
+ * Most kinds have the option `port` and pass it here, so it means the same everywhere. Who gets
+ * traffic is decided in `lib/parts/views/traffic.ts`.
  *
  * Members choose their names, and may choose anything. A name that does not fit a format is
  * replaced by its letters and digits and a checksum, so it is the same on each machine and
@@ -22,14 +23,13 @@ import {
   parseIp,
   splitHostPort,
 } from "../../kit/address.ts";
-import type { MemberStatus } from "../../serf/member/member.ts";
+import { healthOf, type ViewMember } from "../views/member.ts";
 import {
-  healthOf,
-  takesWork,
-  type ViewMember,
-  viewMember,
-} from "../views/member.ts";
-import { portOf } from "../views/prometheus_targets.ts";
+  isKeptByFloor,
+  offerAt,
+  type Traffic,
+  trafficOf,
+} from "../views/traffic.ts";
 import { type OptionSpec, port } from "../../kit/options.ts";
 
 export const PORT: OptionSpec<string> = port(
@@ -37,7 +37,10 @@ export const PORT: OptionSpec<string> = port(
   "",
 );
 
-/** `draining`: no new work, please. `down`: the member has failed, or a check is critical. */
+/**
+ * `draining`: it gets no new work, but may finish what it has. `down`: the member has failed or
+ * left, or a check is critical.
+ */
 export type ServerState = "ready" | "draining" | "down";
 
 export interface Server {
@@ -47,6 +50,8 @@ export interface Server {
   readonly address: string;
   readonly port: number;
   readonly state: ServerState;
+  /** Whether it is a backup that is ready, but not needed now. */
+  readonly isStandby: boolean;
   readonly member: ViewMember;
 }
 
@@ -59,25 +64,39 @@ export function serversOf(
   members: readonly ViewMember[],
   port: string,
 ): Server[] {
-  return members.flatMap((member) => {
-    const number = portOf(member, port || undefined);
-    return number === undefined ? [] : [{
+  return trafficOf(members, offerAt(port)).flatMap((traffic) => {
+    const { member } = traffic;
+    return traffic.port === undefined ? [] : [{
       name: member.name,
       address: member.service.address,
-      port: number,
-      state: stateOf(member, port),
+      port: traffic.port,
+      state: stateOf(traffic, port),
+      isStandby: traffic.state === "standby",
       member,
     }];
   });
 }
 
-/** @param port the value of `PORT` */
-export function stateOf(member: ViewMember, port: string): ServerState {
-  const name = /^\d+$/.test(port) ? "" : port;
-  if (takesWork(member, name)) return "ready";
+function stateOf({ member, state }: Traffic, port: string): ServerState {
+  if (state !== "out") return "ready";
   const isThere = member.status === "alive" || member.status === "leaving";
-  const isCritical = healthOf(member, name).state === "critical";
-  return isThere && !isCritical ? "draining" : "down";
+  const health = healthOf(member, offerAt(port)(member).service);
+  return isThere && health.state !== "critical" ? "draining" : "down";
+}
+
+/**
+ * The members that a proxy lists, in whatever state: those that have not left, and its last
+ * servers.
+ *
+ * @param port the value of `PORT`
+ */
+export function listedMembers(
+  members: readonly ViewMember[],
+  port: string,
+): ViewMember[] {
+  return trafficOf(members, offerAt(port))
+    .filter((each) => each.member.status !== "left" || isKeptByFloor(each))
+    .map(({ member }) => member);
 }
 
 // --- The servers of a proxy ---------------------------------------------------
@@ -92,7 +111,7 @@ export interface ProxyServersOptions extends Pick<NameRules, "nameOf"> {
 const PROXY_NAME = /^[\w.-]{1,128}$/;
 
 /**
- * The servers of all members but those that have left, with names of letters, digits, ".",
+ * The servers of `listedMembers`, with names of letters, digits, ".",
  * "_" and "-", and comments that say which members are left out.
  *
  * Proxies look up the names of hosts when they start, and do not start if one is unknown.
@@ -102,14 +121,17 @@ export function proxyServers(
   members: readonly ViewMember[],
   { port, nameOf, isTaken = () => false }: ProxyServersOptions,
 ): { readonly servers: Server[]; readonly remarks: string[] } {
-  const names = safeNames(members.filter(({ status }) => status !== "left"), {
+  const byMember = new Map(
+    serversOf(members, port).map((each) => [each.member, each]),
+  );
+  const names = safeNames(listedMembers(members, port), {
     ...(nameOf && { nameOf }),
     fits: (name) => PROXY_NAME.test(name) && !isTaken(name),
   });
   const servers: Server[] = [];
   const remarks: string[] = [];
   for (const [member, name] of names) {
-    const [server] = serversOf([member], port);
+    const server = byMember.get(member);
     const ip = parseIp(server?.address ?? "");
     if (server === undefined) {
       remarks.push(`# ${name} is left out: its tags have no port`);
@@ -209,32 +231,4 @@ export function checksum(text: string): string {
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b);
   hash = (hash ^ (hash >>> 13)) >>> 0;
   return hash.toString(16).padStart(8, "0");
-}
-
-// --- Members that are only listed ---------------------------------------------
-
-/** What commands get of a member from an agent. */
-export interface ListedMember {
-  readonly name: string;
-  readonly addr: Uint8Array;
-  readonly port: number;
-  readonly status: string;
-  readonly tags: ReadonlyMap<string, string> | undefined;
-}
-
-export function viewMemberOf(listed: ListedMember): ViewMember {
-  return viewMember({
-    name: listed.name,
-    addr: listed.addr,
-    ip: listed.addr.length === 0 ? "" : formatIp(listed.addr),
-    port: listed.port,
-    status: listed.status as MemberStatus,
-    tags: listed.tags ?? new Map(),
-    protocolMin: 1,
-    protocolMax: 5,
-    protocolCur: 2,
-    delegateMin: 2,
-    delegateMax: 5,
-    delegateCur: 5,
-  }, 0);
 }

@@ -8,10 +8,8 @@
 import type { Journal } from "../journal/journal.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { RestoredSnapshot } from "../../serf/snapshot/file.ts";
-import { isPlainExpression } from "../../kit/expression.ts";
 import type { Selection } from "../../kit/selection.ts";
 import type { PartAgent } from "../part.ts";
-import { ROLE_TAG } from "./member.ts";
 import type { LiveView, ViewSource, Work } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
 import type { ViewDriver } from "./view_driver.ts";
@@ -37,15 +35,20 @@ export class AgentViews implements ViewSource {
   /** All views read these at each use. */
   readonly #rules: ViewSettings;
   readonly #known: KnownMembers | undefined;
+  readonly #serversPath: string | undefined;
   readonly #startedMs = monotonicMs();
   #loading: Promise<ViewDriver> | undefined;
   #isClosed = false;
 
   constructor(
     host: ViewHost,
-    settings: RuleSettings,
+    settings: RuleSettings & { readonly snapshotPath: string },
     known: KnownMembers | undefined,
   ) {
+    const { snapshotPath } = settings;
+    this.#serversPath = snapshotPath === ""
+      ? undefined
+      : `${snapshotPath}.servers`;
     this.#host = host;
     this.#known = known;
     this.#rules = viewRules(settings, known);
@@ -60,18 +63,18 @@ export class AgentViews implements ViewSource {
   }
 
   /**
-   * Whether those who follow a member and all with the same role give it work; `undefined` if
+   * Whether DNS and Consul's paths give a member work among those of its role; `undefined` if
    * there is no such member.
    */
   async workOf(name: string): Promise<Work | undefined> {
-    const { engine } = this.#host.node;
-    const role = engine.member(name)?.tags.get(ROLE_TAG) ?? "";
-    const isWord = role !== "" && isPlainExpression(role);
-    const view = await this.open(
-      isWord ? { tags: new Map([[ROLE_TAG, role]]) } : {},
-    );
+    const view = await this.open({});
     view.close();
     return view.workOf(name);
+  }
+
+  /** An operator has removed a member, so no list keeps it as one of its last servers. */
+  async giveUp(name: string): Promise<void> {
+    (await this.#loading)?.giveUp(name);
   }
 
   /** Stabilises all views by the rules of these settings from now on. */
@@ -81,9 +84,9 @@ export class AgentViews implements ViewSource {
   }
 
   /** Ends all views. Their readers are not told. */
-  close(): void {
+  async close(): Promise<void> {
     this.#isClosed = true;
-    this.#loading?.then((driver) => driver.close());
+    await (await this.#loading)?.close();
   }
 
   async #load(): Promise<ViewDriver> {
@@ -92,6 +95,7 @@ export class AgentViews implements ViewSource {
     const driver = new ViewDriver({
       rules: this.#rules,
       startedMs: this.#startedMs,
+      serversPath: this.#serversPath,
       ...{ metrics, journal, engine: node.engine },
       log: (level, text) => this.#host.log(level, text),
     });

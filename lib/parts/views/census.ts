@@ -60,6 +60,11 @@ export type CensusChange = readonly [
 /** All members of the cluster as this agent sees them, and by which rules they are shown. */
 export class Census {
   readonly entries = new Map<string, CensusEntry>();
+  /**
+   * Members that the node does not know, but that the floor of a list may need: they were reaped,
+   * or known before the agent restarted. The newest come last. Each change makes a new array.
+   */
+  forgotten: readonly ViewMember[] = [];
 
   /** @param wallMs the wall clock at an instant of the caller's clock */
   constructor(
@@ -95,10 +100,12 @@ export class Census {
 /** @param known what was known before; `undefined` for a new member */
 export function entryAfter(
   known: CensusEntry | undefined,
-  view: ViewMember,
+  member: ViewMember,
   rules: ViewSettings,
   nowMs: number,
 ): CensusEntry {
+  const stoppedMs = known && stoppedMsOf(known.view, member, nowMs);
+  const view = stoppedMs === undefined ? member : { ...member, stoppedMs };
   if (known === undefined || isLeaving(view)) return { view };
   const loss = lossOf(known, view, nowMs);
   const flaps = flapsOf(known, view, loss, rules, nowMs);
@@ -113,6 +120,20 @@ export function entryAfter(
     ...(flaps && { flaps }),
     ...(failedMs !== undefined && { failedMs }),
   };
+}
+
+/** When a member that has changed from `before` to `now` stopped working; see `ViewMember`. */
+function stoppedMsOf(
+  before: ViewMember,
+  now: ViewMember,
+  nowMs: number,
+): number | undefined {
+  const hasNoWeight = now.service.weight === 0;
+  const hasLostWeight = hasNoWeight && before.service.weight > 0;
+  if (worksLess(before, now) || hasLostWeight) return nowMs;
+  const works = !hasNoWeight && takesWork(now) &&
+    now.service.checks.keys().every((name) => takesWork(now, name));
+  return works ? undefined : before.stoppedMs;
 }
 
 /** Whether a member is alive and has not said that it would go, whatever its checks say. */

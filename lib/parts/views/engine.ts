@@ -16,12 +16,21 @@ import type { ViewSettings } from "./settings.ts";
 import type { Timed } from "../../kit/engine.ts";
 import type { Selector } from "../../kit/selection.ts";
 import { StableList } from "./stable_list.ts";
+import {
+  displacedBy,
+  giveUp,
+  keepForgotten,
+  neededByRoles,
+  remember,
+} from "./stopped.ts";
 
 export interface ViewEngineOptions {
   readonly rules: ViewSettings;
   readonly startedMs: number;
   /** The wall clock at an instant of the caller's clock. */
   wallMs(nowMs: number): number;
+  /** Whether a member that the node has just forgotten was removed by an operator. */
+  isPruned?(name: string): boolean;
 }
 
 /** A member that has changed; `undefined` if it was forgotten. */
@@ -38,19 +47,33 @@ export class ViewEngine implements Timed {
   #cold: Held | undefined;
   /** Since when enough members are there, ms. */
   #metMs: number | undefined;
-  #openMs: number;
+  #openMs = Infinity;
+  readonly #isPruned: (name: string) => boolean;
+  /** Until when all members of the last run are remembered, needed or not, ms. */
+  #restoredUntilMs: number | undefined;
 
-  constructor({ rules, startedMs, wallMs }: ViewEngineOptions) {
+  constructor({ rules, startedMs, wallMs, isPruned }: ViewEngineOptions) {
     this.census = new Census(rules, wallMs);
     this.#startedMs = startedMs;
-    const sinceMs = wallMs(startedMs);
-    this.#openMs = startedMs + rules.viewHoldMs;
+    this.#isPruned = isPruned ?? (() => false);
     this.#cold = {
       by: "cold",
-      sinceMs,
-      untilMs: sinceMs + rules.viewHoldMs,
+      sinceMs: wallMs(startedMs),
+      untilMs: undefined,
       text: `fewer than ${rules.expect} members were seen since the start`,
     };
+  }
+
+  /** Whether the agent has yet to meet the cluster. */
+  get isCold(): boolean {
+    return this.#cold !== undefined;
+  }
+
+  /** Takes the members of the agent's last run. Call it before the first `handleMembers`. */
+  restore(members: readonly ViewMember[]): void {
+    if (members.length === 0) return;
+    remember(this.census, members);
+    this.#restoredUntilMs = this.#startedMs + this.census.rules.viewHoldMs;
   }
 
   /**
@@ -62,17 +85,38 @@ export class ViewEngine implements Timed {
     changed: Iterable<MemberChange>,
     nowMs: number,
   ): readonly ViewMember[] {
-    const { entries, metCount, rules } = this.census;
+    const { census } = this;
+    const { entries, metCount, rules } = census;
+    const forgotten = new Map(
+      census.forgotten.map((view) => [view.name, { view }]),
+    );
+    const arrivals: ViewMember[] = [];
+    const reaped: ViewMember[] = [];
+    const forcedOut: string[] = [];
     const flapping: ViewMember[] = [];
     const changes: CensusChange[] = [];
     for (const [name, member] of changed) {
       const known = entries.get(name);
       if (member === undefined) {
         entries.delete(name);
-        if (known !== undefined) changes.push([name, undefined, true]);
+        if (known === undefined) continue;
+        changes.push([name, undefined, true]);
+        reaped.push(known.view);
+        if (this.#isPruned(name)) forcedOut.push(name);
         continue;
       }
-      const entry = entryAfter(known, member, rules, nowMs);
+      const before = known?.view.status;
+      if (member.status === "alive" && before !== "alive") {
+        arrivals.push(member);
+      }
+      // A failed member cannot leave by itself.
+      if (member.status === "left" && before === "failed") forcedOut.push(name);
+      const entry = entryAfter(
+        known ?? forgotten.get(name),
+        member,
+        rules,
+        nowMs,
+      );
       entries.set(name, entry);
       const { lost } = entry.flaps ?? {};
       if (lost?.flapping !== known?.flaps?.lost.flapping && lost?.flapping) {
@@ -81,12 +125,48 @@ export class ViewEngine implements Timed {
       changes.push([name, entry, known?.view.tags !== member.tags]);
     }
     if (changes.length === 0) return flapping;
-    for (const list of this.#lists) list.update(changes, nowMs);
+    keepForgotten(census, ({ name }) => !entries.has(name));
+    remember(census, reaped);
+    const givenUp = giveUp(census, [
+      ...forcedOut,
+      ...displacedBy(census, arrivals),
+    ]);
+    this.#update([...changes, ...givenUp], nowMs);
     if (this.#cold === undefined) return flapping;
     this.#meet(nowMs);
     // An agent that knows enough members when it opens its first view has met them.
     if (metCount === 0 && this.#metMs !== undefined) this.#begin(nowMs);
     return flapping;
+  }
+
+  /** An operator has removed these members. The node may not know them. */
+  giveUp(names: readonly string[], nowMs: number): void {
+    this.#update(giveUp(this.census, names), nowMs);
+  }
+
+  /** As `LiveView.release`. */
+  release(list: StableList, nowMs: number): void {
+    this.giveUp(list.stoppedNames, nowMs);
+    list.release(nowMs);
+  }
+
+  #update(changes: readonly CensusChange[], nowMs: number): void {
+    for (const list of this.#lists) list.update(changes, nowMs);
+  }
+
+  /** Drops the forgotten members that neither their role nor an open view needs. */
+  #dropUnneeded(nowMs: number): void {
+    const { census } = this;
+    const before = census.forgotten;
+    const isWaiting = this.#restoredUntilMs !== undefined ||
+      this.#cold !== undefined;
+    if (before.length === 0 || isWaiting) return;
+    const needed = new Set(neededByRoles(census));
+    for (const { published } of this.#lists) {
+      for (const { name } of published.lastServers) needed.add(name);
+    }
+    keepForgotten(census, ({ name }) => needed.has(name));
+    if (census.forgotten !== before) this.#update([], nowMs);
   }
 
   /** Call after the rules have changed; `handleTimeout` then does the rest. */
@@ -97,7 +177,8 @@ export class ViewEngine implements Timed {
   /** Opens the views soon if enough members are there; others may be on their way. */
   #meet(nowMs: number): void {
     const { rules, metCount } = this.census;
-    this.#openMs = this.#startedMs + rules.viewHoldMs;
+    // An agent that has met no other member knows nothing, however long it waits.
+    this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
     if (metCount < rules.expect) {
       this.#metMs = undefined;
       return;
@@ -113,6 +194,10 @@ export class ViewEngine implements Timed {
   handleTimeout(nowMs: number): void {
     if (this.#cold !== undefined && nowMs >= this.#openMs) this.#begin(nowMs);
     for (const list of this.#lists) list.handleTimeout(nowMs);
+    if (nowMs >= (this.#restoredUntilMs ?? Infinity)) {
+      this.#restoredUntilMs = undefined;
+    }
+    this.#dropUnneeded(nowMs);
   }
 
   #begin(nowMs: number): void {
@@ -121,7 +206,10 @@ export class ViewEngine implements Timed {
   }
 
   nextDeadlineMs(): number | undefined {
-    let nextMs = this.#cold === undefined ? Infinity : this.#openMs;
+    let nextMs = Math.min(
+      this.#cold === undefined ? Infinity : this.#openMs,
+      this.#restoredUntilMs ?? Infinity,
+    );
     for (const list of this.#lists) {
       nextMs = Math.min(nextMs, list.nextDeadlineMs);
     }

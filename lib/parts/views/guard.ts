@@ -8,6 +8,9 @@
  *          └────────────────────────────────────┘
  *            enough return, `hold` passed, or released
  *
+ * Time does not end a hold of failed members while no member of the view works, or while the agent
+ * has lost all other members: the hold would expire into the very damage that it prevents.
+ *
  * While a guard holds, its window does not move on, or the list would lose half of its
  * members in each of them.
  *
@@ -15,9 +18,10 @@
  * members are alive. So if too many checks fail, the members that were published as lost in
  * the window come back, too: a few servers must not get the work of all.
  *
- * One guard looks at the whole view. If checks of members fail, another one looks at their
- * role, and can hold back only that: the view of a name server has members of many roles,
- * and each role is a list for somebody.
+ * One guard looks at the whole view, and another one at each role: the view of a name server has
+ * members of many roles, and each role is a list for somebody. The guard of a role holds failed
+ * members back only while others of the role work. When all have failed, they are shown as
+ * failed, and the floor (`traffic.ts`) keeps their traffic.
  */
 
 import type { Census } from "./census.ts";
@@ -41,6 +45,11 @@ export class Guards {
     return Math.min(...this.#all().map(({ endMs }) => endMs));
   }
 
+  /** Whether only a change of the members, or an operator, ends the present hold. */
+  get isHeldWithoutEnd(): boolean {
+    return this.#whole.held !== undefined && this.#whole.endMs === Infinity;
+  }
+
   release(nowMs: number): void {
     for (const guard of this.#all()) guard.release(nowMs);
   }
@@ -49,7 +58,7 @@ export class Guards {
   judge(rows: readonly Row[], nowMs: number): Held | undefined {
     this.#whole.judge(rows, nowMs);
     for (const row of rows) {
-      if (!isLostByCheck(row) || !isFailing(row)) continue;
+      if (!isFailing(row)) continue;
       const role = roleOf(row);
       if (this.#roles.has(role)) continue;
       this.#roles.set(role, new Guard(this.#census, role));
@@ -69,9 +78,7 @@ export class Guards {
    * hold it, the one of its role says most.
    */
   heldFor(row: Row, nowMs: number): Held | undefined {
-    const guards = isLostByCheck(row)
-      ? [this.#roles.get(roleOf(row)), this.#whole]
-      : [this.#whole];
+    const guards = [this.#roles.get(roleOf(row)), this.#whole];
     return guards.find((each) => each?.holdsBack(row, nowMs))?.held;
   }
 
@@ -90,6 +97,8 @@ class Guard {
     readonly held: Held;
     /** Whether members come back that were lost shortly before. */
     readonly isByCheck: boolean;
+    /** Whether it holds back failed members, and not only those whose checks fail. */
+    readonly coversFailures: boolean;
   } | undefined;
 
   /** @param role of its members; `undefined` for the whole view */
@@ -103,8 +112,8 @@ class Guard {
   }
 
   get endMs(): number {
-    const { viewHoldMs } = this.#census.rules;
-    return (this.#hold?.sinceMs ?? Infinity) + viewHoldMs;
+    if (this.#hold?.held.untilMs === undefined) return Infinity;
+    return this.#hold.sinceMs + this.#census.rules.viewHoldMs;
   }
 
   isIdle(nowMs: number): boolean {
@@ -126,6 +135,7 @@ class Guard {
 
   holdsBack(row: Row, nowMs: number): boolean {
     if (this.#hold === undefined) return false;
+    if (!this.#hold.coversFailures && !isLostByCheck(row)) return false;
     const { lostMs = -Infinity } = row;
     const { viewShrinkWindowMs } = this.#census.rules;
     return this.#isNew(row) || this.#hold.isByCheck &&
@@ -140,24 +150,38 @@ class Guard {
   }
 
   judge(rows: readonly Row[], nowMs: number): void {
-    if (nowMs >= this.endMs) this.release(nowMs);
     const before = this.#hold;
     const { rules } = this.#census;
     const fromMs = this.#countedMs(nowMs, rules.viewHoldMs);
     const failing = rows.filter(isFailing);
-    const isByCheck = this.#role !== undefined || failing.every(isLostByCheck);
-    const { newMs, lost, live } = failing.length === 0
-      ? { newMs: Infinity, lost: 0, live: 0 }
-      : this.#tally(rows, isByCheck, nowMs);
+    const isWhole = this.#role === undefined;
+    const { lost, live } = failing.length === 0
+      ? { lost: 0, live: 0 }
+      : this.#tally(rows, nowMs);
+    // Members without a role cannot replace each other.
+    const coversFailures = isWhole || this.#role !== "" && live > 0;
+    const covered = coversFailures ? failing : failing.filter(isLostByCheck);
+    const newMs = covered.filter((row) => this.#isNew(row))
+      .reduce(
+        (ms, { entry }) => Math.min(ms, entry.loss?.atMs ?? ms),
+        Infinity,
+      );
     this.#hold = undefined;
-    // Another guard may have held the first of them back until now.
-    const startMs = before?.sinceMs ?? newMs;
-    if (newMs === Infinity || nowMs >= startMs + rules.viewHoldMs) return;
+    if (newMs === Infinity) return;
     // Only the whole cluster tells whether this agent is cut off.
-    const cluster = this.#role === undefined
+    const cluster = isWhole
       ? this.#census.losses(fromMs, nowMs)
       : { lost: 0, total: 0 };
     const isAlone = 100 * cluster.lost > rules.viewAlonePercent * cluster.total;
+    const hasLostAll = isAlone && cluster.total - cluster.lost <= 1;
+    const areAllChecks = covered.every(isLostByCheck);
+    const isEndless = isWhole && !areAllChecks && (live === 0 || hasLostAll);
+    // Another guard may have held the first of them back until now.
+    const startMs = before?.sinceMs ?? newMs;
+    if (!isEndless && nowMs >= startMs + rules.viewHoldMs) {
+      if (before !== undefined) this.release(nowMs);
+      return;
+    }
     const isShrinking = 100 * lost > rules.viewShrinkPercent * (live + lost);
     if (!isAlone && !isShrinking) return;
     const which = this.#role === undefined
@@ -165,7 +189,8 @@ class Guard {
       : this.#role === ""
       ? " without a role"
       : ` with role=${this.#role}`;
-    const what = isByCheck ? "failed their checks" : "failed";
+    const isByCheck = isWhole ? areAllChecks : covered.some(isLostByCheck);
+    const what = areAllChecks ? "failed their checks" : "failed";
     const shrunk = `${lost} of ${live + lost} members${which} ${what}`;
     const text = isAlone
       ? `this agent lost ${cluster.lost} of ${cluster.total} members of the cluster, and may be cut off`
@@ -173,26 +198,23 @@ class Guard {
       ? shrunk
       : `${shrunk} within ${rules.viewShrinkWindowMs / 1_000} s`;
     const sinceMs = before?.held.sinceMs ?? this.#census.wallMs(startMs);
-    const untilMs = sinceMs + rules.viewHoldMs;
+    const untilMs = isEndless ? undefined : sinceMs + rules.viewHoldMs;
     const by = isAlone ? "alone" : "shrink";
-    const held = { by, sinceMs, untilMs, text } as const;
-    this.#hold = before?.held.text === text
-      ? before
-      : { sinceMs: startMs, held, isByCheck };
+    const isSame = before?.held.text === text &&
+      before.held.untilMs === untilMs;
+    const held = isSame ? before.held : { by, sinceMs, untilMs, text } as const;
+    this.#hold = { sinceMs: startMs, held, isByCheck, coversFailures };
   }
 
-  /** Counts the members that take work and those lost lately, and finds the first new loss. */
-  #tally(rows: readonly Row[], isByCheck: boolean, nowMs: number) {
+  /** Counts the members that take work and those lost lately. */
+  #tally(rows: readonly Row[], nowMs: number): { lost: number; live: number } {
     const { viewShrinkWindowMs } = this.#census.rules;
     const countedMs = this.#countedMs(nowMs, viewShrinkWindowMs);
-    const tally = { newMs: Infinity, lost: 0, live: 0 };
+    const tally = { lost: 0, live: 0 };
     for (const row of rows) {
       const { entry: { view, loss }, lostMs = -Infinity, isOut } = row;
       const isNew = this.#isNew(row);
       const isGone = loss !== undefined || isOut === true;
-      if (isNew && loss !== undefined && (!isByCheck || isLostByCheck(row))) {
-        tally.newMs = Math.min(tally.newMs, loss.atMs);
-      }
       if (isNew || isGone && lostMs > countedMs) tally.lost++;
       else if (takesWork(view) && !isOut) tally.live++;
     }

@@ -11,7 +11,7 @@
 
 import { formatIp, parseIp } from "../../kit/address.ts";
 import { isAddress, isYes, readNumber } from "../../kit/service_tags.ts";
-import type { Member } from "../../serf/member/member.ts";
+import type { Member, MemberStatus } from "../../serf/member/member.ts";
 
 export interface ViewMember extends Member {
   readonly service: Service;
@@ -80,8 +80,46 @@ const NAMED_CHECK = `${CHECK_TAG}.`;
 const NAMED_PORT = "port.";
 /** Most members have none, and a map for each takes memory. */
 const NO_PORTS: ReadonlyMap<string, number> = new Map();
+
 export function viewMember(member: Member, sinceMs: number): ViewMember {
   return { ...member, service: serviceOf(member), sinceMs };
+}
+
+/** A member in a list that an agent has sent or stored, without the versions of its protocols. */
+export interface ListedMember {
+  readonly name: string;
+  readonly addr: Uint8Array;
+  readonly port: number;
+  readonly status: string;
+  readonly tags: ReadonlyMap<string, string> | undefined;
+}
+
+export function viewMemberOf(listed: ListedMember, sinceMs = 0): ViewMember {
+  return viewMember({
+    name: listed.name,
+    addr: listed.addr,
+    ip: listed.addr.length === 0 ? "" : formatIp(listed.addr),
+    port: listed.port,
+    status: listed.status as MemberStatus,
+    tags: listed.tags ?? new Map(),
+    protocolMin: 1,
+    protocolMax: 5,
+    protocolCur: 2,
+    delegateMin: 2,
+    delegateMax: 5,
+    delegateCur: 5,
+  }, sinceMs);
+}
+
+/** The tag `role`; "" if the member has none. */
+export function roleOfMember({ tags }: Pick<Member, "tags">): string {
+  return tags.get(ROLE_TAG) ?? "";
+}
+
+/** A member as it was while it worked: alive, and without failing checks. */
+export function asWorking(member: ViewMember): ViewMember {
+  const tags = new Map([...member.tags].filter(([tag]) => !isCheckTag(tag)));
+  return viewMember({ ...member, status: "alive", tags }, member.sinceMs);
 }
 
 function serviceOf({ ip, tags }: Member): Service {

@@ -3,14 +3,14 @@
  *
  * Most agents have no views until somebody looks, often because of an incident. What they see
  * then must be what others see who have followed the cluster: a list that is held stays held,
- * and a member that flaps stays out.
+ * a member that flaps stays out, and the last servers of a list keep their traffic.
  */
 
 import type { MemberEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { MemberChange, ViewEngine } from "./engine.ts";
 import {
-  isCheckTag,
+  asWorking,
   isDraining,
   takesWork,
   type ViewMember,
@@ -23,8 +23,8 @@ export interface PastEvent extends MemberEvent {
 }
 
 /**
- * Call before the engine gets the present members for the first time. Without a loss, it does
- * nothing.
+ * Call before the engine gets the present members for the first time. If no member has
+ * stopped working, it does nothing.
  */
 export function recall(
   engine: ViewEngine,
@@ -35,7 +35,7 @@ export function recall(
   const lost = new Set(
     events.flatMap(({ members }) => members).filter((member) => {
       const now = known.get(member.name);
-      return now !== undefined && (isLost(member) || isLost(now));
+      return now !== undefined && (hasStopped(member) || hasStopped(now));
     }).map(({ name }) => name),
   );
   const [first] = events;
@@ -51,7 +51,8 @@ export function recall(
     for (const member of members) {
       if (before.has(member.name)) continue;
       const isNew = type === "member-join";
-      before.set(member.name, isNew ? member : asBefore(member));
+      // As far as we know, it has worked until the first event about it.
+      before.set(member.name, isNew ? member : asWorking(member));
     }
   }
   engine.handleMembers(
@@ -63,14 +64,8 @@ export function recall(
   }
 }
 
-function isLost(member: Member): boolean {
-  return member.status === "failed" ||
-    member.status === "alive" && !isDraining(member.tags) &&
+function hasStopped(member: Member): boolean {
+  return member.status !== "alive" ||
+    !isDraining(member.tags) &&
       !takesWork(viewMember(member, 0));
-}
-
-/** A member before the first event that is known of it: it has worked, as far as we know. */
-function asBefore(member: ViewMember): ViewMember {
-  const tags = new Map([...member.tags].filter(([tag]) => !isCheckTag(tag)));
-  return viewMember({ ...member, status: "alive", tags }, member.sinceMs);
 }

@@ -9,6 +9,7 @@
 
 import { formatEndpoint } from "../../kit/address.ts";
 import type { ViewMember } from "./member.ts";
+import { offerAt } from "./traffic.ts";
 
 export interface PrometheusTarget {
   readonly targets: readonly [string];
@@ -25,7 +26,7 @@ export function targetsOf(
 ): PrometheusTarget[] {
   return members.flatMap((each): PrometheusTarget[] => {
     const { service } = each;
-    const number = portOf(each, port);
+    const number = offerAt(port ?? "")(each).port;
     if (each.status === "left" || number === undefined) return [];
     return [{
       targets: [formatEndpoint(service.address, number)],
@@ -42,13 +43,4 @@ export function targetsOf(
       },
     }];
   });
-}
-
-/** @param port as `targetsOf` takes it */
-export function portOf(
-  { service }: ViewMember,
-  port: string | undefined,
-): number | undefined {
-  if (port === undefined) return service.port;
-  return /^\d+$/.test(port) ? Number(port) : service.ports.get(port);
 }

@@ -6,6 +6,7 @@
 
 import type { Selection } from "../../kit/selection.ts";
 import type { ViewMember } from "./member.ts";
+import type { Obstacle } from "./traffic.ts";
 
 export interface Held {
   /**
@@ -35,18 +36,61 @@ export interface Published {
    * array as `members` unless the list is held, or keeps members out that flap.
    */
   readonly current: readonly ViewMember[];
+  /**
+   * The members that the floor keeps (`traffic.ts`) if the whole view is one list of servers,
+   * also those that a selection of live members leaves out of `members`.
+   */
+  readonly lastServers: readonly ViewMember[];
+  /**
+   * Members that the node no longer knows, and that are not in `members`. Readers that make
+   * several lists from one view add them, because the floor of such a list may need them.
+   */
+  readonly forgotten: readonly ViewMember[];
   readonly held: Held | undefined;
 }
 
-/** Whether those who follow a list give a member work; `row.ts` decides it. */
+/** The members for a reader that makes one list of servers from its view, sorted by name. */
+export function withLastServers(
+  { members, lastServers }: Published,
+): readonly ViewMember[] {
+  if (lastServers.length === 0) return members;
+  const names = new Set(members.map(({ name }) => name));
+  const missing = lastServers.filter(({ name }) => !names.has(name));
+  return [...members, ...missing].sort(byName);
+}
+
+const merged = new WeakMap<Published, readonly ViewMember[]>();
+
+/** The members for a reader that makes several lists from its view, sorted by name. */
+export function withForgotten(published: Published): readonly ViewMember[] {
+  const { members, forgotten } = published;
+  if (forgotten.length === 0) return members;
+  const all = merged.get(published) ?? [...members, ...forgotten].sort(byName);
+  merged.set(published, all);
+  return all;
+}
+
+export function byName(a: ViewMember, b: ViewMember): number {
+  return a.name < b.name ? -1 : 1;
+}
+
+/** A reader that makes one list of servers from its view. */
+export interface ListReader {
+  /** Its option `port`, see `offerAt`; `undefined` if it passes on only addresses. */
+  readonly port: string | undefined;
+}
+
+/** Whether those who follow a list give a member work; `traffic.ts` decides it. */
 export interface Work {
   readonly getsWork: boolean;
   /** What speaks against it; absent if nothing does. */
-  readonly obstacle?: "gone" | "drain" | "check" | "flapping";
+  readonly obstacle?: Obstacle | "flapping" | "standby";
   /** Whether this agent has never seen it work, so that others may still hold their lists. */
   readonly isUnseen?: true;
   /** Why it gets work in spite of that. */
   readonly held?: Held;
+  /** Whether it gets work only because the list would have no server otherwise. */
+  readonly isLastServer?: true;
   /** Why it stays out for longer than its trouble lasts, such as `failed 3 times within 10 min`. */
   readonly flapping?: string;
   /** Wall clock: when it comes back if it stays well. */
@@ -61,9 +105,16 @@ export interface LiveView {
    * @returns ends the subscription
    */
   subscribe(listener: (published: Published) => void): () => void;
-  /** Whether readers give a member work; `undefined` if it is not selected. */
-  workOf(name: string): Work | undefined;
-  /** Lets go of a held list, lets members in that flap, and publishes all as they are. */
+  /**
+   * Whether a member gets work; `undefined` if it is not selected.
+   *
+   * @param reader without one, each role counts as a list of its own
+   */
+  workOf(name: string, reader?: ListReader): Work | undefined;
+  /**
+   * Publishes all members as they are: ends a hold, lets members in that flap, and gives up the
+   * members that the floor keeps. The last of these applies to all views of the agent.
+   */
   release(): void;
   close(): void;
 }

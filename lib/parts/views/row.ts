@@ -13,8 +13,9 @@ import {
   steadyMs,
   worksLess,
 } from "./census.ts";
-import { ROLE_TAG, takesWork, type ViewMember } from "./member.ts";
+import { roleOfMember, takesWork, type ViewMember } from "./member.ts";
 import type { Held, Work } from "./published.ts";
+import { isKeptByFloor, type Traffic } from "./traffic.ts";
 
 export interface Row {
   entry: CensusEntry;
@@ -37,7 +38,7 @@ export function isLostByCheck({ entry: { view, loss } }: Row): boolean {
 }
 
 export function roleOf({ entry: { view } }: Row): string {
-  return view.tags.get(ROLE_TAG) ?? "";
+  return roleOfMember(view);
 }
 
 const GONE: readonly MemberStatus[] = ["leaving", "left", "failed"];
@@ -93,17 +94,19 @@ function staysOut({ entry: { view, loss, flaps }, shown }: Row): boolean {
 }
 
 /**
- * Whether a member gets work, and if not, why.
+ * Whether a member gets work, together with the reasons that only its view knows.
  *
  * @param row the member in the list
+ * @param traffic the decision about the member as the list shows it
  * @param held why the list has the member as it was before; `undefined` if it does not
  */
 export function workIn(
-  { entry: { view, loss, flaps }, shown = view, isOut }: Row,
+  { entry: { view, loss, flaps }, isOut }: Row,
+  traffic: Traffic,
   held: Held | undefined,
   { wallMs }: Census,
 ): Work {
-  const getsWork = takesWork(shown);
+  const getsWork = traffic.state === "active";
   const obstacle = view.status !== "alive"
     ? "gone"
     : view.service.isDraining
@@ -112,13 +115,16 @@ export function workIn(
     ? "check"
     : isOut
     ? "flapping"
-    : undefined;
+    : traffic.state === "standby"
+    ? "standby"
+    : traffic.obstacle;
   const returnsMs = isOut && flaps ? steadyMs(flaps) : Infinity;
   return {
     getsWork,
     ...(obstacle !== undefined && { obstacle }),
     ...(obstacle === "check" && loss === undefined && { isUnseen: true }),
     ...(getsWork && held !== undefined && { held }),
+    ...(getsWork && isKeptByFloor(traffic) && { isLastServer: true }),
     ...(isOut && flaps?.lost.flapping && { flapping: flaps.lost.flapping }),
     ...(returnsMs < Infinity && { returnsMs: wallMs(returnsMs) }),
   };

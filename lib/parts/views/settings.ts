@@ -35,7 +35,7 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.shrink_percent",
     effect:
-      "If more of the members of a view fail together, their failure is held back; 100 for no such guard",
+      "If more of the members of a view or a role fail together, their failure is held back; 100 for no such guard",
   },
   viewShrinkWindowMs: time(
     "views.shrink_window",
@@ -51,7 +51,7 @@ export const VIEW_SETTINGS = {
   viewHoldMs: time(
     "views.hold",
     600_000,
-    "Longest time for which failures are held back",
+    "Longest time for which failures are held back, unless no member would be left",
   ),
   viewFlapFailures: {
     kind: "integer",

@@ -13,6 +13,9 @@
  *            `hold` passed, or released         enough of them return,
  *                                               `hold` passed, or released
  *
+ * Time alone ends neither state if nothing would be left: a list stays cold while the agent has
+ * met no other member, and held while no member of it works or the agent has lost all others.
+ *
  * - **cold**: the agent has started and not met the cluster. The list is empty and
  *   says so.
  * - **open**: all changes are published.
@@ -37,7 +40,7 @@
  *
  *     shrink:  losses of this view within `shrink_window`
  *              / (those + members of this view that take work);
- *              if checks fail, also among the members of a role
+ *              also among the members of each role
  *     alone:   failures of all members of the cluster, within `hold`
  *
  * The first guard sees a group of members vanish. The second one also sees the slow
@@ -48,17 +51,25 @@
  * 1. When losses are published, all but `shrink_percent` of the members that
  *    were live in any list of the last `shrink_window` are still live, not
  *    counting those that left or drained.
- * 2. A loss is published at most `hold` after it was noticed. This may break
- *    rule 1. The members that are left are then the new whole.
+ * 2. A loss is published at most `hold` after it was noticed, unless nothing
+ *    would be left. This may break rule 1. The members that are left are then the new whole.
  *
  * So in a cut, an agent on the larger side publishes the failures of the others, and one on the
- * smaller side the first half at most. Each reader decides what a failed member means.
+ * smaller side the first half at most. `traffic.ts` decides who of them gets work.
  */
 
+import { defined } from "../../kit/assert.ts";
 import type { Census, CensusChange, CensusEntry } from "./census.ts";
 import { Guards } from "./guard.ts";
 import { takesWork, type ViewMember } from "./member.ts";
-import type { Held, Published, Work } from "./published.ts";
+import {
+  byName,
+  type Held,
+  type ListReader,
+  type Published,
+  type Work,
+} from "./published.ts";
+import { isKeptByFloor, offerAt, trafficByRole, trafficOf } from "./traffic.ts";
 import {
   hasDeparted,
   isFailing,
@@ -68,11 +79,19 @@ import {
 } from "./row.ts";
 import type { Selector } from "../../kit/selection.ts";
 
+const LIST_NAMES = ["members", "current", "lastServers", "forgotten"] as const;
+type Lists = Pick<Published, typeof LIST_NAMES[number]>;
+
 export class StableList {
   readonly #census: Census;
   readonly #selector: Selector;
   readonly #epoch: string;
   readonly #rows = new Map<string, Row>();
+  /** The forgotten members of the census at the last look, and those that are selected. */
+  #forgotten: Record<"all" | "selected", readonly ViewMember[]> = {
+    all: [],
+    selected: [],
+  };
   #cold: Held | undefined;
   readonly #guards: Guards;
   published: Published;
@@ -102,6 +121,8 @@ export class StableList {
       index: `${epoch}-1`,
       members: [],
       current: [],
+      lastServers: [],
+      forgotten: [],
       held: undefined,
     };
     this.#replay(nowMs);
@@ -109,10 +130,39 @@ export class StableList {
     this.published = { ...this.published, index: `${epoch}-1` };
   }
 
-  /** Whether those who follow this list give a member work; `undefined` if it is not in it. */
-  workOf(name: string, nowMs: number): Work | undefined {
+  /** As `LiveView.workOf`. */
+  workOf(name: string, nowMs: number, reader?: ListReader): Work | undefined {
     const row = this.#rows.get(name);
-    return row && workIn(row, this.#guards.heldFor(row, nowMs), this.#census);
+    if (row === undefined) return undefined;
+    const all = this.#all();
+    const traffic = reader === undefined ? trafficByRole(all) : trafficOf(
+      all,
+      reader.port === undefined ? undefined : offerAt(reader.port),
+    );
+    const own = defined(
+      traffic.find(({ member }) => member.name === name),
+      "each row is in the list",
+    );
+    return workIn(row, own, this.#guards.heldFor(row, nowMs), this.#census);
+  }
+
+  /** The names of the selected members that the floor of some list may keep. */
+  get stoppedNames(): string[] {
+    return this.#all().filter(({ stoppedMs }) => stoppedMs !== undefined)
+      .map(({ name }) => name);
+  }
+
+  /** The selected members as readers see them, in any status, and then the forgotten ones. */
+  #all(): ViewMember[] {
+    const { forgotten } = this.#census;
+    if (this.#forgotten.all !== forgotten) {
+      const selected = forgotten.filter((view) => this.#selects({ view }));
+      this.#forgotten = { all: forgotten, selected };
+    }
+    const known = this.#rows.values().map(({ shown, entry }) =>
+      shown ?? entry.view
+    );
+    return [...known, ...this.#forgotten.selected];
   }
 
   /** When `handleTimeout` has work, ms; `Infinity` if nothing is pending. */
@@ -126,7 +176,9 @@ export class StableList {
 
   /** Takes changes of the census, also of members that are not selected. */
   update(changes: readonly CensusChange[], nowMs: number): void {
-    let hasChanged = false;
+    // Members outside of the selection can end a hold, and can replace forgotten ones.
+    let hasChanged = this.#guards.isHeldWithoutEnd ||
+      this.#forgotten.all !== this.#census.forgotten;
     let isUrgent = false;
     for (const [name, entry, hasNewTags] of changes) {
       const row = this.#rows.get(name);
@@ -163,8 +215,7 @@ export class StableList {
   release(nowMs: number): void {
     const { held } = this.published;
     const isAnyOut = [...this.#rows.values()].some(({ isOut }) => isOut);
-    if (held === undefined && !isAnyOut) return;
-    if (this.#cold === undefined) {
+    if (this.#cold === undefined && (held !== undefined || isAnyOut)) {
       this.#releasedMs = nowMs;
       this.#guards.release(nowMs);
     }
@@ -219,19 +270,51 @@ export class StableList {
     const rows = [...this.#rows.values()];
     const held = this.#cold ?? this.#update(rows, nowMs);
     const last = this.published;
-    const isCold = this.#cold !== undefined;
-    const listed = isCold
-      ? []
-      : this.#listOf(rows.map(({ shown }) => shown as ViewMember));
-    const members = isSameList(listed, last.members) ? last.members : listed;
-    const isCurrent = !isCold &&
-      rows.every(({ entry, shown }) => entry.view === shown);
-    const current = isCurrent ? members : this.#listOf(rows.map(currentForm));
-    const isSame = held === last.held && members === last.members &&
-      isSameList(current, last.current);
+    const lists = this.#listsOf(rows);
+    // A list that is as before stays the same array, so that readers can compare quickly.
+    const reused = (name: keyof Lists) =>
+      isSameList(lists[name], last[name]) ? last[name] : lists[name];
+    const members = reused("members");
+    const next = {
+      members,
+      current: isSameList(lists.current, members) ? members : reused("current"),
+      lastServers: reused("lastServers"),
+      forgotten: reused("forgotten"),
+    };
+    const isSame = held === last.held &&
+      LIST_NAMES.every((name) => isSameList(next[name], last[name]));
     if (isSame) return;
     const index = `${this.#epoch}-${++this.#count}`;
-    this.published = { index, members, current, held };
+    this.published = { index, ...next, held };
+  }
+
+  #listsOf(rows: readonly Row[]): Lists {
+    const all = this.#all();
+    const traffic = trafficByRole(all);
+    const getsWork = (i: number) => traffic[i]?.state === "active";
+    const current = this.#listOf(
+      rows.map(({ entry }, i) => withWork(entry.view, getsWork(i))),
+    );
+    if (this.#cold !== undefined) {
+      return { members: [], current, lastServers: [], forgotten: [] };
+    }
+    const shown = all.map((member, i) => withWork(member, getsWork(i)));
+    const lastServers = this.#selector.hasStatus("alive")
+      ? trafficOf(shown, offerAt("")).filter(isKeptByFloor).map(({ member }) =>
+        member
+      )
+      : [];
+    const isLast = new Set(lastServers);
+    const forgotten = shown.slice(rows.length);
+    return {
+      members: this.#listOf([
+        ...shown.slice(0, rows.length),
+        ...forgotten.filter((member) => isLast.has(member)),
+      ]),
+      current,
+      lastServers: lastServers.sort(byName),
+      forgotten: forgotten.filter((member) => !isLast.has(member)),
+    };
   }
 
   /** Updates what readers see of each member. @returns why losses are held back, if any are */
@@ -250,7 +333,9 @@ export class StableList {
     const { entry: { view, loss, flaps }, shown, isOut } = row;
     if (loss !== undefined && shown && this.#guards.heldFor(row, nowMs)) {
       const before = isFailing(row) ? shown : loss.before.view;
-      row.shown = before.isHeld ? before : { ...before, isHeld: true };
+      row.shown = before.isHeld
+        ? before
+        : { ...before, isHeld: true, stoppedMs: view.stoppedMs };
       return;
     }
     if (isFailing(row)) row.lostMs = nowMs;
@@ -261,7 +346,7 @@ export class StableList {
   /** Members in the order of the list, without those of other statuses. */
   #listOf(members: readonly ViewMember[]): ViewMember[] {
     return members.filter(({ status }) => this.#selector.hasStatus(status))
-      .sort((a, b) => a.name < b.name ? -1 : 1);
+      .sort(byName);
   }
 }
 
@@ -272,14 +357,13 @@ function isSameList(
   return a.length === b.length && a.every((member, i) => member === b[i]);
 }
 
-/** By the members as they are. A list stays the same as long as its members do. */
+/** By the members without a note. A list stays the same as long as its members do. */
 const opposites = new WeakMap<ViewMember, ViewMember>();
 
-/** A member as it is, with a note if readers do the opposite of what it says. */
-function currentForm({ entry: { view }, shown = view }: Row): ViewMember {
-  const getsWork = takesWork(shown);
-  if (getsWork === takesWork(view)) return view;
-  const known = opposites.get(view) ?? { ...view, getsWork };
-  opposites.set(view, known);
+/** A member with a note if readers do the opposite of what it says. */
+function withWork(member: ViewMember, getsWork: boolean): ViewMember {
+  if (getsWork === takesWork(member)) return member;
+  const known = opposites.get(member) ?? { ...member, getsWork };
+  opposites.set(member, known);
   return known;
 }

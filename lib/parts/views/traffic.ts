@@ -26,7 +26,7 @@
  * Source: Envoy's panic threshold, here at zero healthy hosts.
  */
 
-import { healthOf, ROLE_TAG, type ViewMember } from "./member.ts";
+import { healthOf, roleOfMember, type ViewMember } from "./member.ts";
 
 export type Obstacle = "gone" | "drain" | "check" | "port" | "weight";
 
@@ -157,7 +157,7 @@ export function offerAt(port: string): (member: ViewMember) => Offer {
  * @returns an entry for each member, in the same order
  */
 export function trafficByRole(members: readonly ViewMember[]): Traffic[] {
-  const roles = Map.groupBy(members, ({ tags }) => tags.get(ROLE_TAG) ?? "");
+  const roles = Map.groupBy(members, roleOfMember);
   const byMember = new Map<ViewMember, Traffic>();
   const add = (traffic: Traffic) => byMember.set(traffic.member, traffic);
   if (roles.delete("")) trafficOf(members).forEach(add);

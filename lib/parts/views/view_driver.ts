@@ -33,7 +33,10 @@ import {
 } from "../../kit/selection.ts";
 import type { Held, LiveView, Published, ViewSource } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
+import { ServersMemory } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
+import { allOf } from "./stopped.ts";
+import { lastingTroubleOf } from "./work_text.ts";
 
 /**
  * Shortest time between two looks at the changed members, ms. In a large cluster a new list
@@ -59,13 +62,23 @@ const VIEWS_MAX = 64;
  * open new ones in a loop.
  */
 const OPENED_LINES = { perSecond: 1, burst: VIEWS_MAX };
+/**
+ * When the log warns of a view that is cold or keeps members without an end, ms: after more time
+ * than restarts take, and then again and again.
+ */
+const REMINDERS = { firstMs: 60_000, everyMs: 600_000 };
 
 export interface ViewDriverOptions {
   readonly rules: ViewSettings;
   /** When the agent started, on the monotonic clock. */
   readonly startedMs: number;
   readonly metrics: Metrics;
-  readonly engine: Pick<SerfView, "member" | "members" | "statusMs">;
+  readonly engine: Pick<
+    SerfView,
+    "isPruned" | "member" | "members" | "statusMs"
+  >;
+  /** The file that keeps the servers over a restart; absent if the agent has no snapshot. */
+  readonly serversPath?: string | undefined;
   /** Knows what has happened to them before the first view is opened. */
   readonly journal?: Pick<Journal, "recent">;
   log(level: LogLevel, text: string): void;
@@ -78,11 +91,14 @@ interface SharedView {
   readonly list: StableList;
   readonly readers: Set<Set<Listener>>;
   told: Published;
+  /** When the log warns of its trouble next; `Infinity` while it has none. */
+  remindMs: number;
 }
 
 export class ViewDriver implements ViewSource {
   readonly #options: ViewDriverOptions;
   readonly #engine: ViewEngine;
+  readonly #memory: ServersMemory | undefined;
   /** By the key of their selection, the last one opened at the end. */
   readonly #views = new Map<string, SharedView>();
   readonly #openedLines = new Budget(OPENED_LINES);
@@ -99,18 +115,41 @@ export class ViewDriver implements ViewSource {
    */
   readonly #changed = new Map<string, MemberChange | undefined>();
   #reading: Promise<void> | undefined;
+  /** Whether the engine has the members of the last run, which must come before the others. */
+  #isRestored = false;
   #isClosed = false;
 
   constructor(options: ViewDriverOptions) {
     this.#options = options;
     this.#changeAll();
-    this.#engine = new ViewEngine({ ...options, wallMs: this.#wallMs });
+    this.#engine = new ViewEngine({
+      ...options,
+      wallMs: this.#wallMs,
+      isPruned: (name) => options.engine.isPruned(name),
+    });
+    const { serversPath: path, log } = options;
+    this.#memory = path === undefined ? undefined : new ServersMemory({
+      path,
+      members: () =>
+        this.#engine.isCold ? undefined : allOf(this.#engine.census),
+      wallMs: this.#wallMs,
+      warn: (text) => log("WARN", `agent: ${text}`),
+    });
   }
 
-  close(): void {
+  async close(): Promise<void> {
     this.#isClosed = true;
     this.#wakeUp.set();
     this.#views.clear();
+    await this.#memory?.close();
+  }
+
+  /** An operator has removed a member, so no floor may keep it. The node need not know it. */
+  giveUp(name: string): void {
+    if (this.#isClosed || this.#lookedMs === -Infinity) return;
+    this.#look();
+    this.#engine.giveUp([name], monotonicMs());
+    this.#publish();
   }
 
   /** Call whenever members have changed. Notes their names and sets the timer. */
@@ -143,9 +182,16 @@ export class ViewDriver implements ViewSource {
       const nowMs = monotonicMs();
       const list = this.#engine.open(selector, newRunId(), nowMs);
       const told = list.published;
-      view = { label: labelOf(selection), list, readers: new Set(), told };
+      view = {
+        label: labelOf(selection),
+        list,
+        readers: new Set(),
+        told,
+        remindMs: Infinity,
+      };
       const isLogged = this.#openedLines.take(1, nowMs);
       this.#noteHold(view, undefined, isLogged);
+      this.#memory?.saveSoon();
     }
     const reader = this.#readerOf(view);
     this.#views.set(key, view);
@@ -156,6 +202,12 @@ export class ViewDriver implements ViewSource {
 
   /** Reads the members before the first view is opened: thousands take long. */
   async #readAll(): Promise<void> {
+    const { startedMs, rules } = this.#options;
+    // Later, the members of the last run have either returned or are gone.
+    if (this.#memory && monotonicMs() < startedMs + rules.viewHoldMs) {
+      this.#engine.restore(await this.#memory.read(startedMs));
+    }
+    this.#isRestored = true;
     let count = 0;
     for (const name of [...this.#changed.keys()]) {
       this.#changed.set(name, this.#changeOf(name));
@@ -182,10 +234,10 @@ export class ViewDriver implements ViewSource {
       release: () => {
         // Failures since the last look belong to what is released.
         this.#look();
-        view.list.release(monotonicMs());
+        this.#engine.release(view.list, monotonicMs());
         this.#publish();
       },
-      workOf: (name) => view.list.workOf(name, monotonicMs()),
+      workOf: (name, reader) => view.list.workOf(name, monotonicMs(), reader),
       close: () => view.readers.delete(own),
     };
   }
@@ -223,6 +275,7 @@ export class ViewDriver implements ViewSource {
   }
 
   #look(): void {
+    if (!this.#isRestored) return;
     this.#followClock();
     const nowMs = monotonicMs();
     if (this.#changed.size > 0) {
@@ -260,6 +313,7 @@ export class ViewDriver implements ViewSource {
       const { list: { published }, readers, told } = view;
       if (published === told) continue;
       changes.add();
+      this.#memory?.saveSoon();
       view.told = published;
       this.#noteHold(view, told.held, true);
       for (const call of [...readers].flatMap((each) => [...each])) {
@@ -272,6 +326,7 @@ export class ViewDriver implements ViewSource {
       }
     }
     const views = [...this.#views.values()];
+    for (const view of views) this.#remind(view);
     open.set(views.length);
     held.set(views.filter(({ list }) => list.published.held).length);
     this.#arm();
@@ -298,13 +353,30 @@ export class ViewDriver implements ViewSource {
     }
   }
 
+  /** Warns again and again while a view with readers waits for something that may never come. */
+  #remind(view: SharedView): void {
+    const nowMs = monotonicMs();
+    const text = view.readers.size > 0
+      ? lastingTroubleOf(view.told)
+      : undefined;
+    if (text === undefined) view.remindMs = Infinity;
+    else if (view.remindMs === Infinity) {
+      view.remindMs = nowMs + REMINDERS.firstMs;
+    } else if (nowMs >= view.remindMs) {
+      view.remindMs = nowMs + REMINDERS.everyMs;
+      this.#options.log("WARN", `agent: View of ${view.label} ${text}`);
+    }
+  }
+
   #arm(): void {
     if (this.#isClosed) return;
     const lookMs = this.#changed.size > 0
       ? Math.max(this.#lookedMs + LOOK_EVERY_MS, this.#changedMs + GATHER_MS)
       : Infinity;
     const dueMs = this.#engine.nextDeadlineMs() ?? Infinity;
-    this.#wakeUp.set(Math.min(lookMs, dueMs));
+    const remindMs = this.#views.values()
+      .reduce((ms, { remindMs }) => Math.min(ms, remindMs), Infinity);
+    this.#wakeUp.set(Math.min(lookMs, dueMs, remindMs));
   }
 }
 

@@ -1,14 +1,16 @@
 /**
  * Explains why a member gets work, or gets none, although it is reached.
  *
- * `row.ts` has the decision. Here it becomes a sentence, together with what the
+ * `traffic.ts` has the decision. Here it becomes a sentence, together with what the
  * member says of its checks. That is certain, unless the agent was started after the failure.
  */
 
 import { DRAIN_REASON_BYTES_MAX } from "../../kit/drain_tags.ts";
 import { shortText } from "../../kit/short_text.ts";
 import { oneLine } from "../../kit/visible.ts";
-import type { Work } from "./published.ts";
+import { quoteText } from "../../kit/quote.ts";
+import type { ViewMember } from "./member.ts";
+import type { Published, Work } from "./published.ts";
 
 /** Why a member gets no work, or does so in spite of something. */
 export type WorkCause =
@@ -63,6 +65,14 @@ export interface WorkReport {
 
 /** What is left of the output of a check, characters. */
 const OUTPUT_CHARS = 120;
+/** Most members that a sentence names. */
+const NAMES_MAX = 5;
+/** Why a member that is well gets no work. Operators mostly intend that, so it is no verdict. */
+const UNUSED: Partial<Record<NonNullable<Work["obstacle"]>, string>> = {
+  port: "it has no port in its tags, unlike the others",
+  weight: "it has the weight 0",
+  standby: "it is a backup, and others get the work",
+};
 const MAYBE_HELD = "agents that have seen it work may still hold their lists";
 
 /** @returns `undefined` if there is nothing to explain */
@@ -88,7 +98,7 @@ export function explainWork({ check, work }: {
   const flapping = flappingText(work);
   if (check?.isCritical) {
     const text = checkText(check);
-    if (work?.held !== undefined) {
+    if (work?.held !== undefined || work?.isLastServer) {
       return verdict("held", `${text}: ${heldText(work)}`);
     }
     const what = check.service ? ` for ${check.service}` : "";
@@ -108,15 +118,18 @@ export function explainWork({ check, work }: {
 
 /** Whether others give a member work, as the end of a sentence about its trouble. */
 export function workText(work: SeenWork): string {
+  const unused = unusedText(work);
+  if (unused !== undefined) return `it gets no work: ${unused}`;
   if (!work.getsWork) return "others give it no work";
-  return work.held === undefined
+  return work.held === undefined && !work.isLastServer
     ? "it gets work"
     : `it still gets work: ${heldText(work)}`;
 }
 
 export function workReport(work: SeenWork, cause: string): WorkReport {
-  const { getsWork, lists, held } = work;
-  const isSaid = cause === "held" || held === undefined;
+  const { getsWork, lists, held, isLastServer } = work;
+  const isSaid = cause === "held" ||
+    held === undefined && !isLastServer && unusedText(work) === undefined;
   const listText = lists.length === 1
     ? `plug-in ${lists[0]} has it in its list`
     : `plug-ins ${lists.join(", ")} have it in their lists`;
@@ -131,7 +144,45 @@ export function workReport(work: SeenWork, cause: string): WorkReport {
   };
 }
 
+/** Says that the floor keeps these members, and how an operator ends that. */
+export function lastServersText(members: readonly ViewMember[]): string {
+  const names = members.slice(0, NAMES_MAX).map(({ name }) => quoteText(name));
+  const more = members.length - names.length;
+  return `keeps ${names.join(", ")}${
+    more > 0 ? ` and ${more} more` : ""
+  }, which stopped ` +
+    "last, because no other server works. For a member that is gone for good, run " +
+    "`serf force-leave -prune NAME` at this agent";
+}
+
+/**
+ * What a view waits for that no timer ends, as the rest of a sentence about the view.
+ *
+ * @returns `undefined` if it follows the members, or will by itself
+ */
+export function lastingTroubleOf(
+  { held, members, forgotten, lastServers }: Published,
+): string | undefined {
+  if (held?.by === "cold") {
+    return `still shows no members, and its readers keep what they have: ${held.text}. ` +
+      "`serf doctor` looks for the cause";
+  }
+  if (held !== undefined && held.untilMs === undefined) {
+    return `holds failures back until members return: ${held.text}`;
+  }
+  const kept = new Set([
+    ...lastServers,
+    ...[...members, ...forgotten].filter(({ getsWork }) => getsWork === true),
+  ]);
+  return kept.size === 0 ? undefined : lastServersText([...kept]);
+}
+
+function unusedText({ obstacle }: SeenWork): string | undefined {
+  return obstacle && UNUSED[obstacle];
+}
+
 function heldText({ held, until }: SeenWork): string {
+  if (held === undefined) return "no other server of its list works";
   const end = until === undefined ? "" : ` until ${until}`;
   return `${held}, so the list is held${end}`;
 }

@@ -207,7 +207,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   held: {
     says: (who, { detail }) => `${who} still gets work, although ${detail}`,
     advice:
-      "Repair the service, or what all of them need, such as a database. When the hold ends, they get no work.",
+      "Repair the service, or what all of them need, such as a database. Until then, `serf drain NODE` takes one out.",
   },
   balancerDown: {
     says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,

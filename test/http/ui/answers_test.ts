@@ -21,6 +21,6 @@ Deno.test("the dashboard says if a member gets work against its status", () => {
   assert.equal(failed(true), "failed: still gets work");
   const well = shown("web1");
   assert.equal(well(), "alive: ");
-  assert.equal(well(false), "alive: gets no work yet");
+  assert.equal(well(false), "alive: gets no work");
   assert.equal(shown("web1", { drain: "yes" })(), "draining: ");
 });

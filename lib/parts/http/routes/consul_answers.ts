@@ -2,8 +2,8 @@
 
 import * as requests from "../../why/requests.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
-import { takesWork, type ViewMember } from "../../views/member.ts";
-import type { LiveView } from "../../views/published.ts";
+import type { ViewMember } from "../../views/member.ts";
+import { type LiveView, withForgotten } from "../../views/published.ts";
 import { Derived } from "../derived.ts";
 import type { AnyCall, HttpTarget, LastingCall } from "../endpoint.ts";
 import { MemberLists } from "../member_lists.ts";
@@ -23,6 +23,7 @@ import {
   catalogServiceOf,
   checksOf,
   healthOf,
+  isPassing,
   nodeOf,
   nodeWithServicesOf,
   serviceChecksOf,
@@ -97,7 +98,7 @@ export class ConsulAnswers {
       : Math.min(readDuration(wait, "wait"), WAIT_MAX_MS);
     const view = await this.#view;
     const read = () => {
-      this.#catalog.update(view.published.members);
+      this.#catalog.update(withForgotten(view.published));
       return this.#read(path, call);
     };
     const { index, members = 0 } = read();
@@ -262,7 +263,7 @@ function isWanted(
       const [, key = "", value = ""] = /^([^:]*):?(.*)$/s.exec(pair) ?? [];
       return member.tags.get(key) === value;
     }) &&
-    (!isHealthy || takesWork(member));
+    (!isHealthy || isPassing(member));
 }
 
 /** Members at an unknown distance come last. */

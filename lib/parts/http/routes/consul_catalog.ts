@@ -9,6 +9,11 @@
  *     leaving, draining in maintenance: critical, but not failed
  *     left              not in the catalog
  *
+ * Consul's clients know neither backups nor a floor, and most ignore weights. They send requests
+ * to each instance whose checks pass. So the decision of `lib/parts/views/traffic.ts` becomes
+ * health: a live member that gets no traffic has a critical check, and the last servers of a
+ * service pass all checks in the lists of that service. The lists of nodes show them as they are.
+ *
  * Each service has an index of its own, so a blocking query returns only when the service has
  * changed that it asks for. The index of the list of services changes with each registration,
  * but not with the health of a member. Indexes begin at the wall clock in milliseconds, so they
@@ -17,17 +22,33 @@
  * Source: Consul's HTTP API, "Catalog", "Health" and "Blocking Queries".
  */
 
-import { isCheckTag, ROLE_TAG, type ViewMember } from "../../views/member.ts";
+import {
+  asWorking,
+  isCheckTag,
+  ROLE_TAG,
+  roleOfMember,
+  type ViewMember,
+} from "../../views/member.ts";
+import {
+  isKeptByFloor,
+  type Traffic,
+  trafficByRole,
+} from "../../views/traffic.ts";
+
+export interface CatalogMember extends ViewMember {
+  /** Why it gets no traffic, if neither its status nor its checks say so. */
+  readonly unused?: string;
+}
 
 /** A part of the catalog, and when it has changed last. */
 export interface Indexed {
   readonly index: number;
-  readonly members: readonly ViewMember[];
+  readonly members: readonly CatalogMember[];
 }
 
 interface Entry {
   /** The same value as long as nothing changes that answers show. */
-  readonly member: ViewMember;
+  readonly member: CatalogMember;
   /** Its first form with the present registration, which is all but its health. */
   readonly registered: ViewMember;
   /** The index of this change. */
@@ -37,9 +58,13 @@ interface Entry {
 export class ConsulCatalog {
   /** The first index, which no earlier run of the agent has used. */
   readonly startIndex: number;
-  /** The last list of the view, and what is in the catalog of it, by name. */
+  /** The last list of the view. */
   #published: readonly ViewMember[] = [];
+  /** The index of the last change. */
+  #index: number;
+  /** The members as nodes and as instances of their services, by name. */
   #entries: ReadonlyMap<string, Entry> = new Map();
+  #instances: ReadonlyMap<string, Entry> = new Map();
   /** All nodes, sorted by name. */
   nodes: Indexed;
   #services: ReadonlyMap<string, Indexed> = new Map();
@@ -50,7 +75,7 @@ export class ConsulCatalog {
 
   /** @param startMs wall clock */
   constructor(startMs: number) {
-    this.startIndex = this.#removalIndex = startMs;
+    this.startIndex = this.#index = this.#removalIndex = startMs;
     this.nodes = this.#registered = { index: startMs, members: [] };
   }
 
@@ -58,19 +83,29 @@ export class ConsulCatalog {
   update(published: readonly ViewMember[]): void {
     if (published === this.#published) return;
     this.#published = published;
-    const index = this.nodes.index + 1;
-    const entries = published
-      .filter(({ status }) => status !== "left" && status !== "none")
+    const index = this.#index + 1;
+    const traffic = trafficByRole(published);
+    const entries = traffic.map(asNode).filter(isInCatalog)
       .map((each) => entryOf(each, this.#entries.get(each.name), index));
+    const instances = traffic.filter(({ member }) =>
+      roleOfMember(member) !== ""
+    )
+      .map((each) =>
+        each.state === "active" && isKeptByFloor(each)
+          ? asWorking(each.member)
+          : asNode(each)
+      ).filter(isInCatalog)
+      .map((each) => entryOf(each, this.#instances.get(each.name), index));
     const nodes = updated(this.nodes, entries.map(memberOf), index);
-    if (nodes === this.nodes) return;
+    const isSame = nodes === this.nodes &&
+      instances.length === this.#instances.size &&
+      instances.every((each) => each.index < index);
+    if (isSame) return;
+    this.#index = index;
     this.nodes = nodes;
-    this.#entries = new Map(entries.map((each) => [each.member.name, each]));
-    const byRole = Map.groupBy(
-      entries,
-      ({ member }) => member.tags.get(ROLE_TAG) ?? "",
-    );
-    byRole.delete("");
+    this.#entries = byNames(entries);
+    this.#instances = byNames(instances);
+    const byRole = Map.groupBy(instances, ({ member }) => roleOfMember(member));
     const roles = [...byRole].sort(([a], [b]) => a < b ? -1 : 1);
     if ([...this.#services.keys()].some((name) => !byRole.has(name))) {
       this.#removalIndex = index;
@@ -94,7 +129,8 @@ export class ConsulCatalog {
 
   /** When a member has changed last. */
   indexOf({ name }: ViewMember): number {
-    return this.#entries.get(name)?.index ?? this.nodes.index;
+    const entry = this.#instances.get(name) ?? this.#entries.get(name);
+    return entry?.index ?? this.#index;
   }
 
   /** When a member of a service has come, gone or changed last, apart from its health. */
@@ -122,6 +158,27 @@ export class ConsulCatalog {
   }
 }
 
+function asNode({ member, state, obstacle }: Traffic): CatalogMember {
+  const unused = roleOfMember(member) === ""
+    ? undefined
+    : obstacle === "port"
+    ? "The member has no tag port"
+    : obstacle === "weight"
+    ? "The member has the weight 0"
+    : state === "standby"
+    ? "The member is a backup, and others get the traffic"
+    : undefined;
+  return unused === undefined ? member : { ...member, unused };
+}
+
+function isInCatalog({ status }: ViewMember): boolean {
+  return status !== "left" && status !== "none";
+}
+
+function byNames(entries: readonly Entry[]): ReadonlyMap<string, Entry> {
+  return new Map(entries.map((each) => [each.member.name, each]));
+}
+
 function memberOf({ member }: Entry): ViewMember {
   return member;
 }
@@ -138,7 +195,7 @@ function updated(
 }
 
 function entryOf(
-  member: ViewMember,
+  member: CatalogMember,
   known: Entry | undefined,
   index: number,
 ): Entry {
@@ -157,8 +214,10 @@ function registrationOf(member: ViewMember): string {
   return JSON.stringify([name, ip, port, service.address, ...tagsOf(member)]);
 }
 
-function healthKeyOf({ status, service, flapping }: ViewMember): string {
-  return JSON.stringify([status, flapping, ...service.checks]);
+function healthKeyOf(
+  { status, service, flapping, unused }: CatalogMember,
+): string {
+  return JSON.stringify([status, flapping, unused, ...service.checks]);
 }
 
 /** The tags that belong to the registration. Those of checks do not. */

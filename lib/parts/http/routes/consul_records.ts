@@ -6,10 +6,10 @@
 
 import type { FailedCheck } from "../../views/failed_check.ts";
 import { uuidOfName } from "../../../net/name_uuid.ts";
-import { ROLE_TAG, type ViewMember } from "../../views/member.ts";
+import { roleOfMember, type ViewMember } from "../../views/member.ts";
 import type { ExplainedMember } from "./consul_outputs.ts";
 import { DATACENTER } from "./consul.ts";
-import { consulTags, tagsOf } from "./consul_catalog.ts";
+import { type CatalogMember, consulTags, tagsOf } from "./consul_catalog.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
@@ -31,7 +31,7 @@ export function nodeOf(member: ViewMember, index: number): Json {
 /** A service of a node as `/v1/health/service` has it. */
 function serviceOf(member: ViewMember, index: number): Json {
   const { service } = member;
-  const name = roleOf(member);
+  const name = roleOfMember(member);
   // Consul's clients accept only whole numbers.
   const weight = Math.ceil(service.weight);
   return {
@@ -46,10 +46,6 @@ function serviceOf(member: ViewMember, index: number): Json {
     CreateIndex: index,
     ModifyIndex: index,
   };
-}
-
-function roleOf({ tags }: ViewMember): string {
-  return tags.get(ROLE_TAG) ?? "";
 }
 
 /** A service of a node as `/v1/catalog/service` has it. */
@@ -76,7 +72,7 @@ export function nodeWithServicesOf(
   index: number,
 ): Json | null {
   if (member === undefined) return null;
-  const role = roleOf(member);
+  const role = roleOfMember(member);
   return {
     Node: nodeOf(member, index),
     Services: role === "" ? {} : { [role]: serviceOf(member, index) },
@@ -88,8 +84,37 @@ export function healthOf(member: ViewMember, index: number): Json {
   return {
     Node: nodeOf(member, index),
     Service: serviceOf(member, index),
-    Checks: [...nodeChecksOf(member), ...ownChecksOf(member, "")],
+    Checks: instanceChecksOf(member),
   };
+}
+
+/** Whether `?passing` lists a member. Unlike in Consul, a warning does not keep it out. */
+export function isPassing(member: ViewMember): boolean {
+  return instanceChecksOf(member).every(({ Status }) => Status !== "critical");
+}
+
+function instanceChecksOf(member: ViewMember): readonly Check[] {
+  return [
+    ...nodeChecksOf(member),
+    ...ownChecksOf(member, ""),
+    ...unusedChecksOf(member),
+  ];
+}
+
+/** The check that keeps clients from a member that works, but should get no traffic. */
+function unusedChecksOf(member: CatalogMember): readonly Check[] {
+  const role = roleOfMember(member);
+  return member.unused === undefined ? [] : [{
+    Node: member.name,
+    CheckID: `_service_maintenance:${role}`,
+    Name: "Service Maintenance Mode",
+    Status: "critical",
+    Notes: "",
+    Output: member.unused,
+    ServiceID: role,
+    ServiceName: role,
+    ServiceTags: consulTags(member),
+  }];
 }
 
 interface Check extends Json {
@@ -139,7 +164,7 @@ function ownChecksOf(
   name: string,
 ): readonly Check[] {
   const health = member.service.checks.get(name);
-  const service = name === "" ? roleOf(member) : name;
+  const service = name === "" ? roleOfMember(member) : name;
   return (health?.checks ?? []).map((check) => ({
     Node: member.name,
     CheckID: check,
@@ -171,20 +196,24 @@ function outputOf(check: FailedCheck | undefined): string {
  * is reachable: Fabio passes over services without a check.
  */
 export function serviceChecksOf(member: ViewMember): readonly Check[] {
-  const role = roleOf(member);
+  const role = roleOfMember(member);
   if (role === "") return [];
   const hasFailed = member.status === "failed";
-  return [{
-    Node: member.name,
-    CheckID: `service:${role}`,
-    Name: `Service '${role}' check`,
-    Status: hasFailed ? "critical" : "passing",
-    Notes: "",
-    Output: hasFailed ? "The member has failed" : "The member is reachable",
-    ServiceID: role,
-    ServiceName: role,
-    ServiceTags: consulTags(member),
-  }, ...ownChecksOf(member, "")];
+  return [
+    {
+      Node: member.name,
+      CheckID: `service:${role}`,
+      Name: `Service '${role}' check`,
+      Status: hasFailed ? "critical" : "passing",
+      Notes: "",
+      Output: hasFailed ? "The member has failed" : "The member is reachable",
+      ServiceID: role,
+      ServiceName: role,
+      ServiceTags: consulTags(member),
+    },
+    ...ownChecksOf(member, ""),
+    ...unusedChecksOf(member),
+  ];
 }
 
 /** All checks, as `/v1/health/state` has them. */
@@ -193,7 +222,7 @@ export function checksOf(member: ViewMember): readonly Check[] {
   return [
     ...nodeChecksOf(member),
     ...serviceChecksOf(member),
-    ...names.filter((name) => name !== "" || roleOf(member) === "")
+    ...names.filter((name) => name !== "" || roleOfMember(member) === "")
       .flatMap((name) => ownChecksOf(member, name)),
   ];
 }

@@ -21,7 +21,7 @@ export function memberOf(
     : service.health ?? status;
   // Programs follow lists that may be held.
   const isWell = kind === "alive" || kind === "warning";
-  const difference = getsWork ? "still gets work" : "gets no work yet";
+  const difference = getsWork ? "still gets work" : "gets no work";
   const work = getsWork === isWell ? "" : difference;
   const sinceMs = Date.parse(since);
   return { name, addr, port, status, kind, work, tags, sinceMs };

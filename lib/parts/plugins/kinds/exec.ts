@@ -20,6 +20,7 @@ import { utf8Bytes } from "../../../kit/bytes.ts";
 import { formatDuration } from "../../../kit/duration.ts";
 import { memberJson } from "../../views/member_json.ts";
 import type { ViewMember } from "../../views/member.ts";
+import { offerAt, trafficOf } from "../../views/traffic.ts";
 import { endProgram, runCommand, startProgram } from "../command.ts";
 import { command, duration, flag } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
@@ -86,7 +87,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 
 /** What the program gets, and what previews show. */
 function lineOf(members: readonly ViewMember[]): string {
-  const list = members.map(memberJson);
+  const list = trafficOf(members, offerAt("")).map(({ member, state }) => ({
+    ...memberJson(member),
+    gets_work: state === "active",
+  }));
   return `${JSON.stringify({ v: 1, members: list })}\n`;
 }
 

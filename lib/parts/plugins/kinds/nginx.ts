@@ -168,15 +168,14 @@ class Nginx implements Plugin {
   }
 
   #lineOf(
-    { name, address, port, state, member }: Server,
+    { name, address, port, state, isStandby, member }: Server,
     weight: number,
   ): string {
     const { server_args: args } = this.#options;
     const { isBackup } = member.service;
-    // nginx has no word for a server that only finishes what it has. And a single member
-    // with the tag `backup` would keep all others out if there can be none.
-    const isDown = state !== "ready" || weight === 0 ||
-      isBackup && !this.#hasBackups;
+    // nginx has no word for a server that only finishes what it has. And it refuses the word
+    // `backup` with some methods of balancing.
+    const isDown = state !== "ready" || isStandby && !this.#hasBackups;
     const words = [
       "server",
       formatEndpoint(address, port),

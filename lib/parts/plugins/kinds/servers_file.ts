@@ -53,8 +53,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   options: OPTIONS,
   instructions: ({ file }) =>
     `Let your application read ${file}. The file is replaced as a whole, so it\n` +
-    "is complete at any moment. It lists the members that are alive, do not\n" +
-    "drain, pass their checks and have a port: `serf tags -set port=8080`.",
+    "is complete at any moment. It lists the members that should get requests\n" +
+    "now, and have a port: `serf tags -set port=8080`.",
 
   open({ file, format, port, reload, pid_file: pidFile, signal }) {
     const write = Object.hasOwn(FORMATS, format) ? FORMATS[format] : undefined;
@@ -69,7 +69,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       file,
       render: (members) =>
         write(
-          serversOf(members, port).filter(({ state }) => state === "ready"),
+          serversOf(members, port).filter(({ state, isStandby }) =>
+            state === "ready" && !isStandby
+          ),
         ),
       async apply() {
         if (reload !== undefined) await runCommand(reload);

@@ -18,7 +18,7 @@ import { Liquid, type LiquidError, type Template } from "liquidjs";
 import { savedText, TextMistake } from "../../../kit/saved_text.ts";
 import { placeOf } from "../../../net/disk/place.ts";
 import { fileErrorText } from "../../../net/system_error.ts";
-import type { ViewMember } from "../../views/member.ts";
+import { type ViewMember, viewMemberOf } from "../../views/member.ts";
 import { memberJson } from "../../views/member_json.ts";
 import { ANY_CONTENT } from "../as_root.ts";
 import {
@@ -32,7 +32,7 @@ import {
 import { type EscapeFormat, ESCAPES } from "../escape.ts";
 import { duration, path, text } from "../../../kit/options.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";
-import { PORT, serversOf, viewMemberOf } from "../servers.ts";
+import { PORT, serversOf } from "../servers.ts";
 import { checkNames } from "../template_names.ts";
 
 /** Longest template, characters. */

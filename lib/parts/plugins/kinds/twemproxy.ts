@@ -29,7 +29,13 @@ import {
   text,
 } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
-import { PORT, proxyServers, type ServerState, stateOf } from "../servers.ts";
+import {
+  listedMembers,
+  PORT,
+  proxyServers,
+  serversOf,
+  type ServerState,
+} from "../servers.ts";
 import {
   type Block,
   checkBeside,
@@ -219,8 +225,12 @@ function ownersOfSlots(
   members: readonly ViewMember[],
   port: string,
 ): ViewMember[] {
-  const trouble = (member: ViewMember) => STATES.indexOf(stateOf(member, port));
-  const here = members.filter(({ status }) => status !== "left");
+  const states = new Map(
+    serversOf(members, port).map(({ member, state }) => [member, state]),
+  );
+  const trouble = (member: ViewMember) =>
+    STATES.indexOf(states.get(member) ?? "down");
+  const here = listedMembers(members, port);
   return [...Map.groupBy(here, slotOf).values()].map((rivals) =>
     rivals.reduce((best, next) => trouble(next) < trouble(best) ? next : best)
   );

@@ -32,7 +32,8 @@ import {
 } from "../../../kit/options.ts";
 import { wallMs } from "../../../net/clock.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
-import { takesWork, type ViewMember } from "../../views/member.ts";
+import type { ViewMember } from "../../views/member.ts";
+import { offerAt, trafficOf } from "../../views/traffic.ts";
 import {
   type CommandEnd,
   isSoInTime,
@@ -332,9 +333,15 @@ export function recordsOf(
   readonly shared: { readonly count: number; readonly room: number };
 } {
   const hosts = hostsOf(members, zone, [sharedName]);
+  const ports = new Map(
+    trafficOf(members, offerAt("")).filter(({ state }) => state !== "out")
+      .map(({ member, port }) => [member, port]),
+  );
   const sharing = sharedName === ""
     ? []
-    : hosts.filter(({ member }) => takesWork(member));
+    : hosts.filter(({ member, getsTraffic }) =>
+      getsTraffic || ports.get(member) !== undefined
+    );
   let bytes = 0;
   const excess = sharing.findIndex((host) => {
     bytes += SRV_BYTES + `${host.name}.${zone}`.length;
@@ -346,9 +353,12 @@ export function recordsOf(
     `${address.includes(":") ? "AAAA" : "A"} ${address}`;
   const records = [
     ...hosts.map((host) => `${host.name} ${addressOf(host)}`),
-    ...shared.map((host) => `${sharedName} ${addressOf(host)}`),
-    ...shared.flatMap(({ name, member: { service } }) => {
-      const { port, weight, isBackup } = service;
+    ...shared.filter(({ getsTraffic }) => getsTraffic).map((host) =>
+      `${sharedName} ${addressOf(host)}`
+    ),
+    ...shared.flatMap(({ name, member }) => {
+      const { weight, isBackup } = member.service;
+      const port = ports.get(member);
       if (port === undefined) return [];
       const priority = isBackup ? 1 : 0;
       return [`_${sharedName}._tcp SRV ${priority} ${weight} ${port} ${name}`];

@@ -1,0 +1,99 @@
+/** The file in which an agent remembers the servers of its lists. */
+
+import assert from "node:assert/strict";
+import { type ViewMember, viewMember } from "../../lib/parts/views/member.ts";
+import { ServersMemory } from "../../lib/parts/views/servers_memory.ts";
+import { FORGOTTEN_MAX } from "../../lib/parts/views/stopped.ts";
+import { member } from "../tools/fake_agent.ts";
+import { tempFolder } from "../tools/folder.ts";
+
+const HOUR_MS = 3_600_000;
+
+function server(
+  name: string,
+  tags: Record<string, string>,
+  ip = "10.0.0.1",
+): ViewMember {
+  return viewMember(member(name, { ip, tags }), 0);
+}
+
+function memoryAt(path: string, members: readonly ViewMember[] = []) {
+  const warnings: string[] = [];
+  const epochMs = Date.now();
+  const memory = new ServersMemory({
+    path,
+    members: () => members,
+    wallMs: (nowMs) => epochMs + nowMs,
+    warn: (text) => warnings.push(text),
+  });
+  const save = () => {
+    memory.saveSoon();
+    return memory.close();
+  };
+  return { memory, warnings, save };
+}
+
+Deno.test("the next run gets the members that have worked, and when they stopped", async () => {
+  using folder = tempFolder({});
+  const path = `${folder.path}/servers`;
+  const odd = server('a\u2028"', {
+    role: "web",
+    port: "80",
+    ["__proto__"]: "\n",
+  }, "fd00::1");
+  await memoryAt(path, [
+    odd,
+    {
+      ...server("old", { role: "web" }),
+      status: "failed",
+      stoppedMs: -HOUR_MS,
+    },
+    server("never well", { check: "critical:web" }),
+  ]).save();
+  const [first, second, ...others] = await memoryAt(path).memory.read(5);
+  assert.deepEqual(
+    [
+      first?.name,
+      first?.ip,
+      first?.tags,
+      first?.service,
+      first?.status,
+      first?.stoppedMs,
+    ],
+    [odd.name, odd.ip, odd.tags, odd.service, "left", 5],
+  );
+  assert.equal(second?.name, "old");
+  assert.ok((second?.stoppedMs ?? 0) <= 5 - HOUR_MS);
+  assert.deepEqual(others, []);
+});
+
+Deno.test("a large role does not crowd out a small one", async () => {
+  using folder = tempFolder({});
+  const path = `${folder.path}/servers`;
+  const many = Array.from(
+    { length: 10_000 },
+    (_, i) => server(`w${i}`, { role: "web" }),
+  );
+  await memoryAt(path, [...many, server("db", { role: "db" })]).save();
+  const read = await memoryAt(path).memory.read(0);
+  assert.equal(read.length, FORGOTTEN_MAX);
+  assert.ok(read.some(({ name }) => name === "db"));
+});
+
+Deno.test("a file that cannot be read is set aside, and one that cannot be written is logged", async () => {
+  const texts = [
+    '{"members": [',
+    '{"members": [{"name": "a", "addr": "x", "port": 1, "tags": []}], "saved": 1}',
+    '{"members": [], "saved": 1, "format": 9, "serf": "9.1.0"}',
+  ];
+  for (const servers of texts) {
+    using folder = tempFolder({ servers });
+    const { memory, warnings } = memoryAt(`${folder.path}/servers`);
+    assert.deepEqual(await memory.read(0), []);
+    assert.match(warnings.join(), /It was renamed to .*servers\.aside-/);
+  }
+  using folder = tempFolder({});
+  const { save, warnings } = memoryAt(`${folder.path}/missing/servers`);
+  await save();
+  assert.match(warnings.join(), /^Cannot remember the servers .* no such file/);
+});
