@@ -2,11 +2,14 @@
  * Installs the programs that tests need, before a full run.
  *
  * It uses apt-get if that exists and we are root or have sudo without a
- * password. Otherwise, or if it fails, the tests that need a missing program
+ * password. Programs that Debian lacks come from conda-forge into the user's
+ * cache, if micromamba exists. Otherwise, or if it fails, the tests that need a missing program
  * are skipped.
  */
 
 import {
+  CONDA_FOLDER,
+  debianOf,
   describe,
   missingPrograms,
   packagesOf,
@@ -30,16 +33,25 @@ export async function installMissing(isWanted: boolean): Promise<void> {
   const missing = missingPrograms();
   if (missing.length === 0) return;
   say("Some tests need programs that are not here:", missing);
-  const asRoot = isWanted ? await wayToRoot() : undefined;
-  if (asRoot === undefined) {
-    console.log(
-      isWanted
-        ? "They cannot be installed here: that takes apt-get, and root or sudo."
-        : "They are not installed, because of --no-install.",
-    );
+  if (!isWanted) {
+    console.log("They are not installed, because of --no-install.");
     return;
   }
-  const packages = packagesOf(missing);
+  await installFromDebian(packagesOf(missing));
+  await installFromConda(
+    missing.filter((name) => debianOf(name) === undefined),
+  );
+  const left = missingPrograms();
+  if (left.length > 0) say("These could not be installed:", left);
+}
+
+async function installFromDebian(packages: readonly string[]): Promise<void> {
+  if (packages.length === 0) return;
+  const asRoot = await wayToRoot();
+  if (asRoot === undefined) {
+    console.log("Debian's packages take apt-get, and root or sudo.");
+    return;
+  }
   console.log(`Installing ${packages.join(" ")}`);
   const isUpdated = await succeeds([...asRoot, ...APT_GET, "update"]);
   const install = (names: readonly string[]) =>
@@ -52,8 +64,16 @@ export async function installMissing(isWanted: boolean): Promise<void> {
   if (!await install(packages) && isUpdated) {
     for (const name of packages) await install([name]);
   }
-  const left = missingPrograms();
-  if (left.length > 0) say("These could not be installed:", left);
+}
+
+async function installFromConda(names: readonly string[]): Promise<void> {
+  if (names.length === 0) return;
+  if (!await succeeds(["micromamba", "--version"], "null")) return;
+  console.log(`Installing ${names.join(" ")} into ${CONDA_FOLDER}`);
+  await succeeds([
+    ...["micromamba", "create", "--quiet", "--yes", `--prefix=${CONDA_FOLDER}`],
+    ...["--override-channels", "--channel=conda-forge", ...names],
+  ]);
 }
 
 function say(title: string, programs: readonly ProgramName[]): void {

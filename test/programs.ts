@@ -8,11 +8,12 @@
  * env, mkfifo, mount) are not listed.
  */
 
+import { homedir } from "node:os";
 import { delimiter, join } from "node:path";
 
 interface Program {
-  /** Its package in Debian. */
-  readonly debian: string;
+  /** Its package in Debian; absent if only conda-forge has it, under the name of the program. */
+  readonly debian?: string;
   /** What the tests use it for; shown after its name. */
   readonly use: string;
   /**
@@ -86,6 +87,10 @@ const PROGRAMS = {
   nsd: {
     debian: "nsd",
     use: "a secondary name server",
+    isInstalled: true,
+  },
+  traefik: {
+    use: "a load balancer that follows Consul's paths",
     isInstalled: true,
   },
   dig: {
@@ -263,6 +268,18 @@ export const SKIPPED_FILE = "SERF_TESTS_SKIPPED";
 /** Where Debian has programs that are not on the PATH of every user. */
 const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
 
+/** Where a full run installs the programs from conda-forge. */
+export const CONDA_FOLDER: string = join(
+  Deno.env.get("XDG_CACHE_HOME") || join(homedir(), ".cache"),
+  "serf-tests",
+  "conda",
+);
+
+/** The file of a program; its name if there is none. */
+export function pathOf(program: ProgramName): string {
+  return pathsOf(program, foldersOnPath()).find(isFile) ?? program;
+}
+
 /** Whether tests can run a program. */
 export function has(program: ProgramName): boolean {
   // The tests take HashiCorp's serf from here, if it is set.
@@ -282,11 +299,20 @@ export function missingPrograms(): ProgramName[] {
 
 /** The packages of Debian that have these programs. */
 export function packagesOf(programs: readonly ProgramName[]): string[] {
-  return [...new Set(programs.map((name) => PROGRAMS[name].debian))];
+  return [...new Set(programs.flatMap((name) => debianOf(name) ?? []))];
+}
+
+/** `undefined` for a program from conda-forge. */
+export function debianOf(name: ProgramName): string | undefined {
+  const program: Program = PROGRAMS[name];
+  return program.debian;
 }
 
 function foldersOnPath(): string[] {
-  return (Deno.env.get("PATH") ?? "").split(delimiter);
+  return [
+    ...(Deno.env.get("PATH") ?? "").split(delimiter),
+    join(CONDA_FOLDER, "bin"),
+  ];
 }
 
 function pathsOf(program: string, folders: readonly string[]): string[] {
@@ -364,8 +390,11 @@ export function listOfSkipped(notes: string): string[] {
 /** A line about a program: its name, package and use. */
 export function describe(what: string): string {
   if (!isProgramName(what)) return what;
-  const { debian, use } = PROGRAMS[what];
-  return `${what} (Debian package ${debian}), for ${use}`;
+  const debian = debianOf(what);
+  const source = debian === undefined
+    ? "conda-forge, by micromamba"
+    : `Debian package ${debian}`;
+  return `${what} (${source}), for ${PROGRAMS[what].use}`;
 }
 
 function isProgramName(what: string): what is ProgramName {
