@@ -439,8 +439,8 @@ const VIEWS: readonly Mistake[] = [
   {
     effect: "members that failed stay in a list for twice the promised time",
     file: "lib/parts/views/guard.ts",
-    right: "(this.#hold?.sinceMs ?? Infinity) + viewHoldMs",
-    wrong: "(this.#hold?.sinceMs ?? Infinity) + 2 * viewHoldMs",
+    right: "this.#hold.sinceMs + this.#census.rules.viewHoldMs",
+    wrong: "this.#hold.sinceMs + 2 * this.#census.rules.viewHoldMs",
     tests: ["test/sim/stories/views_test.ts"],
   },
 ];

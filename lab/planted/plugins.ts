@@ -54,8 +54,8 @@ export const PLUGINS_MISTAKES: readonly Mistake[] = [
   {
     effect: "nginx sends requests to members that drain",
     file: "lib/parts/plugins/kinds/nginx.ts",
-    right: 'const isDown = state !== "ready" || weight === 0 ||',
-    wrong: "const isDown = weight === 0 ||",
+    right: 'const isDown = state !== "ready" || isStandby',
+    wrong: "const isDown = isStandby",
     tests: ["test/plugins/nginx_test.ts"],
   },
   {
