@@ -99,6 +99,7 @@ export async function measureTraffic(
   site: Site,
   serf: readonly string[],
 ): Promise<string> {
+  await delay(REST_MS);
   const loads = [PORTS.recipe, PORTS.withoutSerf].map((port) =>
     sendRequests(port, REQUESTS_PER_SECOND, site.nowMs)
   );
