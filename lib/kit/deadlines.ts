@@ -1,130 +1,172 @@
 /**
- * The table of everything that must happen at a later time.
+ * The timers of an engine: everything that must happen at a later time.
  *
- * A row is an absolute instant and a value. Rows can be moved (to accelerate a
- * suspicion) or deleted (to cancel) at any time, and moving a row that is gone brings
- * it back. So whoever has a task for many times keeps one row, and need not know whether
- * it waits. The earliest row is always known, so a driver needs exactly one timer. Rows
- * with the same instant come out in the order in which they were set, which keeps runs
- * deterministic.
+ *     idle ──set──▶ set ──it fires, or `clear`──▶ idle
+ *       └─────────────┴──`close`──▶ closed, for good
  *
- * This is a binary heap in which every row knows its index, so that each operation
- * costs O(log n).
+ * A timer ends with its owner. The owner calls `clear` for "not now", and `close` when it ends
+ * itself. A closed timer ignores `set`, so a callback that outlives the owner cannot revive it.
+ *
+ * The earliest timer is always known, so a driver needs only one real timer. Timers with the
+ * same instant fire in the order in which they were set, which keeps runs deterministic.
+ *
+ * The table is a binary heap in which every entry knows its index, so each operation costs
+ * O(log n).
  */
 
 /** What an engine does at a deadline. */
 export type Task = (nowMs: number) => void;
 
-const ABSENT = -1;
-
-/** One row; keep it to move or delete it. */
-export interface Deadline<T = Task> {
-  /** `Infinity` while it is not in the table. */
+export interface Timer<T = Task> {
+  /** When it fires; `Infinity` unless it is set. */
   readonly atMs: number;
   readonly value: T;
+  readonly isSet: boolean;
+  /** Whether its owner has ended. */
+  readonly isClosed: boolean;
+  /** Replaces the instant at which it fires; `Infinity` clears it. Does nothing after `close`. */
+  set(atMs: number): void;
+  /** Stops it until the next `set`. */
+  clear(): void;
+  /** Stops it for good. */
+  close(): void;
 }
 
-class Row<T> implements Deadline<T> {
-  place = ABSENT;
+/** Indexes of entries that are not in the heap. */
+const IDLE = -1;
+const CLOSED = -2;
+
+class Entry<T> implements Timer<T> {
+  index = IDLE;
   atMs = Infinity;
   order = 0;
-  constructor(readonly value: T) {}
-}
+  readonly #heap: Heap<T>;
 
-function isBefore<T>(a: Row<T>, b: Row<T>): boolean {
-  return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
+  constructor(heap: Heap<T>, readonly value: T) {
+    this.#heap = heap;
+  }
+
+  get isSet(): boolean {
+    return this.index >= 0;
+  }
+
+  get isClosed(): boolean {
+    return this.index === CLOSED;
+  }
+
+  set(atMs: number): void {
+    if (atMs === Infinity) this.clear();
+    else if (!this.isClosed) this.#heap.put(this, atMs);
+  }
+
+  clear(): void {
+    if (this.isSet) this.#heap.remove(this);
+  }
+
+  close(): void {
+    this.clear();
+    this.index = CLOSED;
+  }
 }
 
 export class Deadlines<T = Task> {
-  #heap: Row<T>[] = [];
+  readonly #heap = new Heap<T>();
+
+  /** How many timers are set. */
+  get size(): number {
+    return this.#heap.entries.length;
+  }
+
+  /** Instant of the earliest timer, `undefined` if no timer is set. */
+  nextMs(): number | undefined {
+    return this.#heap.entries[0]?.atMs;
+  }
+
+  /** @param atMs `Infinity` for a timer that is set later */
+  add(atMs: number, value: T): Timer<T> {
+    const timer = new Entry(this.#heap, value);
+    timer.set(atMs);
+    return timer;
+  }
+
+  /** Clears the earliest timer that is due and returns its value. */
+  takeDue(nowMs: number): T | undefined {
+    const first = this.#heap.entries[0];
+    if (first === undefined || first.atMs > nowMs) return undefined;
+    first.clear();
+    return first.value;
+  }
+
+  /** Stops all timers for good, including those that are idle or are added later. */
+  close(): void {
+    const heap = this.#heap;
+    heap.isClosed = true;
+    while (heap.entries.length > 0) heap.entries.at(-1)?.clear();
+  }
+}
+
+function isBefore<T>(a: Entry<T>, b: Entry<T>): boolean {
+  return a.atMs < b.atMs || (a.atMs === b.atMs && a.order < b.order);
+}
+
+class Heap<T> {
+  readonly entries: Entry<T>[] = [];
+  isClosed = false;
   #order = 0;
 
-  get size(): number {
-    return this.#heap.length;
+  put(entry: Entry<T>, atMs: number): void {
+    if (this.isClosed) return;
+    if (!entry.isSet) entry.index = this.entries.push(entry) - 1;
+    entry.atMs = atMs;
+    entry.order = this.#order++;
+    this.#rise(entry);
+    this.#sink(entry);
   }
 
-  /** Instant of the earliest row, `undefined` when the table is empty. */
-  nextMs(): number | undefined {
-    return this.#heap[0]?.atMs;
-  }
-
-  /** @param atMs `Infinity` for a row that `move` puts into the table later */
-  add(atMs: number, value: T): Deadline<T> {
-    const row = new Row(value);
-    this.move(row, atMs);
-    return row;
-  }
-
-  /** Sets a row to another instant, `Infinity` for none. */
-  move(deadline: Deadline<T>, atMs: number): void {
-    if (atMs === Infinity) return this.delete(deadline);
-    const row = deadline as Row<T>;
-    if (row.place === ABSENT) row.place = this.#heap.push(row) - 1;
-    row.atMs = atMs;
-    row.order = this.#order++;
-    this.#rise(row);
-    this.#sink(row);
-  }
-
-  /** Removes a row; does nothing if it is already gone. */
-  delete(deadline: Deadline<T>): void {
-    const row = deadline as Row<T>;
-    const place = row.place;
-    if (place === ABSENT) return;
-    row.place = ABSENT;
-    row.atMs = Infinity;
-    const last = this.#heap.pop() as Row<T>;
-    if (last === row) return;
-    this.#heap[place] = last;
-    last.place = place;
+  remove(entry: Entry<T>): void {
+    const { index } = entry;
+    entry.index = IDLE;
+    entry.atMs = Infinity;
+    const last = this.entries.pop() as Entry<T>;
+    if (last === entry) return;
+    this.entries[index] = last;
+    last.index = index;
     this.#rise(last);
     this.#sink(last);
   }
 
-  /** Removes the earliest row that is due and returns its value. */
-  takeDue(nowMs: number): T | undefined {
-    const first = this.#heap[0];
-    if (first === undefined || first.atMs > nowMs) return undefined;
-    this.delete(first);
-    return first.value;
-  }
-
-  clear(): void {
-    while (this.#heap.length > 0) this.delete(this.#heap.at(-1) as Row<T>);
-  }
-
-  #rise(row: Row<T>): void {
-    const heap = this.#heap;
-    let place = row.place;
-    while (place > 0) {
-      const above = (place - 1) >> 1;
-      const parent = heap[above] as Row<T>;
-      if (!isBefore(row, parent)) break;
-      heap[place] = parent;
-      parent.place = place;
-      place = above;
+  #rise(entry: Entry<T>): void {
+    const heap = this.entries;
+    let index = entry.index;
+    while (index > 0) {
+      const above = (index - 1) >> 1;
+      const parent = heap[above] as Entry<T>;
+      if (!isBefore(entry, parent)) break;
+      heap[index] = parent;
+      parent.index = index;
+      index = above;
     }
-    heap[place] = row;
-    row.place = place;
+    heap[index] = entry;
+    entry.index = index;
   }
 
-  #sink(row: Row<T>): void {
-    const heap = this.#heap;
-    let place = row.place;
+  #sink(entry: Entry<T>): void {
+    const heap = this.entries;
+    let index = entry.index;
     while (true) {
-      let below = 2 * place + 1;
+      let below = 2 * index + 1;
       if (below >= heap.length) break;
       const right = heap[below + 1];
-      if (right !== undefined && isBefore(right, heap[below] as Row<T>)) {
+      if (right !== undefined && isBefore(right, heap[below] as Entry<T>)) {
         below++;
       }
-      const child = heap[below] as Row<T>;
-      if (!isBefore(child, row)) break;
-      heap[place] = child;
-      child.place = place;
-      place = below;
+      const child = heap[below] as Entry<T>;
+      if (!isBefore(child, entry)) break;
+      heap[index] = child;
+      child.index = index;
+      index = below;
     }
-    heap[place] = row;
-    row.place = place;
+    heap[index] = entry;
+    entry.index = index;
   }
 }

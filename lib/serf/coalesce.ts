@@ -16,7 +16,7 @@
  * Source: serf `coalesce.go`, `coalesce_member.go`, `coalesce_user.go`.
  */
 
-import type { Deadline, Deadlines } from "../kit/deadlines.ts";
+import type { Deadlines, Timer } from "../kit/deadlines.ts";
 import type { SerfConfig } from "./config.ts";
 import type {
   MemberEvent,
@@ -144,7 +144,7 @@ interface WindowOptions<E> {
 
 class CoalesceWindow<E> {
   readonly #options: WindowOptions<E>;
-  readonly #end: Deadline;
+  readonly #end: Timer;
   #latestEndMs = 0;
 
   constructor(options: WindowOptions<E>) {
@@ -154,18 +154,18 @@ class CoalesceWindow<E> {
 
   hold(event: E, nowMs: number): void {
     const { coalescePeriodMs, quiescentPeriodMs } = this.#options;
-    const { coalescer, deadlines, deliver } = this.#options;
+    const { coalescer, deliver } = this.#options;
     if (coalescePeriodMs <= 0 || quiescentPeriodMs <= 0) return deliver(event);
     coalescer.add(event);
     if (coalescer.size >= HELD_MAX) return this.flush();
-    const isNew = this.#end.atMs === Infinity;
+    const isNew = !this.#end.isSet;
     if (isNew) this.#latestEndMs = nowMs + coalescePeriodMs;
     const quietMs = nowMs + quiescentPeriodMs;
-    deadlines.move(this.#end, Math.min(this.#latestEndMs, quietMs));
+    this.#end.set(Math.min(this.#latestEndMs, quietMs));
   }
 
   flush(): void {
-    this.#options.deadlines.delete(this.#end);
+    this.#end.clear();
     for (const event of this.#options.coalescer.flush()) {
       this.#options.deliver(event);
     }

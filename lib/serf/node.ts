@@ -11,7 +11,7 @@
 import { FactKind } from "../facts/kinds.ts";
 import { concatBytes } from "../kit/bytes.ts";
 import type { Chore } from "../kit/chores.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { transient } from "../kit/small_bytes.ts";
 import { SwimEngine } from "../swim/engine.ts";
@@ -47,7 +47,7 @@ export class Node {
   readonly snapshot: Snapshot | undefined;
   readonly #pushPulls: PushPulls;
   readonly #inbox: Inbox;
-  readonly #reconnect: Deadline;
+  readonly #reconnect: Timer;
 
   constructor(config: SerfConfig, seeds: SerfSeeds, metrics: Metrics) {
     const core = new SerfCore(
@@ -109,7 +109,7 @@ export class Node {
     this.core.userEvents.deliverAll();
     core.events.userEvents.flush();
     core.events.members.flush();
-    core.deadlines.clear();
+    core.deadlines.close();
   }
 
   /** Handles the outputs of the SWIM engine, and those that follow from them. */
@@ -207,11 +207,11 @@ export class Node {
 
   /** Plans the next try to reach failed members, if there is to be one. */
   planReconnect(): void {
-    const { config: { reconnectIntervalMs }, deadlines, nowMs } = this.core;
+    const { config: { reconnectIntervalMs }, nowMs } = this.core;
     const atMs = reconnectIntervalMs > 0
       ? nowMs + reconnectIntervalMs
       : Infinity;
-    deadlines.move(this.#reconnect, atMs);
+    this.#reconnect.set(atMs);
   }
 
   *#mergeState(event: Extract<SwimOutput, { kind: "remoteState" }>): Chore {

@@ -29,7 +29,7 @@
 
 import { Budget } from "../kit/budget.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import {
   decodeEventDigest,
   encodeEventDigest,
@@ -100,9 +100,9 @@ export class UserEvents {
   #arrivedMs = Number.NEGATIVE_INFINITY;
   readonly #exchanges = new Budget(EXCHANGE_RATE);
   /** When we look for missed events. */
-  readonly #search: Deadline;
+  readonly #search: Timer;
   /** When events held back for missing ones have waited long enough. */
-  readonly #wait: Deadline;
+  readonly #wait: Timer;
 
   /** @param exchange exchanges state with another member */
   constructor(core: SerfBase, exchange: () => void) {
@@ -232,7 +232,7 @@ export class UserEvents {
   deliver(events = this.#order.take(this.#core.nowMs)): void {
     for (const event of events) this.#core.deliver(event);
     const { dueMs } = this.#order;
-    if (dueMs !== this.#wait.atMs) this.#core.deadlines.move(this.#wait, dueMs);
+    if (dueMs !== this.#wait.atMs) this.#wait.set(dueMs);
   }
 
   /** Delivers all events, even if earlier ones are missing. */
@@ -310,8 +310,8 @@ export class UserEvents {
 
   #awaitMissed(fromMs = 0): void {
     const { dueMs } = this.missed;
-    if (this.#search.atMs < Infinity) return;
-    this.#core.deadlines.move(this.#search, Math.max(dueMs, fromMs));
+    if (this.#search.isSet) return;
+    this.#search.set(Math.max(dueMs, fromMs));
   }
 }
 

@@ -8,7 +8,7 @@
  * quiet hour costs nothing.
  */
 
-import { type Deadline, Deadlines } from "../kit/deadlines.ts";
+import { Deadlines, type Timer } from "../kit/deadlines.ts";
 
 export class VirtualClock<T> {
   readonly #table = new Deadlines<T>();
@@ -19,13 +19,13 @@ export class VirtualClock<T> {
   }
 
   /** Adds an entry. An instant in the past means now. */
-  at(atMs: number, value: T): Deadline<T> {
+  at(atMs: number, value: T): Timer<T> {
     return this.#table.add(Math.max(atMs, this.nowMs), value);
   }
 
   /** Moves an entry to another instant, `Infinity` for none; one that is over comes back. */
-  move(entry: Deadline<T>, atMs: number): void {
-    this.#table.move(entry, Math.max(atMs, this.nowMs));
+  move(entry: Timer<T>, atMs: number): void {
+    entry.set(Math.max(atMs, this.nowMs));
   }
 
   /**

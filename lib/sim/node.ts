@@ -22,7 +22,7 @@
  * them.
  */
 
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
 import type { PersistOutput } from "../serf/output.ts";
 import type { SnapshotConfig } from "../serf/config.ts";
@@ -131,7 +131,7 @@ export class SimNode {
    *
    * @internal
    */
-  timer: Deadline<() => void> | undefined;
+  timer: Timer<() => void> | undefined;
   /** @internal */
   timerEvent: (() => void) | undefined;
   /**

@@ -200,11 +200,11 @@ export class Claims {
       const problem = `the member table is full (${membersMax})`;
       return this.#report.ignored(node.name, problem);
     }
-    const row = new Member(core.describe(node));
-    this.#report.alive(row, incarnation);
-    row.state = "alive";
-    row.incarnation = incarnation;
-    const member = core.addMember(row);
+    const timer = new Member(core.describe(node));
+    this.#report.alive(timer, incarnation);
+    timer.state = "alive";
+    timer.incarnation = incarnation;
+    const member = core.addMember(timer);
     if (spread) this.#broadcastAlive(member, claim);
     core.emit({ kind: "memberJoin", member });
   }
@@ -334,10 +334,10 @@ export class Claims {
 
   /** @returns when we look at the suspicion again */
   #planStep(suspicion: Suspicion): number {
-    const { config, deadlines, nowMs } = this.#core;
+    const { config, nowMs } = this.#core;
     const { probeTimeoutMs } = config.profile;
     const atMs = suspicion.nextStepMs(probeTimeoutMs, nowMs);
-    deadlines.move(suspicion.row, atMs);
+    suspicion.timer.set(atMs);
     return atMs;
   }
 
@@ -375,7 +375,7 @@ export class Claims {
 
   #endSuspicion(member: Member): void {
     if (member.suspicion === undefined) return;
-    this.#core.deadlines.delete(member.suspicion.row);
+    member.suspicion.timer.close();
     member.suspicion = undefined;
   }
 
@@ -399,7 +399,7 @@ export class Claims {
 
   /** Suspects a member that others call dead. @returns whether it still has time to refute */
   #mayRefute(member: KnownMember, claim: Dead): boolean {
-    const { deadlines, config, members, nowMs } = this.#core;
+    const { config, members, nowMs } = this.#core;
     if (
       member.state !== "suspect" ||
       isNewer(claim.incarnation, member.incarnation)
@@ -412,7 +412,7 @@ export class Claims {
       REFUTATION_SHARE * config.profile.probeTimeoutMs;
     if (deathMs <= nowMs) return false;
     suspicion.deathMs = deathMs;
-    deadlines.move(suspicion.row, deathMs);
+    suspicion.timer.set(deathMs);
     return true;
   }
 

@@ -28,7 +28,7 @@
  */
 
 import { FactKind } from "../facts/kinds.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
 import type { KnownMember, Member } from "./member.ts";
@@ -86,7 +86,7 @@ interface Inquiry {
   firstMs: number;
   latestMs: number;
   /** When the last ping is overdue. */
-  readonly row: Deadline;
+  readonly timer: Timer;
 }
 
 export class CrashEvidence {
@@ -136,7 +136,7 @@ export class CrashEvidence {
     const inquiry = this.#open(member, "line");
     if (inquiry === undefined) return;
     core.sendPing(member, core.pingTo(name, inquiry.seqNo));
-    core.deadlines.move(inquiry.row, core.nowMs + PORT_MS);
+    inquiry.timer.set(core.nowMs + PORT_MS);
   }
 
   /** A dial to a member has ended. @param dialer the inquiry that has dialed, if any */
@@ -146,7 +146,7 @@ export class CrashEvidence {
     dialer?: Inquiry,
   ): void {
     if (member === undefined) return;
-    const { deadlines, facts, nowMs, roundTrips } = this.#core;
+    const { facts, nowMs, roundTrips } = this.#core;
     const inquiry = this.#inquiries.get(member);
     // A stream that works is only worth noting if pings do not.
     if (outcome !== "connected" || member.isOverdue) {
@@ -157,7 +157,7 @@ export class CrashEvidence {
         // The port may close a moment after the line, so only an ack counts then.
         if (inquiry?.occasion !== "line") return this.answered(member);
         if (inquiry !== dialer || this.#isUnclear(inquiry)) return;
-        deadlines.move(inquiry.row, nowMs + roundTrips.overdueMs(member));
+        inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
         return;
       case "refused":
         return this.#refused(member, inquiry);
@@ -205,7 +205,7 @@ export class CrashEvidence {
       silences: 0,
       firstMs: 0,
       latestMs: Number.NEGATIVE_INFINITY,
-      row: core.deadlines.add(Infinity, () => this.#due(inquiry)),
+      timer: core.deadlines.add(Infinity, () => this.#due(inquiry)),
     };
     if (occasion === "accusation") core.metrics.verifications.add();
     this.#inquiries.set(member, inquiry);
@@ -242,7 +242,7 @@ export class CrashEvidence {
     if (sinceMs > INQUIRY_MS_MAX) return this.#end(inquiry, "unclear");
     core.sendPing(member, core.pingTo(member.name, inquiry.seqNo));
     const waitMs = Math.max(overdueMs, sinceMs * WAIT_SHARE);
-    core.deadlines.move(inquiry.row, nowMs + waitMs);
+    inquiry.timer.set(nowMs + waitMs);
   }
 
   #accuse(inquiry: Inquiry): void {
@@ -298,11 +298,11 @@ export class CrashEvidence {
   }
 
   #end(inquiry: Inquiry, how: "confirmed" | "answered" | "unclear"): void {
-    const { member, seqNo, row, occasion, refusals } = inquiry;
-    const { acks, deadlines, metrics } = this.#core;
+    const { member, seqNo, timer, occasion, refusals } = inquiry;
+    const { acks, metrics } = this.#core;
     this.#inquiries.delete(member);
     acks.forget(seqNo);
-    deadlines.delete(row);
+    timer.close();
     if (occasion !== "accusation") return;
     if (how === "answered") metrics.verificationsAnswered.add();
     else if (refusals >= REFUSALS_TO_ACCUSE) {

@@ -161,7 +161,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#isRunning = false;
     this.#lines.close();
     this.#streams.closeAll();
-    this.#core.deadlines.clear();
+    this.#core.deadlines.close();
   }
 
   // --- Inputs ---------------------------------------------------------------
@@ -469,14 +469,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     onEnd: SpreadListener,
   ): () => void {
     const core = this.#core;
-    let isOver = false;
     const end = (error?: string) => {
-      if (isOver) return;
-      isOver = true;
-      core.deadlines.delete(row);
+      if (timer.isClosed) return;
+      timer.close();
       core.emit({ kind: "result", tell: () => onEnd(error) });
     };
-    const row = core.deadlines.add(
+    const timer = core.deadlines.add(
       core.nowMs + timeoutMs,
       () => end(`timeout waiting for ${what} broadcast`),
     );

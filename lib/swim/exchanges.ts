@@ -138,8 +138,8 @@ export class Exchanges {
 
   #send(stream: Stream, { isGlance, join }: Exchange): void {
     if (!this.#streams.isOpen(stream)) return;
-    const { chores, config, deadlines, nowMs } = this.#core;
-    deadlines.move(stream.row, nowMs + config.profile.streamTimeoutMs);
+    const { chores, config, nowMs } = this.#core;
+    stream.timer.set(nowMs + config.profile.streamTimeoutMs);
     if (isGlance) this.#streams.write(stream, this.pushPulls.glance());
     else chores.start(this.#sendState(stream, join !== undefined));
   }

@@ -31,7 +31,7 @@
  */
 
 import { Budget, type BudgetRate } from "../kit/budget.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import { retransmitLimit, type TakeOptions } from "./broadcast_queue.ts";
 import type { SwimCore } from "./core.ts";
 import type { KnownMember } from "./member.ts";
@@ -48,8 +48,8 @@ export class Gossiper {
   readonly #core: SwimCore;
   readonly #newsRate: BudgetRate;
   readonly #budget: Budget;
-  readonly #round: Deadline;
-  readonly #news: Deadline;
+  readonly #round: Timer;
+  readonly #news: Timer;
   #lastRoundMs = Number.NEGATIVE_INFINITY;
   /** No news is sent before this time, */
   #newsFromMs = Number.NEGATIVE_INFINITY;
@@ -69,14 +69,14 @@ export class Gossiper {
   wake(): void {
     const core = this.#core;
     if (core.members.size < 2) return;
-    if (!core.hasBroadcasts) return core.deadlines.delete(this.#round);
+    if (!core.hasBroadcasts) return this.#round.clear();
     const { gossipIntervalMs, gossipNodes } = core.config.profile;
     if (gossipIntervalMs <= 0 || gossipNodes < 1) return;
-    if (this.#round.atMs === Infinity) {
+    if (!this.#round.isSet) {
       // After a pause, the first round comes as soon as it would on average without one.
       const firstMs = core.nowMs + gossipIntervalMs / 2;
       const atMs = Math.max(firstMs, this.#lastRoundMs + gossipIntervalMs);
-      core.deadlines.move(this.#round, atMs);
+      this.#round.set(atMs);
     }
     if (!core.sendsNews) return;
     if (core.hasFresh("own") || core.hasFresh("others")) this.#planNews();
@@ -87,7 +87,7 @@ export class Gossiper {
       ? Math.max(this.#newsFromMs, this.#claimsFromMs)
       : this.#newsFromMs;
     const atMs = Math.max(this.#core.nowMs, fromMs);
-    if (atMs < this.#news.atMs) this.#core.deadlines.move(this.#news, atMs);
+    if (atMs < this.#news.atMs) this.#news.set(atMs);
   }
 
   /** Whether all news that waits is about other members. */

@@ -40,7 +40,7 @@ export function startKeySearch(
   { stream, errand, why }: { stream: Stream; errand: Errand; why: string },
 ): void {
   const { target } = errand;
-  const deadlineMs = stream.row.atMs;
+  const deadlineMs = stream.timer.atMs;
   const { keyring } = core.codecConfig;
   const refused = stream.key ?? keyring?.primary;
   const untried = (keyring?.keys() ?? []).filter((key) => key !== refused)

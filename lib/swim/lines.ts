@@ -19,7 +19,7 @@
  * Source: our own.
  */
 
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import type { Ping } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import type { CrashEvidence } from "./crash_evidence.ts";
@@ -48,8 +48,8 @@ interface Line {
 interface OurLine extends Line {
   readonly name: string;
   restMs: number;
-  /** When the rest is over. */
-  readonly row: Deadline;
+  /** Ends the rest. It is closed when we no longer want the line. */
+  readonly timer: Timer;
 }
 
 export class Lines {
@@ -117,7 +117,7 @@ export class Lines {
         address,
         stream: undefined,
         restMs: REST_MS,
-        row: deadlines.add(Infinity, () => this.#dial(line)),
+        timer: deadlines.add(Infinity, () => this.#dial(line)),
       };
       this.#ours.set(name, line);
       this.#dial(line);
@@ -129,12 +129,12 @@ export class Lines {
     lines: Map<string, Line & Partial<OurLine>>,
     isWanted: (member: KnownMember) => boolean,
   ): void {
-    const { deadlines, members } = this.#core;
-    for (const [name, { address, stream, row }] of lines) {
+    const { members } = this.#core;
+    for (const [name, { address, stream, timer }] of lines) {
       const member = members.get(name);
       if (member?.address === address && isWanted(member)) continue;
       lines.delete(name);
-      if (row !== undefined) deadlines.delete(row);
+      timer?.close();
       if (stream !== undefined) this.#streams.release(stream);
     }
   }
@@ -156,7 +156,7 @@ export class Lines {
   }
 
   #hold(line: OurLine, stream: Stream): void {
-    if (!this.#isOurs(line)) return this.#streams.release(stream);
+    if (line.timer.isClosed) return this.#streams.release(stream);
     const heldMs = this.#core.nowMs;
     line.stream = stream;
     this.#streams.hold(stream, (isReleased) => {
@@ -169,13 +169,7 @@ export class Lines {
 
   /** Dials again after a while. The member may be too old for lines, or not know us yet. */
   #rest(line: OurLine): void {
-    if (!this.#isOurs(line)) return;
-    this.#core.deadlines.move(line.row, this.#core.nowMs + line.restMs);
+    line.timer.set(this.#core.nowMs + line.restMs);
     line.restMs = Math.min(2 * line.restMs, REST_MS_MAX);
-  }
-
-  /** Whether we still want a line. */
-  #isOurs(line: OurLine): boolean {
-    return this.#ours.get(line.name) === line;
   }
 }

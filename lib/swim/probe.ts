@@ -17,7 +17,7 @@
 import { FactKind } from "../facts/kinds.ts";
 import { assert } from "../kit/assert.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import { ipOfEndpoint } from "../kit/source.ts";
 import type { Ack, Nack, Ping } from "../wire/messages.ts";
 import type { Claims } from "./claims.ts";
@@ -47,7 +47,7 @@ interface Running {
   readonly ping: Ping;
   readonly endMs: number;
   /** When the ack is overdue, then when the round ends. */
-  row: Deadline;
+  timer: Timer;
   /** Of the indirect pings, once there are any. */
   indirectSeqNo: number | undefined;
 }
@@ -123,7 +123,7 @@ export class Prober {
       round,
       ping: core.pingTo(target.name, seqNo),
       endMs: nowMs + roundMs,
-      row: core.deadlines.add(nowMs + timeoutMs, overdue),
+      timer: core.deadlines.add(nowMs + timeoutMs, overdue),
       indirectSeqNo: undefined,
     };
     this.#running = running;
@@ -176,7 +176,7 @@ export class Prober {
     }
     const endMs = Math.max(running.endMs, core.nowMs);
     const end = () => this.#end(running, round.outcomeWithoutAck);
-    running.row = core.deadlines.add(endMs, end);
+    running.timer = core.deadlines.add(endMs, end);
     if (core.config.streamPings && target.protocolMax >= STREAM_PING_VERSION) {
       const onAnswer = () => round.answeredByStream();
       this.#streams.ping(target, ping, running.endMs, { onAnswer });
@@ -213,12 +213,12 @@ export class Prober {
   }
 
   #end(running: Running, outcome: ProbeOutcome): void {
-    const { acks, deadlines, facts } = this.#core;
-    const { round, ping, row, indirectSeqNo } = running;
+    const { acks, facts } = this.#core;
+    const { round, ping, timer, indirectSeqNo } = running;
     const { target, incarnation } = round;
     assert(running === this.#running, "a round ends once");
     this.#running = undefined;
-    deadlines.delete(row);
+    timer.close();
     if (indirectSeqNo !== undefined) acks.forget(indirectSeqNo);
     const keptCount = facts === undefined ? 0 : PAST_ROUNDS;
     if (this.#past.push(ping.seqNo) > keptCount) {

@@ -25,7 +25,7 @@
 
 import { Budget, type BudgetRate } from "../kit/budget.ts";
 import { type Chore, KNOWN_MEMBER, NEW_MEMBER } from "../kit/chores.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import type { NodeState, PushPull } from "../wire/messages.ts";
 import { stateProblem } from "./acceptance.ts";
 import type { Claims } from "./claims.ts";
@@ -77,7 +77,7 @@ export class PushPulls {
   readonly #introductions = new Budget(INTRODUCTIONS);
   readonly #strangers = new Budget(STRANGERS);
   /** The next exchange because we have moved, and when these end. */
-  #moved: Deadline | undefined;
+  #moved: Timer | undefined;
   #movedUntilMs = 0;
 
   /** @param exchange exchanges state with a member, a random one unless given */

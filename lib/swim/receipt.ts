@@ -12,7 +12,7 @@
  * A member that does not answer is not suspected. It works with members of every version.
  */
 
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import { encodeMessage } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 
@@ -22,18 +22,22 @@ const PINGS_AT_ONCE = 3;
 /** @param isEnough whether no others need to acknowledge the message */
 export type ReceiptListener = (isEnough: boolean) => void;
 
+/** One message that waits for acks. */
+interface Delivery {
+  readonly message: Uint8Array;
+  readonly onAck: ReceiptListener;
+  /** Members that have the message for sure. */
+  readonly heardBy: Set<string>;
+  /** Starts the next attempt. It is closed when the delivery is over. */
+  readonly timer: Timer;
+}
+
 export class Receipts {
   readonly #core: SwimCore;
-  /** Members that have the message for sure; another set for each search. */
-  #heardBy = new Set<string>();
-  #message: Uint8Array | undefined;
-  #onAck: ReceiptListener | undefined;
-  /** The next attempt. */
-  readonly #row: Deadline;
+  #delivery: Delivery | undefined;
 
   constructor(core: SwimCore) {
     this.#core = core;
-    this.#row = core.deadlines.add(Infinity, () => this.#ask());
   }
 
   /**
@@ -45,19 +49,23 @@ export class Receipts {
    */
   start(message: Uint8Array, onAck: ReceiptListener): void {
     this.giveUp();
-    this.#message = message;
-    this.#onAck = onAck;
-    this.#ask();
+    const delivery: Delivery = {
+      message,
+      onAck,
+      heardBy: new Set(),
+      timer: this.#core.deadlines.add(Infinity, () => this.#ask(delivery)),
+    };
+    this.#delivery = delivery;
+    this.#ask(delivery);
   }
 
   /** Sends the message to a few members and schedules the next attempt. */
-  #ask(): void {
+  #ask(delivery: Delivery): void {
     const core = this.#core;
-    const message = this.#message;
-    if (message === undefined) return;
+    const { message, heardBy, timer } = delivery;
     const { gossipIntervalMs, probeTimeoutMs } = core.config.profile;
     const waitMs = gossipIntervalMs > 0 ? gossipIntervalMs : probeTimeoutMs;
-    core.deadlines.move(this.#row, core.nowMs + waitMs);
+    timer.set(core.nowMs + waitMs);
     const { self, isLeaving } = core;
     const parts = [message];
     if (isLeaving && self !== undefined) {
@@ -70,33 +78,29 @@ export class Receipts {
     }
     const targets = core.members.pick(
       PINGS_AT_ONCE,
-      ({ isLive, name }) => isLive && !this.#heardBy.has(name),
+      ({ isLive, name }) => isLive && !heardBy.has(name),
     );
-    const heardBy = this.#heardBy;
     for (const target of targets) {
-      const seqNo = core.acks.expect(() => this.#acked(target.name, heardBy));
+      const seqNo = core.acks.expect(() => this.#acked(target.name, delivery));
       const ping = encodeMessage(core.pingTo(target.name, seqNo));
       const crc = core.wantsCrc(target);
       core.sendParts(target.address, [ping, ...parts], { crc });
     }
   }
 
-  #acked(name: string, heardBy: Set<string>): void {
-    const isOver = heardBy !== this.#heardBy;
-    if (isOver || heardBy.has(name)) return;
+  #acked(name: string, { heardBy, onAck, timer }: Delivery): void {
+    if (timer.isClosed || heardBy.has(name)) return;
     heardBy.add(name);
     const { members, self } = this.#core;
     const others = members.liveCount - (self?.isLive ? 1 : 0);
     const isEnough = heardBy.size >= Math.min(PINGS_AT_ONCE, others);
-    const onAck = this.#onAck;
     if (isEnough) this.giveUp();
-    const tell = () => onAck?.(isEnough);
+    const tell = () => onAck(isEnough);
     this.#core.emit({ kind: "result", tell });
   }
 
   giveUp(): void {
-    this.#core.deadlines.delete(this.#row);
-    this.#message = undefined;
-    this.#heardBy = new Set();
+    this.#delivery?.timer.close();
+    this.#delivery = undefined;
   }
 }

@@ -9,7 +9,7 @@
 
 import { formatEndpoint, formatIp } from "../kit/address.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import type { IndirectPing } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import type { ReplyAddress } from "./replies.ts";
@@ -32,7 +32,7 @@ interface Relay {
   owesNack: boolean;
   /** When an ack becomes useless to the asker. */
   readonly endMs: number;
-  readonly row: Deadline;
+  readonly timer: Timer;
 }
 
 export class Relays {
@@ -64,7 +64,7 @@ export class Relays {
       seqNo,
       owesNack,
       endMs: core.nowMs + probeTimeoutMs,
-      row: core.deadlines.add(core.nowMs + waitMs, timedOut),
+      timer: core.deadlines.add(core.nowMs + waitMs, timedOut),
     };
     this.#count++;
     const to = core.replies.reach(target);
@@ -72,9 +72,9 @@ export class Relays {
   }
 
   #answered(relay: Relay): void {
-    const { asker, askerSeqNo: seqNo, row } = relay;
+    const { asker, askerSeqNo: seqNo, timer } = relay;
     this.#end(relay);
-    this.#core.deadlines.delete(row);
+    timer.close();
     const payload = EMPTY_BYTES;
     this.#core.replies.send(asker, { kind: "ack", seqNo, payload });
   }
@@ -83,7 +83,7 @@ export class Relays {
   #timedOut(relay: Relay): void {
     const { asker, askerSeqNo: seqNo, endMs, owesNack } = relay;
     if (!owesNack || this.#core.nowMs >= endMs) this.#end(relay);
-    else this.#core.deadlines.move(relay.row, endMs);
+    else relay.timer.set(endMs);
     if (!owesNack) return;
     relay.owesNack = false;
     this.#core.replies.send(asker, { kind: "nack", seqNo });

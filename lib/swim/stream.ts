@@ -1,6 +1,6 @@
 /** One stream, and the errand for which we open it. `streams.ts` runs them. */
 
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import type { StreamMessage } from "../wire/messages.ts";
 import type { StreamReader } from "../wire/stream_frame.ts";
 import type { InboundStream } from "./inbound_streams.ts";
@@ -45,7 +45,7 @@ export type Opener =
 export type Stream = Opener & {
   readonly id: StreamId;
   readonly reader: StreamReader;
-  readonly row: Deadline;
+  readonly timer: Timer;
   /** Whether the stream of an errand is connected. */
   isDialed: boolean;
   /** The key of our request; `undefined` for the primary. */

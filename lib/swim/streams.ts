@@ -105,7 +105,7 @@ export class Streams {
   /** Keeps a stream open without a deadline after its message, until either side ends it. */
   hold(stream: Stream, onRelease: HoldListener): void {
     this.#inbound.delete(stream.id);
-    this.#core.deadlines.delete(stream.row);
+    stream.timer.clear();
     stream.reader.restart();
     stream.isComplete = false;
     stream.onRelease = onRelease;
@@ -211,7 +211,7 @@ export class Streams {
       const { address } = errand.target;
       otherKeys.heard(address, stream.reader.otherKey);
       if (otherKeys.of(address) !== stream.key) {
-        const deadlineMs = stream.row.atMs;
+        const deadlineMs = stream.timer.atMs;
         this.end(stream);
         return this.open({ ...errand, isLastTry: true }, deadlineMs);
       }
@@ -322,16 +322,16 @@ export class Streams {
 
   /** Extends the deadline of an unfinished request by its progress, and makes room for it. */
   #partArrived(stream: Stream, bytes: number): void {
-    const { inbound, row } = stream;
+    const { inbound, timer } = stream;
     if (stream.onRelease !== undefined) {
       // No deadline ends it, and there is nothing long to say.
       const isLong = stream.receivedBytes > SHORT_BYTES;
       return isLong ? this.#released(stream, false) : undefined;
     }
     if (inbound === undefined) return;
-    const { deadlines, config } = this.#core;
+    const { config } = this.#core;
     this.#inbound.received(inbound, bytes);
-    deadlines.move(row, endMs(inbound, config.profile.streamTimeoutMs));
+    timer.set(endMs(inbound, config.profile.streamTimeoutMs));
     this.#limitInbound(inbound);
   }
 
@@ -365,7 +365,7 @@ export class Streams {
   /** Writes a state of many members in pieces. */
   *writeState(stream: Stream, state: PushPull): Chore {
     const { members, metrics } = this.#core;
-    const latest = (row: NodeState) => members.get(row.node.name) ?? row;
+    const latest = (timer: NodeState) => members.get(timer.node.name) ?? timer;
     const body = yield* encodePushPull(state, latest);
     metrics.sizeLocal.set(body.length);
     if (!this.isOpen(stream)) return;
@@ -397,7 +397,7 @@ export class Streams {
       ...opener,
       id: ++this.#lastId,
       reader: new StreamReader(codecConfig, role),
-      row: deadlines.add(deadlineMs, () => this.#timedOut(stream)),
+      timer: deadlines.add(deadlineMs, () => this.#timedOut(stream)),
       isDialed: false,
       key: undefined,
       isComplete: false,
@@ -416,10 +416,10 @@ export class Streams {
 
   /** @param how `isAbrupt` if written bytes may be lost */
   end(stream: Stream, how: { readonly isAbrupt?: true } = {}): void {
-    const { id, inbound, row } = stream;
+    const { id, inbound, timer } = stream;
     if (!this.#streams.delete(id)) return;
     if (inbound !== undefined) this.#inbound.delete(id);
-    this.#core.deadlines.delete(row);
+    timer.close();
     this.#core.emit({ kind: "close", streamId: id, ...how });
   }
 

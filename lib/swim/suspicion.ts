@@ -10,7 +10,7 @@
  * suspicion and dogpile; memberlist `suspicion.go` and `util.go`.
  */
 
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 
 /**
  * The shortest suspicion, ms.
@@ -64,7 +64,7 @@ export class Suspicion {
 
   /**
    * @param expected confirmations that shorten it to `minMs`; with 0 it starts there
-   * @param row when to look at it again; the caller moves and deletes it
+   * @param timer when to look at it again; the caller sets and closes it
    */
   constructor(
     readonly expected: number,
@@ -72,7 +72,7 @@ export class Suspicion {
     readonly maxMs: number,
     readonly startedMs: number,
     accuser: string,
-    readonly row: Deadline,
+    readonly timer: Timer,
   ) {
     this.#accusers = new Set([accuser]);
     this.#lastAskMs = startedMs;

@@ -10,7 +10,7 @@
  * member.
  */
 
-import type { Deadline } from "../kit/deadlines.ts";
+import type { Timer } from "../kit/deadlines.ts";
 import { encodeMessage, type NodeDescriptor } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import { Descriptor, Member } from "./member.ts";
@@ -39,7 +39,7 @@ interface Trial {
   longMs: number | undefined;
   stream: TrialResult["stream"] | undefined;
   /** The next try. */
-  readonly row: Deadline;
+  readonly timer: Timer;
 }
 
 export class Trials {
@@ -72,7 +72,7 @@ export class Trials {
       shortMs: undefined,
       longMs: undefined,
       stream: undefined,
-      row: core.deadlines.add(Infinity, () => this.#try(trial)),
+      timer: core.deadlines.add(Infinity, () => this.#try(trial)),
     };
     this.#trials.add(trial);
     this.#try(trial);
@@ -104,7 +104,7 @@ export class Trials {
         onAnswer: () => this.#answeredByStream(trial),
       });
     }
-    core.deadlines.move(trial.row, core.nowMs + stepMs);
+    trial.timer.set(core.nowMs + stepMs);
   }
 
   /** A field that no member knows makes the ping longer; random bytes do not compress. */
@@ -134,7 +134,7 @@ export class Trials {
   #finishIfComplete(trial: Trial): void {
     const { shortMs, longMs, stream } = trial;
     // Its streams may outlast it.
-    if (!this.#trials.has(trial)) return;
+    if (trial.timer.isClosed) return;
     const isStreamOver = stream === "answered" || stream === "refused";
     if (isStreamOver && shortMs !== undefined && longMs !== undefined) {
       this.#finish(trial);
@@ -142,12 +142,12 @@ export class Trials {
   }
 
   #finish(trial: Trial): void {
-    const { onEnd, shortMs, longMs, stream = "failed", row } = trial;
+    const { onEnd, shortMs, longMs, stream = "failed", timer } = trial;
     const core = this.#core;
     this.#trials.delete(trial);
     core.acks.forget(trial.seqNos.short);
     core.acks.forget(trial.seqNos.long);
-    core.deadlines.delete(row);
+    timer.close();
     const result = { shortMs, longMs, stream };
     core.emit({ kind: "result", tell: () => onEnd(result) });
   }

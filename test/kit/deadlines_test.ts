@@ -1,31 +1,31 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
-import { type Deadline, Deadlines } from "../../lib/kit/deadlines.ts";
+import { Deadlines, type Timer } from "../../lib/kit/deadlines.ts";
 
 Deno.test("Deadlines agrees with a sorted list under random operations", () => {
   const operation = fc.oneof(
     fc.record({ op: fc.constant("add" as const), at: fc.nat(50) }),
-    fc.record({ op: fc.constant("delete" as const), at: fc.nat(50) }),
-    fc.record({ op: fc.constant("move" as const), at: fc.nat(50) }),
+    fc.record({ op: fc.constant("clear" as const), at: fc.nat(50) }),
+    fc.record({ op: fc.constant("set" as const), at: fc.nat(50) }),
     fc.record({ op: fc.constant("take" as const), at: fc.nat(50) }),
   );
   fc.assert(
     fc.property(fc.array(operation, { maxLength: 200 }), (operations) => {
       const table = new Deadlines<number>();
-      const rows: Deadline<number>[] = [];
+      const timers: Timer<number>[] = [];
       let model: { at: number; order: number; value: number }[] = [];
       let order = 0;
       for (const { op, at } of operations) {
-        const chosen = at % Math.max(rows.length, 1);
-        const row = rows[chosen];
+        const chosen = at % Math.max(timers.length, 1);
+        const timer = timers[chosen];
         if (op === "add") {
-          model.push({ at, order: order++, value: rows.length });
-          rows.push(table.add(at, rows.length));
-        } else if (op === "delete" && row !== undefined) {
-          table.delete(row);
+          model.push({ at, order: order++, value: timers.length });
+          timers.push(table.add(at, timers.length));
+        } else if (op === "clear" && timer !== undefined) {
+          timer.clear();
           model = model.filter(({ value }) => value !== chosen);
-        } else if (op === "move" && row !== undefined) {
-          table.move(row, at);
+        } else if (op === "set" && timer !== undefined) {
+          timer.set(at);
           model = model.filter(({ value }) => value !== chosen);
           model.push({ at, order: order++, value: chosen });
         } else if (op === "take") {
@@ -43,14 +43,29 @@ Deno.test("Deadlines agrees with a sorted list under random operations", () => {
   );
 });
 
-Deno.test("move() takes a row out of the table for Infinity, and brings it back", () => {
+Deno.test("set() clears a timer for Infinity, and sets it again", () => {
   const table = new Deadlines<string>();
-  const row = table.add(Infinity, "a");
+  const timer = table.add(Infinity, "a");
   assert.deepEqual([table.size, table.nextMs()], [0, undefined]);
-  table.move(row, 7);
+  timer.set(7);
   assert.equal(table.takeDue(7), "a");
-  assert.equal(row.atMs, Infinity);
-  table.move(row, 9);
-  table.move(row, Infinity);
+  assert.equal(timer.atMs, Infinity);
+  timer.set(9);
+  timer.set(Infinity);
+  assert.equal(table.size, 0);
+});
+
+Deno.test("nothing revives a closed timer, or a timer of a closed table", () => {
+  const table = new Deadlines<string>();
+  const closed = table.add(1, "closed");
+  const running = table.add(2, "running");
+  const idle = table.add(Infinity, "idle");
+  closed.close();
+  closed.clear();
+  closed.set(1);
+  assert.deepEqual([closed.isSet, closed.isClosed], [false, true]);
+  assert.equal(table.nextMs(), 2);
+  table.close();
+  for (const timer of [running, idle, table.add(3, "late")]) timer.set(4);
   assert.equal(table.size, 0);
 });

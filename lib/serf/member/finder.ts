@@ -25,7 +25,7 @@ import {
   parseIp,
   splitHostPort,
 } from "../../kit/address.ts";
-import type { Deadline } from "../../kit/deadlines.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { Random } from "../../kit/random.ts";
 import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
@@ -75,7 +75,7 @@ interface Place {
   /** Why the last try found nobody; empty if somebody was there, or before it. */
   error?: string;
   /** Its next check, unless it waits for a try, or is being tried. */
-  readonly next: Deadline;
+  readonly next: Timer;
 }
 
 /** A place that is being tried; once more if its earlier attempt does not count any more. */
@@ -291,9 +291,9 @@ export class Finder {
 
   /** @param waitMs 0 for never: without an interval, members are tried once */
   #checkAfter(waitMs: number, place: Place): void {
-    const { deadlines, random, nowMs } = this.#core;
+    const { random, nowMs } = this.#core;
     const atMs = waitMs > 0 ? nowMs + spread(waitMs, random) : Infinity;
-    deadlines.move(place.next, atMs);
+    place.next.set(atMs);
   }
 
   #add(from: Place["from"], target: JoinTarget): Place {
@@ -312,7 +312,8 @@ export class Finder {
 
   #drop(place: Place): void {
     this.#places.delete(keyOf(place));
-    this.#core.deadlines.delete(place.next);
+    place.next.close();
+    this.#waiting = this.#waiting.filter((other) => other !== place);
   }
 
   /** The members in a table of the snapshot that can be dialed, without ourselves. */

@@ -28,7 +28,7 @@
 
 import { FactKind } from "../../facts/kinds.ts";
 import { unreachable } from "../../kit/assert.ts";
-import type { Deadline } from "../../kit/deadlines.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import type { OperationId } from "../../swim/output.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
@@ -54,7 +54,7 @@ export class Departures {
   readonly #intents: OwnIntents;
   #leave: Leave | undefined;
   /** When this step ends if nothing else ends it. */
-  readonly #end: Deadline;
+  readonly #end: Timer;
   /** The intent of our own leave, once there is somebody to be told. */
   #intent: Uint8Array | undefined;
   /** Whether our leave has yet to be acknowledged. */
@@ -119,7 +119,7 @@ export class Departures {
         if (this.#intent === undefined) spread();
         else {
           this.#isUnheard = true;
-          core.deadlines.move(this.#end, nowMs + broadcastTimeoutMs);
+          this.#end.set(nowMs + broadcastTimeoutMs);
           this.#seekReceipt(this.#intent);
         }
         return operation;
@@ -154,11 +154,11 @@ export class Departures {
 
   /** Our intent was gossiped as often as it may be, or enough members have it. */
   #intentSpread(leave: Leave): void {
-    const { config, deadlines, swim } = this.#core;
+    const { config, swim } = this.#core;
     const { step } = leave;
     if (step !== "spreadingIntent" && step !== "intentHeard") return;
     leave.step = "leavingSwim";
-    deadlines.delete(this.#end);
+    this.#end.clear();
     const left = (error?: string) => this.#swimLeft(leave, error);
     swim.leave(config.broadcastTimeoutMs, left);
     if (this.#intent === undefined) return;
@@ -183,7 +183,7 @@ export class Departures {
   }
 
   #endBy(atMs: number): void {
-    this.#core.deadlines.move(this.#end, Math.min(atMs, this.#end.atMs));
+    this.#end.set(Math.min(atMs, this.#end.atMs));
   }
 
   /** A member has acknowledged our leave; whether that is enough for this step. */

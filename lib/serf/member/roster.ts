@@ -22,7 +22,7 @@
  * Source: serf `serf.go` (handleNodeJoin and its neighbours).
  */
 
-import type { Deadline } from "../../kit/deadlines.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import type { JoinTarget } from "../../swim/engine.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
 import type { LeaveIntent } from "../../wire/serf_messages.ts";
@@ -99,7 +99,7 @@ export class Roster {
   /** Names of the members that were forced to leave after they had failed or left. */
   readonly #forcedOut = new Set<string>();
   /** Leaving members that will be erased, with the time when that is due. */
-  readonly #prunes = new Map<string, Deadline>();
+  readonly #prunes = new Map<string, Timer>();
   /** The result of `members` until a member changes, or the memory is needed. */
   #list: WeakRef<readonly Member[]> | undefined;
   /** The wraps of the member clock that we have taken into account. */
@@ -575,7 +575,7 @@ export class Roster {
     if (this.#prunes.size === 0) return;
     const timer = this.#prunes.get(row.node.name);
     if (timer === undefined) return;
-    this.#core.deadlines.delete(timer);
+    timer.close();
     this.#prunes.delete(row.node.name);
   }
 

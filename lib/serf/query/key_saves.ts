@@ -10,7 +10,7 @@
  */
 
 import { equalBytes } from "../../kit/bytes.ts";
-import type { Deadline } from "../../kit/deadlines.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import {
   type KeyFile,
   OLD_KEYS_MAX,
@@ -43,7 +43,7 @@ export interface NewSave {
 export class KeySaves {
   readonly #core: SerfCore;
   /** When a save that has failed is repeated. */
-  readonly #retry: Deadline;
+  readonly #retry: Timer;
   /** By number. */
   readonly #waiting = new Map<number, Save>();
   #lastId = 0;
@@ -90,8 +90,8 @@ export class KeySaves {
     } else {
       // Keys that were saved are gone only if somebody else has changed the file.
       if (isSame(keys, this.#saved ?? [])) this.#saved = [];
-      if (this.#retry.atMs === Infinity) {
-        this.#core.deadlines.move(this.#retry, this.#core.nowMs + RETRY_MS);
+      if (!this.#retry.isSet) {
+        this.#retry.set(this.#core.nowMs + RETRY_MS);
       }
     }
     this.#trouble = error ?? "";

@@ -33,7 +33,7 @@
  * handleQueryResponse).
  */
 
-import type { Deadline } from "../../kit/deadlines.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import { nanosecondsOf } from "../../kit/duration.ts";
 import { retransmitLimit } from "../../swim/broadcast_queue.ts";
@@ -105,7 +105,7 @@ interface RunningQuery {
   readonly id: number;
   readonly request: QueryRequest;
   /** When its time is over. */
-  readonly row: Deadline;
+  readonly timer: Timer;
   readonly repliesMax: number;
   readonly ackedBy: Set<string>;
   readonly answeredBy: Set<string>;
@@ -141,7 +141,7 @@ export class RunningQueries {
     const query: RunningQuery = {
       id,
       request,
-      row: core.deadlines.add(core.nowMs + timeoutMs, timedOut),
+      timer: core.deadlines.add(core.nowMs + timeoutMs, timedOut),
       repliesMax: core.roster.size + SPARE_REPLIES,
       ackedBy: new Set(),
       answeredBy: new Set(),
@@ -162,7 +162,7 @@ export class RunningQueries {
         : `query reply ID mismatch (Local: ${query.id}, Response: ${id})`;
       return core.refuse("WARN", text);
     }
-    if (query.hasEnded || core.nowMs > query.row.atMs) return;
+    if (query.hasEnded || core.nowMs > query.timer.atMs) return;
     const isAck = (response.flags & ResponseFlag.ack) !== 0;
     const outcome = this.#register(query, from, isAck);
     if (outcome === "refused") {
@@ -244,7 +244,7 @@ export class RunningQueries {
     if (this.#queries.size < QUERIES_MAX) return;
     for (const [ltime, query] of this.#queries) {
       if (!query.hasEnded) continue;
-      this.#core.deadlines.delete(query.row);
+      query.timer.close();
       this.#queries.delete(ltime);
       return;
     }

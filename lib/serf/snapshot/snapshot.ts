@@ -29,7 +29,7 @@
 
 import { formatEndpoint } from "../../kit/address.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
-import type { Deadline } from "../../kit/deadlines.ts";
+import type { Timer } from "../../kit/deadlines.ts";
 import { putNewest } from "../../kit/newest.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { SnapshotConfig } from "../config.ts";
@@ -113,7 +113,7 @@ export class Snapshot implements EarlierMembers {
   #hasLeft = false;
   #hasComplained = false;
   /** When to write the member clock. */
-  readonly #clockRow: Deadline;
+  readonly #clockTimer: Timer;
 
   /** Continues where the snapshot ends. What was delivered before is not delivered again. */
   constructor(
@@ -123,7 +123,7 @@ export class Snapshot implements EarlierMembers {
   ) {
     this.#core = core;
     core.record = (event) => this.record(event);
-    this.#clockRow = core.deadlines.add(Infinity, () => this.writeClock());
+    this.#clockTimer = core.deadlines.add(Infinity, () => this.writeClock());
     const { restored, compactBytesMin = COMPACT_BYTES_MIN } = config;
     this.#compactBytesMin = compactBytesMin;
     this.#alive = new Map(restored.members);
@@ -174,16 +174,13 @@ export class Snapshot implements EarlierMembers {
   /** Sets a timer if the member clock has changed since it was recorded. */
   watchClock(): void {
     this.#clock.followWrap();
-    if (this.#clockRow.atMs < Infinity || !this.#hasClockMoved) return;
-    this.#core.deadlines.move(
-      this.#clockRow,
-      this.#core.nowMs + CLOCK_INTERVAL_MS,
-    );
+    if (this.#clockTimer.isSet || !this.#hasClockMoved) return;
+    this.#clockTimer.set(this.#core.nowMs + CLOCK_INTERVAL_MS);
   }
 
   writeClock(): void {
     this.#clock.followWrap();
-    this.#core.deadlines.delete(this.#clockRow);
+    this.#clockTimer.clear();
     if (!this.#hasClockMoved) return;
     this.#clock.time = this.#clock.clock.time - 1n;
     this.#append(this.#clock.line);
