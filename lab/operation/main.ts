@@ -8,6 +8,7 @@
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { commandIn } from "../../test/tools/serf.ts";
+import { timeText } from "./history.ts";
 import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
 import { type Violation, violationsIn, violationText } from "./promises.ts";
 import { measureInSandbox, playInSandbox, whatIsMissing } from "./sandbox.ts";
@@ -132,10 +133,13 @@ async function run(plan: Plan, logFolder: string): Promise<{
   const story = `${planText(plan)}\n\n${storyOf(history, violations)}`;
   Deno.writeTextFileSync(`${logFolder}/story.txt`, story);
   Deno.writeTextFileSync(`${logFolder}/history.json`, JSON.stringify(history));
-  const { length } = history.stalls;
-  const notes = length === 0 ? failures : [
+  const stalledMs = history.stalls
+    .reduce((sum, { fromMs, untilMs }) => sum + untilMs - fromMs, 0);
+  const notes = stalledMs === 0 ? failures : [
     ...failures,
-    `This machine was overloaded ${length} times, which made the graces longer`,
+    `This machine was overloaded for ${
+      timeText(stalledMs)
+    }, which made the graces longer`,
   ];
   return { violations, notes, story, happened: happenedIn(plan, history) };
 }

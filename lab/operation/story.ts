@@ -17,7 +17,10 @@ export function storyOf(
       ] as const
     ),
     ...stalls.map(({ fromMs, untilMs }) =>
-      [fromMs, `the test is late by ${timeText(untilMs - fromMs)}`] as const
+      [
+        fromMs,
+        `this machine is overloaded for ${timeText(untilMs - fromMs)}`,
+      ] as const
     ),
     ...commands.flatMap(({ at, args, code, output, fromMs, untilMs }) => {
       const typed = `${at}$ serf ${args.join(" ")}`;

@@ -88,8 +88,13 @@ export function drainingRollouts({ commands }: History): Command[] {
  * When a server may be drained on purpose, until an undo has succeeded. A `serf drain`
  * that failed may have done it, too. So may a deploy during which the agent ended, because
  * a member whose deploy has failed stays drained.
+ *
+ * @returns `doneMs`: when the command or the deploy had ended
  */
-export function possibleDrains(history: History, server: Name): Span[] {
+export function possibleDrains(
+  history: History,
+  server: Name,
+): (Span & { readonly doneMs: number })[] {
   const releases = drainingRollouts(history).filter(({ code }) => code !== 0)
     .map(({ value }) => value);
   const brokenDeploys = history.deploys.filter((deploy) =>
@@ -104,6 +109,7 @@ export function possibleDrains(history: History, server: Name): Span[] {
     { fromMs, untilMs },
   ) => ({
     fromMs,
+    doneMs: untilMs,
     untilMs: undos.find((undo) => undo.code === 0 && undo.fromMs >= untilMs)
       ?.untilMs ?? Infinity,
   }));
@@ -198,7 +204,7 @@ function lossesOf(
     );
   if (loss === "drain") {
     return possibleDrains(history, server).map((drain) =>
-      noticed(drain, GRACE_MS.gossip, server)
+      noticed(drain, drain.doneMs - drain.fromMs + GRACE_MS.gossip, server)
     );
   }
   // The reader notices by itself that a machine is gone. A sickness is told by the server.
