@@ -200,11 +200,11 @@ export class Claims {
       const problem = `the member table is full (${membersMax})`;
       return this.#report.ignored(node.name, problem);
     }
-    const timer = new Member(core.describe(node));
-    this.#report.alive(timer, incarnation);
-    timer.state = "alive";
-    timer.incarnation = incarnation;
-    const member = core.addMember(timer);
+    const row = new Member(core.describe(node));
+    this.#report.alive(row, incarnation);
+    row.state = "alive";
+    row.incarnation = incarnation;
+    const member = core.addMember(row);
     if (spread) this.#broadcastAlive(member, claim);
     core.emit({ kind: "memberJoin", member });
   }

@@ -65,7 +65,7 @@ export interface EngineSeeds {
    *
    * @internal
    */
-  shareRow?(timer: Member): KnownMember;
+  shareRow?(row: Member): KnownMember;
   /**
    * Members that are alive from the start, ourselves included, in the order of the ring. The
    * engine changes the map, but no row that is frozen, so nodes may share these.
@@ -184,8 +184,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   }
 
   /** Adds a member that has just appeared. @returns its row, which others may share */
-  addMember(timer: Member): KnownMember {
-    const shared = this.#seeds.shareRow?.(timer) ?? timer;
+  addMember(row: Member): KnownMember {
+    const shared = this.#seeds.shareRow?.(row) ?? row;
     this.members.add(shared);
     return shared;
   }

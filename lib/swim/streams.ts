@@ -365,7 +365,7 @@ export class Streams {
   /** Writes a state of many members in pieces. */
   *writeState(stream: Stream, state: PushPull): Chore {
     const { members, metrics } = this.#core;
-    const latest = (timer: NodeState) => members.get(timer.node.name) ?? timer;
+    const latest = (row: NodeState) => members.get(row.node.name) ?? row;
     const body = yield* encodePushPull(state, latest);
     metrics.sizeLocal.set(body.length);
     if (!this.isOpen(stream)) return;
