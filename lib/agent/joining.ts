@@ -106,6 +106,13 @@ export class Joining {
         return await askSeed(seed, options);
       },
       isAlone: () => agent.aliveCount <= 1,
+      healthyAddresses: () => {
+        if (agent.aliveCount < settings.expect) return new Set();
+        const alive = agent.members().filter(({ status }) =>
+          status === "alive"
+        );
+        return new Set(alive.map(({ ip, port }) => formatEndpoint(ip, port)));
+      },
       onAnswer: () => {
         if (this.#isKeeping) this.#lookForSeeds();
       },

@@ -9,6 +9,10 @@
  * address away except one that has others, so a name server that is down loses nobody. While
  * the node is alone, it asks as often as after a failure: the others may start at this moment.
  *
+ * All members ask the same server, so the load on it grows with the cluster. While a large
+ * cluster is healthy, each member therefore skips most of its turns. An old answer may name
+ * addresses that have been withdrawn since, so only those of live members are kept from it.
+ *
  * The node itself looks for members at these addresses (`serf/member/finder.ts`).
  */
 
@@ -27,6 +31,10 @@ import { schemeOf, shownSeed } from "./seed_scheme.ts";
 /** Wait after the first failure, and the longest one for a provider, ms. */
 const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 5 * 60_000;
+/** About this many members of a healthy cluster ask in each interval. */
+const ASKERS_PER_INTERVAL = 32;
+/** Longest time between two questions in a healthy cluster, ms, unless the interval is longer. */
+const HEALTHY_MS_MAX = 30 * 60_000;
 
 class Seed {
   readonly isProvider: boolean;
@@ -39,6 +47,8 @@ class Seed {
   doubts = "";
   isDown = false;
   misses = 0;
+  /** Its targets at which a member lives, while it is asked less often; else `undefined`. */
+  liveTargets: readonly ResolvedTarget[] | undefined;
 
   constructor(readonly text: string) {
     this.isProvider = schemeOf(text) !== undefined;
@@ -68,6 +78,12 @@ export interface SeedBookOptions {
     },
   ): Promise<readonly string[]>;
   isAlone(): boolean;
+  /**
+   * The addresses of all live members as `ip:port`; none while expected members are missing.
+   * Without it, seeds are asked in every interval.
+   */
+  healthyAddresses?(): ReadonlySet<string>;
+  /** Called when `targets` may have changed. */
   onAnswer(): void;
   log(level: LogLevel, text: string): void;
   /** For tests. */
@@ -91,8 +107,9 @@ export class SeedBook {
     this.complete = Promise.all(looks);
   }
 
+  /** Where to look for members. */
   get targets(): ResolvedTarget[] {
-    return this.seeds.flatMap(({ targets }) => targets);
+    return this.seeds.flatMap((seed) => seed.liveTargets ?? seed.targets);
   }
 
   /**
@@ -114,10 +131,11 @@ export class SeedBook {
 
   /** Looks a seed up now, and then for as long as that can bring something new. */
   async #keep(seed: Seed): Promise<void> {
-    const { intervalMs, signal, pause: wait = pause } = this.#options;
+    const { intervalMs, signal } = this.#options;
     if (seed.isProvider) await this.#ask(seed);
     const canChange = await this.#resolve(seed) || seed.isProvider;
     if (signal.aborted) return;
+    seed.liveTargets = undefined;
     this.#options.onAnswer();
     if (!canChange) return;
     const isEnough = seed.error === "" && !this.#options.isAlone();
@@ -125,9 +143,29 @@ export class SeedBook {
     const retryMs = RETRY_MS_MIN * 2 ** Math.min(seed.misses, 30);
     seed.misses = isEnough ? 0 : seed.misses + 1;
     const waitMs = isEnough ? intervalMs : Math.min(retryMs, longestMs);
-    wait(spread(waitMs, this.#random), signal).then((isOver) => {
-      if (isOver) this.#keep(seed);
-    });
+    this.#askAgain(seed, waitMs);
+  }
+
+  /** Looks a seed up after a wait, or after several of them while the cluster is healthy. */
+  async #askAgain(seed: Seed, waitMs: number): Promise<void> {
+    const { healthyAddresses, signal, pause: wait = pause } = this.#options;
+    // Members that start together must not all ask again in the same interval.
+    const share = spread(1, this.#random);
+    for (let turn = 1;; turn++) {
+      if (!await wait(spread(waitMs, this.#random), signal)) return;
+      const alive = healthyAddresses?.() ?? new Set();
+      const live = seed.targets.filter(({ address }) => alive.has(address));
+      // If most of its addresses have no member, we may be in the smaller part of a cluster.
+      const isHealthy = seed.error === "" &&
+        live.length > seed.targets.length / 2;
+      const turns = Math.min(
+        share * alive.size / ASKERS_PER_INTERVAL,
+        HEALTHY_MS_MAX / waitMs,
+      );
+      if (!isHealthy || turn + 1 > turns) return this.#keep(seed);
+      seed.liveTargets = live;
+      this.#options.onAnswer();
+    }
   }
 
   async #ask(seed: Seed): Promise<void> {

@@ -37,6 +37,8 @@ apiVersion: v1
 kind: Service
 metadata:
   name: serf
+  labels:
+    app: serf
 spec:
   clusterIP: None
   selector:

@@ -19,7 +19,8 @@ class Bench {
   constructor(
     seeds: readonly string[],
     ask: (nowMs: number) => readonly string[],
-    { untilMs = 0, isAlone = false } = {},
+    { untilMs = 0, isAlone = false, alive = (_nowMs: number): number => 0 } =
+      {},
   ) {
     this.isAlone = isAlone;
     const { promise, resolve } = Promise.withResolvers<void>();
@@ -30,6 +31,13 @@ class Bench {
       defaultPort: 7946,
       signal: new AbortController().signal,
       isAlone: () => this.isAlone,
+      healthyAddresses: () =>
+        new Set(
+          Array.from(
+            { length: alive(this.nowMs) },
+            (_, i) => `10.0.${i >> 8}.${i & 255}:7946`,
+          ),
+        ),
       onAnswer: () => {},
       log: (level, text) => this.lines.push(`[${level}] ${text}`),
       askProvider: () => {
@@ -127,6 +135,54 @@ Deno.test("SeedBook asks more often while the node is alone", async () => {
     bench.pauses,
     [1_000, 2_000, 4_000, 8_000, 16_000, INTERVAL_MS, INTERVAL_MS],
   );
+});
+
+Deno.test("SeedBook asks less often the larger a healthy cluster is", async () => {
+  for (
+    const [members, leastMs, mostMs] of [
+      [30, 0.75 * INTERVAL_MS, 1.25 * INTERVAL_MS],
+      [640, 6 * MINUTE_MS, 15 * MINUTE_MS],
+      [5_000, 25 * MINUTE_MS, 35 * MINUTE_MS],
+    ] as const
+  ) {
+    const bench = new Bench([PROVIDER], () => ["10.0.0.1"], {
+      untilMs: 120 * MINUTE_MS,
+      alive: () => members,
+    });
+    await bench.over;
+    assert.ok(bench.pauses.length >= 2);
+    for (const pauseMs of bench.pauses) {
+      assert.ok(
+        pauseMs >= leastMs && pauseMs <= mostMs,
+        `${members}: ${pauseMs}`,
+      );
+    }
+  }
+});
+
+Deno.test("SeedBook asks in the next interval when most of its seeds are no live members", async () => {
+  const cutMs = 3 * MINUTE_MS;
+  const seeds = ["10.0.0.1", "10.0.3.1", "10.0.3.2"];
+  const bench = new Bench([PROVIDER], () => seeds, {
+    untilMs: 6 * MINUTE_MS,
+    alive: (nowMs) => nowMs < cutMs ? 1_000 : 500,
+  });
+  await bench.over;
+  const [, askedMs = Infinity] = bench.asked;
+  assert.ok(askedMs >= cutMs && askedMs <= cutMs + 1.25 * INTERVAL_MS);
+  assertNear(bench.pauses.slice(1), [INTERVAL_MS, INTERVAL_MS]);
+  assert.equal(bench.targets.length, 3);
+});
+
+Deno.test("SeedBook keeps only the addresses of live members from an old answer", async () => {
+  const seeds = ["10.0.0.1", "10.0.0.2", "10.9.9.9"];
+  const bench = new Bench([PROVIDER], () => seeds, {
+    untilMs: 2 * MINUTE_MS,
+    alive: () => 1_000,
+  });
+  await bench.over;
+  assert.deepEqual(bench.asked, [0]);
+  assert.deepEqual(bench.targets, ["10.0.0.1:7946", "10.0.0.2:7946"]);
 });
 
 Deno.test("SeedBook looks IP addresses up once, beside names that do not exist", async () => {

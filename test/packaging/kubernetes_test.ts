@@ -263,7 +263,7 @@ async function testPods(objects: readonly Manifest[]): Promise<void> {
   const [rule] = one("Role").rules ?? [];
   assert.deepEqual(rule?.verbs, ["list"]);
   const allowed = `/apis/${rule.apiGroups}/v1/namespaces/${NAMESPACE}/` +
-    `${rule.resources}?labelSelector=` +
+    `${rule.resources}?limit=5&labelSelector=` +
     encodeURIComponent(`kubernetes.io/service-name=${service.metadata.name}`);
   await using api = Deno.serve({
     hostname: "127.0.0.1",

@@ -175,7 +175,20 @@ Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => 
     const { pathname, searchParams } = new URL(request.url);
     requests.push(`${pathname} ${searchParams.get("labelSelector")}`);
     if (request.headers.get("authorization") !== `Bearer ${token}`) {
-      return Response.json({ kind: "Status", code: 401 }, { status: 401 });
+      const status = { kind: "Status", message: "Unauthorized", code: 401 };
+      return Response.json(status, { status: 401 });
+    }
+    if (searchParams.get("labelSelector") === "size=large") {
+      // 50 full slices, and a token that has to be escaped.
+      const first = Number(searchParams.get("continue")?.split("+")[1] ?? 0);
+      const end = Math.min(50, first + Number(searchParams.get("limit") ?? 50));
+      const items = Array.from({ length: end - first }, (_, slice) => ({
+        endpoints: Array.from({ length: 100 }, (_, i) => ({
+          addresses: [`10.1.${first + slice}.${i + 1}`],
+        })),
+      }));
+      const metadata = { continue: end < 50 ? `slice+${end}` : "" };
+      return Response.json({ metadata, items });
     }
     return Response.json({
       kind: "EndpointSliceList",
@@ -212,7 +225,10 @@ Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => 
   assert.deepEqual(await askAt("k8s:service=serf"), expected);
   // Tokens are replaced while a pod runs.
   token = "second";
-  await assert.rejects(askAt("k8s:service=serf"), /HTTP status 401/);
+  await assert.rejects(askAt("k8s:service=serf"), {
+    message:
+      `https://127.0.0.1:${server.addr.port}: HTTP status 401: Unauthorized`,
+  });
   folder.write("token", token);
   assert.deepEqual(await askAt("k8s:dev/label=app=serf"), expected);
   const path = "/apis/discovery.k8s.io/v1/namespaces";
@@ -220,6 +236,14 @@ Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => 
     `${path}/prod/endpointslices kubernetes.io/service-name=serf`,
     `${path}/dev/endpointslices app=serf`,
   ]);
+
+  // The port that kubectl uses comes first.
+  Deno.env.set("KUBERNETES_SERVICE_PORT", `${server.addr.port}`);
+  Deno.env.set("KUBERNETES_SERVICE_PORT_HTTPS", "none");
+  requests.length = 0;
+  const many = await askAt("k8s:label=size=large");
+  assert.deepEqual([many.length, many.at(-1)], [1_000, "10.1.9.100:7946"]);
+  assert.equal(requests.length, 2);
   for (const name of POD_VARIABLES) Deno.env.delete(name);
   await server.shutdown();
 });

@@ -7,22 +7,34 @@
  * A port named `serf` is the one for gossip. Without it, it is the default port, since
  * the ports of a service are usually those of the application.
  *
- * Source: Kubernetes, "EndpointSlices" and "Accessing the Kubernetes API from a Pod".
+ * The list is read in pages, and only until it has as many addresses as an agent uses. So the
+ * cost for the API server does not grow with the service beyond that.
+ *
+ * Source: Kubernetes, "EndpointSlices", "Accessing the Kubernetes API from a Pod", and
+ * "Retrieving large results sets in chunks" in "Kubernetes API Concepts".
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
+import { oneLine } from "../../../kit/visible.ts";
 import { readPem } from "../../../net/pem.ts";
-import { checkAddresses } from "./address_list.ts";
+import { ADDRESSES_MAX, checkAddresses } from "./address_list.ts";
 import { fetchText } from "./lists.ts";
 import type { AskOptions, ProviderSpec } from "./spec.ts";
 
 const PORT_NAME = "serf";
+/** EndpointSlices in one answer. A slice has up to 100 endpoints by default. */
+const SLICES_PER_PAGE = 5;
+/** Most pages of one list: enough for slices with a single address each. */
+const PAGES_MAX = ADDRESSES_MAX / SLICES_PER_PAGE;
+/** Longest reason of the API server that we quote, in characters. */
+const REASON_LENGTH_MAX = 500;
 
 /** Has the files `token`, `ca.crt` and `namespace`. Only tests have another one. */
 const POD_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
 /** Where every pod finds the API. */
 export const POD_VARIABLES = [
   "KUBERNETES_SERVICE_HOST",
+  "KUBERNETES_SERVICE_PORT",
   "KUBERNETES_SERVICE_PORT_HTTPS",
 ] as const;
 
@@ -31,9 +43,12 @@ export const POD_VARIABLES = [
  * network of their host do not ask, and is not always in its certificate.
  */
 function apiUrl(): string {
-  const [host, port] = POD_VARIABLES.map((name) => Deno.env.get(name));
+  const [host, port, httpsPort] = POD_VARIABLES.map((name) =>
+    Deno.env.get(name)
+  );
+  // Manifests that name another API server set the first two, which kubectl reads.
   return host
-    ? `https://${formatEndpoint(host, Number(port || 443))}`
+    ? `https://${formatEndpoint(host, Number(port || httpsPort || 443))}`
     : "https://kubernetes.default.svc";
 }
 
@@ -47,6 +62,12 @@ interface EndpointSlice {
   readonly ports?:
     | readonly { readonly name?: string; readonly port?: number }[]
     | null;
+}
+
+interface SliceList {
+  readonly items?: readonly EndpointSlice[];
+  /** `continue` names the next page, and is empty or absent on the last one. */
+  readonly metadata?: { readonly continue?: string };
 }
 
 export async function askKubernetes(
@@ -63,22 +84,46 @@ export async function askKubernetes(
   const path = "/apis/discovery.k8s.io/v1/namespaces/" +
     `${(namespace ?? ownNamespace).trim()}/endpointslices`;
   using client = Deno.createHttpClient({ caCerts: [caCert] });
-  const text = await fetchText(
-    `${apiUrl()}${path}?labelSelector=${encodeURIComponent(selector)}`,
-    {
-      client,
-      signal,
-      headers: {
-        accept: "application/json",
-        authorization: `Bearer ${token.trim()}`,
-      },
+  const api = apiUrl();
+  const request = {
+    client,
+    signal,
+    headers: {
+      accept: "application/json",
+      authorization: `Bearer ${token.trim()}`,
     },
-  );
-  return checkAddresses(addressesIn(JSON.parse(text), defaultPort), warn);
+  };
+  const url = `${api}${path}?limit=${SLICES_PER_PAGE}` +
+    `&labelSelector=${encodeURIComponent(selector)}`;
+  const readPage = async (next: string): Promise<SliceList | null> => {
+    const page = next === "" ? "" : `&continue=${encodeURIComponent(next)}`;
+    try {
+      return JSON.parse(await fetchText(url + page, request, reasonIn));
+    } catch (error) {
+      throw new Error(`${api}: ${(error as Error).message}`, { cause: error });
+    }
+  };
+  let addresses: string[] = [];
+  let next = "";
+  for (let page = 0; page < PAGES_MAX; page++) {
+    const list = await readPage(next);
+    addresses = addresses.concat(addressesIn(list, defaultPort));
+    next = list?.metadata?.continue ?? "";
+    if (next === "" || addresses.length >= ADDRESSES_MAX) break;
+  }
+  return checkAddresses(addresses.slice(0, ADDRESSES_MAX), warn);
+}
+
+/** The message of a Status, with which the API refuses. It names the account and the right. */
+function reasonIn(body: string): string {
+  const { message } = JSON.parse(body);
+  return typeof message === "string"
+    ? oneLine(message.slice(0, REASON_LENGTH_MAX))
+    : "";
 }
 
 function addressesIn(
-  list: { readonly items?: readonly EndpointSlice[] } | null,
+  list: SliceList | null,
   defaultPort: number,
 ): string[] {
   if (!Array.isArray(list?.items)) {

@@ -8,7 +8,7 @@ import { shellOf } from "../../handlers/invoke.ts";
 import { parseAddressList } from "./address_list.ts";
 import type { AskOptions } from "./spec.ts";
 
-/** Longest answer of a provider, bytes. A thousand EndpointSlices fit. */
+/** Longest answer of a provider, bytes. */
 export const ANSWER_BYTES_MAX = 8_388_608;
 
 export async function askFile(
@@ -60,10 +60,15 @@ export async function askWeb(
   return parseAddressList(await fetchText(url, { signal }), warn);
 }
 
-/** @throws {Error} unless the server answers with 200 */
+/**
+ * @param reasonIn finds the reason in the body of a refusal, and may throw if there is none.
+ * Without it the body is not read: the page of any web server is not fit for our log
+ * @throws {Error} unless the server answers with 200
+ */
 export async function fetchText(
   url: string,
   options: RequestInit & { readonly client?: Deno.HttpClient },
+  reasonIn?: (body: string) => string,
 ): Promise<string> {
   let response: Response;
   try {
@@ -71,11 +76,15 @@ export async function fetchText(
   } catch (error) {
     throw new Error(rootOf(error), { cause: error });
   }
-  if (response.status !== 200) {
+  if (response.status === 200) return await limitedText(response.body);
+  const status = `HTTP status ${response.status}`;
+  if (reasonIn === undefined) {
     await response.body?.cancel();
-    throw new Error(`HTTP status ${response.status}`);
+    throw new Error(status);
   }
-  return await limitedText(response.body);
+  const reason = await limitedText(response.body).then(reasonIn)
+    .catch(() => "");
+  throw new Error(reason === "" ? status : `${status}: ${reason}`);
 }
 
 /** The innermost reason: "Connection refused" rather than "error sending request". */
