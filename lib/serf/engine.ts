@@ -301,14 +301,11 @@ export class SerfEngine implements Engine<Output> {
     nowMs: number,
   ): void {
     this.#request("send a user event", nowMs, () => {
-      const { eventClock, queues, roster, userEvents } = this.#core;
+      const { eventClock, queues, userEvents } = this.#core;
       const ltime = eventClock.time;
       const { coalesce } = options;
       const body = userEvents.send({ name, payload, coalesce });
-      // Members that join us later get it with our state, or do not want it. As news, it
-      // could overtake that state, which says from when on events are wanted.
-      const isNews = roster.size > 1;
-      queues.put("Event", userMessage(body), "own", { ltime, isNews });
+      queues.put("Event", userMessage(body), "own", { ltime });
     });
   }
 

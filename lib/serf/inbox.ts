@@ -12,6 +12,7 @@ import { Memo } from "../wire/message_codec.ts";
 import {
   decodeSerfMessage,
   type LeaveIntent,
+  type QueryMessage,
   type Relay,
   type SerfMessage,
   SerfMessageType,
@@ -31,6 +32,12 @@ interface Received {
   /** What we gossip; absent until the message is new to an engine. */
   copy: Uint8Array | undefined;
   logLine: string | undefined;
+}
+
+interface ArrivedQuery {
+  readonly query: QueryMessage;
+  readonly received: Received;
+  readonly from: string;
 }
 
 function receive(body: Uint8Array): Received {
@@ -71,6 +78,8 @@ export class Inbox {
   readonly #queries: Queries;
   readonly #intents: OwnIntents;
   readonly #msgsReceived: Sample;
+  /** The queries of the present packet, which wait for `endPacket`. */
+  readonly #packetQueries: ArrivedQuery[] = [];
 
   constructor(core: SerfCore, queries: Queries, intents: OwnIntents) {
     this.#core = core;
@@ -79,7 +88,11 @@ export class Inbox {
     this.#msgsReceived = core.metrics.msgsReceived;
   }
 
-  /** Handles one message. @param body type byte and message; may be a view into a packet */
+  /**
+   * Handles one message. A query waits for `endPacket`.
+   *
+   * @param body type byte and message; may be a view into a packet
+   */
   handle(body: Uint8Array, from = ""): void {
     if (body.length === 0) return;
     this.#msgsReceived.record(body.length);
@@ -104,10 +117,9 @@ export class Inbox {
         if (isNew) userEvents.past.hasEnded(message.ltime);
         return this.#passOn("Event", isNew, message, received, from);
       }
-      case "query": {
-        const isNew = this.#queries.arrived.handle(message, from);
-        return this.#passOn("Query", isNew, message, received, from);
-      }
+      case "query":
+        this.#packetQueries.push({ query: message, received, from });
+        return;
       case "queryResponse":
         return this.#queries.running.handleResponse(message);
       case "relay":
@@ -115,6 +127,23 @@ export class Inbox {
       default:
         return unreachable(message);
     }
+  }
+
+  /**
+   * Handles the queries of a packet, by rising Lamport time. A packet lists the newest first,
+   * and the order matters: a key must be installed before it is removed.
+   *
+   * @returns whether there were any
+   */
+  endPacket(): boolean {
+    if (this.#packetQueries.length === 0) return false;
+    const arrived = this.#packetQueries.splice(0)
+      .sort((a, b) => Number(a.query.ltime - b.query.ltime));
+    for (const { query, received, from } of arrived) {
+      const isNew = this.#queries.arrived.handle(query, from);
+      this.#passOn("Query", isNew, query, received, from);
+    }
+    return true;
   }
 
   /**
@@ -145,16 +174,16 @@ export class Inbox {
   #passOn(
     queue: QueueName,
     isNew: boolean,
-    message: { readonly ltime: bigint },
+    message: Extract<SerfMessage, { kind: "join" | "userEvent" | "query" }>,
     received: Received,
     from: string,
   ): void {
-    const { queues, roster, swim } = this.#core;
+    const { queues, swim } = this.#core;
     if (isNew && !mayPassOn(message)) return;
-    const { ltime } = message;
-    // Whoever comes while we are alone gets it with our state, or does not want it.
-    if (isNew && roster.size > 1) {
-      queues.put(queue, passedOn(received), "others", { ltime });
+    if (isNew && swim.hasGossipTargets) {
+      const bytes = passedOn(received);
+      if (message.kind === "query") queues.putQuery(bytes, "others", message);
+      else queues.put(queue, bytes, "others", { ltime: message.ltime });
     }
     const { copy } = received;
     if (copy !== undefined) queues.heard(queue, copy, swim.sidesOf(from));

@@ -121,12 +121,14 @@ export class Node {
         isSettled = false;
         this.#handleOutput(output);
       }
+      if (this.#inbox.endPacket()) isSettled = false;
       for (const end of this.core.queues.drainFinished()) {
         isSettled = false;
         end();
       }
     } while (!isSettled);
     this.core.userEvents.deliver();
+    this.core.queues.expire(this.core.swim);
     if (this.core.queues.backlog.size > 0) this.core.swim.wakeGossip();
     this.snapshot?.watchClock();
   }

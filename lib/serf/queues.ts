@@ -13,9 +13,14 @@
  * Beyond `queueDepthMax`, the most-sent message is dropped, and its sender learns that it is
  * finished.
  *
+ * Queries and events do not wait for a member that may come some day, which would take them for
+ * new. A query expires at its deadline. Events expire as soon as there is no member to send them
+ * to: an exchange of state still carries them, together with their age.
+ *
  * Source: serf `delegate.go` (GetBroadcasts), `serf.go` (checkQueueDepth).
  */
 
+import { millisecondsOf } from "../kit/duration.ts";
 import {
   Backlog,
   BroadcastQueue,
@@ -28,12 +33,19 @@ import { Echoes } from "../swim/echoes.ts";
 import type { Sides } from "../swim/ring.ts";
 import { encodeMessage } from "../wire/messages.ts";
 import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
+import type { QueryMessage } from "../wire/serf_messages.ts";
 import type { SerfBase } from "./base.ts";
 
 /** What makes a Serf message a user message of the SWIM layer, bytes. */
 const TYPE_BYTES = 1;
 /** A queue at least this deep is worth a warning. */
 const DEPTH_WARNING = 128;
+
+/**
+ * A query is gossiped for at least this long, ms. With a very short timeout, its sender wants
+ * the handlers to run, and does not wait for answers.
+ */
+const QUERY_LIFETIME_MS_MIN = 1_000;
 
 export type QueueName = "Intent" | "Query" | "Event";
 
@@ -95,7 +107,6 @@ export class Queues {
    * Queues a message. One too long for any packet is done at once.
    *
    * @param message a whole user message, as `userMessage` makes it; kept
-   * @param options.isNews whether it may leave at once, and not only with the next round
    */
   put(
     name: QueueName,
@@ -106,6 +117,30 @@ export class Queues {
     const queue = this.#named[name];
     this.#countDrop(name, queue);
     queue.queue(message, origin, options);
+  }
+
+  /** Queues a query until its deadline. @param message as for `put` */
+  putQuery(
+    message: Uint8Array,
+    origin: Origin,
+    { ltime, timeoutNs }: Pick<QueryMessage, "ltime" | "timeoutNs">,
+  ): void {
+    const timeoutMs = millisecondsOf(timeoutNs);
+    const lifetimeMs = Math.max(timeoutMs, QUERY_LIFETIME_MS_MIN);
+    const expiresMs = this.#core.nowMs + lifetimeMs;
+    this.put("Query", message, origin, { ltime, expiresMs });
+  }
+
+  /** Stops gossiping a query. @param message the very array that was queued */
+  withdrawQuery(message: Uint8Array): void {
+    this.#named.Query.withdraw(message);
+  }
+
+  /** Drops the queries and events that have expired. Call it after each input. */
+  expire(swim: { readonly hasGossipTargets: boolean }): void {
+    const { Query, Event } = this.#named;
+    Query.expire(this.#core.nowMs);
+    if (Event.size > 0 && !swim.hasGossipTargets) Event.prune(0);
   }
 
   /** A message that we pass on came from another member. @param sides where it stands */
@@ -145,6 +180,8 @@ export class Queues {
   /** Messages for one packet; see `SwimHost.takeBroadcasts`. */
   take(options: TakeOptions): Uint8Array[] {
     const { Intent, Query, Event } = this.#named;
+    // The process may have been suspended since the last input.
+    Query.expire(this.#core.nowMs);
     let { roomBytes } = options;
     const keptBytes = Intent.size > 0 ? roomBytes * INTENTS_SHARE : 0;
     const taken: Uint8Array[] = [];

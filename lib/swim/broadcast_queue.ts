@@ -8,9 +8,10 @@
  * Messages with a Lamport time leave in the order of these times, the newest first. HashiCorp's
  * agents handle a packet from its end, so they get them as they were sent.
  *
- * Beyond `depthMax`, the most-sent, shortest, oldest broadcast is dropped. One that was sent
- * often enough, replaced or dropped is *finished*; whoever queued it with a token learns so
- * from `drainFinished`.
+ * Beyond `depthMax`, the most-sent, shortest, oldest broadcast is dropped. A broadcast may also
+ * expire, because it would otherwise wait for as long as there is no member to send it to. A
+ * broadcast that was sent often enough, replaced, dropped or has expired is *finished*; whoever
+ * queued it with a token learns so from `drainFinished`.
  *
  * A copy that comes back from another member counts as a transmission, because the message is
  * on its way without us. `echoes.ts` may end it early. Source: counter-based rumor spreading
@@ -78,6 +79,7 @@ interface Entry<Token> {
   /** Rises with every broadcast queued; never reset, so no two are alike. */
   readonly order: number;
   readonly ltime: bigint;
+  readonly expiresMs: number;
   /** How often it was sent; before the first time, see `TIERS`. */
   tier: number;
 }
@@ -129,8 +131,8 @@ function isWorse(a: Entry<unknown>, b: Entry<unknown>): boolean {
 export interface QueueOptions<Token = () => void> {
   /** Returned by `drainFinished` once the message is finished. */
   readonly token?: Token | undefined;
-  /** Whether it was never sent, as by default; otherwise it counts as sent once. */
-  readonly isNews?: boolean;
+  /** From this instant on, `expire` drops the message, ms. By default it never expires. */
+  readonly expiresMs?: number;
   readonly ltime?: bigint;
 }
 
@@ -146,6 +148,8 @@ export class BroadcastQueue<Token = () => void> {
   /** Transmissions of each message, as of the last packet. */
   #limit = 0;
   #finished: Token[] | undefined;
+  /** No broadcast expires before this instant, ms. */
+  #nextExpiryMs = Infinity;
 
   constructor(options: BroadcastQueueOptions) {
     this.#options = options;
@@ -168,9 +172,9 @@ export class BroadcastQueue<Token = () => void> {
     this.#queue(name, bytes, origin, { token });
   }
 
-  /** Takes back what waits under a name, if anything does. */
-  withdraw(name: string): void {
-    const entry = this.#byKey.get(name);
+  /** Takes back a broadcast, if it still waits. @param key its name, or the very array queued */
+  withdraw(key: string | Uint8Array): void {
+    const entry = this.#byKey.get(key);
     if (entry !== undefined) this.#finish(this.#remove(entry));
   }
 
@@ -181,7 +185,7 @@ export class BroadcastQueue<Token = () => void> {
     options: QueueOptions<Token> = {},
   ): void {
     if (this.#byKey.has(bytes)) return;
-    this.#options.echoes?.begin(bytes, options.isNews === false);
+    this.#options.echoes?.begin(bytes);
     this.#queue(bytes, bytes, origin, options);
   }
 
@@ -220,6 +224,16 @@ export class BroadcastQueue<Token = () => void> {
     return taken.sort(compareTimes).map(({ bytes }) => bytes);
   }
 
+  /** Drops the broadcasts that have expired. Costs one comparison while none can have. */
+  expire(nowMs: number): void {
+    if (nowMs < this.#nextExpiryMs) return;
+    this.#nextExpiryMs = Infinity;
+    for (const entry of this.#byKey.values()) {
+      if (entry.expiresMs <= nowMs) this.#finish(this.#remove(entry));
+      else this.#nextExpiryMs = Math.min(this.#nextExpiryMs, entry.expiresMs);
+    }
+  }
+
   /** Drops the least useful broadcasts until at most `keep` are left. */
   prune(keep: number): void {
     while (this.#size > keep) {
@@ -238,14 +252,15 @@ export class BroadcastQueue<Token = () => void> {
     key: string | Uint8Array,
     bytes: Uint8Array,
     origin: Origin,
-    { token, isNews = true, ltime = 0n }: QueueOptions<Token>,
+    { token, expiresMs = Infinity, ltime = 0n }: QueueOptions<Token>,
   ): void {
     const { messageBytesMax = Infinity, depthMax } = this.#options;
     const { length } = bytes;
     const order = this.#nextOrder++;
-    const tier = TIERS[isNews ? origin : "sent"].first;
-    const entry = { key, bytes, length, token, order, ltime, tier };
+    const tier = TIERS[origin].first;
+    const entry = { key, bytes, length, token, order, ltime, expiresMs, tier };
     if (length > messageBytesMax) return this.#finish(entry);
+    this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresMs);
     this.#byKey.set(key, entry);
     this.#insert(entry);
     this.prune(depthMax);

@@ -21,10 +21,9 @@ export class Echoes {
   /** By the very bytes that are gossiped. */
   readonly #traces = new Map<Uint8Array, Trace>();
 
-  /** We begin to gossip a message. @param wasSent whether it counts as sent once */
-  begin(message: Uint8Array, wasSent: boolean): void {
-    const packets = Number(wasSent);
-    this.#traces.set(message, { heardFrom: 0, packets, isOwed: false });
+  /** We begin to gossip a message. */
+  begin(message: Uint8Array): void {
+    this.#traces.set(message, { heardFrom: 0, packets: 0, isOwed: false });
   }
 
   end(message: Uint8Array): void {

@@ -331,6 +331,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#core.members.liveCount;
   }
 
+  /** Whether a broadcast could reach anybody: a live member, or one that has just failed. */
+  get hasGossipTargets(): boolean {
+    return this.#gossiper.hasTargets;
+  }
+
   get suspectCount(): number {
     return this.members().filter(({ state }) => state === "suspect").length;
   }

@@ -82,6 +82,15 @@ export class Gossiper {
     if (core.hasFresh("own") || core.hasFresh("others")) this.#planNews();
   }
 
+  /** Whether there is any member that we would gossip to. */
+  get hasTargets(): boolean {
+    const { members, config } = this.#core;
+    return members.liveCount > 1 ||
+      members.all().some((member) =>
+        member.name !== config.name && this.#isTarget(member)
+      );
+  }
+
   #planNews(): void {
     const fromMs = this.#isOnlyClaims
       ? Math.max(this.#newsFromMs, this.#claimsFromMs)
@@ -174,16 +183,15 @@ export class Gossiper {
     return members.ring.between(self, { count, random });
   }
 
-  /** Random members. Recently dead ones too, so that they can refute their death. */
   #pickRandom(count: number): KnownMember[] {
-    const { config, members, nowMs } = this.#core;
-    const { gossipToTheDeadMs } = config.profile;
-    return members.pick(
-      count,
-      ({ isLive, state, stateChangedMs }) =>
-        isLive ||
-        (state === "dead" && nowMs - stateChangedMs <= gossipToTheDeadMs),
-    );
+    return this.#core.members.pick(count, (member) => this.#isTarget(member));
+  }
+
+  /** Recently dead members get gossip, too, so that they can refute their death. */
+  #isTarget({ isLive, state, stateChangedMs }: KnownMember): boolean {
+    const { config: { profile }, nowMs } = this.#core;
+    return isLive ||
+      (state === "dead" && nowMs - stateChangedMs <= profile.gossipToTheDeadMs);
   }
 
   #send(

@@ -22,8 +22,13 @@ class Bench extends Parts {
     super();
     const swim: Pick<
       SwimEngine,
-      "sendUserMessage" | "mayReply" | "exchangeWith" | "sidesOf"
+      | "sendUserMessage"
+      | "mayReply"
+      | "exchangeWith"
+      | "sidesOf"
+      | "hasGossipTargets"
     > = {
+      hasGossipTargets: others.length > 0,
       sidesOf: () => 0,
       mayReply: (kind) => !this.refusedReplies.has(kind),
       exchangeWith: (address) => this.doubted.push(address),

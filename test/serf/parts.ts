@@ -103,6 +103,7 @@ export class Parts {
       get liveCount() {
         return liveCount();
       },
+      hasGossipTargets: true,
       broadcastBytesMax: 1_396,
       encryptionRules: config.swim,
       ...(config.swim.keyring && { keyring: config.swim.keyring }),

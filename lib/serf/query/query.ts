@@ -11,7 +11,7 @@
  *      ├──▶ the application, which answers with `respond`
  *      └──▶ NameConflicts, KeyQueries (internal queries)
  *
- * A query of our own is first handled here, exactly like one of another member.
+ * A query of our own is also handled here, exactly like one of another member.
  *
  * Source: serf `serf.go` (Query), `query.go`, `internal_query.go`.
  */
@@ -30,7 +30,6 @@ import { KeyManager } from "./key_manager.ts";
 import { KeyQueries } from "./key_query.ts";
 import { whyHandler } from "./why_query.ts";
 import { ArrivedQueries } from "./arrival.ts";
-import { userMessage } from "../queues.ts";
 import {
   type QueryParams,
   type QueryRequest,
@@ -114,10 +113,9 @@ export class Queries {
     this.running.abandon(error);
   }
 
-  /** Handles a query of our own here, then gossips it. */
-  #send({ message, body }: StartedQuery): void {
+  /** Queues a query of our own first, because our own answer may complete it. */
+  #send({ message, broadcast }: StartedQuery): void {
+    this.#core.queues.putQuery(broadcast, "own", message);
     this.arrived.handle(message, undefined);
-    const { ltime } = message;
-    this.#core.queues.put("Query", userMessage(body), "own", { ltime });
   }
 }

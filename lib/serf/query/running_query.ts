@@ -21,7 +21,8 @@
  * Filters for tags don't excuse a member, because its tags may be newer than those we know. If a
  * member fails meanwhile, the query waits until something else arrives, or until the deadline.
  * The price of ending early is the answer of a node that we don't know, or believe to have
- * failed.
+ * failed. A query that ends early is no longer gossiped, so a member that joins a moment later
+ * does not repeat a change of keys that is over.
  *
  * ## Limits
  *
@@ -48,6 +49,7 @@ import {
 } from "../../wire/serf_messages.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { QueryReply } from "../output.ts";
+import { userMessage } from "../queues.ts";
 
 /** A question to the cluster. */
 export interface QueryParams {
@@ -93,7 +95,8 @@ export interface QueryRequest {
 /** A query that runs, and has yet to be handled here and gossiped. */
 export interface StartedQuery {
   readonly message: QueryMessage;
-  readonly body: Uint8Array;
+  /** The message as it is gossiped. */
+  readonly broadcast: Uint8Array;
 }
 
 const QUERIES_MAX = 1_024;
@@ -104,6 +107,7 @@ const PROTOCOL_MIN = 4;
 interface RunningQuery {
   readonly id: number;
   readonly request: QueryRequest;
+  readonly broadcast: Uint8Array;
   /** When its time is over. */
   readonly timer: Timer;
   readonly repliesMax: number;
@@ -141,6 +145,7 @@ export class RunningQueries {
     const query: RunningQuery = {
       id,
       request,
+      broadcast: userMessage(body),
       timer: core.deadlines.add(core.nowMs + timeoutMs, timedOut),
       repliesMax: core.roster.size + SPARE_REPLIES,
       ackedBy: new Set(),
@@ -148,7 +153,7 @@ export class RunningQueries {
       hasEnded: false,
     };
     this.#queries.set(ltime, query);
-    return { message, body };
+    return { message, broadcast: query.broadcast };
   }
 
   /** Handles an ack or an answer, which may belong to no query of ours. */
@@ -175,7 +180,9 @@ export class RunningQueries {
       ? { kind: "ack", from }
       : { kind: "response", from, payload: response.payload.slice() };
     query.request.sink.reply(reply);
-    if (this.#isComplete(query)) this.#end(query);
+    if (!this.#isComplete(query)) return;
+    core.queues.withdrawQuery(query.broadcast);
+    this.#end(query);
   }
 
   /** Ends a query early; `done` is called. */

@@ -92,19 +92,6 @@ Deno.test("Joins replays events of the past unless they are to be ignored", () =
   }
 });
 
-Deno.test("Joins get events of a node that was alone after its state", () => {
-  const cluster = new Cluster();
-  const [alone, late] = [cluster.start("alone"), cluster.start("late")];
-  say(cluster, alone, "past");
-  cluster.finish(late, cluster.join(late, alone, true));
-  const wasGossiped = () => late.log.some((line) => line.endsWith(": past"));
-  cluster.run(50);
-  assert(!wasGossiped());
-  // Others may have missed it, so it is gossiped nevertheless.
-  cluster.runUntil(wasGossiped, 1_000, "gossiped");
-  assert(!late.events.includes("user: past@1="));
-});
-
 Deno.test("Joins takes no events before the state that says which are old", () => {
   const { cluster, nodes: [a] } = joined(["a", "b"]);
   assert(a !== undefined);
