@@ -3,6 +3,7 @@
  * they are loaded here, for nodes with keys only.
  */
 
+import { copyBytes } from "../kit/bytes.ts";
 import { decodeBase64 } from "../kit/base64.ts";
 import type { Keyring } from "../wire/keyring.ts";
 
@@ -21,7 +22,7 @@ export async function loadKeyring(
 ): Promise<Keyring> {
   if (keys.length === 0) throw new RangeError("there is no key");
   const decoded = keys.map((key) =>
-    typeof key === "string" ? decodeBase64(key) : key
+    typeof key === "string" ? decodeBase64(key) : copyBytes(key)
   );
   const { Keyring } = await import("../wire/keyring.ts");
   return new Keyring(decoded);

@@ -3,7 +3,7 @@
  * or from an agent. Payloads are bytes, with their text at hand.
  */
 
-import { utf8Text } from "../kit/bytes.ts";
+import { copyBytes, utf8Text } from "../kit/bytes.ts";
 import type { UserEvent } from "../serf/event.ts";
 
 /** Something with a payload, which is often text. */
@@ -33,7 +33,8 @@ export class ReceivedUserEvent extends ReceivedPayload implements UserEvent {
   readonly coalesce: boolean;
 
   constructor(event: Omit<UserEvent, "type">) {
-    super(event.payload);
+    // The node keeps its own bytes, and passes them on to members that have missed the event.
+    super(copyBytes(event.payload));
     this.ltime = event.ltime;
     this.name = event.name;
     this.coalesce = event.coalesce;

@@ -1,13 +1,14 @@
 /** Arguments and options that `SerfNode` and `RpcClient` share. */
 
-import { utf8Bytes } from "../kit/bytes.ts";
+import { copyBytes, utf8Bytes } from "../kit/bytes.ts";
 import type { QueryParams } from "../serf/engine.ts";
 
 /** Bytes, or a text that is sent as UTF-8. */
 export type Payload = string | Uint8Array;
 
+/** Bytes are copied, so the caller may reuse its array as soon as the call has returned. */
 export function payloadBytes(payload: Payload): Uint8Array {
-  return typeof payload === "string" ? utf8Bytes(payload) : payload;
+  return typeof payload === "string" ? utf8Bytes(payload) : copyBytes(payload);
 }
 
 /** Texts by name: an object, or a map for names that an object cannot have. */

@@ -577,10 +577,12 @@ export class RpcClient {
     event: Pick<RpcEventPart, "name" | "isConfig" | "coalesce" | "displace">,
     payload: Payload,
   ): Promise<number> {
+    // Copied before the first wait.
+    const bytes = payloadBytes(payload);
     // Loaded here, because few clients send files.
     const { sendInParts } = await import("./event_parts.ts");
     const send = (part: RpcEventPart) => this.call(requests.eventPart, part);
-    return await sendInParts(event, payloadBytes(payload), send);
+    return await sendInParts(event, bytes, send);
   }
 
   async #changeKeys<Args>(

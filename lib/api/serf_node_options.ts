@@ -201,8 +201,9 @@ export async function resolveOptions(
   const settings = options.settings ?? {};
   checkNumbers("setting", settings);
   const logLevel = logLevelOf(options);
-  // Copied, because the caller may change its map while we wait below.
+  // Tags and keys are copied first, because the caller may change them while we wait.
   const tags = new Map(textMap(options.tags ?? {}));
+  const keyring = await keyringOf(options.encryptKey);
   const bind = await resolveAddress(
     "bind to",
     options.bind ?? "0.0.0.0",
@@ -211,7 +212,6 @@ export async function resolveOptions(
   const advertise = options.advertise === undefined
     ? undefined
     : await resolveAddress("advertise", options.advertise, 0);
-  const keyring = await keyringOf(options.encryptKey);
   // An undefined setting would hide its default.
   const given = Object.entries(settings)
     .filter(([, value]) => value !== undefined);

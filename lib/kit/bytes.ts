@@ -17,6 +17,11 @@ export function utf8Text(bytes: Uint8Array): string {
   return textDecoder.decode(bytes);
 }
 
+/** A copy with memory of its own. `slice()` is not enough: for a `Buffer` of Node it is a view. */
+export function copyBytes(bytes: Uint8Array): Uint8Array {
+  return new Uint8Array(bytes);
+}
+
 /** Whether both hold the same bytes. Not constant-time: do not use it for secrets. */
 export function equalBytes(a: Uint8Array, b: Uint8Array): boolean {
   if (a === b) return true;
@@ -118,7 +123,7 @@ export function resized(
 
 /** The array if it has a buffer of its own, or else a copy that has: for other programs. */
 export function unshared(bytes: Uint8Array): Uint8Array {
-  return fillsBuffer(bytes) ? bytes : bytes.slice();
+  return fillsBuffer(bytes) ? bytes : copyBytes(bytes);
 }
 
 function fillsBuffer(bytes: Uint8Array): boolean {

@@ -10,6 +10,7 @@
  * the rules are in their files.
  */
 
+import { copyBytes } from "../kit/bytes.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import type { FactRing } from "../facts/ring.ts";
 import type { Testimony } from "../facts/testimony.ts";
@@ -260,7 +261,7 @@ export class SerfEngine implements Engine<Output> {
       const { departures, finder, intents } = this.#node;
       // Those who have called us dead in the meantime would not believe that we leave.
       swim.updateMeta(config.broadcastTimeoutMs);
-      swim.setAddress(address);
+      swim.setAddress(copyBytes(address));
       departures.leaveAndReturn(() => {
         swim.comeBack();
         intents.announceJoin();
@@ -350,7 +351,11 @@ export class SerfEngine implements Engine<Output> {
    */
   changeKeys(params: KeyRequestParams, nowMs: number): OperationId {
     const { keyManager } = this.#node.queries;
-    return this.#request("change keys", nowMs, () => keyManager.start(params));
+    // The request may wait for an earlier one, and the caller may wipe its key meanwhile.
+    const own = "key" in params
+      ? { ...params, key: copyBytes(params.key) }
+      : params;
+    return this.#request("change keys", nowMs, () => keyManager.start(own));
   }
 
   /**

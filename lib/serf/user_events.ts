@@ -28,7 +28,7 @@
  */
 
 import { Budget } from "../kit/budget.ts";
-import { EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
+import { copyBytes, EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
 import type { Timer } from "../kit/deadlines.ts";
 import {
   decodeEventDigest,
@@ -317,7 +317,7 @@ export class UserEvents {
 
 /** Even an empty array takes 200 bytes, and hundreds of events are remembered. */
 function copyOf(payload: Uint8Array): Uint8Array {
-  return payload.length === 0 ? EMPTY_BYTES : payload.slice();
+  return payload.length === 0 ? EMPTY_BYTES : copyBytes(payload);
 }
 
 const latin1 = new TextDecoder("latin1");

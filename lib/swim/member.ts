@@ -16,7 +16,7 @@
  */
 
 import { formatEndpoint, formatIp, isSameIp } from "../kit/address.ts";
-import { equalBytes, placeOfText } from "../kit/bytes.ts";
+import { copyBytes, equalBytes, placeOfText } from "../kit/bytes.ts";
 import {
   isPacked,
   packBytes,
@@ -42,7 +42,7 @@ export interface SwimMember {
 /** Members seldom get another address, so these live about equally long. */
 const addresses = new SharedBuffer(1_024);
 /** There are as many different ones as releases in a cluster. */
-const versions = new Memo((vsn) => vsn.slice(), { slots: 32, bytesMax: 32 });
+const versions = new Memo(copyBytes, { slots: 32, bytesMax: 32 });
 
 /** A copy of a node's description, with its address as text. */
 export class Descriptor implements NodeDescriptor {

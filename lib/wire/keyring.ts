@@ -12,7 +12,7 @@
  */
 
 import { assert } from "../kit/assert.ts";
-import { equalBytes } from "../kit/bytes.ts";
+import { copyBytes, equalBytes } from "../kit/bytes.ts";
 import { open, seal, type SealOptions } from "./aead.ts";
 import { checkKeySize } from "./seal_size.ts";
 
@@ -87,7 +87,7 @@ export class Keyring {
    */
   add(key: Uint8Array): void {
     checkKeySize(key);
-    if (this.#indexOf(key) < 0) this.#keys = [...this.#keys, key.slice()];
+    if (this.#indexOf(key) < 0) this.#keys = [...this.#keys, copyBytes(key)];
   }
 
   /**

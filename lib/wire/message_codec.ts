@@ -1,6 +1,6 @@
 /** Encodes and decodes messages that are a type byte and a struct, and remembers recent ones. */
 
-import { equalBytes, hashOf } from "../kit/bytes.ts";
+import { copyBytes, equalBytes, hashOf } from "../kit/bytes.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
 import { decode, type Type } from "./record.ts";
 import { WireError } from "./wire_error.ts";
@@ -115,7 +115,7 @@ export class Memo<T> {
     if (known !== undefined && equalBytes(known.bytes, bytes)) {
       return known.value;
     }
-    const copy = bytes.slice();
+    const copy = copyBytes(bytes);
     const value = this.#decode(copy);
     this.#slots[slot] = { bytes: copy, value };
     return value;

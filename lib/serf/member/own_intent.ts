@@ -4,6 +4,7 @@
  * `serf.go` (broadcastJoin, Leave, forceLeave).
  */
 
+import { copyBytes } from "../../kit/bytes.ts";
 import { encodeSerfMessage } from "../../wire/serf_messages.ts";
 import type { SerfCore } from "../core.ts";
 import { nextLTime } from "../lamport.ts";
@@ -76,6 +77,6 @@ export class OwnIntents {
 
   /** Says once more that a member leaves, in the words of `announceLeave`. */
   repeatLeave(message: Uint8Array): void {
-    this.#core.queues.putLeave("own", message.slice());
+    this.#core.queues.putLeave("own", copyBytes(message));
   }
 }

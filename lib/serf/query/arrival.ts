@@ -15,6 +15,7 @@
  * Source: serf `serf.go` (handleQuery).
  */
 
+import { copyBytes } from "../../kit/bytes.ts";
 import { millisecondsOf } from "../../kit/duration.ts";
 import type { CompileExpression } from "../../kit/expression.ts";
 import { QueryFlag, type QueryMessage } from "../../wire/serf_messages.ts";
@@ -125,7 +126,7 @@ export class ArrivedQueries {
     }
     if (this.#waiting.length === 0) core.emit({ kind: "compilerWanted" });
     // The filters are views into a packet, and the query is kept longer than that.
-    const filters = query.filters.map((filter) => filter.slice());
+    const filters = query.filters.map(copyBytes);
     this.#waiting.push({ ...query, filters });
   }
 
@@ -156,9 +157,9 @@ function eventOf(query: QueryMessage, nowMs: number): QueryEvent {
     ltime: query.ltime,
     id: query.id,
     name: query.name,
-    payload: query.payload.slice(),
+    payload: copyBytes(query.payload),
     sourceNode: query.sourceNode,
-    sourceAddr: query.addr.slice(),
+    sourceAddr: copyBytes(query.addr),
     sourcePort: query.port,
     relayFactor: query.relayFactor,
     deadlineMs: nowMs + millisecondsOf(query.timeoutNs),

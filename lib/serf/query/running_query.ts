@@ -35,7 +35,7 @@
  */
 
 import type { Timer } from "../../kit/deadlines.ts";
-import { EMPTY_BYTES } from "../../kit/bytes.ts";
+import { copyBytes, EMPTY_BYTES } from "../../kit/bytes.ts";
 import { nanosecondsOf } from "../../kit/duration.ts";
 import { retransmitLimit } from "../../swim/broadcast_queue.ts";
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
@@ -178,7 +178,7 @@ export class RunningQueries {
     // The payload is a view into a packet, and is kept longer than that.
     const reply: QueryReply = isAck
       ? { kind: "ack", from }
-      : { kind: "response", from, payload: response.payload.slice() };
+      : { kind: "response", from, payload: copyBytes(response.payload) };
     query.request.sink.reply(reply);
     if (!this.#isComplete(query)) return;
     core.queues.withdrawQuery(query.broadcast);
