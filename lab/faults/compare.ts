@@ -1,120 +1,126 @@
 /**
- * Puts the same faults on three clusters of real agents, and prints side by side
- * what they cost: `deno task faults:compare [--seconds N] [--only WORD]`.
+ * The command `deno task faults:compare`: plays the same situations with real agents of ours
+ * and of HashiCorp's, and prints a table of their mistakes in Markdown. It fails if ours is
+ * worse in any cell, or breaks a promise that the situation names.
  *
- * One cluster has six of our agents, one three of each kind, one six of
- * HashiCorp's. All three run at the same time, in network namespaces of their
- * own, and are started anew for each fault. Each fault lasts SECONDS (default
- * 30), then the clusters have twice as long to heal (see `trial.ts`). `--only`
- * selects the faults whose name contains the word. All agents try failed members
- * again every 2 seconds instead of 30 (`reconnect_interval`).
+ *     deno task faults:compare                       all situations
+ *     deno task faults:compare --list                their names
+ *     deno task faults:compare --only seed,reject    those with one of these words in the name
+ *     deno task faults:compare --quick               those that the suite plays
+ *     deno task faults:compare --at-once 2           fewer side by side, for a small machine
+ *     deno task faults:compare --logs FOLDER         keeps the logs of all agents there
+ *     deno task faults:compare --links               other tables: see `compare/links.ts`
  *
- * Needs Linux, root, HashiCorp's `serf`, `nft` and `socat`. Everything that is
- * counted is also on standard error, as it comes.
+ * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how chance is dealt with, and
+ * `compare/site.ts` has the vocabulary for a new situation. Each mistake is also described on
+ * standard error. The logs are kept if the comparison fails. SERF_UNDER_TEST names another
+ * program than this build.
+ *
+ * Needs Linux, root, HashiCorp's `serf`, `ip`, `nft`, `socat` and `unshare`.
  */
 
+import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { tableText } from "../../build/markdown.ts";
-import type { Kind } from "../../test/e2e/programs.ts";
 import { Executable } from "../../test/executable.ts";
-import type { Lan as Cluster, Place } from "../../test/faults/lan.ts";
-import { endure, ORDEALS, type Outcome } from "./trial.ts";
+import { compareLinks } from "./compare/links.ts";
+import { compare } from "./compare/rounds.ts";
+import { whatIsMissing } from "./compare/sandbox.ts";
+import type { Situation } from "./compare/situation.ts";
+import { SITUATIONS } from "./compare/situations.ts";
+import { detailsOf, problemsOf, type Row, tableOf } from "./compare/verdict.ts";
 
-const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
-  { name: "ours", kinds: ["ours"] },
-  // In turn, so that each half has both.
-  { name: "mixed", kinds: ["ours", "hashicorp"] },
-  { name: "HashiCorp's", kinds: ["hashicorp"] },
-];
-const MEMBERS = 6;
+const OPTIONS = {
+  "list": { type: "boolean", default: false },
+  "only": { type: "string", default: "" },
+  "quick": { type: "boolean", default: false },
+  "at-once": { type: "string", default: "4" },
+  "logs": { type: "string" },
+  "links": { type: "boolean", default: false },
+  "seconds": { type: "string" },
+} as const;
 
-interface Row {
-  readonly ordeal: string;
-  /** In the order of `CLUSTERS`. */
-  readonly outcomes: readonly Outcome[];
-}
-
-/** A table each. */
-const MEASURES: readonly (readonly [string, (outcome: Outcome) => string])[] = [
-  ["Lost events, of all deliveries", ({ lost, deliveries, repeated }) => {
-    const count = Object.values(lost).reduce((sum, each) => sum + each, 0);
-    const text = `${count} of ${deliveries}`;
-    return repeated === 0 ? text : `${text}, ${repeated} repeated`;
-  }],
-  [
-    "Running members called failed, of all pairs with an observer",
-    ({ failed, pairs }) => `${failed.length} of ${pairs}`,
-  ],
-  [
-    "After the fault, all list all as alive in",
-    ({ healedMs }) =>
-      healedMs === undefined
-        ? "not in time"
-        : `${(healedMs / 1_000).toFixed(1)} s`,
-  ],
-];
-
-/** The members of a cluster. No two clusters have one of the same name. */
-function placesOf(cluster: number): Place[] {
-  const { kinds = [] } = CLUSTERS[cluster] ?? {};
-  return Array.from({ length: MEMBERS }, (_, i) => ({
-    kind: kinds[i % kinds.length] as Kind,
-    name: `${"abc"[cluster]}${i + 1}`,
-  }));
-}
-
-function print(rows: readonly Row[]): void {
-  for (const [title, textOf] of MEASURES) {
-    console.log(tableText([
-      [title, ...CLUSTERS.map(({ name }) => name)],
-      ...rows.map(({ ordeal, outcomes }) => [ordeal, ...outcomes.map(textOf)]),
-    ]));
+/** @throws {RangeError} if a word is in no name */
+function selected(only: string, isQuickOnly: boolean): Situation[] {
+  const offered = SITUATIONS.filter(({ isQuick }) => isQuick || !isQuickOnly);
+  const words = only.split(",");
+  for (const word of words) {
+    if (offered.some(({ name }) => name.includes(word))) continue;
+    throw new RangeError(`No situation has '${word}' in its name; see --list`);
   }
+  return offered.filter(({ name }) =>
+    words.some((word) => name.includes(word))
+  );
 }
 
-if (import.meta.main) {
-  const { values } = parseArgs({
-    args: Deno.args,
-    options: {
-      seconds: { type: "string", default: "30" },
-      only: { type: "string", default: "" },
-    },
-  });
-  const seconds = Number(values.seconds);
-  if (!(seconds > 0)) throw new RangeError("--seconds takes a positive number");
-  const ordeals = ORDEALS.filter(({ name }) => name.includes(values.only));
-  if (ordeals.length === 0) {
-    const names = ORDEALS.map(({ name }) => `'${name}'`).join(", ");
-    throw new RangeError(`No fault has '${values.only}' in its name: ${names}`);
-  }
-  using executable = await Executable.prepare();
+/** Builds and unpacks our program, and names it in the environment. */
+async function prepare(): Promise<Executable> {
+  const executable = await Executable.prepare();
   for (const [name, value] of Object.entries(executable.env)) {
     Deno.env.set(name, value);
   }
-  // It reads which program to test.
-  const { Lan, MACHINE } = await import("../../test/faults/lan.ts");
-  const missing = MACHINE.missing ??
-    (MACHINE.hasDelays ? undefined : "needs socat and TAP devices");
-  if (missing !== undefined) throw new Error(`No faults here: ${missing}`);
-
-  const rows: Row[] = [];
-  try {
-    for (const ordeal of ordeals) {
-      await using lans = new AsyncDisposableStack();
-      const clusters: Cluster[] = [];
-      for (const i of CLUSTERS.keys()) {
-        clusters.push(lans.use(await Lan.start(placesOf(i))));
-      }
-      const outcomes = await Promise.all(
-        clusters.map((lan) => endure(lan, ordeal, seconds * 1_000)),
-      );
-      rows.push({ ordeal: ordeal.name, outcomes });
-      for (const [i, outcome] of outcomes.entries()) {
-        const cluster = CLUSTERS[i]?.name;
-        console.error(`${ordeal.name}, ${cluster}: ${JSON.stringify(outcome)}`);
-      }
-    }
-  } finally {
-    print(rows);
-  }
+  return executable;
 }
+
+function report(row: Row): void {
+  const problems = problemsOf(row);
+  const verdict = problems.length > 0 ? `WORSE (${problems.join(", ")})` : "ok";
+  const rounds = row.rounds.length > 1
+    ? `, after ${row.rounds.length} rounds`
+    : "";
+  console.error(
+    [`${row.situation.name}: ${verdict}${rounds}`, ...detailsOf(row)].join(
+      "\n  ",
+    ),
+  );
+}
+
+/** @returns the exit code */
+async function main(args: string[]): Promise<number> {
+  const { values } = parseArgs({ args, options: OPTIONS });
+  if (values.links) {
+    using _executable = await prepare();
+    await compareLinks(Number(values.seconds ?? 30), values.only);
+    return 0;
+  }
+  if (values.seconds !== undefined) {
+    throw new RangeError("--seconds needs --links");
+  }
+  const atOnce = Number(values["at-once"]);
+  if (!Number.isInteger(atOnce) || atOnce < 1) {
+    throw new RangeError("--at-once takes a positive whole number");
+  }
+  const situations = selected(values.only, values.quick);
+  if (values.list) {
+    console.log(
+      tableText([
+        ["Name", "Situation"],
+        ...situations.map(({ name, title }) => [name, title]),
+      ]),
+    );
+    return 0;
+  }
+  const missing = whatIsMissing();
+  if (missing !== undefined) throw new Error(`No comparison here: ${missing}`);
+
+  using _executable = await prepare();
+  // Always a new folder: the snapshots and runs of an earlier comparison would be counted.
+  const dir = values.logs === undefined ? undefined : resolve(values.logs);
+  if (dir !== undefined) Deno.mkdirSync(dir, { recursive: true });
+  const folder = Deno.makeTempDirSync({
+    prefix: "serf_compare_",
+    ...(dir && { dir }),
+  });
+  const rows = await compare(situations, { atOnce, folder, onRow: report });
+  console.log(tableOf(rows));
+  const worse = rows.filter((row) => problemsOf(row).length > 0).map((
+    { situation },
+  ) => situation.name);
+  if (worse.length > 0) console.error(`Ours is worse in: ${worse.join(", ")}`);
+  if (worse.length > 0 || dir !== undefined) {
+    console.error(`The logs are in ${folder}`);
+  } else Deno.removeSync(folder, { recursive: true });
+  return worse.length > 0 ? 1 : 0;
+}
+
+if (import.meta.main) Deno.exit(await main(Deno.args));

@@ -272,8 +272,8 @@ export const PARTS: Readonly<Record<string, Part>> = {
     minutes: 20,
   },
   faults: {
-    commands: ["deno task faults:compare"],
-    quick: ["deno task faults:compare --seconds 2 --only none"],
+    commands: ["deno task faults:compare --links"],
+    quick: ["deno task faults:compare --links --seconds 2 --only none"],
     minutes: 15,
     isTimed: true,
     show: ([lost = [], failed = [], healed = []]) => [

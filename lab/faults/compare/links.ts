@@ -1,0 +1,110 @@
+/**
+ * Puts the same faults on three clusters of real agents, and prints side by side
+ * what they cost: `deno task faults:compare --links [--seconds N] [--only WORD]`.
+ *
+ * One cluster has six of our agents, one three of each kind, one six of
+ * HashiCorp's. All three run at the same time, in network namespaces of their
+ * own, and are started anew for each fault. Each fault lasts SECONDS (default
+ * 30), then the clusters have twice as long to heal (see `trial.ts`). `--only`
+ * selects the faults whose name contains the word. All agents try failed members
+ * again every 2 seconds instead of 30 (`reconnect_interval`).
+ *
+ * Needs Linux, root, HashiCorp's `serf`, `nft` and `socat`. Everything that is
+ * counted is also on standard error, as it comes.
+ */
+
+import { tableText } from "../../../build/markdown.ts";
+import type { Kind } from "../../../test/e2e/programs.ts";
+import type { Lan as Cluster, Place } from "../../../test/faults/lan.ts";
+import { endure, ORDEALS, type Outcome } from "../trial.ts";
+
+const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
+  { name: "ours", kinds: ["ours"] },
+  // In turn, so that each half has both.
+  { name: "mixed", kinds: ["ours", "hashicorp"] },
+  { name: "HashiCorp's", kinds: ["hashicorp"] },
+];
+const MEMBERS = 6;
+
+interface Row {
+  readonly ordeal: string;
+  /** In the order of `CLUSTERS`. */
+  readonly outcomes: readonly Outcome[];
+}
+
+/** A table each. */
+const MEASURES: readonly (readonly [string, (outcome: Outcome) => string])[] = [
+  ["Lost events, of all deliveries", ({ lost, deliveries, repeated }) => {
+    const count = Object.values(lost).reduce((sum, each) => sum + each, 0);
+    const text = `${count} of ${deliveries}`;
+    return repeated === 0 ? text : `${text}, ${repeated} repeated`;
+  }],
+  [
+    "Running members called failed, of all pairs with an observer",
+    ({ failed, pairs }) => `${failed.length} of ${pairs}`,
+  ],
+  [
+    "After the fault, all list all as alive in",
+    ({ healedMs }) =>
+      healedMs === undefined
+        ? "not in time"
+        : `${(healedMs / 1_000).toFixed(1)} s`,
+  ],
+];
+
+/** The members of a cluster. No two clusters have one of the same name. */
+function placesOf(cluster: number): Place[] {
+  const { kinds = [] } = CLUSTERS[cluster] ?? {};
+  return Array.from({ length: MEMBERS }, (_, i) => ({
+    kind: kinds[i % kinds.length] as Kind,
+    name: `${"abc"[cluster]}${i + 1}`,
+  }));
+}
+
+function print(rows: readonly Row[]): void {
+  for (const [title, textOf] of MEASURES) {
+    console.log(tableText([
+      [title, ...CLUSTERS.map(({ name }) => name)],
+      ...rows.map(({ ordeal, outcomes }) => [ordeal, ...outcomes.map(textOf)]),
+    ]));
+  }
+}
+
+/** Prints the tables. SERF_UNDER_TEST must be set before the call. */
+export async function compareLinks(
+  seconds: number,
+  only: string,
+): Promise<void> {
+  if (!(seconds > 0)) throw new RangeError("--seconds takes a positive number");
+  const ordeals = ORDEALS.filter(({ name }) => name.includes(only));
+  if (ordeals.length === 0) {
+    const names = ORDEALS.map(({ name }) => `'${name}'`).join(", ");
+    throw new RangeError(`No fault has '${only}' in its name: ${names}`);
+  }
+  // It reads which program to test.
+  const { Lan, MACHINE } = await import("../../../test/faults/lan.ts");
+  const missing = MACHINE.missing ??
+    (MACHINE.hasDelays ? undefined : "needs socat and TAP devices");
+  if (missing !== undefined) throw new Error(`No faults here: ${missing}`);
+
+  const rows: Row[] = [];
+  try {
+    for (const ordeal of ordeals) {
+      await using lans = new AsyncDisposableStack();
+      const clusters: Cluster[] = [];
+      for (const i of CLUSTERS.keys()) {
+        clusters.push(lans.use(await Lan.start(placesOf(i))));
+      }
+      const outcomes = await Promise.all(
+        clusters.map((lan) => endure(lan, ordeal, seconds * 1_000)),
+      );
+      rows.push({ ordeal: ordeal.name, outcomes });
+      for (const [i, outcome] of outcomes.entries()) {
+        const cluster = CLUSTERS[i]?.name;
+        console.error(`${ordeal.name}, ${cluster}: ${JSON.stringify(outcome)}`);
+      }
+    }
+  } finally {
+    print(rows);
+  }
+}

@@ -1,0 +1,22 @@
+/** What a row of the table is made of. */
+
+import type { Measure } from "./ledger.ts";
+import type { Site } from "./site.ts";
+
+/** Longer than the interval of push/pull, which repairs what gossip has missed. */
+export const PATIENCE_SECONDS = 35;
+
+export interface Situation {
+  /** For `--only`, and the folder of its logs. */
+  readonly name: string;
+  /** What happens, for the table. */
+  readonly title: string;
+  /** Whether the suite plays it: it is short, and a busy machine does not change its counts. */
+  readonly isQuick?: boolean;
+  /** Where we promise that there is no mistake, even if HashiCorp's agent makes some. */
+  readonly promises?: readonly Measure[];
+  /** How long the members have to recover after `play`; less where one program never does. */
+  readonly patienceSeconds?: number;
+  /** The same steps for both programs. */
+  readonly play: (site: Site) => Promise<void>;
+}

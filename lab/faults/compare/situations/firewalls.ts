@@ -1,0 +1,156 @@
+/** Firewalls, proxies and short cuts between members whose processes all keep running. */
+
+import type { Machine } from "../machine.ts";
+import { sleep } from "../shell.ts";
+import type { Site } from "../site.ts";
+import type { Situation } from "../situation.ts";
+
+const RESET = [
+  "meta l4proto tcp reject with tcp reset",
+  "meta l4proto udp reject",
+];
+
+/** Puts the same rules on some machines twice, for 2 s each time, as a reload of a firewall may. */
+async function refuseTwice(
+  machines: readonly Machine[],
+  hook: "input" | "output",
+  ...rules: string[]
+): Promise<void> {
+  for (let i = 0; i < 2; i++) {
+    await Promise.all(machines.map((each) => each.filter(hook, ...rules)));
+    await sleep(2);
+    await Promise.all(machines.map((each) => each.unfilter()));
+    await sleep(6);
+  }
+}
+
+async function refuseAtMember(site: Site, ...rules: string[]): Promise<void> {
+  const [, , , a4] = await site.cluster("a1", "a2", "a3", "a4");
+  await refuseTwice([a4], "input", ...rules);
+}
+
+/** A sidecar that accepts every connection for the agent, and closes those that are idle for 3 s. */
+function startProxy(machine: Machine): () => void {
+  const { pid } = machine.spawn(
+    "setsid",
+    "socat",
+    "-T3",
+    "TCP-LISTEN:15006,fork,reuseaddr",
+    "TCP:127.0.0.1:7946",
+  );
+  // With its group, which has a process for each connection.
+  return () => Deno.kill(-pid, "SIGKILL");
+}
+
+/** The member that an agent has first suspected since this line of its log. */
+function suspectOf(
+  observer: Machine,
+  line: number,
+  machines: readonly Machine[],
+): Machine | undefined {
+  const node = /Suspect (\S+) has failed/.exec(
+    observer.lines.slice(line).join("\n"),
+  )?.[1];
+  return machines.find((each) => each.node === node);
+}
+
+export const FIREWALLS: readonly Situation[] = [
+  {
+    name: "reject-senders",
+    title: "the senders' firewalls refuse for 2 s",
+    isQuick: true,
+    async play(site) {
+      const [a1, a2, a3, a4] = await site.cluster("a1", "a2", "a3", "a4");
+      await refuseTwice(
+        [a1, a2, a3],
+        "output",
+        `ip daddr ${a4.ip} meta l4proto { tcp, udp } reject`,
+      );
+    },
+  },
+  {
+    name: "reject-reset",
+    title: "a member's firewall refuses for 2 s, with resets",
+    play: (site) => refuseAtMember(site, ...RESET),
+  },
+  {
+    name: "reject-icmp",
+    title: "a member's firewall refuses for 2 s, with ICMP",
+    play: (site) => refuseAtMember(site, "meta l4proto { tcp, udp } reject"),
+  },
+  {
+    name: "reject-new",
+    title: "a member's firewall refuses new flows for 2 s",
+    play: (site) =>
+      refuseAtMember(site, "ct state established accept", ...RESET),
+  },
+  {
+    name: "reject-pair",
+    title: "one of two members refuses for 2 s, with resets",
+    async play(site) {
+      const [, a2] = await site.cluster("a1", "a2");
+      await refuseTwice([a2], "input", ...RESET);
+    },
+  },
+  {
+    name: "sidecar",
+    title: "a sidecar closes idle connections, and restarts",
+    async play(site) {
+      const [a1, a2, a3] = await site.machines("a1", "a2", "a3");
+      const redirect =
+        "type nat hook prerouting priority -100; tcp dport 7946 redirect to :15006;";
+      await a3.shell(`nft 'table ip mesh { chain inbound { ${redirect} }; }'`);
+      const stopProxy = startProxy(a3);
+      await site.start([a1, a2, a3]);
+      await sleep(4);
+      stopProxy();
+      await sleep(3);
+      startProxy(a3);
+      await site.event(a1);
+      await sleep(4);
+      await a3.stop("SIGKILL");
+      await site.sees(a1, a3, "failed");
+    },
+  },
+  {
+    name: "only-tcp",
+    title: "only TCP reaches a member",
+    // Only push/pull brings the event, after a random part of its interval.
+    patienceSeconds: 65,
+    async play(site) {
+      const [a1, , a3] = await site.cluster("a1", "a2", "a3");
+      await a3.filter("input", "meta l4proto udp drop");
+      await site.event(a1);
+      await sleep(12);
+    },
+  },
+  {
+    name: "udp-forbidden",
+    title: "a member may not send UDP",
+    patienceSeconds: 65,
+    async play(site) {
+      const [, , a3] = await site.cluster("a1", "a2", "a3");
+      await a3.filter("output", "meta l4proto udp drop");
+      await site.event(a3);
+      await sleep(12);
+    },
+  },
+  {
+    name: "short-cuts",
+    title: "cuts of 3 s, each of a member that the last one suspects",
+    promises: ["failed"],
+    async play(site) {
+      // While a member is cut off, nobody hears its suspicion, so nobody refutes it.
+      const machines = await site.cluster("a1", "a2", "a3", "a4", "a5", "a6");
+      let victim = machines[0];
+      for (let i = 0; i < 8; i++) {
+        const line = victim.lines.length;
+        await site.cut(victim);
+        await sleep(3);
+        await site.heal();
+        await sleep(2);
+        victim = suspectOf(victim, line, machines) ?? victim;
+      }
+    },
+  },
+];
