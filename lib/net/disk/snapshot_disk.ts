@@ -14,10 +14,17 @@
  * Not for: deciding when to write, or handling errors (`snapshot_store.ts`).
  */
 
-import { openFile, readFile, realPath, stat } from "../../platform/mod.ts";
+import {
+  openFile,
+  readFile,
+  realPath,
+  rename,
+  stat,
+} from "../../platform/mod.ts";
 import type { OpenFile } from "../../platform/contract.ts";
 import {
   isForeign,
+  isText,
   readSnapshot,
   type RestoredSnapshot,
 } from "../../serf/snapshot/file.ts";
@@ -31,6 +38,8 @@ import { checkUsable } from "./usable.ts";
 const MODE = 0o600;
 /** Suffix of the temporary file of a replacement, the same as Serf's. */
 const TEMPORARY_SUFFIX = ".compact";
+/** Suffix of a file of garbage that was moved aside. A later one replaces it. */
+const DAMAGED_SUFFIX = ".damaged";
 /** Largest file to read, bytes. Files are compacted long before they reach it. */
 const FILE_BYTES_MAX = 256 * 1_024 * 1_024;
 
@@ -46,11 +55,35 @@ export interface OpenedSnapshot {
 }
 
 /**
- * Opens and reads the file. Creates it if missing, but not its folder.
+ * Opens and reads the file. Creates it if missing, but not its folder. A file of garbage is
+ * moved aside, with a complaint.
  *
- * @throws {SnapshotError} when it cannot be read, or is the file of another program
+ * @throws {SnapshotError} when it cannot be read, or is a text file of another program
  */
 export async function openSnapshotFile(
+  path: string,
+  options: { readonly rejoinAfterLeave: boolean },
+): Promise<OpenedSnapshot> {
+  try {
+    return await open(path, options);
+  } catch (error) {
+    const isGarbage = error instanceof SnapshotError &&
+      error.cause instanceof GarbageError;
+    if (!isGarbage) throw error;
+  }
+  const aside = await moveAside(path);
+  const text =
+    `Snapshot ${path} held only garbage, which is in ${aside} now. ` +
+    "Starting with an empty snapshot";
+  return withWarning(await open(path, options), text);
+}
+
+/** A file has neither a line of a snapshot nor other text. */
+class GarbageError extends Error {
+  override name = "GarbageError";
+}
+
+async function open(
   path: string,
   options: { readonly rejoinAfterLeave: boolean },
 ): Promise<OpenedSnapshot> {
@@ -65,12 +98,34 @@ export async function openSnapshotFile(
   }
 }
 
+/** Renames the file; a link to it stays. @returns its new path */
+async function moveAside(path: string): Promise<string> {
+  try {
+    const real = await realPath(path);
+    await rename(real, real + DAMAGED_SUFFIX);
+    return real + DAMAGED_SUFFIX;
+  } catch (error) {
+    const why = fileErrorText("rename", path, error);
+    throw openError(`${why}. The file holds only garbage; empty it`, error);
+  }
+}
+
+function withWarning(
+  { disk, restored }: OpenedSnapshot,
+  text: string,
+): OpenedSnapshot {
+  const complaints = [{ level: "WARN", text } as const, ...restored.complaints];
+  return { disk, restored: { ...restored, complaints } };
+}
+
 /** @throws {SnapshotError} if `openSnapshotFile` would fail; changes nothing */
 export async function checkSnapshotFile(path: string): Promise<void> {
   await checkUsable(path, async () => {
     using file = await openFile(path, { read: true, append: true });
     await modeOf(path, file);
-    await readOwn(path);
+    await readOwn(path).catch((error) => {
+      if (!(error instanceof GarbageError)) throw error;
+    });
   }, { makesParents: false }).catch((error) => {
     throw openError(error.message, error);
   });
@@ -89,10 +144,13 @@ async function modeOf(path: string, file: OpenFile): Promise<number> {
 /**
  * Reads the file, unless it was never a snapshot: with a wrong path, writing would damage
  * a key or a program's settings.
+ *
+ * @throws {GarbageError} if it is not text either
  */
 async function readOwn(path: string): Promise<Uint8Array> {
   const bytes = await readFile(path);
   if (!isForeign(bytes)) return bytes;
+  if (!isText(bytes)) throw new GarbageError(`open ${path}: only garbage`);
   throw new Error(
     `open ${path}: not a snapshot, because none of its lines is one. It stays as it is. ` +
       "Give another path, or move the file away",
@@ -114,13 +172,9 @@ async function read(
     isTorn: snapshot.bytes < bytes.length,
   });
   await disk.mend();
-  if (isOurs) return { disk, restored: snapshot };
-  const text = `Snapshot ${path} is in use by another process`;
-  const complaints = [
-    { level: "WARN", text } as const,
-    ...snapshot.complaints,
-  ];
-  return { disk, restored: { ...snapshot, complaints } };
+  const opened = { disk, restored: snapshot };
+  if (isOurs) return opened;
+  return withWarning(opened, `Snapshot ${path} is in use by another process`);
 }
 
 class FileDisk {

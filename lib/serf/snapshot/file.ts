@@ -66,6 +66,9 @@ const LTIME_MAX = 0xffff_ffff_ffff_ffffn;
 const NEWLINE = 0x0a;
 const CARRIAGE_RETURN = 0x0d;
 const NUL = 0;
+const TAB = 0x09;
+const ESCAPE = 0x1b;
+const SPACE = 0x20;
 const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf] as const;
 const latin1 = new TextDecoder("latin1");
 
@@ -139,6 +142,29 @@ export function isForeign(bytes: Uint8Array): boolean {
     hasOtherText ||= line !== "" && !isCut;
   }
   return hasOtherText;
+}
+
+/** Of random bytes, a tenth are control characters. Text has next to none. */
+const CONTROL_SHARE_MAX = 0.02;
+
+/**
+ * Whether the bytes are text in a usual encoding: UTF-8, UTF-16, or one byte for each
+ * character. Tells the file of a user from the garbage that a loss of power can leave.
+ */
+export function isText(bytes: Uint8Array): boolean {
+  const [first, second] = bytes;
+  const isUtf16 = (first === 0xff && second === 0xfe) ||
+    (first === 0xfe && second === 0xff);
+  if (isUtf16) return true;
+  let characters = 0;
+  let controls = 0;
+  for (const byte of bytes) {
+    if (byte === NUL) continue;
+    characters++;
+    const isSpace = byte >= TAB && byte <= CARRIAGE_RETURN;
+    if (byte < SPACE && !isSpace && byte !== ESCAPE) controls++;
+  }
+  return controls <= CONTROL_SHARE_MAX * characters;
 }
 
 /** Reads the contents of a snapshot file. Never fails. */

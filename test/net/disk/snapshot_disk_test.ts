@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
+import { Random } from "../../../lib/kit/random.ts";
 import {
   checkSnapshotFile,
   openSnapshotFile,
@@ -150,4 +151,32 @@ Deno.test({
     assert.equal(Deno.readTextFileSync(path), "clock: 1\nclock: 3\n");
     disk.close();
   },
+});
+
+Deno.test("openSnapshotFile() moves garbage aside, but no text in any encoding", async () => {
+  using folder = tempFolder({});
+  const path = `${folder.path}/snap`;
+  const garbage = new Random(1).fill(new Uint8Array(4_096));
+  Deno.writeFileSync(path, garbage);
+  await checkSnapshotFile(path);
+  assert.deepEqual(namesIn(folder.path), ["snap"], "a check changes nothing");
+  const { disk, restored } = await openSnapshotFile(path, PLAIN);
+  await disk.append(utf8Bytes("clock: 1\n"));
+  disk.close();
+  assert.match(restored.complaints[0]?.text ?? "", /garbage.*snap\.damaged/);
+  assert.equal(Deno.readTextFileSync(path), "clock: 1\n");
+  assert.deepEqual(Deno.readFileSync(`${path}.damaged`), garbage);
+
+  const keyring = '["cg8StVXbQJ0gPvMd9o7yrg=="]\r\n';
+  const codes = (text: string) => [...text].map((char) => char.charCodeAt(0));
+  const texts = [
+    utf8Bytes(keyring),
+    new Uint8Array(Uint16Array.from(codes(`\uFEFF${keyring}`)).buffer),
+    Uint8Array.from(codes("dc=M\xfcnchen\n")),
+  ];
+  for (const text of texts) {
+    Deno.writeFileSync(path, text);
+    await assert.rejects(openSnapshotFile(path, PLAIN), /not a snapshot/);
+    assert.deepEqual(Deno.readFileSync(path), text);
+  }
 });
