@@ -4,7 +4,9 @@
  * Source: memberlist `state.go` (aliveNode), `memberlist.go` (verifyProtocol).
  */
 
+import { formatEndpoint, formatIp } from "../kit/address.ts";
 import type { NodeDescriptor, NodeState, PushPull } from "../wire/messages.ts";
+import { isUtf8 } from "../wire/text.ts";
 import { META_BYTES_MAX, NAME_LENGTH_MAX } from "./config.ts";
 import type { SwimCore } from "./core.ts";
 
@@ -19,6 +21,10 @@ export function problemOf(node: NodeDescriptor): string | undefined {
   }
   if (node.addr.length !== 4 && node.addr.length !== 16) {
     return `IP byte length is invalid: ${node.addr.length} bytes is not either 4 or 16`;
+  }
+  if (!isUtf8(node.name)) {
+    const address = formatEndpoint(formatIp(node.addr), node.port);
+    return `the name of the member at ${address} is not UTF-8; give it another name`;
   }
   if (node.meta.length > META_BYTES_MAX) {
     return `meta has ${node.meta.length} bytes, at most ${META_BYTES_MAX} are allowed`;

@@ -18,7 +18,7 @@ export class ClaimReport {
   }
 
   ignored(name: string, problem: string): void {
-    const shown = name.slice(0, NAME_LENGTH_MAX);
+    const shown = name.slice(0, NAME_LENGTH_MAX).toWellFormed();
     const text = `ignoring alive message for '${shown}': ${problem}`;
     this.#core.refuse("WARN", text);
   }

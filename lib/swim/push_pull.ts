@@ -27,6 +27,7 @@ import { Budget, type BudgetRate } from "../kit/budget.ts";
 import { type Chore, KNOWN_MEMBER, NEW_MEMBER } from "../kit/chores.ts";
 import type { Timer } from "../kit/deadlines.ts";
 import type { NodeState, PushPull } from "../wire/messages.ts";
+import { isUtf8 } from "../wire/text.ts";
 import { stateProblem } from "./acceptance.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
@@ -121,6 +122,8 @@ export class PushPulls {
     if (name === "" || isLeaving || members.get(name) !== undefined) {
       return false;
     }
+    // No exchange would make a member with such a name known.
+    if (!isUtf8(name)) return false;
     if (!this.#strangers.has(1, nowMs)) return false;
     if (!this.#searches.take(1, nowMs)) return false;
     const isKnown = members.all().some((member) =>

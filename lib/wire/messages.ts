@@ -12,6 +12,8 @@ import { concatBytes } from "../kit/bytes.ts";
 import { SharedBuffer } from "../kit/small_bytes.ts";
 import { MessageCodec } from "./message_codec.ts";
 import {
+  anyName,
+  anyText,
   bool,
   bytes,
   bytesOrNil,
@@ -21,7 +23,6 @@ import {
   type Of,
   omitEmpty,
   record,
-  text,
   type Type,
   u16,
   u32,
@@ -54,7 +55,7 @@ const SOURCE = {
   /** Raw address, 4 or 16 bytes. */
   sourceAddr: omitEmpty("SourceAddr", bytes),
   sourcePort: omitEmpty("SourcePort", u16),
-  sourceNode: omitEmpty("SourceNode", text),
+  sourceNode: omitEmpty("SourceNode", anyName),
 };
 
 /** Asks `node` for an ack with the same `seqNo`. */
@@ -62,7 +63,7 @@ export const PING = message("ping", {
   /** Matches the ack to the ping. */
   seqNo: ["SeqNo", u32],
   /** Name of the target; empty for any receiver. */
-  node: ["Node", text],
+  node: ["Node", anyName],
   ...SOURCE,
 }, {
   /** Only makes the ping longer. */
@@ -78,7 +79,7 @@ const INDIRECT_PING = message("indirectPing", {
   /** Address of `node`, raw bytes. */
   target: ["Target", bytesOrNil],
   port: ["Port", u16],
-  node: ["Node", text],
+  node: ["Node", anyName],
   /** Whether to answer with a nack if no ack comes. */
   nack: ["Nack", bool],
   ...SOURCE,
@@ -100,8 +101,8 @@ export type Nack = Of<typeof NACK>;
 
 const ACCUSATION = {
   incarnation: ["Incarnation", u32],
-  node: ["Node", text],
-  from: ["From", text],
+  node: ["Node", anyName],
+  from: ["From", anyName],
 } as const;
 
 /** `from` got no answer from `node`. */
@@ -138,7 +139,7 @@ export interface Alive {
 const ALIVE: Type<Alive> = converted(
   record({
     incarnation: ["Incarnation", u32],
-    name: ["Node", text],
+    name: ["Node", anyName],
     addr: ["Addr", bytesOrNil],
     port: ["Port", u16],
     meta: ["Meta", bytesOrNil],
@@ -228,7 +229,7 @@ export interface NodeState {
 
 export const NODE_STATE: Type<NodeState> = converted(
   record({
-    name: ["Name", text],
+    name: ["Name", anyName],
     addr: ["Addr", bytesOrNil],
     port: ["Port", u16],
     meta: ["Meta", bytesOrNil],
@@ -262,7 +263,7 @@ export interface PushPull {
 }
 
 /** Answers a stream whose outer layers could not be read. */
-export const ERROR = message("error", { text: ["Error", text] });
+export const ERROR = message("error", { text: ["Error", anyText] });
 
 /** Ends a stream that both sides have kept open. Without it, the sender's process has ended. */
 export const RELEASED = message("released", {});

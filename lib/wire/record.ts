@@ -40,7 +40,7 @@ import {
   STRUCT_LIMITS,
 } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
-import { decodeText } from "./text.ts";
+import { decodeText, escapeBytes, isUtf8, unescapeBytes } from "./text.ts";
 import { msgpackError, WireError } from "./wire_error.ts";
 
 /** How a value is written and read. */
@@ -213,6 +213,18 @@ export const anyText: Type<string> = {
   read: (source, offset, name) =>
     readText(source, offset, name) ??
       utf8Text(bytes.read(source, offset, name)),
+};
+
+/**
+ * A name, which HashiCorp's agents accept in any encoding. One that is not UTF-8 does not fail
+ * the message around it: `isUtf8` tells it apart, and it is written as it came.
+ */
+export const anyName: Type<string> = {
+  write: (writer, value) =>
+    isUtf8(value) ? writer.text(value) : writer.bytes(unescapeBytes(value)),
+  read: (source, offset, name) =>
+    readText(source, offset, name) ??
+      escapeBytes(bytes.read(source, offset, name)),
 };
 
 /** @returns `undefined` if it is not UTF-8 */

@@ -25,6 +25,8 @@ import { endAt } from "./msgpack_reader.ts";
 import { endOfValue, type ScanLimits } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
 import {
+  anyName,
+  anyText,
   bool,
   bytes,
   bytesOrNil,
@@ -49,6 +51,7 @@ import {
   u8,
 } from "./record.ts";
 import { STREAM_BYTES_MAX } from "./stream_body.ts";
+import { isUtf8 } from "./text.ts";
 import { WireError } from "./wire_error.ts";
 
 export * from "./serf_tags.ts";
@@ -87,7 +90,7 @@ const writer = new MsgpackWriter();
 const LEAVE = message("leave", {
   /** Time of the member clock. */
   ltime: ["LTime", u64],
-  node: ["Node", text],
+  node: ["Node", anyName],
   /** Forget the member immediately. */
   prune: ["Prune", bool],
 });
@@ -97,7 +100,7 @@ export type LeaveIntent = Of<typeof LEAVE>;
 const JOIN = message("join", {
   /** Time of the member clock. */
   ltime: ["LTime", u64],
-  node: ["Node", text],
+  node: ["Node", anyName],
 });
 export type JoinIntent = Of<typeof JOIN>;
 
@@ -128,7 +131,7 @@ const QUERY = message("query", {
   /** Gossip port of the sender. */
   port: ["Port", u16],
   /** Name of the sender; empty from very old versions. */
-  sourceNode: ["SourceNode", text],
+  sourceNode: ["SourceNode", anyText],
   /** Encoded filters, all of which must match; see `decodeFilter`. */
   filters: ["Filters", listOrNil(bytes)],
   /** Bits of `QueryFlag`. */
@@ -148,7 +151,7 @@ const QUERY_RESPONSE = message("queryResponse", {
   ltime: ["LTime", u64],
   id: ["ID", u32],
   /** Name of the member that answers. */
-  from: ["From", text],
+  from: ["From", anyText],
   /** Bits of `ResponseFlag`. */
   flags: ["Flags", u32],
   /** Empty in an ack. */
@@ -170,7 +173,7 @@ const RELAY_HEADER = message("relay", {
     }),
   ],
   /** Name of the receiver; may be empty. */
-  destName: ["DestName", text],
+  destName: ["DestName", anyText],
 });
 
 /** A message to forward unchanged. */
@@ -232,7 +235,7 @@ const EVENT_GROUP = record({
     "Events",
     list(
       record(
-        { name: ["Name", text], payload: ["Payload", bytesOrNil] },
+        { name: ["Name", anyName], payload: ["Payload", bytesOrNil] },
         // How long ago the sender of the state got it, ms. Only we say so.
         { ...PREVIOUS, ageMs: ["Age", u32] },
       ),
@@ -249,8 +252,8 @@ const PUSH_PULL_FIELDS = {
   /** The sender's member clock. */
   ltime: ["LTime", u64],
   /** Status time of every member it knows, including left and failed ones. */
-  statusLTimes: ["StatusLTimes", map(text, u64)],
-  leftMembers: ["LeftMembers", list(text)],
+  statusLTimes: ["StatusLTimes", map(anyName, u64)],
+  leftMembers: ["LeftMembers", list(anyName)],
   /** The sender's event clock. */
   eventLTime: ["EventLTime", u64],
   events: ["Events", list(nullable(EVENT_GROUP))],
@@ -286,11 +289,17 @@ export function* decodePushPull(bytes: Uint8Array): Chore<SerfPushPull> {
   try {
     const state = decode(ENCODED_PUSH_PULL, bytes, 1, PUSH_PULL_LIMITS);
     const { statusLTimes: times } = state;
-    const statusLTimes = yield* readMap(text, u64, times, 0, "StatusLTimes");
-    return { ...state, statusLTimes };
+    const statusLTimes = yield* readMap(anyName, u64, times, 0, "StatusLTimes");
+    const events = state.events.map((group) => group && withoutBadNames(group));
+    return { ...state, statusLTimes, events };
   } catch (cause) {
     throw inContext("Failed to decode remote state", cause);
   }
+}
+
+/** Leaves out the events whose names are not UTF-8, which we refuse in gossip as well. */
+function withoutBadNames(group: EventGroup): EventGroup {
+  return { ...group, events: group.events.filter(({ name }) => isUtf8(name)) };
 }
 
 const KEY_REQUEST = record({ key: ["Key", bytes] });
@@ -313,7 +322,7 @@ export function decodeKeyRequest(payload: Uint8Array): Uint8Array {
 const KEY_RESPONSE = record({
   result: ["Result", bool],
   /** The reason for a failure, or a note; may be empty. */
-  message: ["Message", text],
+  message: ["Message", anyText],
   /** All keys in base64; only if the query lists keys. */
   keys: ["Keys", listOrNil(text)],
   /** The primary key in base64; only if the query lists keys. */
@@ -337,7 +346,7 @@ const MEMBER = record({
   /** Raw address, 4 or 16 bytes. */
   addr: ["Addr", bytesOrNil],
   port: ["Port", u16],
-  tags: ["Tags", map(text, text)],
+  tags: ["Tags", map(anyText, anyText)],
   /** 0 none, 1 alive, 2 leaving, 3 left, 4 failed. */
   status: ["Status", int],
   protocolMin: ["ProtocolMin", u8],

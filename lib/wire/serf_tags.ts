@@ -15,9 +15,9 @@ import { decodeStruct, encodeStruct } from "./message_codec.ts";
 import { contentAt, kindAt, sizeAt } from "./msgpack_reader.ts";
 import { endOfValue } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
-import { decodeText } from "./text.ts";
-import { list, type Of, record, text, wrongType } from "./record.ts";
-import { WireError } from "./wire_error.ts";
+import { decodeText, isUtf8 } from "./text.ts";
+import { anyName, list, type Of, record, text, wrongType } from "./record.ts";
+import { msgpackError, WireError } from "./wire_error.ts";
 
 /** First byte of a meta that contains a map. */
 const TAGS_MAGIC = 0xff;
@@ -28,7 +28,7 @@ const ROLE = "role";
 const ECHO_MARK = 0xc1;
 
 const FilterType = { node: 0, tag: 1 } as const;
-const NODE_FILTER = list(text);
+const NODE_FILTER = list(anyName);
 const TAG_FILTER = record({
   tag: ["Tag", text],
   /** RE2 expression that the value of the tag must match. */
@@ -56,7 +56,8 @@ export function encodeTags(
  * Decodes meta to tags.
  *
  * If the map is broken, returns the tags before the error together with the error,
- * as Serf does. An empty meta is an empty `role`.
+ * as Serf does. A tag that is not UTF-8 is left out, with an error, and the others
+ * stay. An empty meta is an empty `role`.
  */
 export function decodeTags(
   meta: Uint8Array,
@@ -83,13 +84,18 @@ function readTags(meta: Uint8Array, tags: Map<string, string>): void {
   if (kind !== "map") throw wrongType("value", "map");
   let offset = contentAt(meta, 1);
   if (offset > meta.length) throw new WireError("truncated", "EOF");
+  let unreadable: string | undefined;
   for (let left = sizeAt(meta, 1); left > 0; left--) {
     const valueAt = endOfValue(meta, offset);
     const end = endOfValue(meta, valueAt);
-    const name = text.read(meta, offset, "key");
-    tags.set(name, text.read(meta, valueAt, name));
+    const name = anyName.read(meta, offset, "key");
+    const value = anyName.read(meta, valueAt, name);
+    if (isUtf8(name) && isUtf8(value)) tags.set(name, value);
+    else unreadable ??= name.toWellFormed();
     offset = end;
   }
+  if (unreadable === undefined) return;
+  throw msgpackError(`${unreadable} is not valid UTF-8`);
 }
 
 /** Adds the mark of a node that echoes news, if the meta has room for it. */

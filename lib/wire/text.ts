@@ -56,3 +56,29 @@ function decodeStrictly(
     return undefined;
   }
 }
+
+/** A byte from 0x80 on is kept as the lone surrogate with this base, as in Python's PEP 383. */
+const ESCAPE_BASE = 0xdc00;
+const ESCAPED = /^[^\u0080-\udc7f\udd00-\uffff]*$/;
+
+/**
+ * Keeps bytes that are not UTF-8 in a text. It differs from every decoded text, and is printed
+ * with U+FFFD for each byte that is not ASCII.
+ */
+export function escapeBytes(bytes: Uint8Array): string {
+  let text = "";
+  for (const byte of bytes) {
+    text += String.fromCharCode(byte < 0x80 ? byte : ESCAPE_BASE + byte);
+  }
+  return text;
+}
+
+/** The reverse of `escapeBytes`. */
+export function unescapeBytes(text: string): Uint8Array {
+  return Uint8Array.from(text, (char) => char.charCodeAt(0) & 0xff);
+}
+
+/** False for a text from `escapeBytes`. */
+export function isUtf8(text: string): boolean {
+  return text.isWellFormed() || !ESCAPED.test(text);
+}

@@ -43,10 +43,9 @@ Deno.test("encodeMessage() produces memberlist's bytes", () => {
   }
 });
 
-/** Accepted by old decoders alone, or by both although we want names in UTF-8. */
+/** Accepted by old decoders alone. */
 const STRICTER_THAN_PEERS: Record<string, RegExp> = {
   "msgpack-ping-nil-key": /invalid byte descriptor/,
-  "msgpack-ping-bad-utf8": /not valid UTF-8/,
 };
 
 Deno.test("decodeMessage() is as tolerant as go-msgpack", () => {

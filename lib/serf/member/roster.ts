@@ -580,9 +580,9 @@ export class Roster {
   }
 
   #checkTags(node: NodeDescriptor): void {
-    const { tagsError } = nodeFacts(node);
+    const { tagsError, ip } = nodeFacts(node);
     if (tagsError === undefined) return;
-    this.#core.log("ERR", tagsError.detail);
+    this.#core.log("ERR", `${tagsError.detail} (member ${node.name} at ${ip})`);
   }
 
   #log(what: string, row: KnownRow): void {
