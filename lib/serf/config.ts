@@ -226,7 +226,7 @@ export const SERF_SETTINGS = {
     key: "cluster_name",
     takes: 'a text, such as "production"',
     effect:
-      "Sets the tag `cluster`, and refuses members that have another one, so that two clusters never merge by accident",
+      "Sets the tag `cluster`, and refuses members, events and queries of clusters with another name, so that [two clusters stay apart](seeds.md#addresses-that-are-reused)",
     limitsAccess: true,
   },
 } satisfies Partial<Record<keyof SerfConfig, EngineRow>>;

@@ -17,7 +17,12 @@ import { transient } from "../kit/small_bytes.ts";
 import { SwimEngine } from "../swim/engine.ts";
 import type { SwimHost } from "../swim/host.ts";
 import type { SwimOutput } from "../swim/output.ts";
-import { echoes, SerfMessageType } from "../wire/serf_messages.ts";
+import { clusterMarkOf } from "../wire/cluster_mark.ts";
+import {
+  echoes,
+  marksPackets,
+  SerfMessageType,
+} from "../wire/serf_messages.ts";
 import type { SerfConfig } from "./config.ts";
 import { SerfCore, type SerfSeeds } from "./core.ts";
 import { Inbox } from "./inbox.ts";
@@ -152,7 +157,8 @@ export class Node {
         return concatBytes([coordinate, digest], transient);
       },
       isPruned: (name) => this.core.roster.pruned.has(name),
-      isNamedCluster: config.clusterName !== "",
+      clusterMark: clusterMarkOf(config.clusterName),
+      marksPackets: ({ meta }) => marksPackets(meta),
       refuseCluster: (nodes) => clusterProblem(nodes, config.clusterName),
       refuseMember: ({ name }) =>
         config.validateNodeNames ? nodeNameProblem(name) : undefined,

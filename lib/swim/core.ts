@@ -128,7 +128,13 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     this.#packetsSent = ours.packetsSent;
     this.#udpSent = ours.udpSent;
     const nextNonce = () => seeds.nextNonce();
-    this.codecConfig = { keyring: undefined, ...config, nextNonce };
+    const { clusterMark } = host;
+    this.codecConfig = {
+      keyring: undefined,
+      ...config,
+      nextNonce,
+      clusterMark,
+    };
     this.codec = new PacketCodec(this.codecConfig);
     this.otherKeys = new OtherKeys(this.codecConfig);
     this.members = new Membership(
@@ -165,6 +171,12 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
 
   isSelf(name: string): boolean {
     return name === this.config.name;
+  }
+
+  /** Whether both we and the sender of a mark have a cluster name, and the names differ. */
+  isOtherCluster(mark: number | undefined): boolean {
+    const { clusterMark: ours } = this.host;
+    return mark !== undefined && ours !== undefined && mark !== ours;
   }
 
   /** Our own description, with the current meta from the layer above. */

@@ -24,6 +24,7 @@ import {
 import { Memo } from "../wire/message_codec.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
 import { Claims } from "./claims.ts";
+import { ClusterGuard } from "./cluster_guard.ts";
 import type { SwimConfig } from "./config.ts";
 import { type EngineSeeds, SwimCore } from "./core.ts";
 import { CrashEvidence } from "./crash_evidence.ts";
@@ -93,6 +94,7 @@ export interface SwimView {
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
   readonly #core: SwimCore;
   readonly #claims: Claims;
+  readonly #guard: ClusterGuard;
   readonly #gossiper: Gossiper;
   readonly #prober: Prober;
   readonly #relays: Relays;
@@ -124,6 +126,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const streams = new Streams(core, {
       onDial: (member, outcome) => this.#evidence.dialEnded(member, outcome),
       onHold: (stream, ping) => this.#lines.accept(stream, ping),
+      acceptsUnmarked: (message) => this.#guard.acceptsUnmarked(message),
       onState: (stream, state, from) =>
         this.#exchanges.answer(stream, state, from),
     });
@@ -135,6 +138,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#packetsReceived = core.metrics.packetsReceived;
     this.#udpReceived = core.metrics.udpReceived;
     this.#claims = claims;
+    this.#guard = new ClusterGuard(core);
     this.#gossiper = new Gossiper(core);
     this.#streams = streams;
     this.#exchanges = new Exchanges(core, claims, streams);
@@ -174,10 +178,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#udpReceived.add(bytes.length);
     core.replies.beginPacket();
     try {
-      const { parts, errors } = core.codec.open(bytes);
+      const { parts, errors, clusterMark } = core.codec.open(bytes);
+      if (this.#guard.refusesPacket(clusterMark, from)) return;
+      const isMarked = clusterMark !== undefined;
       core.otherKeys.heard(from, core.codec.otherKey);
       for (const error of errors) this.#refuse(error, from);
-      for (const part of parts) this.#handlePart(part, from);
+      for (const part of parts) this.#handlePart(part, from, isMarked);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       core.metrics.packetsRefused.add();
@@ -384,13 +390,20 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#core.metrics.queueBroadcasts.record(this.queueDepth);
   }
 
-  #handlePart(part: Uint8Array, from: string): void {
+  #handlePart(part: Uint8Array, from: string, isMarked: boolean): void {
     let message: Message;
     try {
       message = isClaim(part) ? claims.get(part) : decodeMessage(part);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
       return this.#refuse(error, from);
+    }
+    if (!isMarked && !this.#guard.acceptsUnmarked(message)) {
+      // After a restart we know nobody, and the accuser may be a member all the same.
+      if (message.kind === "suspect" || message.kind === "dead") {
+        this.#noteAccuser(message, from);
+      }
+      return;
     }
     if (this.#isFarAhead(message)) {
       return this.#exchanges.startWith(from);

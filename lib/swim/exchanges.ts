@@ -87,11 +87,15 @@ export class Exchanges {
   /** Exchanges state with a member that knows us, if we do not know it. */
   heardFrom(name: string, address: string): void {
     if (!this.pushPulls.isStranger(name, address)) return;
-    this.#dial({ name, address });
+    this.#dial({ name, address }, undefined, this.#isNamedCluster);
   }
 
   join(targets: readonly JoinTarget[], onEnd: JoinListener): void {
     this.#advance(new Join(targets), onEnd);
+  }
+
+  get #isNamedCluster(): boolean {
+    return this.#core.host.clusterMark !== undefined;
   }
 
   #advance(join: Join, onEnd: JoinListener): void {
@@ -109,7 +113,8 @@ export class Exchanges {
   #dial(
     target: JoinTarget,
     join?: JoinPart,
-    isGlance = join !== undefined && this.#core.host.isNamedCluster,
+    isGlance = join !== undefined &&
+      (this.#isNamedCluster || target.refusePeer !== undefined),
   ): void {
     const { config, nowMs } = this.#core;
     const { name = "", address } = target;
@@ -136,8 +141,11 @@ export class Exchanges {
     }
   }
 
-  #send(stream: Stream, { isGlance, join }: Exchange): void {
+  #send(stream: Stream, { isGlance, join, target }: Exchange): void {
     if (!this.#streams.isOpen(stream)) return;
+    if (target.isWanted?.() === false) {
+      return this.#streams.fail(stream, "the address was withdrawn");
+    }
     const { chores, config, nowMs } = this.#core;
     stream.timer.set(nowMs + config.profile.streamTimeoutMs);
     if (isGlance) this.#streams.write(stream, this.pushPulls.glance());
@@ -164,9 +172,19 @@ export class Exchanges {
         streams.refuse("ERR", `Refused to join: ${problem}`);
         return streams.fail(stream, problem);
       }
+      const doubt = target.refusePeer?.(message.states);
+      if (doubt !== undefined) {
+        streams.refuse("WARN", `Not joining: ${doubt}`);
+        return streams.fail(stream, doubt);
+      }
       streams.end(stream);
       this.#dial(target, join, false);
     } else {
+      // The glance has checked a join.
+      const problem = join === undefined
+        ? this.pushPulls.clusterProblem(message)
+        : undefined;
+      if (problem !== undefined) return streams.fail(stream, problem);
       streams.end(stream);
       this.#core.chores.start(this.#merge(exchange, message));
     }
@@ -206,7 +224,8 @@ export class Exchanges {
       const chore = this.#answerAndMerge(stream, state, from);
       return this.#core.chores.start(chore);
     }
-    const text = `Refused a join: ${problem} from=${from}`;
+    const what = state.join ? "a join" : "a push/pull";
+    const text = `Refused ${what}: ${problem} from=${from}`;
     this.#streams.refuse("ERR", text);
     this.#streams.write(stream, { kind: "error", text: problem });
     this.#streams.end(stream);

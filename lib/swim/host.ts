@@ -47,6 +47,9 @@ export interface SwimHost {
   /** Why a peer that knows these members belongs to another cluster, if it does. */
   refuseCluster(nodes: readonly NodeDescriptor[]): string | undefined;
 
-  /** Whether `refuseCluster` may refuse a peer, so that we look before we join. */
-  readonly isNamedCluster: boolean;
+  /** The mark of our cluster if it has a name, see `cluster_guard.ts`. We then look before we join. */
+  readonly clusterMark: number | undefined;
+
+  /** Whether a member says that it adds such a mark to its packets. */
+  marksPackets(node: NodeDescriptor): boolean;
 }

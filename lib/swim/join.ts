@@ -8,6 +8,7 @@
  * Source: memberlist `memberlist.go` (Join), which tries one address after the other.
  */
 
+import type { NodeState } from "../wire/messages.ts";
 import type { JoinOutcome } from "./output.ts";
 
 /** Most addresses that a join tries at the same time. */
@@ -21,6 +22,19 @@ export interface JoinTarget {
   readonly address: string;
   /** The expected name of the member, for logs only. */
   readonly name?: string;
+  /**
+   * Asked before we send anything to the address. If it says no, the join fails there.
+   *
+   * @internal
+   */
+  readonly isWanted?: () => boolean;
+  /**
+   * Why we do not join a peer that knows these members. With it, we ask for them first, and
+   * neither side merges anything unless it returns `undefined`.
+   *
+   * @internal
+   */
+  readonly refusePeer?: (states: readonly NodeState[]) => string | undefined;
 }
 
 type Begin = () => void;

@@ -18,6 +18,8 @@ export class Membership {
   readonly ring: Ring;
   /** Those that `forget` has removed. */
   readonly forgotten = new Forgotten();
+  /** Grows whenever a member is added, or says something new of itself. */
+  nodeChanges = 0;
   readonly #random: Random;
   readonly #ownName: string;
   #nextProbe = 0;
@@ -68,6 +70,7 @@ export class Membership {
   /** Adds a member at a random position of the probe order. */
   add(member: KnownMember): void {
     this.#put(member);
+    this.nodeChanges++;
     this.forgotten.delete(member.name);
     const index = this.#random.below(this.#order.length + 1);
     const displaced = this.#order[index];
@@ -93,6 +96,7 @@ export class Membership {
 
   /** The only way to change what a member says of itself. */
   setNode(member: Member, node: Descriptor): void {
+    if (member.node !== node) this.nodeChanges++;
     if (!member.isLive || member.node.packedMeta === node.packedMeta) {
       member.node = node;
       return;

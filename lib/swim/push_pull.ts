@@ -55,6 +55,8 @@ const TOLD_MAX = 3;
 const INTRODUCTIONS: BudgetRate = { perSecond: 0.2, burst: 6 };
 /** Anyone can write to us under a new name. One exchange brings the whole cluster. */
 const STRANGERS: BudgetRate = { perSecond: 0.1, burst: 2 };
+/** Members whose tags show the cluster in a periodic exchange. They come in random order. */
+const SAMPLE_MAX = 64;
 /** How often, and for how long, we tell others that we have moved, ms. */
 const MOVED_INTERVAL_MS = 5_000;
 const MOVED_DURATION_MS = 60_000;
@@ -173,13 +175,22 @@ export class PushPulls {
 
   // --- What we hear ---------------------------------------------------------
 
-  /** Why we must not exchange state with a peer; only a join can lead to another cluster. */
+  /**
+   * Why a named cluster must not exchange state with a peer. Not only a join can lead to another
+   * cluster: one of the two sides may have dialed the address of a member that has just died.
+   */
   clusterProblem({ join, states }: PushPull): string | undefined {
-    if (!join) return undefined;
+    const { host, members } = this.#core;
+    if (host.clusterMark === undefined) return undefined;
     const live = states.filter(({ state, incarnation }) =>
       state === "alive" || incarnation === 0
     );
-    return this.#core.host.refuseCluster(live.map(({ node }) => node));
+    const asked = join ? live : live.slice(0, SAMPLE_MAX);
+    const problem = host.refuseCluster(asked.map(({ node }) => node));
+    if (problem !== undefined || join) return problem;
+    // Members without a name are welcome if they join, but not by accident.
+    const isKnown = states.some(({ node }) => members.get(node.name));
+    return isKnown ? undefined : "the peer knows no member of our cluster";
   }
 
   /**

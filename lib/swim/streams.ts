@@ -21,6 +21,7 @@ import {
   type Ping,
   type PushPull,
   type StreamMessage,
+  type UserMessage,
 } from "../wire/messages.ts";
 import {
   encodePushPull,
@@ -55,6 +56,8 @@ export interface StreamsHost {
   readonly onDial: DialListener;
   /** A peer wants to keep the stream open. @returns whether we hold it, too */
   onHold(stream: Stream, ping: Ping): boolean;
+  /** Whether we believe a message whose sender has not named its cluster. */
+  acceptsUnmarked(message: UserMessage): boolean;
   /** A peer tells us its state, and wants ours. Ends the stream. */
   onState(stream: Stream, state: PushPull, from: string): void;
 }
@@ -289,7 +292,9 @@ export class Streams {
     switch (kind) {
       case "ping": {
         const { node, seqNo } = message;
-        if (node === "" || core.isSelf(node)) {
+        if (core.isOtherCluster(message.clusterMark)) {
+          this.refuse("WARN", `Got ping of another cluster from=${from}`);
+        } else if (node === "" || core.isSelf(node)) {
           const payload = new Uint8Array(0);
           const held = message.hold === true &&
             this.#host.onHold(stream, message);
@@ -306,7 +311,9 @@ export class Streams {
         return this.#host.onState(stream, message, from);
       case "user": {
         const { body } = message;
-        if (body.length > 0) core.emit({ kind: "hostMessage", body, from });
+        if (body.length > 0 && this.#host.acceptsUnmarked(message)) {
+          core.emit({ kind: "hostMessage", body, from });
+        }
         break;
       }
       case "ack":
@@ -358,7 +365,12 @@ export class Streams {
   // --- Writing and ending ---------------------------------------------------
 
   write(stream: Stream, message: StreamMessage): void {
-    const body = encodeStreamMessage(message);
+    // A namesake in another cluster must not answer for the member whose address it has now.
+    const { clusterMark } = this.#core.host;
+    const isMarked = message.kind === "ping" && clusterMark !== undefined;
+    const body = encodeStreamMessage(
+      isMarked ? { ...message, clusterMark } : message,
+    );
     this.#writeBytes(stream, atOnce(this.#seal(stream, body)));
   }
 

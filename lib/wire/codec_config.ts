@@ -22,6 +22,8 @@ export const PLAINTEXT: Uint8Array = new Uint8Array(0);
 export interface CodecConfig extends EncryptionRules {
   /** The cluster's label, at most 255 bytes of UTF-8; empty for none. */
   readonly label: string;
+  /** Added to every packet that we send, see `cluster_mark.ts`. */
+  readonly clusterMark?: number | undefined;
   /** Without it, or without keys in it, nothing is encrypted. Its keys may change. */
   keyring: Keyring | undefined;
   /** Whether to compress what we send. We always accept compressed messages. */

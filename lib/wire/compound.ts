@@ -56,12 +56,16 @@ export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
  * Splits a compound, type byte included. Bytes after the last part are ignored.
  *
  * @returns views into the compound, which may be empty, and how many parts were missing or
- * incomplete
+ * incomplete, and the offset after the last part
  * @throws {WireError} if the list of lengths is incomplete
  */
 export function decodeCompound(
   bytes: Uint8Array,
-): { readonly parts: Uint8Array[]; readonly truncated: number } {
+): {
+  readonly parts: Uint8Array[];
+  readonly truncated: number;
+  readonly end: number;
+} {
   const count = bytes[1];
   if (count === undefined) {
     throw new WireError("truncated", "missing compound length byte");
@@ -76,10 +80,10 @@ export function decodeCompound(
     const length = (bytes[lengthAt] as number) << 8 |
       (bytes[lengthAt + 1] as number);
     if (partAt + length > bytes.length) {
-      return { parts, truncated: count - i };
+      return { parts, truncated: count - i, end: bytes.length };
     }
     parts.push(bytes.subarray(partAt, partAt + length));
     partAt += length;
   }
-  return { parts, truncated: 0 };
+  return { parts, truncated: 0, end: partAt };
 }

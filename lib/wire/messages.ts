@@ -70,6 +70,8 @@ export const PING = message("ping", {
   padding: ["Padding", bytes],
   /** Over a stream: whether both sides should keep it open, see `swim/lines.ts`. */
   hold: ["Hold", bool],
+  /** Over a stream: the mark of a named cluster, see `cluster_mark.ts`. */
+  clusterMark: ["Cluster", u32],
 });
 export type Ping = Of<typeof PING>;
 

@@ -1,8 +1,8 @@
 /**
  * Adds and removes the layers of a packet.
  *
- * From the inside out, the layers are: a message or a compound of messages;
- * compression, if that makes it shorter; a checksum, if the receiver is known to
+ * From the inside out, the layers are: a message or a compound of messages; the mark of a
+ * named cluster; compression, if that makes it shorter; a checksum, if the receiver is known to
  * understand it; encryption, if keys are installed; the label header. When we
  * receive, only one checksum is accepted, directly inside the encryption. Compounds
  * and compressed messages may be nested, within limits far above what real senders
@@ -14,6 +14,11 @@
 import { EMPTY_BYTES, unshared, utf8Bytes } from "../kit/bytes.ts";
 import { atOnce } from "../kit/chores.ts";
 import { transient } from "../kit/small_bytes.ts";
+import {
+  addClusterMark,
+  MARK_OVERHEAD_BYTES,
+  readClusterMark,
+} from "./cluster_mark.ts";
 import {
   type CodecConfig,
   encryptionVersion,
@@ -72,7 +77,8 @@ export class PacketCodec {
    * @param options.crc whether the receiver is known to speak protocol 5 or later
    */
   seal(message: Uint8Array, { crc = false }: LayerOptions = {}): Uint8Array {
-    let packet = message;
+    const { clusterMark: mark } = this.#config;
+    let packet = mark === undefined ? message : addClusterMark(message, mark);
     if (this.#config.compression) packet = compressIfShorter(packet) ?? packet;
     if (crc) packet = addCrc(packet);
     return unshared(addLabel(this.#label, this.#encrypt(packet)));
@@ -105,7 +111,7 @@ export class PacketCodec {
   }
 
   /** @throws {WireError} if all of it is refused, with the texts of memberlist's log */
-  open(packet: Uint8Array): Pick<Opening, "parts" | "errors"> {
+  open(packet: Uint8Array): Pick<Opening, "parts" | "errors" | "clusterMark"> {
     if (packet.length === 0) {
       const why = `UDP packet too short (${PACKET_BYTES_MAX} bytes)`;
       throw new WireError("empty", why);
@@ -136,6 +142,7 @@ export class PacketCodec {
 
   #overheadBytes(isSealing: boolean): number {
     return COMPOUND_HEADER_BYTES + this.#labelHeaderBytes +
+      (this.#config.clusterMark === undefined ? 0 : MARK_OVERHEAD_BYTES) +
       (isSealing ? sealedLength(encryptionVersion(this.#config), 0) : 0);
   }
 
@@ -200,6 +207,8 @@ class Opening {
   readonly parts: Uint8Array[] = [];
   /** Why parts were dropped: incomplete parts and broken inner layers. */
   readonly errors: WireError[] = [];
+  /** The mark after the outermost compound, if there is one. */
+  clusterMark: number | undefined;
   #bytesLeft = DECOMPRESSED_BYTES_MAX;
 
   /** Adds the messages in a message, or notes why there are none. */
@@ -223,7 +232,8 @@ class Opening {
       case MessageType.compound:
         return this.#open("Failed to decode compound request", () => {
           if (compounds === COMPOUND_LEVELS_MAX) throw nestedTooDeeply();
-          const { parts, truncated } = decodeCompound(message);
+          const { parts, truncated, end } = decodeCompound(message);
+          if (compounds === 0) this.clusterMark = readClusterMark(message, end);
           if (truncated > 0) {
             const why = `Compound request had ${truncated} truncated messages`;
             this.#refuse(new WireError("truncated", why));

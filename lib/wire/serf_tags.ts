@@ -26,6 +26,8 @@ const TAGS_PROTOCOL = 3;
 const ROLE = "role";
 /** Last byte of the meta of a node that echoes. It occurs neither in UTF-8 nor in msgpack. */
 const ECHO_MARK = 0xc1;
+/** Follows the map, before that byte, if the node marks its packets (`cluster_mark.ts`). */
+const MARKS_PACKETS = [0xc1, 0x6e] as const;
 
 const FilterType = { node: 0, tag: 1 } as const;
 const NODE_FILTER = list(anyName);
@@ -107,6 +109,20 @@ export function markEcho(meta: Uint8Array, bytesMax: number): Uint8Array {
 /** Whether the node with that meta echoes news. */
 export function echoes(meta: Uint8Array): boolean {
   return meta[0] === TAGS_MAGIC && meta.at(-1) === ECHO_MARK;
+}
+
+/** Says that the node marks its packets, if the meta has room. Call it before `markEcho`. */
+export function announceMarks(meta: Uint8Array, bytesMax: number): Uint8Array {
+  const hasRoom = meta[0] === TAGS_MAGIC &&
+    meta.length + MARKS_PACKETS.length < bytesMax;
+  return hasRoom ? Uint8Array.of(...meta, ...MARKS_PACKETS) : meta;
+}
+
+/** Whether the node with that meta marks its packets with the name of its cluster. */
+export function marksPackets(meta: Uint8Array): boolean {
+  const start = meta.length - MARKS_PACKETS.length - Number(echoes(meta));
+  return meta[0] === TAGS_MAGIC &&
+    MARKS_PACKETS.every((byte, i) => meta[start + i] === byte);
 }
 
 /** Selects the members that should answer a query. */

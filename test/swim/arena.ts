@@ -65,7 +65,8 @@ export class Node implements SwimHost {
     this.engine = new SwimEngine(config, this, seeds, moment, this.metrics);
   }
 
-  isNamedCluster = false;
+  clusterMark: number | undefined;
+  marksPackets = () => false;
 
   get name(): string {
     return this.config.name;

@@ -80,7 +80,7 @@ Deno.test("join() does not wait for a silent peer", () => {
 Deno.test("join() first looks whose cluster it is, and loses no time by that", () => {
   const arena = new Arena();
   const [a, b] = [arena.add("a"), arena.add("b")];
-  b.isNamedCluster = true;
+  b.clusterMark = 1;
   b.engine.join([{ address: a.address }]);
   arena.perform(b);
   arena.runUntil(() => b.stateOf("a") === "alive", 100);

@@ -16,6 +16,9 @@
  * are tried once, since anybody on the network can name some. Of the failed members in the
  * roster, one is tried in each reconnect interval, at most.
  *
+ * An address is not an identity. A seed that is withdrawn is never joined again, even if a dial
+ * to it is under way. Where a member of ours used to be, `successor.ts` decides whom we join.
+ *
  * Source: serf `serf.go` (reconnect, and handleRejoin, which tries one member after the other).
  */
 
@@ -26,17 +29,22 @@ import {
   splitHostPort,
 } from "../../kit/address.ts";
 import type { Timer } from "../../kit/deadlines.ts";
+import { putNewest } from "../../kit/newest.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { Random } from "../../kit/random.ts";
 import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
 import type { JoinOutcome } from "../../swim/output.ts";
 import type { SerfCore } from "../core.ts";
 import { joinErrorText, type Joins } from "./join.ts";
+import type { KnownRow } from "./roster.ts";
+import { successorProblem } from "./successor.ts";
 
 /** Who has named a place, and how many may be tried at once. A silent one takes 10 s. */
 const AT_ONCE = { seed: 16, snapshot: 4, mdns: 16 } as const;
 /** Places that wait to be tried; discovery finds the others later. */
 const DISCOVERED_MAX = 1_024;
+/** Seeds whose last member we remember; beyond this, the oldest is forgotten. */
+const LAST_NAMES_MAX = 4_096;
 /** How long a new place is tried quickly, and the wait between those tries, ms. */
 const QUICK_MS = 30_000;
 const QUICK_WAIT_MS = 750;
@@ -95,6 +103,11 @@ export class Finder {
   #options: SeedOptions = { intervalMs: 0, ignoreOld: true };
   /** By source and address. */
   readonly #places = new Map<string, Place>();
+  /**
+   * The member that was last at a seed, by address. The roster forgets it after a while, or when
+   * it moves, and a reload replaces the places.
+   */
+  readonly #lastNames = new Map<string, string>();
   /** Those that are due, until they can be tried. */
   #waiting: Place[] = [];
   readonly #running = new Set<Attempt>();
@@ -141,6 +154,7 @@ export class Finder {
     for (const target of seeds) {
       if (this.#places.has(keyOf({ from: "seed", target }))) continue;
       const place = this.#add("seed", target);
+      this.#memberAt(place);
       this.#checkAfter(QUICK_WAIT_MS / 2, place);
     }
   }
@@ -175,7 +189,7 @@ export class Finder {
     const { name, address } = target;
     core.log("INFO", `attempting reconnect to ${name} ${address}`);
     // The exchange of state is all we want, so nobody waits for the result.
-    this.#joins.seek(target, undefined);
+    this.#joins.seek(this.#guarded(target, name), undefined);
   }
 
   #due(place: Place): void {
@@ -214,14 +228,53 @@ export class Finder {
       const attempt = { place };
       this.#running.add(attempt);
       const onEnd: JoinListener = (outcome) => this.#tried(attempt, outcome);
-      this.#joins.seek(target, ignoreOld, onEnd);
+      const formerName = from === "snapshot"
+        ? target.name
+        : from === "seed"
+        ? this.#lastNameAt(target.address)
+        : undefined;
+      const isWanted = () => from !== "seed" || this.#isListed(place);
+      const guarded = { ...this.#guarded(target, formerName), isWanted };
+      this.#joins.seek(guarded, ignoreOld, onEnd);
     }
   }
 
+  /** Adds the check of whoever answers, if a member of ours used to be at the address. */
+  #guarded(target: JoinTarget, name: string | undefined): JoinTarget {
+    if (name === undefined) return target;
+    const former = { name, address: target.address };
+    const isSeed = (address: string) =>
+      this.#places.has(keyOf({ from: "seed", target: { address } }));
+    return {
+      ...target,
+      refusePeer: (states) =>
+        successorProblem(this.#core, states, former, isSeed),
+    };
+  }
+
+  /** The member that the roster has at a place. That of a seed is remembered. */
+  #memberAt({ from, target: { address } }: Place): KnownRow | undefined {
+    const row = this.#core.roster.rowAt(address);
+    if (row !== undefined && from === "seed") {
+      putNewest(this.#lastNames, address, row.node.name, LAST_NAMES_MAX);
+    }
+    return row;
+  }
+
+  /** The last member that we have known at a seed, in this life or in the snapshot. */
+  #lastNameAt(address: string): string | undefined {
+    const key = keyOf({ from: "snapshot", target: { address } });
+    return this.#lastNames.get(address) ?? this.#places.get(key)?.target.name;
+  }
+
+  #isListed(place: Place): boolean {
+    return this.#places.get(keyOf(place)) === place;
+  }
+
   #isFound(place: Place): boolean {
-    const { from, target: { name = "", address } } = place;
+    const { from, target: { name = "" } } = place;
     const { roster } = this.#core;
-    const status = roster.statusAt(address);
+    const status = this.#memberAt(place)?.status;
     // The roster looks after the members that it knows, whatever their status.
     if (from !== "seed") return status !== undefined || roster.has(name);
     if (status !== "alive") return false;
@@ -233,6 +286,7 @@ export class Finder {
   #tried(attempt: Attempt, { contacted, errors }: JoinOutcome): void {
     if (!this.#running.delete(attempt)) return;
     const { place } = attempt;
+    if (!this.#isListed(place)) return this.advance();
     if (this.#core.state !== "alive") {
       this.#waiting.push(place);
       return;
@@ -312,6 +366,7 @@ export class Finder {
 
   #drop(place: Place): void {
     this.#places.delete(keyOf(place));
+    this.#waiting = this.#waiting.filter((other) => other !== place);
     place.next.close();
     this.#waiting = this.#waiting.filter((other) => other !== place);
   }

@@ -193,13 +193,13 @@ export class Roster {
     for (const { node } of this.#rows.values()) yield nodeAddress(node);
   }
 
-  /** The status of the member at an address, `ip:port`; of several, that of a live one. */
-  statusAt(address: string): MemberStatus | undefined {
-    let found: MemberStatus | undefined;
-    for (const { node, status } of this.#rows.values()) {
-      if (nodeAddress(node) !== address) continue;
-      if (status === "alive") return status;
-      found = status;
+  /** The member at an address, `ip:port`; of several, a live one. */
+  rowAt(address: string): KnownRow | undefined {
+    let found: KnownRow | undefined;
+    for (const row of this.#rows.values()) {
+      if (nodeAddress(row.node) !== address) continue;
+      if (row.status === "alive") return row;
+      found = row;
     }
     return found;
   }

@@ -7,7 +7,11 @@
 
 import { META_BYTES_MAX, sendsNews } from "../../swim/config.ts";
 import type { OperationId } from "../../swim/output.ts";
-import { encodeTags, markEcho } from "../../wire/serf_messages.ts";
+import {
+  announceMarks,
+  encodeTags,
+  markEcho,
+} from "../../wire/serf_messages.ts";
 import { type SerfCore, StateError } from "../core.ts";
 
 export class OwnTags {
@@ -44,8 +48,9 @@ export class OwnTags {
   }
 
   #encode(tags: ReadonlyMap<string, string>): Uint8Array {
-    const { protocolVersion, swim } = this.#core.config;
-    const meta = metaOf(tags, protocolVersion);
+    const { clusterName, protocolVersion, swim } = this.#core.config;
+    let meta = metaOf(tags, protocolVersion);
+    if (clusterName !== "") meta = announceMarks(meta, META_BYTES_MAX);
     return sendsNews(swim) ? markEcho(meta, META_BYTES_MAX) : meta;
   }
 }

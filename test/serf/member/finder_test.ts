@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
 import { type SeedOptions } from "../../../lib/serf/member/finder.ts";
-import type { Roster } from "../../../lib/serf/member/roster.ts";
+import type { KnownRow, Roster } from "../../../lib/serf/member/roster.ts";
 import { Cluster, type Node } from "../cluster.ts";
 import { FinderBench } from "./finder_bench.ts";
 
@@ -81,7 +81,10 @@ class Bench extends FinderBench {
     const roster: Partial<Roster> = {
       addresses: () => this.alive,
       has: () => false,
-      statusAt: (address) => this.alive.has(address) ? "alive" : undefined,
+      rowAt: (address) =>
+        this.alive.has(address)
+          ? { status: "alive", node: { name: address } } as KnownRow
+          : undefined,
     };
     Object.assign(this.parts.core, { roster });
     this.setSeeds(seeds, options);
@@ -165,6 +168,17 @@ Deno.test("Finder keeps the waits of seeds that are named again, and forgets the
     bench.tries.filter(([, address]) => address === "10.0.0.2:7946").length <=
       1,
   );
+});
+
+Deno.test("Finder never again tries a seed that is withdrawn while it is tried, or waits for that", () => {
+  const seeds = Array.from({ length: 20 }, (_, i) => `10.0.0.${i}:7946`);
+  const bench = new Bench(seeds);
+  bench.parts.nowMs = 1_000;
+  bench.parts.core.handleDue();
+  bench.setSeeds([]);
+  bench.failAll();
+  bench.run(60 * MINUTE_MS);
+  assert.equal(bench.tries.length, 16);
 });
 
 Deno.test("Finder tries many places a few at a time", () => {

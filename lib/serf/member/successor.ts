@@ -1,0 +1,61 @@
+/**
+ * Decides whether to join whoever answers at an address where a member of ours used to be.
+ *
+ * The member may have come back, or been replaced. But its address may also have been given to
+ * a member of another cluster, and a merge is hard to undo. So we first ask for the members
+ * that the peer knows, and tell it none of ours (`PushPulls.glance`). We join it
+ *
+ * - if it has the name of the member, or knows another member of ours, or
+ * - if it is alone, or only with nodes at our seeds: new seeds may have met each other first.
+ *
+ * Two clusters whose members have the same names look alike here. Only `cluster_name`, a label
+ * or a key keeps those apart.
+ */
+
+import { quoteText } from "../../kit/quote.ts";
+import type { NodeDescriptor, NodeState } from "../../wire/messages.ts";
+import type { SerfCore } from "../core.ts";
+import { nodeAddress } from "./member.ts";
+
+/**
+ * Why we do not join a peer by ourselves; `undefined` if we do.
+ *
+ * @param states the members that the peer knows, itself included
+ * @param former the member that was at the address of the peer
+ * @param isSeed whether an address, `ip:port`, is one of our seeds
+ */
+export function successorProblem(
+  core: SerfCore,
+  states: readonly NodeState[],
+  former: { readonly name: string; readonly address: string },
+  isSeed: (address: string) => boolean,
+): string | undefined {
+  const knowsOurs = states.some(({ node }) =>
+    node.name === former.name || isOurMember(core, node)
+  );
+  const live = states.filter(({ state }) =>
+    state === "alive" || state === "suspect"
+  );
+  const isNew = live.length <= 1 ||
+    live.every(({ node }) => hasAddress(node) && isSeed(nodeAddress(node)));
+  if (knowsOurs || isNew) return undefined;
+  return `${former.address} was the address of ${quoteText(former.name)}, ` +
+    `and now has a cluster of ${live.length} that knows none of our members. ` +
+    `If they belong together, run 'serf join ${former.address}'`;
+}
+
+/** A member that is gone may have moved. While it lives, its name elsewhere is a namesake. */
+function isOurMember(core: SerfCore, node: NodeDescriptor): boolean {
+  const row = core.roster.row(node.name);
+  if (row === undefined) {
+    const { members, failed } = core.config.snapshot?.restored ?? {};
+    return [members, failed].some((table) => table?.has(node.name));
+  }
+  return row.status === "failed" || row.status === "left" ||
+    (hasAddress(node) && nodeAddress(row.node) === nodeAddress(node));
+}
+
+/** Nothing has checked the states of the peer yet. */
+function hasAddress({ addr }: NodeDescriptor): boolean {
+  return addr.length === 4 || addr.length === 16;
+}

@@ -1,0 +1,74 @@
+/**
+ * Keeps the packets of other clusters out of a named one.
+ *
+ * Members go on sending to the address of a dead member for a while, and by then it may belong
+ * to a member of another cluster. The source address cannot tell us this, since NAT changes the
+ * addresses of real members, too. So a named node marks its packets (`wire/cluster_mark.ts`):
+ *
+ *     our mark        accepted
+ *     another mark    dropped
+ *     no mark         accepted while we know a member that does not mark its packets
+ *
+ * HashiCorp's agents, our earlier releases and nodes without a name do not mark. Such a node
+ * joins by an exchange of state, and the members hear of it in marked packets. Until then, we
+ * answer its pings, but believe nothing that it says of others.
+ */
+
+import type { Message } from "../wire/messages.ts";
+import type { SwimCore } from "./core.ts";
+
+export class ClusterGuard {
+  readonly #core: SwimCore;
+  /** The member that we last found not to mark its packets. */
+  #unmarkedName = "";
+  /** `Membership.nodeChanges` when we last found that all members mark theirs. */
+  #allMarkedAt = -1;
+
+  constructor(core: SwimCore) {
+    this.#core = core;
+  }
+
+  /** Whether a packet comes from another cluster, which is logged. */
+  refusesPacket(mark: number | undefined, from: string): boolean {
+    const core = this.#core;
+    if (!core.isOtherCluster(mark)) return false;
+    core.metrics.packetsRefused.add();
+    core.refuse("WARN", `Dropped a packet of another cluster from=${from}`);
+    return true;
+  }
+
+  /** Whether we believe a message that came without a mark. */
+  acceptsUnmarked(message: Message): boolean {
+    const core = this.#core;
+    if (core.host.clusterMark === undefined) return true;
+    switch (message.kind) {
+      case "ping":
+      case "indirectPing":
+      case "ack":
+      case "nack":
+        return true;
+      case "alive": {
+        // This is how a member says that it has restarted without the name, or as another program.
+        const { name, addr, port } = message.node;
+        const known = core.members.get(name)?.node;
+        return known?.isAt(addr, core.portOf(port)) || this.#hasUnmarked();
+      }
+      default:
+        return this.#hasUnmarked();
+    }
+  }
+
+  /** Whether a member does not mark its packets. Dead ones count: they may only be cut off. */
+  #hasUnmarked(): boolean {
+    const { config, host, members } = this.#core;
+    if (members.nodeChanges === this.#allMarkedAt) return false;
+    const last = members.get(this.#unmarkedName);
+    if (last !== undefined && !host.marksPackets(last.node)) return true;
+    const found = members.all().find(({ name, node }) =>
+      name !== config.name && !host.marksPackets(node)
+    );
+    if (found === undefined) this.#allMarkedAt = members.nodeChanges;
+    else this.#unmarkedName = found.name;
+    return found !== undefined;
+  }
+}
