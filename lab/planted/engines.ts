@@ -8,6 +8,29 @@ import type { Mistake } from "./mistake.ts";
 
 const MEMBERS: readonly Mistake[] = [
   {
+    effect: "a withdrawn seed is still tried, and joins a stranger",
+    file: "lib/serf/member/finder.ts",
+    right: "if (isGone) this.#drop(place);",
+    wrong:
+      `const isTried = [...this.#running].some((one) => one.place === place);
+      if (isGone && !isTried) this.#drop(place);`,
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "the address of a former member joins a stranger",
+    file: "lib/serf/member/successor.ts",
+    right: "if (knowsOurs || isNew) return undefined;",
+    wrong: "if (knowsOurs || isNew || live.length > 1) return undefined;",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "a stranger with another cluster name runs our events",
+    file: "lib/swim/engine.ts",
+    right: "if (this.#guard.refusesPacket(clusterMark, from)) return;",
+    wrong: "",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
     effect: "a member that was forced out while it is up stays in `leaving`",
     file: "lib/serf/member/roster.ts",
     right: `if (row.status === "leaving") this.#become(row, "alive");`,

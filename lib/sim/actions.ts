@@ -8,6 +8,9 @@
 import type { CutClass, FaultClass } from "./faults.ts";
 import type { Bridge } from "./network.ts";
 
+/** Another cluster without a name, with one, or with one and a member named like ours. */
+export type StrangerKind = "unnamed" | "named" | "namesake";
+
 /** One action. Nodes are named by their index. */
 export type Action =
   /** Starts a node that is down, which then joins the nodes in `via`. */
@@ -42,6 +45,13 @@ export type Action =
     readonly kind: "slow" | "jumpClock";
     readonly node: number;
     readonly byMs: number;
+  }
+  /** See the functions of `strangers.ts` with these names. */
+  | { readonly kind: "makeSeed" | "withdrawSeed"; readonly node: number }
+  | {
+    readonly kind: "reuseAddress";
+    readonly node: number;
+    readonly by: StrangerKind;
   }
   /** An operator gives the cluster a new key until an instant, ms; see `key_operator.ts`. */
   | { readonly kind: "rotateKeys"; readonly untilMs: number }

@@ -13,10 +13,11 @@ import { compileExpression } from "../kit/re2.ts";
 import { Random } from "../kit/random.ts";
 import { type SerfConfig, serfConfig } from "../serf/config.ts";
 import { SerfEngine, type SerfSeeds } from "../serf/engine.ts";
+import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 import { memberOf } from "../serf/member/member.ts";
 import { type Descriptor, MemberPool } from "../swim/member.ts";
 import { Keyring } from "../wire/keyring.ts";
-import type { Action, Plan } from "./actions.ts";
+import type { Action, Plan, StrangerKind } from "./actions.ts";
 import { SimAgents } from "./agents.ts";
 import { VirtualClock } from "./clock.ts";
 import type { ClusterObserver, ClusterOptions } from "./cluster_options.ts";
@@ -33,6 +34,12 @@ import { rotateKeys } from "./key_operator.ts";
 import { type Bridge, Network } from "./network.ts";
 import { SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
+import {
+  makeSeed,
+  reuseAddress,
+  strangerConfig,
+  withdrawSeed,
+} from "./strangers.ts";
 
 export type {
   ClusterObserver,
@@ -77,6 +84,7 @@ export class Cluster {
   readonly #byAddress = new Map<string, SimNode>();
   readonly #byName = new Map<string, SimNode>();
   #formed: FormedSeeds | undefined;
+  #strangerCount = 0;
 
   constructor(options: ClusterOptions) {
     this.#options = options;
@@ -107,7 +115,7 @@ export class Cluster {
   configOf(node: SimNode): SerfConfig {
     const { swim, ...settings } = this.#options.settings ?? {};
     const snapshot = node.restored(this.#options.snapshots);
-    return serfConfig({
+    const config = serfConfig({
       savesKeyring: this.#options.keys !== undefined,
       ...settings,
       ...(snapshot && { snapshot }),
@@ -123,6 +131,7 @@ export class Cluster {
         ...(node.keyring && { keyring: node.keyring }),
       },
     });
+    return node.stranger ? strangerConfig(config, node.stranger) : config;
   }
 
   // --- Nodes ----------------------------------------------------------------
@@ -180,7 +189,7 @@ export class Cluster {
     node.isLeaving = false;
     const keys = node.savedKeys ?? this.#options.keys;
     node.keyring = keys && new Keyring(keys);
-    const make = this.#options.makeEngine ??
+    const make = (node.stranger ? undefined : this.#options.makeEngine) ??
       ((config, seeds) => new SerfEngine(config, seeds));
     const engine = make(this.configOf(node), this.#seedsOf(node));
     this.#driver.start(node, engine);
@@ -200,8 +209,30 @@ export class Cluster {
       this.#formed = seeds();
       this.start(node);
       this.#formed = undefined;
+      if (node.stranger !== undefined) continue;
       for (const observer of this.observers) observer.onEvent?.(node, event);
     }
+  }
+
+  /**
+   * Starts another cluster on the same network. No node may be added to ours afterwards.
+   *
+   * @internal
+   */
+  startStrangers(
+    kind: StrangerKind,
+    members: readonly Pick<SimNode, "name" | "addr">[],
+  ): SimNode[] {
+    const nodes = members.map(({ name, addr }) => {
+      const index = this.nodes.length + this.#strangerCount++;
+      const node = new SimNode(index, name, addr, PORT);
+      node.stranger = kind;
+      this.network.addNode();
+      this.#byAddress.set(node.address, node);
+      return node;
+    });
+    this.startFormed(nodes);
+    return nodes;
   }
 
   /** How nodes that have never run will describe themselves. */
@@ -389,6 +420,12 @@ export class Cluster {
       case "slow":
       case "jumpClock":
         return this[action.kind](this.node(action.node), action.byMs);
+      case "makeSeed":
+        return makeSeed(this, this.node(action.node));
+      case "withdrawSeed":
+        return withdrawSeed(this, this.node(action.node));
+      case "reuseAddress":
+        return reuseAddress(this, this.node(action.node), action.by);
       case "rotateKeys":
         return rotateKeys(this.#driver, this.nodes, {
           untilMs: action.untilMs,
@@ -415,7 +452,10 @@ export class Cluster {
         });
       case "setTags":
         return this.#request(action.node, (engine, nowMs) => {
-          engine.setTags(action.tags, nowMs);
+          const tags = new Map(action.tags);
+          const { clusterName } = this.#options.settings ?? {};
+          if (clusterName) tags.set(CLUSTER_TAG, clusterName);
+          engine.setTags(tags, nowMs);
         });
       case "forceLeave":
         return this.#request(action.node, (engine, nowMs) => {

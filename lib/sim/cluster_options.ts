@@ -55,6 +55,8 @@ export interface ClusterObserver {
   onLifecycle?(node: SimNode, change: Lifecycle): void;
   onTopology?(): void;
   onEvent?(node: SimNode, event: SerfEvent): void;
+  /** All that observers see of the nodes of other clusters, see `strangers.ts`. */
+  onStrangerEvent?(node: SimNode, event: SerfEvent): void;
   onLog?(node: SimNode, level: LogLevel, text: string): void;
   onDone?(node: SimNode, result: OperationResult): void;
   /** An ack or an answer reached the node that asked. */

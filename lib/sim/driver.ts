@@ -107,9 +107,17 @@ export class SimDriver {
 
   tell(change: Lifecycle, node: SimNode): void {
     this.#cluster.fingerprint.addText(change);
-    for (const observer of this.#cluster.observers) {
+    for (const observer of this.#observersOf(node)) {
       observer.onLifecycle?.(node, change);
     }
+  }
+
+  #observersOf(node: SimNode): readonly ClusterObserver[] {
+    const { observers } = this.#cluster;
+    if (node.stranger === undefined) return observers;
+    return observers.map((observer) => ({
+      onEvent: (_, event) => observer.onStrangerEvent?.(node, event),
+    }));
   }
 
   // --- Time -----------------------------------------------------------------
@@ -210,12 +218,13 @@ export class SimDriver {
       }
     }
     this.arm(node);
-    for (const observer of this.#cluster.observers) observer.onSettled?.(node);
+    for (const observer of this.#observersOf(node)) observer.onSettled?.(node);
     if (engine.state === "shutdown") this.stop(node);
   }
 
   #perform(node: SimNode, output: Output): void {
-    const { fingerprint, observers } = this.#cluster;
+    const { fingerprint } = this.#cluster;
+    const observers = this.#observersOf(node);
     switch (output.kind) {
       case "packet":
         fingerprint.addBytes(output.bytes);

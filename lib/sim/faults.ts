@@ -44,7 +44,11 @@ export const FAULT_CLASSES = [
   "slow",
   /** A node comes back under the same name at another address. */
   "nameReuse",
+  /** The address of a seed that is gone is given to a node of another cluster. */
+  "addressReuse",
   // Actions of operators.
+  /** A seed is withdrawn while it is dialed, and another cluster gets its address. */
+  "seedWithdrawal",
   "keyRotation",
   "massLeave",
   "rollingRestart",

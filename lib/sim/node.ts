@@ -29,6 +29,7 @@ import type { SnapshotConfig } from "../serf/config.ts";
 import { readSnapshot } from "../serf/snapshot/file.ts";
 import type { StreamId } from "../swim/output.ts";
 import type { Keyring } from "../wire/keyring.ts";
+import type { StrangerKind } from "./actions.ts";
 import type { SimEngine } from "./sim_engine.ts";
 
 /** An input that can wait for a slow or paused node. */
@@ -107,6 +108,8 @@ export class SimNode {
   keyring: Keyring | undefined;
   /** Number of starts so far. It distinguishes this life from earlier ones. */
   life = 0;
+  /** Set if it belongs to another cluster, see `strangers.ts`. */
+  stranger: StrangerKind | undefined;
   isPaused = false;
   /** Whether its machine runs, and so refuses connections while the node is down. */
   hasMachine = true;

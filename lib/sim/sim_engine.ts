@@ -41,6 +41,8 @@ export interface SimEngine extends
   members(): readonly Member[];
   /** Engines of programs may lack it. */
   takeChangedMembers?(): ReadonlySet<string>;
+  /** The same. */
+  setSeeds?: SerfEngine["setSeeds"];
   readonly swim:
     & Pick<SwimView, "member" | "members" | "queueDepth">
     & Partial<Pick<SwimView, "isLine">>;

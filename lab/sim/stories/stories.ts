@@ -26,6 +26,7 @@ import {
 } from "../../../lib/sim/cluster.ts";
 import {
   drawCircumstances,
+  drawClusterName,
   drawFaultPlan,
   drawNoise,
 } from "../../../lib/sim/runs/fault_plan.ts";
@@ -282,10 +283,12 @@ export function faultRun(options: FaultStoryOptions): SimulationOptions {
   });
   const start = startPlan(nodes, { overMs });
   const { swim, ...others } = rest.settings ?? {};
+  // Other engines take packets apart and put them together again, without the mark of the name.
+  const name = rest.makeEngine === undefined ? drawClusterName(seed) : {};
   return {
     ...rest,
     ...circumstances,
-    settings: { ...others, swim: { ...settings.swim, ...swim } },
+    settings: { ...name, ...others, swim: { ...settings.swim, ...swim } },
     seed,
     nodes,
     plan: [

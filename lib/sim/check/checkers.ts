@@ -17,6 +17,7 @@
  *    lines between neighbours.
  * 9. The user events of one sender are delivered in the order in which they were sent.
  * 10. A node that starts with an empty disk delivers no user event from before.
+ * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
  *
  * Small clusters are checked after every input, rules 7 and 8 after some. In large ones,
  * rules 1 to 3, 7 and 8 are checked from time to time for a few nodes, to keep the checks
@@ -40,6 +41,7 @@ import {
 import type { Action } from "../actions.ts";
 import type { SimNode } from "../node.ts";
 import type { SimEngine } from "../sim_engine.ts";
+import { checkOwnCluster } from "./stranger_checker.ts";
 import type { Report, Violation } from "./violation.ts";
 
 /** The statistics count three queues as one: our leaves, other leaves, other intents. */
@@ -77,6 +79,7 @@ export class Checkers implements ClusterObserver {
   readonly #order: OrderChecker;
   readonly #past: PastChecker;
   readonly #calledDead: CalledDeadChecker;
+  readonly #report: Report = (rule, text) => this.report(rule, text);
   #settled = 0;
   #nextCalledDeadMs = 0;
 
@@ -92,7 +95,7 @@ export class Checkers implements ClusterObserver {
     isForeign: (node: SimNode) => boolean = () => false,
   ) {
     const { nodes } = cluster;
-    const report: Report = (rule, text) => this.report(rule, text);
+    const report = this.#report;
     this.#cluster = cluster;
     this.#isForeign = isForeign;
     this.#isSmall = nodes.length <= everyInputUpTo;
@@ -146,7 +149,12 @@ export class Checkers implements ClusterObserver {
     for (const node of this.#cluster.nodes) this.#calledDead.disturb(node);
   }
 
+  onStrangerEvent(node: SimNode, event: SerfEvent): void {
+    checkOwnCluster(node, event, this.#report);
+  }
+
   onEvent(node: SimNode, event: SerfEvent): void {
+    if (!checkOwnCluster(node, event, this.#report)) return;
     if (event.type === "user") {
       const isForeign = this.#isForeign(node);
       this.#past.check(node, event, this.#cluster.nowMs, isForeign);

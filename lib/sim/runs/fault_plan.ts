@@ -8,7 +8,8 @@
  */
 
 import { Random } from "../../kit/random.ts";
-import type { Action, Plan, Step } from "../actions.ts";
+import { CLUSTER_TAG } from "../../serf/member/cluster_name.ts";
+import type { Action, Plan, Step, StrangerKind } from "../actions.ts";
 import type { ClusterOptions, SimSettings } from "../cluster_options.ts";
 import type { FaultClass, FaultMask } from "../faults.ts";
 import { deriveSeed } from "../fingerprint.ts";
@@ -73,6 +74,8 @@ const CHOICES = [
   "leave",
 ] as const;
 
+const STRANGERS = ["unnamed", "named", "namesake"] as const;
+
 type Add = (atMs: number, action: Action) => void;
 
 /**
@@ -95,6 +98,7 @@ export function drawFaultPlan(options: FaultPlanOptions): Plan {
   }
   if (mask.has("refusal")) addRefusals(options, add);
   if (mask.has("reset")) addResets(options, add);
+  addStrangers(options, add);
   for (let node = 0; node < nodes; node++) {
     add(toMs, { kind: "slow", node, byMs: 0 });
     if (node > 0) add(toMs, { kind: "resume", node });
@@ -133,6 +137,34 @@ function addResets(
     const atMs = fromMs + (i + random.fraction()) * thirdMs;
     add(atMs, { kind: "reset", isSilent });
   }
+}
+
+/**
+ * A seed is withdrawn at the start. In half of the runs, a member that all have as their seed
+ * then goes, early enough to be forgotten, and comes back elsewhere. Other clusters get both
+ * addresses.
+ */
+function addStrangers(
+  { seed, nodes, fromMs, toMs, mask }: FaultPlanOptions,
+  add: Add,
+): void {
+  const random = new Random(deriveSeed(seed, 0x5354_52));
+  const seeker = random.below(nodes);
+  if (mask.has("seedWithdrawal")) {
+    add(fromMs, { kind: "withdrawSeed", node: seeker });
+  }
+  const fault = "addressReuse";
+  if (!random.chance(0.5) || !mask.has(fault)) return;
+  const node = 1 + random.below(nodes - 1);
+  const goneMs = fromMs + (1 + random.fraction()) * (toMs - fromMs) / 8;
+  const isGraceful = random.chance(0.3);
+  const reusedMs = goneMs + (isGraceful ? LEAVE_MS : FAULT_MIN_MS);
+  const by = STRANGERS[random.below(STRANGERS.length)] as StrangerKind;
+  add(goneMs, { kind: "makeSeed", node });
+  add(goneMs, { kind: isGraceful ? "leave" : "crash", node, fault });
+  add(reusedMs, { kind: "reuseAddress", node, by });
+  add(reusedMs, { kind: "userEvent", node: 0, name: "ours-only" });
+  add(toMs, { kind: "restart", node, wipes: true, fault });
 }
 
 /** Makes the draws for every possible choice, whether or not it is on. */
@@ -329,4 +361,12 @@ export function drawCircumstances(
     ...(isEncrypted && { keys: [new Uint8Array(KEY_BYTES).fill(1)] }),
     settings: { swim: { deadNodeReclaimMs } },
   };
+}
+
+/** Gives half of the clusters a name, as `cluster_name` does. */
+export function drawClusterName(seed: number): SimSettings {
+  const clusterName = "ours";
+  return new Random(deriveSeed(seed, 0x4e41_4d)).chance(0.5)
+    ? { clusterName, tags: new Map([[CLUSTER_TAG, clusterName]]) }
+    : {};
 }

@@ -72,6 +72,9 @@ function describeAction(
     case "leave":
     case "pause":
     case "resume":
+    case "makeSeed":
+    case "withdrawSeed":
+    case "reuseAddress":
     case "relocate":
       return `${action.kind} ${node}`;
     case "restart": {

@@ -1,0 +1,130 @@
+/**
+ * Other clusters on the same network, which get addresses that ours has given up.
+ *
+ * Each consists of two nodes that know each other from the start, and has sent an event. They
+ * are not among the nodes of the cluster, and nobody asks for a join between the two clusters.
+ * They do not probe, so they never lose each other: a lone node at the address of a former
+ * member may be joined. `check/stranger_checker.ts` has the rule.
+ */
+
+import { EMPTY_BYTES } from "../kit/bytes.ts";
+import type { SerfConfig } from "../serf/config.ts";
+import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
+import type { StrangerKind } from "./actions.ts";
+import type { FaultCounts } from "./faults.ts";
+import type { SimNode } from "./node.ts";
+import type { SimEngine } from "./sim_engine.ts";
+
+/** What strangers need of the cluster beside them. */
+interface Cluster {
+  readonly nodes: readonly SimNode[];
+  readonly faults: FaultCounts;
+  after(delayMs: number, run: () => void): void;
+  call(node: SimNode, use: (engine: SimEngine, nowMs: number) => void): void;
+  changeAddress(node: SimNode): void;
+  configOf(node: SimNode): SerfConfig;
+  startStrangers(
+    kind: StrangerKind,
+    members: readonly Pick<SimNode, "name" | "addr">[],
+  ): SimNode[];
+}
+
+/** Every stranger has this tag, and its event has this name. */
+export const STRANGER = "stranger";
+
+const SEED_OPTIONS = { intervalMs: 2_000, ignoreOld: true };
+/** How long a seed is listed, ms. The first dial to it is then under way. */
+const LISTED_MS = 1_000;
+/** How often we look whether an address has been forgotten, ms. */
+const POLL_MS = 1_000;
+
+/** Changes the configuration of a node of the cluster into that of a stranger. */
+export function strangerConfig(
+  config: SerfConfig,
+  kind: StrangerKind,
+): SerfConfig {
+  const clusterName = kind === "unnamed" ? "" : "other";
+  const tags = new Map([[STRANGER, ""]]);
+  if (clusterName !== "") tags.set(CLUSTER_TAG, clusterName);
+  const profile = { ...config.swim.profile, probeIntervalMs: 0 };
+  const swim = { ...config.swim, profile, crashEvidence: false };
+  return { ...config, clusterName, tags, swim };
+}
+
+/** A node gets a seed at which no machine answers, and loses it. Then strangers move in. */
+export function withdrawSeed(cluster: Cluster, node: SimNode): void {
+  if (!node.isServing) return;
+  const { life } = node;
+  const addr = Uint8Array.of(9, 0, node.index >>> 8, node.index);
+  setSeeds(cluster, node, [`${addr.join(".")}:${node.port}`]);
+  cluster.after(LISTED_MS, () => {
+    if (node.life !== life || !node.isUp) return;
+    cluster.faults.seedWithdrawal++;
+    setSeeds(cluster, node, []);
+    moveIn(cluster, addr, STRANGER, "unnamed");
+  });
+}
+
+/** Makes a node the seed of all that know it at its present address. */
+export function makeSeed(cluster: Cluster, seed: SimNode): void {
+  for (const node of cluster.nodes) {
+    const known = node.engine?.swim.member(seed.name);
+    const isKnown = known?.state === "alive" && known.address === seed.address;
+    if (node.isServing && isKnown) {
+      setSeeds(cluster, node, [seed.address]);
+    }
+  }
+}
+
+/**
+ * Gives the address of a node that is down to a stranger. If one of the two clusters has no name,
+ * that waits until nobody gossips to the address any more: gossip would merge them, as it merges
+ * clusters of HashiCorp's agents.
+ */
+export function reuseAddress(
+  cluster: Cluster,
+  node: SimNode,
+  kind: StrangerKind,
+): void {
+  if (node.isUp) return;
+  const { addr, address } = node;
+  const areNamed = kind !== "unnamed" &&
+    cluster.configOf(node).clusterName !== "";
+  const name = areNamed && kind === "namesake" ? node.name : STRANGER;
+  cluster.changeAddress(node);
+  node.disk = "";
+  const isInUse = () =>
+    cluster.nodes.some(({ engine }) =>
+      engine?.swim.member(node.name)?.address === address
+    );
+  const tryToMoveIn = () => {
+    if (!areNamed && isInUse()) return cluster.after(POLL_MS, tryToMoveIn);
+    cluster.faults.addressReuse++;
+    moveIn(cluster, addr, name, kind);
+  };
+  tryToMoveIn();
+}
+
+function moveIn(
+  cluster: Cluster,
+  addr: Uint8Array,
+  name: string,
+  kind: StrangerKind,
+): void {
+  const [net = 0, ...host] = addr;
+  const peerAddr = Uint8Array.of(net + 128, ...host);
+  const [first] = cluster.startStrangers(kind, [
+    { name, addr },
+    { name: `${STRANGER}-peer`, addr: peerAddr },
+  ]);
+  cluster.call(first as SimNode, (engine, nowMs) => {
+    engine.userEvent(STRANGER, EMPTY_BYTES, { coalesce: false }, nowMs);
+  });
+}
+
+function setSeeds(cluster: Cluster, node: SimNode, addresses: string[]): void {
+  const seeds = addresses.map((address) => ({ address }));
+  cluster.call(node, (engine, nowMs) => {
+    engine.setSeeds?.(seeds, SEED_OPTIONS, nowMs);
+  });
+}
