@@ -91,12 +91,20 @@ export class Ring {
     return this.#all.beside(member, 1);
   }
 
-  /** The next members that echo, the nearest first. There may be fewer than `count`. */
-  following(member: KnownMember, count: number): KnownMember[] {
+  /**
+   * The next members that echo, the nearest first. There may be fewer than `count`.
+   *
+   * @param direction -1 for the members before it
+   */
+  following(
+    member: KnownMember,
+    count: number,
+    direction: 1 | -1 = 1,
+  ): KnownMember[] {
     const found = new Set<KnownMember>();
     let next: KnownMember | undefined = member;
     while (found.size < count) {
-      next = this.#echoing.beside(next, 1);
+      next = this.#echoing.beside(next, direction);
       if (next === undefined || next === member || found.has(next)) break;
       found.add(next);
     }
@@ -113,8 +121,10 @@ export class Ring {
   }
 
   /**
-   * The members between a member and its neighbours, the nearest first. None echoes. @param
-   * most if there are more, the ones next to the member and so many random others
+   * The members between a member and its neighbours, the nearest first. None echoes. The member
+   * itself may have left.
+   *
+   * @param most if there are more, the ones next to the member and so many random others
    */
   between(
     member: KnownMember,
@@ -153,7 +163,7 @@ export class Ring {
   ): [number, number] {
     if (after === undefined) {
       // It looks after all others, half of them on each side.
-      const half = (this.size - 1) / 2;
+      const half = (this.size - Number(this.#all.has(member))) / 2;
       return [Math.ceil(half), Math.floor(half)];
     }
     return [
@@ -220,25 +230,29 @@ class Circle {
     if (this.#members[place] === member) this.#members[place] = row;
   }
 
+  has(member: KnownMember): boolean {
+    const place = this.#placeOf(member);
+    return this.#members[place] === member;
+  }
+
   /** The nearest other one after a member (1) or before it (-1), which may be no part of it. */
   beside(member: KnownMember, direction: 1 | -1): KnownMember | undefined {
-    const place = this.#placeOf(member);
-    const isHere = this.#members[place] === member;
-    const other = this.#at(
-      direction === 1 && !isHere ? place : place + direction,
-    );
+    const other = this.near(member, direction);
     return other === member ? undefined : other;
   }
 
-  /** The member so many steps after one, or before it. */
+  /** The member so many steps after one, or before it. A member that has left stands in a gap. */
   near(member: KnownMember, steps: number): KnownMember {
-    return this.#at(this.#placeOf(member) + steps) as KnownMember;
+    const place = this.#placeOf(member);
+    const isInGap = steps > 0 && this.#members[place] !== member;
+    return this.#at(place + steps - Number(isInGap)) as KnownMember;
   }
 
-  /** How many steps lead forwards from one member to another. */
+  /** How many steps lead forwards from one member to another. One of them may have left. */
   steps(from: KnownMember, to: KnownMember): number {
-    const steps = this.#placeOf(to) - this.#placeOf(from);
-    return steps > 0 ? steps : steps + this.#members.length;
+    const steps = this.#placeOf(to) - this.#placeOf(from) +
+      Number(!this.has(from));
+    return order(from, to) < 0 ? steps : steps + this.#members.length;
   }
 
   /** The member at a place, counted around the ring. */

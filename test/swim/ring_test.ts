@@ -134,3 +134,19 @@ Deno.test("a ring that has changed gives the answers of a new one", () => {
     assert.deepEqual(answers(ring), answers(fresh), `step ${step}`);
   }
 });
+
+Deno.test("a member that has left looks after the same members as before", () => {
+  for (let count = 1; count <= 6; count++) {
+    for (let echoing = 0; echoing < 2 ** count; echoing++) {
+      for (let leaver = 0; leaver < count; leaver++) {
+        const echoes = (place: number) =>
+          place === leaver || (echoing >> place) % 2 === 1;
+        const { ring, members } = ringOf(count, echoes);
+        const member = members[leaver] as KnownMember;
+        const before = [ring.between(member), ring.beside(member)];
+        ring.delete(member);
+        assert.deepEqual([ring.between(member), ring.beside(member)], before);
+      }
+    }
+  }
+});
