@@ -278,6 +278,36 @@ export class Claims {
   // --- Suspect --------------------------------------------------------------
 
   /**
+   * Suspects a member because of what we have seen ourselves. If that begins a suspicion, we
+   * repeat it to the member once per probe timeout until the suspicion ends.
+   *
+   * Gossip is not enough. If we are the one who is cut off, its transmissions are used up
+   * unheard, and the member never refutes. Confirmations of a later, short outage would then
+   * end the old suspicion at once.
+   */
+  accuse(accused: Pick<KnownMember, "name" | "incarnation">): void {
+    const core = this.#core;
+    if (!this.suspect(core.claim("suspect", accused))) return;
+    const member = core.members.get(accused.name);
+    if (member?.suspicion !== undefined) this.#remind(member, member.suspicion);
+  }
+
+  #remind(member: KnownMember, suspicion: Suspicion): void {
+    const { config, deadlines, nowMs } = this.#core;
+    deadlines.add(nowMs + config.profile.probeTimeoutMs, () => {
+      if (suspicion.timer.isClosed) return;
+      this.#askToRefute(member);
+      this.#remind(member, suspicion);
+    });
+  }
+
+  /** Nobody awaits the ack. The ping tells the member that we suspect it. */
+  #askToRefute(member: KnownMember): void {
+    const core = this.#core;
+    core.sendPing(member, core.pingTo(member.name, core.acks.nextSeqNo()));
+  }
+
+  /**
    * @param from source address of the packet, if the claim came in one
    * @returns whether this began the suspicion of another member
    */
@@ -364,10 +394,8 @@ export class Claims {
     }
     const isAsked = suspicion.asksAgain(nowMs);
     const isOver = this.#planStep(suspicion) <= nowMs;
-    if (isAsked) {
-      // Nobody awaits the ack. The ping tells the member that we suspect it.
-      core.sendPing(member, core.pingTo(member.name, core.acks.nextSeqNo()));
-    } else if (isOver) {
+    if (isAsked) this.#askToRefute(member);
+    else if (isOver) {
       this.#report.expired(member.name, suspicion);
       this.#becomeDead(core.claim("dead", member));
     }

@@ -129,9 +129,10 @@ export interface SwimConfig {
   /** Whether to ping over a stream as well if a direct ping fails. */
   readonly streamPings: boolean;
   /**
-   * Whether a member whose machine refuses connections is called failed within a second,
-   * once others confirm it. Neighbours keep a stream open for that, and answers are awaited no
-   * longer than they usually take. Off, the timing is memberlist's. Needs `streamPings`.
+   * Whether a member whose machine closes its connections and refuses new ones is called failed
+   * within a second, once others confirm it. Neighbours keep a stream open for that, and answers
+   * are awaited no longer than they usually take. Off, the timing is memberlist's. Needs
+   * `streamPings`.
    */
   readonly crashEvidence: boolean;
   /** Lowest level of log lines that are emitted. */

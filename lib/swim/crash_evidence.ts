@@ -1,25 +1,32 @@
 /**
  * Noticing a crash by evidence, long before a suspicion runs out.
  *
- * When a process dies, its machine refuses connections to its port. A live member never refuses
- * them, and neither does a paused one, a dead machine, or a cut cable. So a refused dial
- * together with an unanswered ping says more than any silence.
+ * When a process dies, its machine closes its connections and refuses new ones. A paused
+ * process, a dead machine and a cut cable do neither. Silence is never evidence.
  *
- *     a dial is refused, the line to a neighbour on the ring has closed (`lines.ts`),
+ * A firewall refuses connections too, and it refuses every witness alike, so more witnesses
+ * prove nothing. The independent evidence is the line, an idle watch connection between
+ * neighbours (`lines.ts`): a firewall that rejects packets leaves it open, and a crash closes it.
+ *
+ *     our line to the member has closed, a dial is refused,
  *         |              or another member suspects a neighbour
  *         v
- *      inquiry --ack, or a dial succeeds--------> over: the member lives
- *      | ^   | --more dials silent than refused-> over: the suspicion decides
+ *      inquiry --a sign of life-----------------> over: the member lives
+ *      | ^   | --a line to it is still open-----> over: the suspicion decides
+ *      | |   | --more dials silent than refused-> over: the suspicion decides
  *      | +---+ ping, wait, dial; refused again
  *      |
- *      +--second refusal--> we have evidence, and accuse the member
+ *      +--second refusal--> we accuse the member
  *      +--sixth refusal, and enough others accuse it too--> dead
  *
  * Rules that prevent false deaths:
  *
  * - A refusal counts only if a ping before it had time to be answered.
- * - Our own evidence is not enough, because a firewall refuses connections too. When only two
- *   members are left, time takes the place of the others.
+ * - Only a witness whose line has closed begins a suspicion or declares a death. It first asks
+ *   the other neighbours whether their lines are open. A witness without a line only confirms.
+ * - A member that cannot hold lines, such as HashiCorp's agent, is judged by refusals alone.
+ * - Our own evidence is not enough, because the firewall may be ours. When only two members are
+ *   left, time takes the place of the others. Accusations never replace our own evidence.
  * - A member is only declared dead right after a refusal, so one that was restarted stays alive.
  * - Accusations and lines can be forged. They only make the neighbours of the suspect on the
  *   ring check it, at a limited rate.
@@ -39,6 +46,8 @@ import type { Streams } from "./streams.ts";
 /** Refusals after which we accuse the member, and after which we may declare it dead. */
 const REFUSALS_TO_ACCUSE = 2;
 const REFUSALS_TO_DECLARE = 6;
+/** Refusals after which we ask the other neighbours about their lines: twice, against loss. */
+const REFUSALS_TO_ASK = [4, 5];
 /** Other accusers needed to declare a death; fewer in small clusters and some profiles. */
 const CONFIRMATIONS_MAX = 2;
 /** How long a member must refuse if no other can confirm it, ms: a firewall may restart. */
@@ -70,6 +79,14 @@ const DIAL_FACTS = {
 /** What begins an inquiry: a refused dial, the accusation of another member, a closed line. */
 type Occasion = "refusal" | "accusation" | "line";
 
+/** What an inquiry needs to know about lines. */
+export interface Watch {
+  /** Whether we hold a line to the member. */
+  isOpenTo(member: KnownMember): boolean;
+  /** The members that should hold a line to it. */
+  watchersOf(member: KnownMember): KnownMember[];
+}
+
 /** One member that may have crashed. */
 interface Inquiry {
   readonly member: Member;
@@ -79,13 +96,18 @@ interface Inquiry {
   /** The same for all pings of this inquiry. */
   readonly seqNo: number;
   readonly occasion: Occasion;
+  /** Whether our last line to the member has closed, before the inquiry or during it. */
+  hasLostLine: boolean;
+  hasAccused: boolean;
+  /** Dials that have no outcome yet. */
+  dials: number;
   refusals: number;
   /** Dials that were neither answered nor refused. */
   silences: number;
   /** Instants of the first and of the latest refusal, ms. */
   firstMs: number;
   latestMs: number;
-  /** When the last ping is overdue. */
+  /** Fires when the last ping is overdue. An inquiry always waits for this timer or a dial. */
   readonly timer: Timer;
 }
 
@@ -93,11 +115,13 @@ export class CrashEvidence {
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #streams: Streams;
+  readonly #watch: Watch;
   readonly #inquiries = new Map<KnownMember, Inquiry>();
   /** For inquiries that a stranger may have caused. */
   readonly #budget: RateBudget;
 
-  constructor(core: SwimCore, claims: Claims, streams: Streams) {
+  constructor(core: SwimCore, claims: Claims, streams: Streams, watch: Watch) {
+    this.#watch = watch;
     this.#core = core;
     this.#claims = claims;
     this.#streams = streams;
@@ -109,6 +133,14 @@ export class CrashEvidence {
   get isOn(): boolean {
     const { config, isLeaving } = this.#core;
     return config.crashEvidence && config.streamPings && !isLeaving;
+  }
+
+  /** Members whose inquiry waits for nothing, and so would never end. For the simulator. */
+  stalled(): string[] {
+    if (this.#inquiries.size === 0) return [];
+    return [...this.#inquiries.values()]
+      .filter(({ timer, dials }) => !timer.isSet && dials === 0)
+      .map(({ name }) => name);
   }
 
   // --- What happens ---------------------------------------------------------
@@ -129,9 +161,12 @@ export class CrashEvidence {
   lineClosed(name: string): void {
     const core = this.#core;
     const member = core.members.get(name);
-    if (member === undefined || this.#inquiries.has(member)) return;
-    core.metrics.linesClosed.add();
-    if (!member.isLive) return;
+    if (!member?.isLive || this.#isWatched(member)) return;
+    const running = this.#inquiries.get(member);
+    if (running !== undefined) {
+      running.hasLostLine = true;
+      return;
+    }
     if (!this.#budget.take(member.address, core.nowMs)) return;
     const inquiry = this.#open(member, "line");
     if (inquiry === undefined) return;
@@ -155,7 +190,7 @@ export class CrashEvidence {
     switch (outcome) {
       case "connected":
         // The port may close a moment after the line, so only an ack counts then.
-        if (inquiry?.occasion !== "line") return this.answered(member);
+        if (!inquiry?.hasLostLine) return this.answered(member);
         if (inquiry !== dialer || this.#isUnclear(inquiry)) return;
         inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
         return;
@@ -169,13 +204,14 @@ export class CrashEvidence {
 
   /** Counts a dial without a result. @returns whether the inquiry has ended because of it */
   #isUnclear(inquiry: Inquiry): boolean {
-    const { occasion, refusals } = inquiry;
-    const most = refusals + (occasion === "line" ? SILENCES_OF_LINE : 0);
+    const { hasLostLine, refusals } = inquiry;
+    const most = refusals + (hasLostLine ? SILENCES_OF_LINE : 0);
     if (++inquiry.silences <= most) return false;
     this.#end(inquiry, "unclear");
     return true;
   }
 
+  /** The member has shown that it lives: by an ack, or by a ping of its own. */
   answered(member: KnownMember): void {
     const inquiry = this.#inquiries.get(member);
     if (inquiry !== undefined) this.#end(inquiry, "answered");
@@ -194,6 +230,7 @@ export class CrashEvidence {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
     if (!isWanted || this.#inquiries.size >= INQUIRIES_MAX) return undefined;
+    if (this.#isWatched(known)) return undefined;
     const member = core.members.change(known);
     const inquiry: Inquiry = {
       member,
@@ -201,6 +238,9 @@ export class CrashEvidence {
       incarnation: member.incarnation,
       seqNo: core.acks.expect(() => this.#end(inquiry, "answered")),
       occasion,
+      hasLostLine: occasion === "line",
+      hasAccused: false,
+      dials: 0,
       refusals: 0,
       silences: 0,
       firstMs: 0,
@@ -217,8 +257,17 @@ export class CrashEvidence {
     const { member, name, seqNo } = inquiry;
     const waitMs = 2 * core.roundTrips.overdueMs(member);
     const ping = core.pingTo(name, seqNo);
+    let isDialing = true;
+    inquiry.dials++;
     this.#streams.ping(member, ping, core.nowMs + waitMs, {
-      onDial: (member, outcome) => this.dialEnded(member, outcome, inquiry),
+      onDial: (dialed, outcome) => {
+        // A stream is dialed a second time if the peer has another key.
+        if (isDialing) inquiry.dials--;
+        isDialing = false;
+        // The member may have moved, or have been forgotten.
+        if (dialed !== member) this.#end(inquiry, "unclear");
+        this.dialEnded(dialed, outcome, inquiry);
+      },
       onAnswer: () => this.answered(member),
     });
   }
@@ -226,16 +275,29 @@ export class CrashEvidence {
   #refused(member: KnownMember, known: Inquiry | undefined): void {
     const inquiry = known ?? this.#open(member, "refusal");
     if (inquiry === undefined) return;
+    if (this.#isWatched(member)) return this.#end(inquiry, "unclear");
     const core = this.#core;
     const { nowMs } = core;
     const overdueMs = core.roundTrips.overdueMs(member);
-    // Dials at the same time count once.
-    if (nowMs - inquiry.latestMs < overdueMs) return;
+    // Dials at the same time count once. Our own may be too early if `overdueMs` has grown.
+    const countsFromMs = inquiry.latestMs + overdueMs;
+    if (nowMs < countsFromMs) {
+      if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);
+      return;
+    }
     if (inquiry.refusals++ === 0) inquiry.firstMs = nowMs;
     inquiry.latestMs = nowMs;
-    if (inquiry.refusals === REFUSALS_TO_ACCUSE) this.#accuse(inquiry);
-    if (inquiry.refusals >= REFUSALS_TO_DECLARE) {
-      if (this.#isConfirmed(inquiry)) return this.#declareDead(inquiry);
+    const { refusals, hasLostLine } = inquiry;
+    const mayJudge = hasLostLine || !this.#canHoldLines(member);
+    const mayAccuse = mayJudge || member.state === "suspect";
+    if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(inquiry);
+    if (hasLostLine && REFUSALS_TO_ASK.includes(refusals)) {
+      this.#askWatchers(inquiry);
+    }
+    if (refusals >= REFUSALS_TO_DECLARE && inquiry.hasAccused) {
+      if (mayJudge && this.#isConfirmed(inquiry)) {
+        return this.#declareDead(inquiry);
+      }
       this.#askNeighbour(inquiry);
     }
     const sinceMs = nowMs - inquiry.firstMs;
@@ -245,10 +307,39 @@ export class CrashEvidence {
     inquiry.timer.set(nowMs + waitMs);
   }
 
+  #canHoldLines(member: KnownMember): boolean {
+    return this.#core.members.ring.echoes(member);
+  }
+
+  /** Whether an open line shows that the process has not ended, whoever refuses our dials. */
+  #isWatched(member: KnownMember): boolean {
+    return this.#canHoldLines(member) && this.#watch.isOpenTo(member);
+  }
+
+  /** A neighbour whose line is open answers with an ack, which ends the inquiry. */
+  #askWatchers({ member, seqNo }: Inquiry): void {
+    const core = this.#core;
+    for (const { name, address } of this.#watch.watchersOf(member)) {
+      if (core.isSelf(name)) continue;
+      core.sendAlone(address, {
+        kind: "indirectPing",
+        seqNo,
+        target: member.node.addr,
+        port: member.node.port,
+        node: member.name,
+        nack: false,
+        ...core.source(),
+        watched: true,
+      });
+    }
+  }
+
   #accuse(inquiry: Inquiry): void {
+    if (inquiry.hasAccused) return;
+    inquiry.hasAccused = true;
     this.#core.metrics.crashEvidence.add();
     inquiry.member.crashedIncarnation = inquiry.incarnation;
-    this.#claims.suspect(this.#core.claim("suspect", inquiry));
+    this.#claims.accuse(inquiry);
   }
 
   /** The members that verify a suspicion of this one. */
@@ -300,6 +391,7 @@ export class CrashEvidence {
   #end(inquiry: Inquiry, how: "confirmed" | "answered" | "unclear"): void {
     const { member, seqNo, timer, occasion, refusals } = inquiry;
     const { acks, metrics } = this.#core;
+    if (timer.isClosed) return;
     this.#inquiries.delete(member);
     acks.forget(seqNo);
     timer.close();

@@ -84,6 +84,8 @@ export interface SwimView {
   readonly queueDepth: number;
   /** Whether a stream stays open as a line between neighbours, see `lines.ts`. */
   isLine(id: StreamId): boolean;
+  /** Names of the members whose inquiry has neither a timer nor a dial; that is a bug. */
+  stalledInquiries(): string[];
   /** Members that do not answer, and are dead soon unless they prove that they live. */
   readonly suspectCount: number;
   member(name: string): SwimMember | undefined;
@@ -130,7 +132,10 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       onState: (stream, state, from) =>
         this.#exchanges.answer(stream, state, from),
     });
-    const evidence = new CrashEvidence(core, claims, streams);
+    const evidence = new CrashEvidence(core, claims, streams, {
+      isOpenTo: (member) => this.#lines.isOpenTo(member),
+      watchersOf: (member) => this.#lines.watchersOf(member),
+    });
     this.#core = core;
     this.chores = core.chores;
     this.facts = core.facts;
@@ -386,6 +391,10 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#streams.isHeld(id);
   }
 
+  stalledInquiries(): string[] {
+    return this.#evidence.stalled();
+  }
+
   sampleQueue(): void {
     this.#core.metrics.queueBroadcasts.record(this.queueDepth);
   }
@@ -415,6 +424,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
         }
         return;
       case "indirectPing":
+        if (message.watched) return this.#lines.answer(message, from);
         return this.#relays.ping(message, from);
       case "ack":
         return this.#core.acks.arrived(message);

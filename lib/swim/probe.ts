@@ -230,11 +230,8 @@ export class Prober {
       case "answered":
       case "answeredAround":
         return this.#evidence.answered(target);
-      case "silent": {
-        const { name } = target;
-        const claim = this.#core.claim("suspect", { name, incarnation });
-        this.#claims.suspect(claim);
-      }
+      case "silent":
+        return this.#claims.accuse({ name: target.name, incarnation });
     }
   }
 
@@ -251,6 +248,8 @@ export class Prober {
     }
     if (!core.replies.admitPing(from)) return false;
     const sender = core.members.get(sourceNode);
+    // A firewall that refuses all that comes in may still let its pings out.
+    if (sender?.address === from) this.#evidence.answered(sender);
     if (sender?.isOverdue) this.#noteHeard(sender, from);
     const to = core.replies.replyAddress(ping, from);
     const payload = to.carries === "nothing"

@@ -6,6 +6,9 @@
  * accuser cannot get a healthy member declared dead quickly, while a real failure,
  * seen by many, is settled fast.
  *
+ * Confirmations count the time since the start, so a suspicion must not wait unheard: the
+ * member that began it repeats it to the suspect (`Claims.accuse`).
+ *
  * Source: Lifeguard (arXiv 1707.00788), section IV-B, local health aware
  * suspicion and dogpile; memberlist `suspicion.go` and `util.go`.
  */

@@ -85,6 +85,9 @@ const INDIRECT_PING = message("indirectPing", {
   /** Whether to answer with a nack if no ack comes. */
   nack: ["Nack", bool],
   ...SOURCE,
+}, {
+  /** Asks for an ack if the receiver holds a line to `node`, and for no ping. */
+  watched: ["Watched", bool],
 });
 export type IndirectPing = Of<typeof INDIRECT_PING>;
 

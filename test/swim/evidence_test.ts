@@ -89,6 +89,99 @@ Deno.test("firewalls that refuse everything everywhere for 2 s kill nobody", () 
   }
 });
 
+/** The firewall of a member rejects all that comes in for 3 s. */
+function rejectFor3s(arena: Arena, { address }: Node): void {
+  arena.refuse = ({ to }) => to === address;
+  arena.block = ({ to, kind }) => to === address && kind === "packet";
+  arena.advance(3_000);
+  arena.refuse = arena.block = () => false;
+  arena.advance(10_000);
+}
+
+/** Ends the lines of a member, or only those to one other member, as a firewall may. */
+function resetLines(arena: Arena, node: Node, other?: Node): void {
+  for (const [id, end] of [...node.streams]) {
+    if (other !== undefined && end.node !== other) continue;
+    node.streams.delete(id);
+    end.node.streams.delete(end.id);
+    end.node.engine.handleStreamClosed(end.id);
+    node.engine.handleStreamClosed(id);
+  }
+  if (other !== undefined) arena.perform(other);
+}
+
+for (const count of [2, 3, 4, 12]) {
+  Deno.test(`a member of ${count} lives behind a firewall that refuses every witness`, () => {
+    const arena = new Arena();
+    const nodes = quietCluster(arena, count);
+    for (const node of nodes.slice(0, 4)) rejectFor3s(arena, node);
+    for (const { name } of nodes) assert.ok(!wasCalledDead(nodes, name));
+  });
+}
+
+Deno.test("a witness whose line has closed believes a neighbour whose line is open", () => {
+  for (const count of [4, 12]) {
+    const arena = new Arena();
+    const nodes = quietCluster(arena, count);
+    const [victim] = nodes;
+    const [end] = victim.streams.values();
+    const isCut = ({ from, to }: { from: string; to: string }) =>
+      from === victim.address || to === victim.address;
+    arena.refuse = isCut;
+    arena.block = (link) => link.kind === "packet" && isCut(link);
+    resetLines(arena, victim, end?.node);
+    arena.advance(3_000);
+    arena.refuse = arena.block = () => false;
+    arena.advance(10_000);
+    assert.ok(!wasCalledDead(nodes, victim.name));
+  }
+});
+
+Deno.test("a member whose lines are all reset lives if its own pings get out", () => {
+  const arena = new Arena();
+  const nodes = quietCluster(arena, 5);
+  resetLines(arena, nodes[0]);
+  rejectFor3s(arena, nodes[0]);
+  assert.ok(!wasCalledDead(nodes, nodes[0].name));
+});
+
+Deno.test("lines from before a reboot do not hide the next crash", () => {
+  const arena = new Arena();
+  const [victim, ...others] = quietCluster(arena, 4);
+  // Its machine loses power, so nothing closes.
+  for (const { node, id } of victim.streams.values()) node.streams.delete(id);
+  victim.streams.clear();
+  arena.crash(victim);
+  arena.runUntil(() => others[0].stateOf(victim.name) === "suspect", 5_000);
+  const ip = victim.address.split(":")[0] as string;
+  const back = arena.add(victim.name, { ip });
+  arena.join(back, [others[0].address]);
+  arena.advance(5_000);
+  assert.ok(!wasCalledDead(others, victim.name));
+  arena.crash(back);
+  arena.runUntil(() => wasCalledDead(others, victim.name), 600);
+});
+
+Deno.test("an agent that shuts down without a leave is called dead within 1.5 s", () => {
+  const arena = new Arena();
+  const [victim, ...others] = quietCluster(arena, 12);
+  victim.engine.shutdown();
+  arena.perform(victim);
+  arena.crash(victim);
+  arena.runUntil(() => wasCalledDead(others, victim.name), 1_500);
+});
+
+Deno.test("a suspicion that nobody could hear is refuted when the network is back", () => {
+  const arena = new Arena();
+  const nodes = quietCluster(arena, 6);
+  const [{ address, engine }] = nodes;
+  arena.block = ({ from, to }) => from === address || to === address;
+  arena.advance(3_000);
+  assert.ok(engine.suspectCount > 0);
+  arena.block = () => false;
+  arena.runUntil(() => engine.suspectCount === 0, 1_000);
+});
+
 Deno.test("a member whose port another process has taken is left to the suspicion", () => {
   const arena = new Arena();
   const [victim, ...others] = quietCluster(arena, 5);
@@ -128,6 +221,8 @@ Deno.test("a member that never was there is not knocked at without end", () => {
     () => nodes.every((node) => node.stateOf("ghost") === "dead"),
     10_000,
   );
+  // A probe that has begun still ends.
+  arena.advance(1_000);
   const before = arena.dials.length;
   arena.advance(60_000);
   const late = arena.dials.slice(before).filter(({ to }) =>

@@ -138,7 +138,11 @@ const SITUATIONS: readonly Situation[] = [
       probe.rtt probeNode msg.suspect msg.alive suspicion.refuted verification.started
       verification.answered`,
     (s) => {
-      s.joinedBy("b").accuse("suspect", "b", "x").arena.advance(4);
+      // With an open line, there would be nothing to verify.
+      s.joinedBy("b").arena.resetStreams();
+      s.arena.advance(1_000);
+      s.watch.restart();
+      s.accuse("suspect", "b", "x").arena.advance(4);
     },
   ],
   [
@@ -155,7 +159,8 @@ const SITUATIONS: readonly Situation[] = [
     `${IN} ${MANY_OUT} msg.suspect+ msg.dead verification.started
       verification.confirmed crash.evidence+ crash.declared`,
     (s) => {
-      // `m1` refuses a line, too.
+      // Refusals are enough for members that cannot hold lines.
+      s.a.echoes = () => false;
       s.know(2).accuse("suspect", "m0", "m1").awaitState("m0", "dead");
     },
     // No probe and no suspicion ends before that.
@@ -163,7 +168,7 @@ const SITUATIONS: readonly Situation[] = [
   ],
   [
     "the crash of one member of three",
-    `packets.received+ udp.received+ ${MANY_OUT} line.closed
+    `packets.received+ udp.received+ ${MANY_OUT} line.closed=2
       msg.suspect msg.dead crash.evidence crash.declared`,
     (s) => {
       const { arena } = s.joinedBy("b");
