@@ -31,6 +31,27 @@ const MEMBERS: readonly Mistake[] = [
     tests: ["test/sim/faults_sweep_test.ts"],
   },
   {
+    effect: "a firewall that refuses for three seconds fails a live member",
+    file: "lib/swim/crash_evidence.ts",
+    right: "return this.#core.members.ring.echoes(member);",
+    wrong: "return false;",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "a suspicion that nobody has heard fails a healthy member later",
+    file: "lib/swim/claims.ts",
+    right: "if (suspicion.timer.isClosed) return;",
+    wrong: "return;",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "an inquiry loses its timer, and a crash is noticed seconds later",
+    file: "lib/swim/crash_evidence.ts",
+    right: "if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);",
+    wrong: "",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
     effect: "a member that was forced out while it is up stays in `leaving`",
     file: "lib/serf/member/roster.ts",
     right: `if (row.status === "leaving") this.#become(row, "alive");`,

@@ -83,6 +83,8 @@ export type Action =
     readonly kind: "refuse";
     readonly link?: { readonly from: number; readonly to: number };
   }
+  /** Makes the firewall of a node reject all that comes in, or accept it again. */
+  | { readonly kind: "firewall"; readonly node: number; readonly isOn: boolean }
   /** Ends all open streams, or keeps them silent for ever. */
   | { readonly kind: "reset"; readonly isSilent: boolean }
   /** Ends all refusals, or all partitions and blocks. */

@@ -437,6 +437,9 @@ export class Cluster {
         return this.block(this.node(action.from), this.node(action.to));
       case "refuse":
         return this.network.refuse(action.link);
+      case "firewall":
+        this.network.setFirewall(action.node, action.isOn);
+        return this.#tellTopology();
       case "reset":
         return this.#driver.resetStreams(action.isSilent);
       case "accept":

@@ -26,12 +26,14 @@ export const FAULT_CLASSES = [
   "oneWay",
   /** A firewall or a proxy refuses connections, while packets pass. */
   "refusal",
+  /** The firewall of a node rejects all that comes in. Idle connections stay open. */
+  "firewall",
   /** A firewall ends the open connections, or forgets them without a word. */
   "reset",
   // Faults of nodes.
   /** A process ends. Its machine then refuses connections. */
   "crash",
-  /** A machine goes down with its process, so that nothing answers any more. */
+  /** A machine goes down with its process, so that nothing answers, and no connection closes. */
   "machineCrash",
   /** A node comes back with its keys and an empty disk. */
   "restart",

@@ -101,6 +101,8 @@ export class Network {
   readonly #blocked = new Set<string>();
   /** The same for directions in which new streams are refused, or `all`. */
   readonly #refused = new Set<string>();
+  /** Nodes whose firewall rejects all that comes in. */
+  readonly #firewalled = new Set<number>();
   readonly #impaired = new Map<number, Impairment>();
   /** The present chances: those of the profile, or 0 for classes that are off. */
   #loss = 0;
@@ -179,6 +181,19 @@ export class Network {
     this.#refused.clear();
   }
 
+  /** Switches a firewall on or off that rejects all packets to a node, also those of streams. */
+  setFirewall(node: number, isOn: boolean): void {
+    if (isOn && this.#mask.has("firewall")) this.#firewalled.add(node);
+    else this.#firewalled.delete(node);
+  }
+
+  /** Whether the firewall of a node rejects what arrives now, which is then counted. */
+  meetsFirewall(node: number): boolean {
+    if (!this.#firewalled.has(node)) return false;
+    this.counts.firewall++;
+    return true;
+  }
+
   /** Makes the link of a node lose packets, or no longer if the loss is `undefined`. */
   impair(node: number, loss: Impairment | undefined): void {
     if (!this.#mask.has("loss") || loss === undefined) {
@@ -191,9 +206,10 @@ export class Network {
     this.#blocked.clear();
   }
 
-  /** Whether packets from `from` to `to` are all lost to a cut. */
+  /** Whether packets from `from` to `to` are all lost to a cut or a firewall. */
   isCut(from: number, to: number): boolean {
-    return this.#isPartitioned(from, to) || this.#isBlocked(from, to);
+    return this.#isPartitioned(from, to) || this.#isBlocked(from, to) ||
+      this.#firewalled.has(to);
   }
 
   /** Whether two nodes can send to each other, as far as cuts are concerned. */
@@ -240,7 +256,7 @@ export class Network {
     const { counts } = this;
     const fate = this.#fate;
     fate.copies = 0;
-    if (this.#meetsCut(from, to)) return fate;
+    if (this.#meetsCut(from, to) || this.meetsFirewall(to)) return fate;
     if (isLost) {
       counts.loss++;
       return fate;

@@ -45,7 +45,7 @@ export interface SimEngine extends
   setSeeds?: SerfEngine["setSeeds"];
   readonly swim:
     & Pick<SwimView, "member" | "members" | "queueDepth">
-    & Partial<Pick<SwimView, "isLine">>;
+    & Partial<Pick<SwimView, "isLine" | "stalledInquiries">>;
 }
 
 /** Makes the engine of one life of one node. */

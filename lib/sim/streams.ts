@@ -13,6 +13,9 @@
  * must give up by themselves. Within the times that matter here, TCP sees a
  * partition the same way. A stream that breaks is closed at both ends after
  * some of its bytes.
+ *
+ * A machine that goes down closes nothing: its streams become silent. A firewall
+ * refuses dials, and resets a stream at the end that sends something through it.
  */
 
 import { assert, defined } from "../kit/assert.ts";
@@ -107,9 +110,12 @@ export class Streams {
     if (end !== undefined) this.#close(end);
   }
 
-  /** Closes all streams of a process that ended, as its kernel does. */
+  /** Closes all streams of a process that ended, as its kernel does if the machine still runs. */
   crash(node: SimNode): void {
-    for (const end of [...node.connections]) this.#close(end);
+    for (const end of [...node.connections]) {
+      if (!node.hasMachine) end.connection.isSilent = true;
+      this.#close(end);
+    }
   }
 
   /** A firewall ends the streams of a node at both ends, or forgets them. */
@@ -136,7 +142,7 @@ export class Streams {
     const isRefused = this.#network.refuses(dialer.node.index, node.index);
     if (isRefused) this.#network.counts.refusal++;
     if (!node.isUp && !node.hasMachine) return this.#fail(dialer);
-    if (!node.isUp || isRefused) {
+    if (!node.isUp || isRefused || this.#network.meetsFirewall(node.index)) {
       const { index } = dialer.node;
       this.#fail(dialer, this.#network.streamDelayMs(node.index, index));
       return;
@@ -221,6 +227,15 @@ export class Streams {
     });
   }
 
+  /** The reset of a firewall reaches the end that has sent a piece. */
+  #reject(end: StreamEnd, delayMs: number): void {
+    const atMs = Math.max(end.latestMs, this.#clock.nowMs + delayMs);
+    this.#arrive(atMs, end, (engine, id, clockMs) => {
+      this.#forget(end);
+      engine.handleStreamClosed(id, clockMs);
+    });
+  }
+
   /** Sends one piece to an end, which cannot overtake an earlier one. */
   #send(to: StreamEnd, arrival: Arrival): void {
     const { connection, node, other } = to;
@@ -228,6 +243,11 @@ export class Streams {
     const delayMs = this.#network.streamDelayMs(other.node.index, node.index);
     if (delayMs === undefined) {
       connection.isSilent = true;
+      return;
+    }
+    if (this.#network.meetsFirewall(node.index)) {
+      connection.isSilent = true;
+      if (other.isConnected) this.#reject(other, 2 * delayMs);
       return;
     }
     to.latestMs = Math.max(to.latestMs, this.#clock.nowMs + delayMs);

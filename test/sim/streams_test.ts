@@ -66,6 +66,30 @@ Deno.test("a crash closes the streams at the other ends", () => {
   assert.deepEqual(engineA.inputs.slice(1), ["dialed 1 @2", "closed 1 @11"]);
 });
 
+Deno.test("a machine that goes down closes no stream", () => {
+  const { cluster, a, b, engineA } = pair();
+  ask(cluster, a, { kind: "dial", streamId: 1, to: b.address });
+  cluster.runUntil(10);
+  cluster.crash(b, "machineCrash");
+  cluster.runUntil(60_000);
+  assert.deepEqual(engineA.inputs.slice(1), ["dialed 1 @2"]);
+});
+
+Deno.test("a firewall refuses dials, and resets an open stream only when it is used", () => {
+  const { cluster, a, b, engineA } = pair();
+  ask(cluster, a, { kind: "dial", streamId: 1, to: b.address });
+  cluster.runUntil(10);
+  cluster.perform({ kind: "firewall", node: b.index, isOn: true });
+  ask(cluster, a, { kind: "dial", streamId: 2, to: b.address });
+  cluster.runUntil(100);
+  ask(cluster, a, write(1, "rejected"));
+  cluster.runUntil(200);
+  assert.deepEqual(engineA.inputs.slice(2), [
+    `dialFailed 2 dial tcp ${b.address}: connect: connection refused @12`,
+    "closed 1 @102",
+  ]);
+});
+
 Deno.test("a stream across a cut becomes silent, and stays silent after the cut heals", () => {
   const { cluster, a, b, engineB } = pair();
   ask(cluster, a, { kind: "dial", streamId: 1, to: b.address });

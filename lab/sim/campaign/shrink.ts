@@ -55,6 +55,7 @@ function isKept(action: Action): boolean {
     case "heal":
       return true;
     case "noise":
+    case "firewall":
       return !action.isOn;
     case "slow":
       return action.byMs === 0;

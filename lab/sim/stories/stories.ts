@@ -298,6 +298,7 @@ export function faultRun(options: FaultStoryOptions): SimulationOptions {
     ],
     untilMs: toMs,
     demandsAgreement: true,
+    endsWithOutages: true,
     mask,
     link: { ...drawNoise(seed), chunkBytesMax: 400 },
   };

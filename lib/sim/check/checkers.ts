@@ -14,7 +14,7 @@
  *    lives that share a disk.
  * 7. Lamport clocks never decrease.
  * 8. Queues stay under their limits, and streams end within their time limit, except for the
- *    lines between neighbours.
+ *    lines between neighbours. Each inquiry into a crash waits for a timer or a dial.
  * 9. The user events of one sender are delivered in the order in which they were sent.
  * 10. A node that starts with an empty disk delivers no user event from before.
  * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
@@ -169,6 +169,10 @@ export class Checkers implements ClusterObserver {
     const { engine } = node;
     if (engine === undefined) return;
     this.#tables.noteOwn(node, engine.swim);
+    for (const name of engine.swim.stalledInquiries?.() ?? []) {
+      const text = `${node.name} has no timer and no dial for ${name}`;
+      this.report("inquiries go on", text);
+    }
     if (this.#isDue(node)) {
       this.#tables.check(node, engine.swim);
       // An engine writes its statistics as text, which takes longer than many inputs.

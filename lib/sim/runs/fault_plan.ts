@@ -97,6 +97,7 @@ export function drawFaultPlan(options: FaultPlanOptions): Plan {
     add(rotateMs, { kind: "rotateKeys", untilMs: toMs });
   }
   if (mask.has("refusal")) addRefusals(options, add);
+  if (mask.has("firewall")) addFirewall(options, add);
   if (mask.has("reset")) addResets(options, add);
   addStrangers(options, add);
   for (let node = 0; node < nodes; node++) {
@@ -124,6 +125,19 @@ function addRefusals(
   const to = (from + 1 + random.below(nodes - 1)) % nodes;
   add(firewallMs, { kind: "refuse", link: { from, to } });
   add(firewallMs + FAULT_MAX_MS, { kind: "accept" });
+}
+
+/** The firewall of one node rejects everything, mostly for a few seconds. */
+function addFirewall(
+  { seed, nodes, fromMs, toMs }: FaultPlanOptions,
+  add: Add,
+): void {
+  const random = new Random(deriveSeed(seed, 0x4657_4c));
+  const node = random.below(nodes);
+  const startMs = fromMs + random.fraction() * (toMs - fromMs);
+  const lastingMs = FAULT_MIN_MS + random.fraction() ** 3 * FAULT_MAX_MS;
+  add(startMs, { kind: "firewall", node, isOn: true });
+  add(startMs + lastingMs, { kind: "firewall", node, isOn: false });
 }
 
 /** A firewall ends all open streams twice, and later forgets those of that time. */

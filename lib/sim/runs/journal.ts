@@ -109,6 +109,8 @@ function describeAction(
       if (link === undefined) return "refuse streams";
       return `refuse streams ${name(link.from)} > ${name(link.to)}`;
     }
+    case "firewall":
+      return `firewall of ${name(action.node)} ${action.isOn ? "on" : "off"}`;
     case "reset":
       return `${action.isSilent ? "forget" : "end"} streams`;
     case "accept":

@@ -16,6 +16,7 @@ import { Cluster, type ClusterOptions } from "../cluster.ts";
 import type { FaultCounts } from "../faults.ts";
 import { Views } from "../check/views.ts";
 import type { SimNode } from "../node.ts";
+import { runBriefOutages } from "./brief_outages.ts";
 
 /** Everything that a run depends on. */
 export interface SimulationOptions extends ClusterOptions {
@@ -23,6 +24,8 @@ export interface SimulationOptions extends ClusterOptions {
   readonly plan: Plan;
   readonly untilMs: number;
   readonly demandsAgreement: boolean;
+  /** Whether outages of a few seconds follow the agreement, in which no member may fail. */
+  readonly endsWithOutages?: boolean;
   /** Nodes that handle user events by the rules of another program. */
   readonly isForeign?: (node: SimNode) => boolean;
   /** Called with the cluster before it runs, for observers. */
@@ -88,6 +91,9 @@ export function simulate(options: SimulationOptions): SimulationReport {
   const agreedAfterMs = demandsAgreement
     ? agree(cluster, views, checkers)
     : undefined;
+  if (options.endsWithOutages && agreedAfterMs !== undefined) {
+    runBriefOutages(cluster, seed, (rule, text) => checkers.report(rule, text));
+  }
 
   return {
     seed,
