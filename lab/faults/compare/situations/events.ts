@@ -50,7 +50,7 @@ export const EVENTS: readonly Situation[] = [
   },
   {
     name: "event-while-alone",
-    title: "a member is alone and sends events; later others come",
+    title: "a member is alone and sends events; later one joins",
     promises: ["late"],
     async play(site) {
       const [a1, a2] = await site.cluster("a1", "a2");
@@ -59,8 +59,12 @@ export const EVENTS: readonly Situation[] = [
       await sleep(2);
       for (let i = 0; i < 3; i++) await site.event(a1);
       await sleep(10);
-      const others = await site.machines("a3", "a4", "a5");
-      await Promise.all(others.map((each) => each.start(a1.asSeed)));
+      const [a3] = await site.machines("a3");
+      // The state of the seed is lost at first, so that its gossip arrives earlier.
+      await site.drop(`ip saddr ${a1.ip} meta l4proto tcp ip length > 100`);
+      await a3.start(a1.asSeed);
+      await sleep(1);
+      await site.heal();
     },
   },
   {
