@@ -41,7 +41,7 @@ export interface Mistake {
   config?(config: SerfConfig): SerfConfig;
   /** Changes the statistics. */
   stats?(stats: Map<string, string>): Map<string, string>;
-  /** A dial that is not answered within this time, ms, is taken for refused. */
+  /** A dial that is not answered within this time, ms, is taken for refused, and lines for closed. */
   readonly dialPatienceMs?: number;
   /** Sends each user message that it hears back to the sender. */
   readonly echoes?: boolean;
@@ -191,6 +191,10 @@ class PlantedEngine implements SimEngine {
     for (const [id, sinceMs] of this.#dials) {
       if (nowMs - sinceMs < dialPatienceMs) continue;
       this.#dials.delete(id);
+      for (const line of this.#readers.keys()) {
+        if (!this.#engine.swim.isLine(line)) continue;
+        this.#engine.handleStreamClosed(line, nowMs);
+      }
       const failure = { why: "i/o timeout", isRefused: true };
       this.#engine.handleDialFailed(id, failure, nowMs);
     }

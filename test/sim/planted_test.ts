@@ -110,7 +110,12 @@ Deno.test("an engine that does not refute is caught: live nodes are called dead 
 Deno.test("an engine that takes silence for evidence is caught: members that are cut off for 3 s die", () => {
   const options = { seed: 1, nodes: 30 };
   assert.equal(blink(options), 0);
-  const makeEngine = planted(() => ({ dialPatienceMs: 50 }));
+  const makeEngine = planted(() => ({
+    dialPatienceMs: 50,
+    // Otherwise a neighbour whose line is still open would save the member.
+    message: (message) =>
+      message.kind === "indirectPing" && message.watched ? undefined : message,
+  }));
   const deaths = blink({ ...options, makeEngine });
   assert.ok(deaths > 10, `${deaths}`);
 });

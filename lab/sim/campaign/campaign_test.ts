@@ -143,10 +143,14 @@ Deno.test("shrink() finds the crash that an engine reports twice", () => {
     what === "reports failures twice"
   );
   assert.ok(mistake);
-  const { plan, ...options } = optionsOf(56);
+  const { plan: whole, ...options } = optionsOf(56);
+  // A firewall that stays on for long causes a failure, too.
+  const plan = whole.filter(({ action }) => action.kind !== "firewall");
   const playPart = (part: PlanPart): SimulationReport =>
     simulate({
       ...options,
+      // A planted engine loses the mark of the cluster name, and with it all gossip.
+      settings: { swim: options.settings?.swim ?? {} },
       nodes: part.nodes,
       plan: partOf(plan, part),
       makeEngine: planted(mistake.make),

@@ -12,6 +12,7 @@ import type { Action } from "../actions.ts";
 import type { Report } from "../check/violation.ts";
 import type { Cluster } from "../cluster.ts";
 import { deriveSeed } from "../fingerprint.ts";
+import type { SimNode } from "../node.ts";
 
 /** Length of an outage, as a share of the shortest suspicion. */
 const OUTAGE_SHARE = 0.75;
@@ -20,12 +21,21 @@ const SETTLING_SUSPICIONS = 3;
 /** Nodes that are cut off one after the other. A suspicion may outlast one cut and meet the next. */
 const CUTS = 3;
 
-/** Runs the outages on a cluster without other faults, and reports each false failure. */
+/**
+ * Runs the outages on a cluster without other faults, and reports each false failure.
+ *
+ * @param options.isForeign whether a node runs another program. It holds no lines, so its
+ * firewall cannot be told from a crash (`swim/crash_evidence.ts`), and it gets no firewall here
+ */
 export function runBriefOutages(
   cluster: Cluster,
-  seed: number,
-  report: Report,
+  options: {
+    readonly seed: number;
+    readonly report: Report;
+    readonly isForeign: ((node: SimNode) => boolean) | undefined;
+  },
 ): void {
+  const { seed, report, isForeign } = options;
   const { profile } = cluster.configOf(cluster.node(0)).swim;
   const suspicionMs = profile.suspicionMult * profile.probeIntervalMs;
   const wait = (ms: number) => cluster.runUntil(cluster.nowMs + ms);
@@ -51,8 +61,9 @@ export function runBriefOutages(
   };
 
   rule = "survives a firewall";
-  for (const { index: node } of serving.slice(-1)) {
-    const firewall = { kind: "firewall", node } as const;
+  const guarded = serving.findLast((node) => !isForeign?.(node));
+  if (guarded !== undefined) {
+    const firewall = { kind: "firewall", node: guarded.index } as const;
     outage({ ...firewall, isOn: true }, { ...firewall, isOn: false });
   }
   rule = "survives short cuts";

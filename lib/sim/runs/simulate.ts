@@ -92,7 +92,8 @@ export function simulate(options: SimulationOptions): SimulationReport {
     ? agree(cluster, views, checkers)
     : undefined;
   if (options.endsWithOutages && agreedAfterMs !== undefined) {
-    runBriefOutages(cluster, seed, (rule, text) => checkers.report(rule, text));
+    const report = checkers.report.bind(checkers);
+    runBriefOutages(cluster, { seed, report, isForeign });
   }
 
   return {
