@@ -157,10 +157,10 @@ const EVENTS: readonly Mistake[] = [
   },
   {
     effect: "a new member runs the deploys of last week",
-    file: "lib/serf/push_pull.ts",
-    right: "if (isFirst || sentMs >= endMs) {",
-    wrong: "if (isFirst || sentMs >= 0) {",
-    tests: ["test/serf/ltime_model_test.ts"],
+    file: "lib/serf/past.ts",
+    right: "return newIf(nowMs - ageMs >= phase.sinceMs);",
+    wrong: 'return "new";',
+    tests: ["test/serf/past_test.ts"],
   },
   {
     effect: "an event longer than the limit is sent, and reaches nobody",
@@ -257,9 +257,8 @@ const SNAPSHOTS: readonly Mistake[] = [
   {
     effect: "an agent that crashed runs its last events again",
     file: "lib/serf/snapshot/snapshot.ts",
-    right:
-      "core.userEvents.seen.ignoreBefore(nextLTime(this.#eventClock.time));",
-    wrong: "core.userEvents.seen.ignoreBefore(0n);",
+    right: "core.past.restored(nextLTime(this.#eventClock.time));",
+    wrong: "core.past.restored(0n);",
     tests: ["test/serf/snapshot/rejoin_test.ts"],
   },
   {

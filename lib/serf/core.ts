@@ -12,6 +12,7 @@ import { SerfBase } from "./base.ts";
 import type { SerfConfig } from "./config.ts";
 import { Coordinates } from "./coordinates.ts";
 import { type KnownRow, Roster } from "./member/roster.ts";
+import { Past } from "./past.ts";
 import { Queues } from "./queues.ts";
 import { UserEvents } from "./user_events.ts";
 
@@ -42,6 +43,7 @@ export class SerfCore extends SerfBase {
   readonly roster: Roster;
   readonly swim: SwimEngine;
   readonly queues: Queues;
+  readonly past: Past;
   readonly userEvents: UserEvents;
   /** See `SerfEngine.setWhyNotes`. */
   whyNotes: ((subject: string) => readonly unknown[]) | undefined;
@@ -59,8 +61,8 @@ export class SerfCore extends SerfBase {
     this.swim = makeSwim(this.moment);
     this.queues = new Queues(this, this.swim.broadcastBytesMax);
     const exchange = () => this.swim.exchangeState();
-    this.userEvents = new UserEvents(this, exchange);
-    if (seeds.formedRows !== undefined) this.userEvents.past.want();
+    this.past = new Past(this, seeds.formedRows !== undefined);
+    this.userEvents = new UserEvents(this, this.past, exchange);
   }
 
   /** Our keys; `undefined` when we have none, and do not encrypt. */

@@ -41,7 +41,6 @@ import { type Member, unknownSelf } from "./member/member.ts";
 import type { KeyRequestParams } from "./query/key_manager.ts";
 import type { QueryParams } from "./query/running_query.ts";
 import { testimonyOf } from "./query/why_query.ts";
-import { userMessage } from "./queues.ts";
 
 export { type SerfSeeds, type SerfState, StateError } from "./core.ts";
 export type { Obstacles, SeedOptions } from "./member/finder.ts";
@@ -289,7 +288,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Sends a user event to every member, ourselves included.
+   * Sends a user event to every member, ourselves included. Before the first join, other members
+   * get it if that join follows within a minute.
    *
    * @param options `coalesce`: receivers may keep only the newest event of this name
    * @throws {RangeError} when it is too long
@@ -301,13 +301,9 @@ export class SerfEngine implements Engine<Output> {
     options: { readonly coalesce: boolean },
     nowMs: number,
   ): void {
-    this.#request("send a user event", nowMs, () => {
-      const { eventClock, queues, userEvents } = this.#core;
-      const ltime = eventClock.time;
-      const { coalesce } = options;
-      const body = userEvents.send({ name, payload, coalesce });
-      queues.put("Event", userMessage(body), "own", { ltime });
-    });
+    const event = { name, payload, coalesce: options.coalesce };
+    const { ownEvents } = this.#node;
+    this.#request("send a user event", nowMs, () => ownEvents.send(event));
   }
 
   /**

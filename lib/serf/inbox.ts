@@ -112,9 +112,7 @@ export class Inbox {
         return this.#passOn("Intent", isNew, message, received, from);
       }
       case "userEvent": {
-        const { userEvents } = this.#core;
-        const isNew = userEvents.handle(message);
-        if (isNew) userEvents.past.hasEnded(message.ltime);
+        const isNew = this.#core.userEvents.handle(message);
         return this.#passOn("Event", isNew, message, received, from);
       }
       case "query":

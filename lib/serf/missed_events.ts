@@ -70,9 +70,7 @@ export class MissedEvents {
     let next = this.#next ?? clockTime;
     // A time so low is refused as old, unless the clock has wrapped.
     if (ltime + BigInt(this.#timesMax) < next) {
-      this.#times.clear();
-      this.#linked.clear();
-      this.#sharedTime = undefined;
+      this.restart();
       next = ltime;
     }
     if (ltime < next) {
@@ -86,6 +84,14 @@ export class MissedEvents {
       this.#times.set(time, nowMs);
     }
     forgetOldest(this.#times, this.#timesMax);
+  }
+
+  /** Forgets what is missing, because the Lamport times go on somewhere else. */
+  restart(): void {
+    this.#times.clear();
+    this.#linked.clear();
+    this.#sharedTime = undefined;
+    this.#next = undefined;
   }
 
   /** Another event names this one, which has not arrived. */

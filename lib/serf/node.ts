@@ -18,11 +18,7 @@ import { SwimEngine } from "../swim/engine.ts";
 import type { SwimHost } from "../swim/host.ts";
 import type { SwimOutput } from "../swim/output.ts";
 import { clusterMarkOf } from "../wire/cluster_mark.ts";
-import {
-  echoes,
-  marksPackets,
-  SerfMessageType,
-} from "../wire/serf_messages.ts";
+import { echoes, marksPackets } from "../wire/serf_messages.ts";
 import type { SerfConfig } from "./config.ts";
 import { SerfCore, type SerfSeeds } from "./core.ts";
 import { Inbox } from "./inbox.ts";
@@ -33,6 +29,7 @@ import { Departures } from "./member/leave.ts";
 import { nodeNameProblem } from "./member/node_name.ts";
 import { OwnIntents } from "./member/own_intent.ts";
 import { OwnTags } from "./member/tags.ts";
+import { OwnEvents } from "./own_events.ts";
 import { PushPulls } from "./push_pull.ts";
 import { Queries } from "./query/query.ts";
 import { Snapshot } from "./snapshot/snapshot.ts";
@@ -45,6 +42,7 @@ export class Node {
   readonly core: SerfCore;
   readonly tags: OwnTags;
   readonly intents: OwnIntents;
+  readonly ownEvents: OwnEvents;
   readonly queries: Queries;
   readonly joins: Joins;
   readonly departures: Departures;
@@ -64,7 +62,8 @@ export class Node {
     );
     this.core = core;
     this.tags = new OwnTags(core);
-    this.#pushPulls = new PushPulls(core);
+    this.ownEvents = new OwnEvents(core);
+    this.#pushPulls = new PushPulls(core, this.ownEvents);
     this.intents = new OwnIntents(core);
     const onNameLost = () => {
       this.shutdown();
@@ -87,6 +86,7 @@ export class Node {
     const { config, name, queues, roster, swim, nowMs } = this.core;
     const hasMemory = (config.snapshot?.restored.clock ?? 0n) > 0n;
     swim.facts?.add(FactKind.started, nowMs, name, "", Number(hasMemory));
+    this.core.past.started();
     swim.start();
     if (config.reapIntervalMs > 0) {
       this.#repeat(config.reapIntervalMs, () => roster.reap());
@@ -148,7 +148,7 @@ export class Node {
       silentSides: () => this.core.queues.silentSides,
       takeBroadcasts: (options) => this.core.queues.take(options),
       takeUrgent: (options) => this.core.queues.takeUrgent(options),
-      localState: () => this.#pushPulls.localState(),
+      localState: (request) => this.#pushPulls.localState(request),
       ackPayload: () => {
         const coordinate = this.core.coordinates.ackPayload;
         // The digest has a place only behind a coordinate.
@@ -169,9 +169,7 @@ export class Node {
   #handleOutput(event: SwimOutput): void {
     switch (event.kind) {
       case "memberJoin":
-        if (event.member.name !== this.core.name) {
-          this.core.userEvents.past.met(this.core.nowMs);
-        }
+        if (event.member.name !== this.core.name) this.core.past.met();
         return this.core.roster.joined(event.member.node);
       case "memberLeave":
         return this.core.roster.gone(event.member.name, event.hasLeft);
@@ -182,12 +180,8 @@ export class Node {
           event.existing,
           event.other,
         );
-      case "hostMessage": {
-        const { body, from } = event;
-        const isUserEvent = body[0] === SerfMessageType.userEvent;
-        if (isUserEvent && this.joins.awaitsState()) return;
-        return this.#inbox.handle(body, from);
-      }
+      case "hostMessage":
+        return this.#inbox.handle(event.body, event.from);
       case "remoteState":
         return this.core.swim.chores.start(this.#mergeState(event));
       case "pingCompleted":
@@ -224,13 +218,10 @@ export class Node {
 
   *#mergeState(event: Extract<SwimOutput, { kind: "remoteState" }>): Chore {
     const { body, states, isReply } = event;
-    const mustRefute = yield* this.#pushPulls.merge(
-      body,
-      (isMember) => this.joins.pastEndMs(isMember, event),
-      isReply,
-      states,
-    );
-    this.snapshot?.ignoreBefore(this.core.userEvents.seen.minTime);
+    const ignoreOld = this.joins.ignoresOld(event);
+    const exchange = { isReply, states, ignoreOld };
+    const mustRefute = yield* this.#pushPulls.merge(body, exchange);
+    this.snapshot?.ignoreBefore(this.core.past.boundaryTime);
     if (mustRefute) this.intents.announceJoin();
   }
 }

@@ -1,88 +1,263 @@
 /**
- * Which user events are from before our time. Members tell each other the last events when they
- * exchange states. A node runs none that were sent before it came to the cluster:
+ * Decides whether a user event is old. A node runs no event that was sent before it came to the
+ * cluster, and no event that it has run before a restart. `judge` has the whole table; whether an
+ * event is a copy of one that we remember is the business of `seen_messages.ts`.
  *
- *     alone ──knows another member──▶ new ──its first state──▶ at home
+ *     alone ──learns of another member──▶ met ──its first state──▶ synced
  *
- * - All events in the first state are old. Its clock shows where the present begins.
- * - Nodes that restart together may meet each other before the old members. So later, too, an
- *   event is old if it was sent before the node came. Our members say how long ago they have
- *   got each event.
- * - HashiCorp's members do not say so. An event of theirs is new if it belongs to the present,
- *   which begins at the latest with the first event that gossip brings. Any other counts as old
- *   while we are new: old members look for failed ones, and may find us a little later.
+ * Two things tell how old an event is:
  *
- * A node with a snapshot has been here before, and wants what it has missed.
+ * - **Its Lamport time.** The first state of another member sets a *boundary*: all events that
+ *   this member knows are old. A snapshot sets one, too, behind the last event that we have run.
+ * - **Its age.** In an exchange of state, our agents say how long ago they got each event. Gossip
+ *   and HashiCorp's agents do not.
+ *
+ * The age counts for more, because both sides of a partition use the same Lamport times, and a
+ * node may have come during the partition. But a member that got an event late reports too small
+ * an age. So we remember which events we have found old, and they stay old.
+ *
+ * Nodes that restart together may meet each other before the old members find them. Their first
+ * state then sets no useful boundary. So later states may have old events above the boundary,
+ * and each of those raises it.
+ *
+ * Source of the boundary: serf `serf.go` (eventMinTime). The ages are our own.
  */
 
+import { putNewest } from "../kit/newest.ts";
+import type { SerfBase } from "./base.ts";
+import { eventId } from "./event_link.ts";
+import { nextLTime } from "./lamport.ts";
 import { hasOthers } from "./snapshot/file.ts";
-import type { SerfConfig } from "./config.ts";
 
-/** After so many tries to reach failed members, or at the latest then, ms, old ones have found us. */
+/** Old members should have found us after this many reconnect intervals, or this time, ms. */
 const RECONNECTS = 2;
 const FOUND_MS_MAX = 60_000;
+/** Longest wait for the first state, ms. If no peer answers, others may still send events. */
+const FIRST_STATE_MS = 3_000;
+/**
+ * For this long after a restart, gossip may still bring other members an event that we ran
+ * before the restart, ms. Its age then proves nothing.
+ */
+const GOSSIP_MS = 10_000;
+/** Most old events that are remembered. Beyond this, the one told longest ago is forgotten. */
+const OLD_EVENTS_MAX = 4_096;
 /** What an event clock shows before the first event. */
 const FIRST_LTIME = 1n;
 
-export class Past {
-  /** Since when we have known another member, ms; `-Infinity` if nothing is old to us. */
-  #cameMs: number | undefined;
-  /** Whether a state has reached us. */
-  isAtHome = false;
-  /** The time of the event clock at which the present begins, if we know it. */
-  #presentFrom: bigint | undefined;
-  /** The age of an event that may be old, if nobody says it, ms. */
-  readonly #unknownAgeMs: number;
+/** How far a node has come into its cluster. `sinceMs` is when it learned of another member. */
+type Phase =
+  | { readonly kind: "alone" }
+  | { readonly kind: "met" | "synced"; readonly sinceMs: number };
 
-  constructor(config: SerfConfig) {
-    const { reconnectIntervalMs, replaysPast, snapshot, swim } = config;
-    // Without tries of ours, others may still make some.
-    const foundMs = RECONNECTS * reconnectIntervalMs || Infinity;
-    this.#unknownAgeMs = Math.min(foundMs, FOUND_MS_MAX);
+/** What a node knows about where its past ends. */
+export interface Horizon {
+  readonly phase: Phase;
+  /** Whether it wants the events from before it came: with `-replay`, or with a snapshot. */
+  readonly replays: boolean;
+  /** An event with a lower Lamport time is old, unless it was sent after `atMs`. */
+  readonly boundary: { readonly ltime: bigint; readonly atMs: number };
+  /** A Lamport time that the cluster has reached while we were there, if we know one. */
+  readonly presentFrom: bigint | undefined;
+  /** Until when a running join is expected to bring the first state, ms. */
+  readonly stateByMs: number;
+  /** After this time in the cluster, the old members should have found us, ms. */
+  readonly foundAfterMs: number;
+}
+
+/** How an event has reached us. */
+export type Route =
+  | { readonly via: "gossip" }
+  | { readonly via: "state"; readonly ageMs: number | undefined };
+
+/** An `undecided` event is dropped without a trace: gossip repeats it, and states carry it. */
+export type Verdict = "new" | "old" | "undecided";
+
+/**
+ * Whether an event is old. The first row that fits decides.
+ *
+ * | The node                  | The event                     | Is new                          |
+ * | ------------------------- | ----------------------------- | ------------------------------- |
+ * | waits for its first state | comes by gossip               | undecided                       |
+ * | any                       | is below the boundary         | if sent after that was set      |
+ * | any                       | comes by gossip               | yes                             |
+ * | replays                   | any                           | yes                             |
+ * | is alone                  | any                           | yes, as it is above the state   |
+ * | any                       | has an age                    | if sent after the node came     |
+ * | any                       | has a time of the present     | yes                             |
+ * | any                       | any                           | once old members have found us  |
+ */
+export function judge(
+  horizon: Horizon,
+  ltime: bigint,
+  route: Route,
+  nowMs: number,
+): Verdict {
+  const { phase, boundary, presentFrom } = horizon;
+  const isGossip = route.via === "gossip";
+  const ageMs = isGossip ? undefined : route.ageMs;
+  if (isGossip && awaitsState(horizon, nowMs)) return "undecided";
+  if (ltime < boundary.ltime) {
+    return newIf(ageMs !== undefined && nowMs - ageMs > boundary.atMs);
+  }
+  if (isGossip || horizon.replays || phase.kind === "alone") return "new";
+  if (ageMs !== undefined) return newIf(nowMs - ageMs >= phase.sinceMs);
+  if (presentFrom !== undefined && ltime >= presentFrom) return "new";
+  return newIf(nowMs - phase.sinceMs >= horizon.foundAfterMs);
+}
+
+function newIf(isNew: boolean): Verdict {
+  return isNew ? "new" : "old";
+}
+
+/** The peer of a join may tell others of us before its state arrives here. */
+function awaitsState(horizon: Horizon, nowMs: number): boolean {
+  const { phase, replays, stateByMs } = horizon;
+  return phase.kind !== "synced" && !replays && nowMs < stateByMs;
+}
+
+const NO_BOUNDARY = { ltime: 0n, atMs: Number.NEGATIVE_INFINITY };
+
+/** The state of another member, as far as it concerns the past. */
+export interface ArrivedState {
+  /** What its event clock shows. */
+  readonly eventLTime: bigint;
+  /** What the join that has brought it asks for; `undefined` if it is no join of ours. */
+  readonly ignoreOld: boolean | undefined;
+  /** Whether it lists us as a member that has not left. */
+  readonly isMember: boolean;
+}
+
+/** Keeps the horizon of a node up to date. */
+export class Past {
+  readonly #core: SerfBase;
+  readonly #horizon: { -readonly [Key in keyof Horizon]: Horizon[Key] };
+  /** The events in states that we have found old, by Lamport time and id. */
+  readonly #oldEvents = new Map<string, true>();
+  /** The wraps of the event clock that we have taken into account. */
+  #wraps = 0;
+
+  /** @param isFormed whether the node starts as a member of a cluster, as simulated ones can */
+  constructor(core: SerfBase, isFormed: boolean) {
+    const { reconnectIntervalMs, replaysPast, snapshot, swim } = core.config;
     const wasHere = snapshot !== undefined &&
       hasOthers(snapshot.restored, swim.name);
-    if (replaysPast || wasHere) this.want();
+    // Even if we never try to reconnect, others may.
+    const reconnectsMs = RECONNECTS * reconnectIntervalMs || Infinity;
+    this.#core = core;
+    this.#horizon = {
+      phase: isFormed ? { kind: "synced", sinceMs: 0 } : { kind: "alone" },
+      replays: replaysPast === true || wasHere || isFormed,
+      boundary: NO_BOUNDARY,
+      presentFrom: undefined,
+      stateByMs: Number.NEGATIVE_INFINITY,
+      foundAfterMs: Math.min(reconnectsMs, FOUND_MS_MAX),
+    };
   }
 
-  /** From now on, nothing is old. */
-  want(): void {
-    this.#cameMs = Number.NEGATIVE_INFINITY;
-    this.isAtHome = true;
+  /** We may lack events with a lower Lamport time, because they are old. */
+  get boundaryTime(): bigint {
+    this.#followClock();
+    return this.#horizon.boundary.ltime;
   }
 
-  /** There is another member. */
-  met(nowMs: number): void {
-    this.#cameMs ??= nowMs;
+  /** Whether the state of another member has reached us, and has set our event clock. */
+  get isSynced(): boolean {
+    return this.#horizon.phase.kind === "synced";
   }
 
-  /** The present has begun at a time of the event clock, or before. */
-  hasEnded(ltime: bigint): void {
-    if (ltime > FIRST_LTIME) this.#presentFrom ??= ltime;
+  /** Whether a running join is about to bring our first state. */
+  get awaitsState(): boolean {
+    return awaitsState(this.#horizon, this.#core.nowMs);
+  }
+
+  /** The snapshot says that we have run the events below a Lamport time, or found them old. */
+  restored(ltime: bigint): void {
+    this.#raiseBoundary(ltime, Number.NEGATIVE_INFINITY);
+  }
+
+  /** The node starts. */
+  started(): void {
+    const { ltime } = this.#horizon.boundary;
+    if (ltime <= FIRST_LTIME) return;
+    this.#raiseBoundary(ltime, this.#core.nowMs + GOSSIP_MS);
+  }
+
+  /** We have learned of another member. */
+  met(): void {
+    if (this.#horizon.phase.kind !== "alone") return;
+    this.#horizon.phase = { kind: "met", sinceMs: this.#core.nowMs };
+  }
+
+  /** A requested join begins that ignores old events. */
+  joinStarted(): void {
+    this.#horizon.stateByMs = this.#core.nowMs + FIRST_STATE_MS;
+  }
+
+  joinEnded(): void {
+    this.#horizon.stateByMs = Number.NEGATIVE_INFINITY;
   }
 
   /**
-   * A member has told us its state. @returns which events in it are old: those sent before this
-   * time, ms; all those in a first state
+   * A state has arrived. Call this before its events are judged.
+   *
+   * The events of our first state are old, and so are those of another cluster that we join. A
+   * join of our own cluster ignores none: scripts often repeat a join while an event is on its
+   * way, or a partition has healed, and the peer has the events of the other side.
    */
-  endMs(): number {
-    // A node can join itself.
-    if (this.#cameMs === undefined) return Infinity;
-    const endMs = this.isAtHome ? this.#cameMs : Infinity;
-    this.isAtHome = true;
-    return endMs;
+  stateArrived({ eventLTime, ignoreOld, isMember }: ArrivedState): void {
+    const horizon = this.#horizon;
+    const { phase } = horizon;
+    if (ignoreOld === false) horizon.replays = true;
+    const isFirst = phase.kind !== "synced" && !horizon.replays;
+    // A node that is still alone has joined itself.
+    if (phase.kind === "met") horizon.phase = { ...phase, kind: "synced" };
+    if (!isFirst && !(ignoreOld && !isMember)) return;
+    this.#notePresent(eventLTime);
+    this.#raiseBoundary(eventLTime, this.#core.nowMs);
   }
 
-  /** When an event in a state was sent, ms, as far as we know. */
-  sentMs(
-    { ltime, ageMs }: {
-      readonly ltime: bigint;
-      readonly ageMs?: number | undefined;
-    },
-    nowMs: number,
-  ): number {
-    if (ageMs !== undefined) return nowMs - ageMs;
-    const isPresent = this.#presentFrom !== undefined &&
-      ltime >= this.#presentFrom;
-    return isPresent ? nowMs : nowMs - this.#unknownAgeMs;
+  /** Whether an event is not old, and so is to be delivered unless it is a copy. */
+  admits(
+    event: { ltime: bigint; name: string; payload: Uint8Array },
+    route: Route,
+  ): boolean {
+    const { ltime, name, payload } = event;
+    const { eventClock, nowMs } = this.#core;
+    const isBelowBoundary = ltime < this.boundaryTime;
+    const verdict = judge(this.#horizon, ltime, route, nowMs);
+    if (route.via === "gossip") {
+      if (verdict === "new") this.#notePresent(ltime);
+      return verdict === "new";
+    }
+    if (verdict === "new" && !isBelowBoundary) return true;
+    const key = `${ltime}:${eventId(name, payload)}`;
+    if (verdict === "new" && !this.#oldEvents.has(key)) return true;
+    putNewest(this.#oldEvents, key, true, OLD_EVENTS_MAX);
+    // The boundary never passes our clock, because a stranger may list any time.
+    const next = ltime < eventClock.time ? nextLTime(ltime) : eventClock.time;
+    this.#raiseBoundary(next, Number.NEGATIVE_INFINITY);
+    return false;
+  }
+
+  #notePresent(ltime: bigint): void {
+    if (ltime > FIRST_LTIME) this.#horizon.presentFrom ??= ltime;
+  }
+
+  #raiseBoundary(ltime: bigint, atMs: number): void {
+    if (this.#core.eventClock.isFarAhead(ltime)) return;
+    const before = this.boundaryTime;
+    this.#horizon.boundary = {
+      ltime: ltime > before ? ltime : before,
+      atMs: Math.max(atMs, this.#horizon.boundary.atMs),
+    };
+  }
+
+  /** After a wrap of the clock, earlier Lamport times have no meaning. */
+  #followClock(): void {
+    const { wraps } = this.#core.eventClock;
+    if (wraps === this.#wraps) return;
+    this.#wraps = wraps;
+    this.#horizon.boundary = { ...this.#horizon.boundary, ltime: 0n };
+    this.#oldEvents.clear();
   }
 }

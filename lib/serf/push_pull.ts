@@ -24,6 +24,7 @@ import type { NodeState } from "../wire/messages.ts";
 import { WireError } from "../wire/wire_error.ts";
 import type { SerfCore } from "./core.ts";
 import { type LamportClock, nextLTime } from "./lamport.ts";
+import type { OwnEvents } from "./own_events.ts";
 import { userMessage } from "./queues.ts";
 
 /** Most members of one exchange that are asked whether they are leaving. */
@@ -31,21 +32,36 @@ const DOUBTS_MAX = 32;
 /** Most forgotten members of one exchange that we tell the others of. */
 const REMINDERS_MAX = 256;
 
+/** How a state has come to us. */
+export interface Exchange {
+  /** Whether we have asked for the state. */
+  readonly isReply: boolean;
+  /** What the SWIM layer of the other side knows. */
+  readonly states: readonly NodeState[];
+  /** What the join that has brought it asks for; `undefined` if it is no join of ours. */
+  readonly ignoreOld: boolean | undefined;
+}
+
 export class PushPulls {
   readonly #core: SerfCore;
+  readonly #ownEvents: OwnEvents;
 
-  constructor(core: SerfCore) {
+  constructor(core: SerfCore, ownEvents: OwnEvents) {
     this.#core = core;
+    this.#ownEvents = ownEvents;
   }
 
-  localState(): Uint8Array {
+  /** @param request the members that the peer lists, if it has begun the exchange */
+  localState(request?: readonly NodeState[]): Uint8Array {
+    const { waiting } = this.#ownEvents;
+    const isWithheld = waiting.length > 0 && !this.#comesToUs(request);
     const { clock, eventClock, queryClock } = this.#core;
     return encodePushPull({
       ltime: clock.time,
       statusLTimes: this.#core.roster.statusLTimes(),
       leftMembers: this.#core.roster.leftNames(),
       eventLTime: eventClock.time,
-      events: this.#core.userEvents.groups(),
+      events: this.#core.userEvents.groups(isWithheld ? waiting : []),
       queryLTime: queryClock.time,
     });
   }
@@ -53,29 +69,17 @@ export class PushPulls {
   /**
    * Merges the state of the other side into ours.
    *
-   * @param pastEndMs when the past of the other side has ended, see `past.ts`; called with
-   * whether it lists us as a member that has not left
-   * @param isReply whether we have asked for the state
-   * @param states what the SWIM layer of the other side knows
    * @returns whether another member wrongly believes that we are leaving
    */
-  *merge(
-    body: Uint8Array,
-    pastEndMs: (isMember: boolean) => number,
-    isReply = false,
-    states: readonly NodeState[] = [],
-  ): Chore<boolean> {
+  *merge(body: Uint8Array, exchange: Exchange): Chore<boolean> {
+    const { isReply, states } = exchange;
     const remote = yield* this.#decode(body);
     if (remote === undefined) return false;
     this.#witnessClocks(remote, isReply);
     const doubts: LeaveIntent[] = [];
     const mustRefute = yield* this.#mergeMembers(remote, doubts);
     this.#remindOfPruned(remote, states);
-    const { name } = this.#core;
-    const isMember = remote.statusLTimes.has(name) &&
-      !remote.leftMembers.includes(name);
-    this.#mergeEvents(remote, pastEndMs(isMember));
-    this.#core.userEvents.missed.exchanged(this.#core.nowMs);
+    this.#mergeEvents(remote, exchange);
     const { swim } = this.#core;
     for (const intent of doubts) {
       const { address } = swim.member(intent.node) ?? {};
@@ -85,42 +89,31 @@ export class PushPulls {
     return mustRefute;
   }
 
-  /**
-   * @param endMs events that were sent before this time are old; `Infinity` for all those
-   * before the clock of the other side, see `past.ts`
-   */
-  #mergeEvents({ events, eventLTime }: SerfPushPull, endMs: number): void {
-    const { past } = this.#core.userEvents;
-    const { eventClock, nowMs } = this.#core;
-    const isFirst = endMs === Infinity;
-    if (isFirst) {
-      past.hasEnded(eventLTime);
-      this.#ignoreBefore(eventLTime);
-    }
-    let oldBefore = 0n;
-    for (const group of events) {
+  /** Whether a peer that does not know us has begun the exchange. Otherwise we come to it. */
+  #comesToUs(request: readonly NodeState[] | undefined): boolean {
+    const { name } = this.#core;
+    return request?.every(({ node }) => node.name !== name) ?? false;
+  }
+
+  #mergeEvents(remote: SerfPushPull, exchange: Exchange): void {
+    const core = this.#core;
+    const { name, past, userEvents, eventClock } = core;
+    const { eventLTime, statusLTimes, leftMembers } = remote;
+    const { ignoreOld, isReply, states } = exchange;
+    const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
+    past.stateArrived({ eventLTime, ignoreOld, isMember });
+    this.#ownEvents.stateArrived(!isReply && this.#comesToUs(states));
+    for (const group of remote.events) {
       if (group === undefined) continue;
       const { ltime } = group;
       for (const { name, payload, previous, ageMs } of group.events) {
         // Checked for each event, because the previous one may have wrapped the clock.
-        const what = "an event";
-        if (this.#core.refusesTime(eventClock, ltime, what)) continue;
-        const sentMs = past.sentMs({ ltime, ageMs }, nowMs);
-        if (isFirst || sentMs >= endMs) {
-          const received = { ltime, name, payload, coalesce: false, previous };
-          this.#core.userEvents.handle(received, sentMs);
-        } else if (ltime >= oldBefore) oldBefore = nextLTime(ltime);
+        if (core.refusesTime(eventClock, ltime, "an event")) continue;
+        const event = { ltime, name, payload, coalesce: false, previous };
+        userEvents.handle(event, { via: "state", ageMs });
       }
     }
-    // Events with a lower time than an old one are old as well, but not those to come: a
-    // stranger may list any time.
-    const { time } = eventClock;
-    this.#ignoreBefore(oldBefore < time ? oldBefore : time);
-  }
-
-  #ignoreBefore(ltime: bigint): void {
-    if (this.#core.eventClock.isFarAhead(ltime)) return;
-    this.#core.userEvents.seen.ignoreBefore(ltime);
+    userEvents.missed.exchanged(core.nowMs);
   }
 
   /** @returns `undefined` if the state cannot be decoded, which is logged */

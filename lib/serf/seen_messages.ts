@@ -31,7 +31,7 @@ export class SeenMessages<T> {
   /** The wraps of the clock that we have taken into account. */
   #wraps = 0;
   /** Messages before this time are silently ignored. */
-  minTime = 0n;
+  #minTime = 0n;
 
   constructor(core: SerfBase, options: SeenMessagesOptions<T>) {
     this.#core = core;
@@ -39,15 +39,15 @@ export class SeenMessages<T> {
     this.ring = new LTimeRing(options);
   }
 
-  /** From now on silently ignores messages before `ltime`. */
+  /** From now on silently ignores messages before `ltime`. For user events, see `past.ts`. */
   ignoreBefore(ltime: bigint): void {
-    if (ltime > this.minTime) this.minTime = ltime;
+    if (ltime > this.#minTime) this.#minTime = ltime;
   }
 
   /** The first time of which we should know all messages. */
   get firstTime(): bigint {
     const first = this.ring.firstTime(this.#options.clock.time);
-    return first > this.minTime ? first : this.minTime;
+    return first > this.#minTime ? first : this.#minTime;
   }
 
   /** Whether a message is new. Its time moves the clock in any case. */
@@ -55,7 +55,7 @@ export class SeenMessages<T> {
     const { clock, nouns: [noun] } = this.#options;
     clock.witness(ltime);
     this.#followClock();
-    if (ltime < this.minTime) return false;
+    if (ltime < this.#minTime) return false;
     if (ltime >= this.ring.firstTime(clock.time)) {
       return !this.ring.has(ltime, key);
     }
@@ -84,7 +84,7 @@ export class SeenMessages<T> {
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
     this.ring.restart();
-    this.minTime = 0n;
+    this.#minTime = 0n;
   }
 }
 
@@ -156,6 +156,15 @@ export class LTimeRing<T> {
   itemsAt(ltime: bigint): readonly T[] {
     const group = this.groups[this.#slotOf(ltime)];
     return group?.ltime === ltime ? group.items : [];
+  }
+
+  /** Forgets the item with this time and key, if there is one. */
+  delete(ltime: bigint, key: Key): void {
+    const { keyOf } = this.#options;
+    const items = this.itemsAt(ltime);
+    if (items.length === 0) return;
+    this.#clear(this.#slotOf(ltime));
+    for (const item of items) if (keyOf(item) !== key) this.add(ltime, item);
   }
 
   /** Forgets everything, because times start again at 0. */

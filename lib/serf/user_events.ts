@@ -4,7 +4,8 @@
  *     arrived ──> new ──> held, in order ──> nothing before it is missing ──> delivered
  *                                       └──> it has waited long enough ─────┘
  *
- * **New** is an event that we do not remember, by Lamport time, name and payload.
+ * **New** is an event that is not old (`past.ts`), and that we do not remember, by Lamport time,
+ * name and payload.
  *
  * **In order.** Gossip brings events in any order, and a handler of "open" and "shut" must not
  * end with the wrong one. So events are delivered by their Lamport times, and one that has
@@ -48,7 +49,7 @@ import {
 } from "./event_link.ts";
 import { EventOrder } from "./event_order.ts";
 import { MissedEvents } from "./missed_events.ts";
-import { Past } from "./past.ts";
+import type { Past, Route } from "./past.ts";
 import { SeenMessages } from "./seen_messages.ts";
 
 /**
@@ -70,11 +71,18 @@ const LINKED_MS = 2_000;
 const SETTLED_MS = 700;
 /** Acks carry a hash for so long after the last event, ms: enough for several pings. */
 const QUIET_MS = 10_000;
+/**
+ * The hash covers the events of this time, ms. A member that has joined lately lacks earlier
+ * events, and cannot compare a hash that includes them.
+ */
+const RECENT_MS = 30_000;
 /** Largest age of an event that members tell each other, ms: 49 days. */
 const AGE_MS_MAX = 0xffff_ffff;
 const FNV_PRIME = 0x0100_0193;
 /** Approximate memory that an event takes in addition to its text, bytes. */
 const EVENT_OVERHEAD_BYTES = 64;
+
+const BY_GOSSIP: Route = { via: "gossip" };
 
 interface SeenEvent {
   readonly name: string;
@@ -83,13 +91,25 @@ interface SeenEvent {
   readonly id: number;
   /** When it arrived, or when the member that told us of it had got it. */
   readonly atMs: number;
+  /** False if a state has brought it without an age. We then tell others no age either. */
+  readonly hasAge: boolean;
   readonly previous: number | undefined;
 }
 
+type ArrivedEvent = Omit<UserEventMessage, "kind">;
+
+/** An event of our own. */
+export interface SentEvent {
+  /** Its payload is our own copy. */
+  readonly message: UserEventMessage;
+  /** The encoded message. */
+  readonly body: Uint8Array;
+  readonly atMs: number;
+}
+
 export class UserEvents {
-  /** Which of the events that others remember are old. */
-  readonly past: Past;
   readonly #core: SerfBase;
+  readonly #past: Past;
   readonly #exchange: () => void;
   readonly seen: SeenMessages<SeenEvent>;
   readonly missed: MissedEvents;
@@ -105,10 +125,10 @@ export class UserEvents {
   readonly #wait: Timer;
 
   /** @param exchange exchanges state with another member */
-  constructor(core: SerfBase, exchange: () => void) {
+  constructor(core: SerfBase, past: Past, exchange: () => void) {
     this.#core = core;
     this.#exchange = exchange;
-    this.past = new Past(core.config);
+    this.#past = past;
     this.seen = new SeenMessages(core, {
       clock: core.eventClock,
       dropped: core.metrics.eventsDropped,
@@ -130,85 +150,116 @@ export class UserEvents {
     this.#wait = deadlines.add(Infinity, () => this.deliver());
   }
 
-  /** The events that we remember, for other members. */
-  groups(): (EventGroup | undefined)[] {
-    return this.seen.ring.groups.map((group) =>
-      group && {
-        ltime: group.ltime,
-        events: group.items.map(({ name, payload, previous, atMs }) => ({
+  /** The events that we remember, for other members. @param withheld events to leave out */
+  groups(withheld: readonly SentEvent[] = []): (EventGroup | undefined)[] {
+    const { nowMs } = this.#core;
+    const withheldKeys = new Map(
+      withheld.map(({ message }) => [message.ltime, keyOf(message)]),
+    );
+    return this.seen.ring.groups.map((group) => {
+      if (group === undefined) return undefined;
+      const withheldKey = withheldKeys.get(group.ltime);
+      const events = group.items
+        .filter(({ key }) => key !== withheldKey)
+        .map(({ name, payload, previous, atMs, hasAge }) => ({
           name,
           payload,
           previous,
-          ageMs: Math.min(Math.round(this.#core.nowMs - atMs), AGE_MS_MAX),
-        })),
-      }
-    );
+          ...(hasAge &&
+            { ageMs: Math.min(Math.round(nowMs - atMs), AGE_MS_MAX) }),
+        }));
+      return events.length > 0 ? { ltime: group.ltime, events } : undefined;
+    });
   }
 
   /**
    * Creates an event of our own and handles it as one that has arrived.
    *
-   * @returns the message to gossip
    * @throws {RangeError} when it is too long; nothing has changed
    */
-  send(
-    event: { name: string; payload: Uint8Array; coalesce: boolean },
-  ): Uint8Array {
-    const { eventClock, config, nowMs } = this.#core;
+  send(event: Omit<ArrivedEvent, "ltime">): SentEvent {
+    const { eventClock, config } = this.#core;
     const limit = config.userEventBytesMax;
-    const { payload } = event;
-    if (utf8Bytes(event.name).length + payload.length > limit) {
+    if (utf8Bytes(event.name).length + event.payload.length > limit) {
       throw new RangeError(
         `user event exceeds configured limit of ${limit} bytes before encoding`,
       );
     }
     const ltime = eventClock.time;
-    let message: UserEventMessage = { kind: "userEvent", ltime, ...event };
-    let body = encodeSerfMessage(message);
+    const body = encodeSerfMessage({ kind: "userEvent", ltime, ...event });
     if (body.length > limit) {
       throw new RangeError(
         `encoded user event exceeds configured limit of ${limit} bytes after encoding`,
       );
     }
-    const sent = this.#sent;
-    const previous = sent !== undefined && nowMs - sent.atMs <= LINKED_MS
-      ? linkTo(sent.ltime, sent.id, ltime)
-      : undefined;
-    if (previous !== undefined) {
-      const linked = { ...message, previous };
-      const bytes = encodeSerfMessage(linked);
-      if (bytes.length <= Math.min(limit, LINKED_BYTES_MAX)) {
-        [message, body] = [linked, bytes];
-      }
-    }
-    this.#sent = { ltime, id: eventId(event.name, payload), atMs: nowMs };
-    this.handle(message);
-    return body;
+    const sent = this.#stamp(event);
+    this.#accept(sent.message, 0);
+    return sent;
   }
 
   /**
-   * Takes in an event if it is new; `deliver` delivers it. The payload is copied.
+   * Gives events of our own new Lamport times, without delivering them again. No other member
+   * may have seen them with their first times.
+   */
+  sendAgain(events: readonly SentEvent[]): SentEvent[] {
+    if (events.length === 0) return [];
+    this.#sent = undefined;
+    // The times between the first and the new ones are not missing.
+    this.missed.restart();
+    for (const { message } of events) {
+      this.seen.ring.delete(message.ltime, keyOf(message));
+    }
+    return events.map(({ message: first }) => {
+      const sent = this.#stamp(first);
+      const { ltime, name, payload, coalesce } = sent.message;
+      this.#remember(sent.message, 0);
+      this.#core.record({ type: "user", ltime, name, payload, coalesce });
+      return sent;
+    });
+  }
+
+  /** Gives an event of our own the next Lamport time, and a link to our previous event. */
+  #stamp(event: Omit<ArrivedEvent, "ltime">): SentEvent {
+    const { eventClock: { time: ltime }, config, nowMs } = this.#core;
+    const { name, coalesce } = event;
+    const payload = copyOf(event.payload);
+    const last = this.#sent;
+    this.#sent = { ltime, id: eventId(name, payload), atMs: nowMs };
+    const previous = last !== undefined && nowMs - last.atMs <= LINKED_MS
+      ? linkTo(last.ltime, last.id, ltime)
+      : undefined;
+    const kind = "userEvent";
+    const message: UserEventMessage = { kind, ltime, name, payload, coalesce };
+    if (previous !== undefined) {
+      const linked = { ...message, previous };
+      const body = encodeSerfMessage(linked);
+      if (body.length <= Math.min(config.userEventBytesMax, LINKED_BYTES_MAX)) {
+        return { message: linked, body, atMs: nowMs };
+      }
+    }
+    return { message, body: encodeSerfMessage(message), atMs: nowMs };
+  }
+
+  /**
+   * Takes in an event of another member if it is new; `deliver` delivers it. The payload is
+   * copied.
    *
-   * @param sentMs when it was sent, as far as we know
    * @returns whether it is new, and so may be passed on
    */
-  handle(
-    event: Omit<UserEventMessage, "kind">,
-    sentMs = this.#core.nowMs,
-  ): boolean {
+  handle(event: ArrivedEvent, route: Route = BY_GOSSIP): boolean {
+    if (!this.#past.admits(event, route)) return false;
+    return this.#accept(event, route.via === "state" ? route.ageMs : 0);
+  }
+
+  /** Lines an event up for delivery, unless it is a copy. @returns whether it did */
+  #accept(event: ArrivedEvent, ageMs: number | undefined): boolean {
+    const seen = this.#remember(event, ageMs);
+    if (seen === undefined) return false;
     const core = this.#core;
-    const { ltime, name, coalesce, previous: link } = event;
-    const key = keyOf(event);
-    const clockTime = core.eventClock.time;
-    if (!this.seen.isNew(event, key)) return false;
-    const payload = copyOf(event.payload);
-    const id = eventId(name, payload);
-    const seen = { name, payload, key, id, atMs: sentMs, previous: link };
-    if (!this.seen.add(event, seen)) return false;
-    this.#arrivedMs = core.nowMs;
+    const { ltime, name, coalesce } = event;
+    const { payload, key } = seen;
     core.metrics.userEvents.add(name);
-    this.missed.arrived({ ltime, hash: id % LINK_HASH }, clockTime, core.nowMs);
-    const previous = linkedEvent(ltime, link);
+    const previous = linkedEvent(ltime, event.previous);
     const isMissing = previous !== undefined && this.#lacks(previous);
     if (isMissing) this.missed.isNamed(previous, core.nowMs);
     this.#order.add({
@@ -221,9 +272,36 @@ export class UserEvents {
     return true;
   }
 
+  /** @returns `undefined` if the event is a copy, or cannot be remembered */
+  #remember(
+    event: ArrivedEvent,
+    ageMs: number | undefined,
+  ): SeenEvent | undefined {
+    const { eventClock: { time: clockTime }, nowMs } = this.#core;
+    const { ltime, name, previous } = event;
+    const key = keyOf(event);
+    if (!this.seen.isNew(event, key)) return undefined;
+    const payload = copyOf(event.payload);
+    const id = eventId(name, payload);
+    const atMs = nowMs - (ageMs ?? 0);
+    const hasAge = ageMs !== undefined;
+    const seen = { name, payload, key, id, atMs, hasAge, previous };
+    if (!this.seen.add(event, seen)) return undefined;
+    this.#arrivedMs = nowMs;
+    this.missed.arrived({ ltime, hash: id % LINK_HASH }, clockTime, nowMs);
+    return seen;
+  }
+
+  /** The first Lamport time of which we should know all events. */
+  get #firstTime(): bigint {
+    const { firstTime } = this.seen;
+    const { boundaryTime } = this.#past;
+    return firstTime > boundaryTime ? firstTime : boundaryTime;
+  }
+
   /** Whether we should have an event that another one names, and do not. */
   #lacks(event: LinkedEvent): boolean {
-    if (event.ltime < this.seen.firstTime) return false;
+    if (event.ltime < this.#firstTime) return false;
     const seen = this.seen.ring.itemsAt(event.ltime);
     return !seen.some(({ id }) => id % LINK_HASH === event.hash);
   }
@@ -247,9 +325,11 @@ export class UserEvents {
   digest(): Uint8Array {
     if (this.#core.nowMs - this.#arrivedMs > QUIET_MS) return EMPTY_BYTES;
     const { time } = this.#core.eventClock;
-    const { firstTime } = this.seen;
+    const firstTime = this.#firstTime;
     const earliest = time - this.#comparedTimes;
-    const from = earliest > firstTime ? earliest : firstTime;
+    const first = earliest > firstTime ? earliest : firstTime;
+    let from = time;
+    while (from > first && this.#isRecent(from - 1n)) from--;
     let to = from;
     while (to < time && this.#isSettled(to)) to++;
     if (to === from) return EMPTY_BYTES;
@@ -262,7 +342,7 @@ export class UserEvents {
     const digest = this.#core.read(() => decodeEventDigest(payload));
     if (digest === undefined) return false;
     const { from, count, hash } = digest;
-    if (from < this.seen.firstTime || count > this.#comparedTimes) {
+    if (from < this.#firstTime || count > this.#comparedTimes) {
       return false;
     }
     const to = from + BigInt(count);
@@ -279,6 +359,14 @@ export class UserEvents {
   /** Half of the times that members remember, so that they can differ in their clocks. */
   get #comparedTimes(): bigint {
     return BigInt(this.#core.config.eventBuffer >> 1);
+  }
+
+  /** An empty time counts as recent: we may have missed its event. */
+  #isRecent(ltime: bigint): boolean {
+    const seen = this.seen.ring.itemsAt(ltime);
+    const { nowMs } = this.#core;
+    return seen.length === 0 ||
+      seen.some(({ atMs }) => nowMs - atMs <= RECENT_MS);
   }
 
   #isSettled(ltime: bigint): boolean {

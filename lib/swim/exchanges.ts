@@ -152,8 +152,8 @@ export class Exchanges {
     else chores.start(this.#sendState(stream, join !== undefined));
   }
 
-  *#sendState(stream: Stream, isJoin: boolean): Chore {
-    const state = this.pushPulls.state(isJoin);
+  *#sendState(stream: Stream, isJoin: boolean, request?: PushPull): Chore {
+    const state = this.pushPulls.state(isJoin, request);
     yield* this.#streams.writeState(stream, state);
   }
 
@@ -233,7 +233,7 @@ export class Exchanges {
 
   *#answerAndMerge(stream: Stream, state: PushPull, from: string): Chore {
     // The peer gets our state as it was before the merge.
-    yield* this.#sendState(stream, state.join);
+    yield* this.#sendState(stream, state.join, state);
     this.#streams.end(stream);
     const problem = yield* this.pushPulls.merge(state);
     if (problem === undefined) return;

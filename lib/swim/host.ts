@@ -3,7 +3,7 @@
  * may call back into the engine. What happened is told through outputs.
  */
 
-import type { NodeDescriptor } from "../wire/messages.ts";
+import type { NodeDescriptor, NodeState } from "../wire/messages.ts";
 import type { Origin, TakeOptions } from "./broadcast_queue.ts";
 import type { Sides } from "./ring.ts";
 
@@ -32,8 +32,12 @@ export interface SwimHost {
   /** The same for what must not wait behind our broadcasts. Asked first. */
   takeUrgent(options: TakeOptions): Uint8Array[];
 
-  /** State of the layer above for a push/pull. */
-  localState(): Uint8Array;
+  /**
+   * State of the layer above for a push/pull.
+   *
+   * @param request the members that the peer lists, if it has begun the exchange
+   */
+  localState(request?: readonly NodeState[]): Uint8Array;
 
   /** Payload of an ack to a direct ping; empty for none. */
   ackPayload(): Uint8Array;

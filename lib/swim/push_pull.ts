@@ -136,15 +136,19 @@ export class PushPulls {
 
   // --- What to say ----------------------------------------------------------
 
-  /** Our state for the peer. Its rows change with the members until they are encoded. */
-  state(isJoin: boolean): PushPull {
+  /**
+   * Our state for the peer. Its rows change with the members until they are encoded.
+   *
+   * @param request the state of the peer, if it has begun the exchange
+   */
+  state(isJoin: boolean, request?: PushPull): PushPull {
     const { members, host } = this.#core;
     this.#countStates();
     return {
       kind: "pushPull",
       join: isJoin,
       states: [...members.all()],
-      userState: host.localState(),
+      userState: host.localState(request?.states),
     };
   }
 

@@ -132,7 +132,7 @@ Deno.test("UserEvents names the previous event in one that follows soon", () => 
     const payload = new Uint8Array(bytes);
     const event = { name, payload, coalesce: false };
     sender.nowMs = nowMs;
-    const body = sender.userEvents.send(event);
+    const { body } = sender.userEvents.send(event);
     const { kind: _, ...message } = decodeSerfMessage(body) as UserEventMessage;
     return message;
   };

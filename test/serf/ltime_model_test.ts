@@ -137,7 +137,10 @@ Deno.test("UserEvents agrees with the model for all times", () => {
       const model = new ModelPast(eventBuffer);
       for (const step of steps) {
         if (step.do === "ignore") {
-          userEvents.seen.ignoreBefore(step.ltime);
+          // As a snapshot does it.
+          core.eventClock.witness(step.ltime);
+          model.clock.witness(step.ltime);
+          core.past.restored(step.ltime);
           if (step.ltime > model.minTime) model.minTime = step.ltime;
           continue;
         }

@@ -11,6 +11,7 @@ import { SerfCore } from "../../lib/serf/core.ts";
 import type { Output } from "../../lib/serf/output.ts";
 import type { RecentIntents } from "../../lib/serf/member/intent.ts";
 import { OwnIntents } from "../../lib/serf/member/own_intent.ts";
+import { OwnEvents } from "../../lib/serf/own_events.ts";
 import { PushPulls } from "../../lib/serf/push_pull.ts";
 import { Queries } from "../../lib/serf/query/query.ts";
 import type { Queues } from "../../lib/serf/queues.ts";
@@ -129,7 +130,7 @@ export class Parts {
       () => this.lostAtMs.push(this.core.nowMs),
     );
     this.intents = new OwnIntents(this.core);
-    this.pushPulls = new PushPulls(this.core);
+    this.pushPulls = new PushPulls(this.core, new OwnEvents(this.core));
   }
 
   set nowMs(nowMs: number) {
@@ -175,14 +176,10 @@ export class Parts {
 export function mergeState(
   { pushPulls }: Parts,
   body: Uint8Array,
-  /** Or when the past has ended, see `Past.endMs`. */
-  ignoreOld: boolean | number,
-  ...rest: [isReply?: boolean, states?: readonly NodeState[]]
+  /** `undefined` for a state that no join of ours has brought. */
+  ignoreOld: boolean | undefined,
+  isReply = false,
+  states: readonly NodeState[] = [],
 ): boolean {
-  const pastEndMs = typeof ignoreOld === "number"
-    ? ignoreOld
-    : ignoreOld
-    ? Infinity
-    : -Infinity;
-  return atOnce(pushPulls.merge(body, () => pastEndMs, ...rest));
+  return atOnce(pushPulls.merge(body, { ignoreOld, isReply, states }));
 }

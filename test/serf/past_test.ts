@@ -141,7 +141,7 @@ Deno.test("a node that was there gets the first event of a cluster, even if goss
 Deno.test("HashiCorp's members do not say how old an event is", () => {
   const start = (reconnectIntervalMs = 30_000) => {
     const parts = new Parts({ reconnectIntervalMs });
-    parts.userEvents.past.met(0);
+    parts.core.past.met();
     return parts;
   };
   const merge = (parts: Parts, ltimes: readonly bigint[], nowMs: number) => {
@@ -154,8 +154,14 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
     const statusLTimes = new Map<string, bigint>();
     const body = encodePushPull({ ...state, eventLTime, statusLTimes });
     parts.nowMs = nowMs;
-    mergeState(parts, body, parts.userEvents.past.endMs());
+    mergeState(parts, body, undefined);
     return parts.takeEvents();
+  };
+
+  const hearGossip = (parts: Parts, ltime: bigint) => {
+    const event = { ltime, name: "g", payload: NO_BYTES, coalesce: false };
+    parts.userEvents.handle(event);
+    parts.takeEvents();
   };
 
   const late = start();
@@ -172,11 +178,11 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
   // A member was cut off at once, and has sent the first event at the same time as another one.
   const cut = start(2_000);
   assert.deepEqual(merge(cut, [], 1), []);
-  cut.userEvents.past.hasEnded(2n);
+  hearGossip(cut, 2n);
   assert.deepEqual(merge(cut, [1n], 3_999), []);
   const soon = start(2_000);
   assert.deepEqual(merge(soon, [], 1), []);
-  soon.userEvents.past.hasEnded(2n);
+  hearGossip(soon, 2n);
   assert.deepEqual(merge(soon, [1n], 4_001), ["user: e@1="]);
 
   // One that never tries, or seldom.
@@ -186,7 +192,7 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
     ) {
       const parts = start(reconnectIntervalMs);
       assert.deepEqual(merge(parts, [], 1), []);
-      parts.userEvents.past.hasEnded(2n);
+      hearGossip(parts, 2n);
       assert.deepEqual(merge(parts, [1n], nowMs), heard);
     }
   }
@@ -194,9 +200,9 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
 
 Deno.test("a stranger cannot make the future old", () => {
   const parts = new Parts();
-  const { past } = parts.userEvents;
-  past.met(0);
-  past.endMs();
+  const { past } = parts.core;
+  past.met();
+  past.stateArrived({ eventLTime: 1n, ignoreOld: undefined, isMember: true });
   const events = [{
     ltime: 1n << 40n,
     events: [{ name: "old", payload: NO_BYTES }],
@@ -205,12 +211,81 @@ Deno.test("a stranger cannot make the future old", () => {
   const statusLTimes = new Map<string, bigint>();
   const body = encodePushPull({ ...state, eventLTime: 1n, statusLTimes });
   parts.nowMs = 1;
-  mergeState(parts, body, past.endMs());
+  mergeState(parts, body, undefined);
   const { time: ltime } = parts.core.eventClock;
   const event = { ltime, name: "next", payload: NO_BYTES, coalesce: false };
   parts.nowMs = 2;
   parts.userEvents.handle(event);
   assert.deepEqual(parts.takeEvents(), [`user: next@${ltime}=`]);
+});
+
+for (const way of ["joins", "restarts with its snapshot"]) {
+  Deno.test(`a node that ${way} during a partition gets the later events of the other side`, () => {
+    const { cluster, nodes } = joined(["a", "x"]);
+    const [a, x] = nodes as [Node, Node];
+    const snapshot = { restored: restoredNothing() };
+    let node = cluster.start("node", { snapshot });
+    if (way !== "joins") cluster.finish(node, cluster.join(node, a, true));
+    cluster.settle();
+    x.partition = 1;
+    for (const name of ["one", "two"]) say(cluster, a, name);
+    cluster.run(5_000);
+    if (way !== "joins") {
+      cluster.crash(node);
+      node = cluster.revive(node);
+    }
+    cluster.finish(node, cluster.join(node, a, true));
+    cluster.run(20_000);
+    say(cluster, x, "deploy");
+    cluster.run(5_000);
+    x.partition = 0;
+    cluster.run(EXCHANGES_MS);
+    assert.deepEqual(namesHeard(node), ["deploy"]);
+  });
+}
+
+/** A state with one event of Lamport time 1. */
+function stateWith(name: string, ageMs: number | undefined): Uint8Array {
+  const event = {
+    name,
+    payload: NO_BYTES,
+    ...(ageMs !== undefined && { ageMs }),
+  };
+  return encodePushPull({
+    ...{ ltime: 1n, eventLTime: 5n, queryLTime: 1n, leftMembers: [] },
+    statusLTimes: new Map(),
+    events: [{ ltime: 1n, events: [event] }],
+  });
+}
+
+Deno.test("an old event stays old, even if a member that got it late reports a small age", () => {
+  const parts = new Parts();
+  parts.core.past.met();
+  mergeState(parts, stateWith("old", 0), true);
+  parts.nowMs = 60_000;
+  for (const name of ["old", "new"]) {
+    mergeState(parts, stateWith(name, 1_000), undefined);
+  }
+  assert.deepEqual(parts.takeEvents(), ["user: new@1="]);
+});
+
+Deno.test("right after a restart, an age does not outweigh the snapshot", () => {
+  const parts = new Parts({ replaysPast: true });
+  parts.core.past.restored(5n);
+  parts.core.past.started();
+  parts.nowMs = 60_000;
+  mergeState(parts, stateWith("ran", 51_000), undefined);
+  mergeState(parts, stateWith("new", 49_000), undefined);
+  assert.deepEqual(parts.takeEvents(), ["user: new@1="]);
+});
+
+Deno.test("a member invents no age for an event that came without one", () => {
+  const parts = new Parts();
+  mergeState(parts, stateWith("e", undefined), false);
+  const told = parts.userEvents.groups().flatMap((group) =>
+    group?.events ?? []
+  );
+  assert.deepEqual(told.map(({ ageMs }) => ageMs), [undefined]);
 });
 
 function restoredNothing() {

@@ -33,7 +33,7 @@ Deno.test("UserEvents.send() uses a new time for each event", () => {
   const parts = new Parts();
   const { userEvents, core } = parts;
   const first = { name: "deploy", payload: bytesOf("v1"), coalesce: true };
-  const body = userEvents.send(first);
+  const { body } = userEvents.send(first);
   // The layout is that of serf's own encoder: CC, LTime, Name, Payload.
   assert.deepEqual(
     body,
@@ -67,7 +67,7 @@ Deno.test("UserEvents.send() refuses events that are too long", () => {
   assert.equal(parts.core.eventClock.time, 1n);
   assert.deepEqual(parts.takeEvents(), []);
   // Name and payload of 482 bytes make an encoding of exactly 512.
-  assert.equal(sendBytes(481).length, 512);
+  assert.equal(sendBytes(481).body.length, 512);
 });
 
 Deno.test("UserEvents limits the events of one time", () => {

@@ -1,12 +1,8 @@
 /**
  * Joins requested by the application, one after the other, and what follows every join.
  *
- * A join says whether the events of the past are wanted. Without a join, `past.ts` knows which
- * are old. We cannot tell which join a state belongs to, so one join runs at a time.
- *
- * The events of another cluster are all old. A join of our own cluster ignores none: scripts
- * often repeat a join while an event is on its way, or a cut has healed, and the peer has
- * events of the other side.
+ * A join says whether the events of the past are wanted, see `past.ts`. We cannot tell which join
+ * a state belongs to, so one join runs at a time.
  *
  * A node that has reached others announces itself. They may have removed it on request while it
  * was away, and HashiCorp's agents show such a member as leaving until it does.
@@ -21,8 +17,6 @@ import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
 
 const WAITING_MAX = 256;
-/** Longest wait for the first state, ms. If no peer answers, others may still send events. */
-const FIRST_STATE_MS = 3_000;
 
 const JOIN_AFTER_LEAVE_TEXT = "Serf can't Join after Leave or Shutdown";
 
@@ -43,8 +37,6 @@ export class Joins {
   readonly #waiting: Join[] = [];
   #running: Join | undefined;
   readonly #searches = new Set<Search>();
-  /** See `awaitsState`. */
-  #stateByMs = Number.NEGATIVE_INFINITY;
 
   constructor(core: SerfCore, intents: OwnIntents) {
     this.#core = core;
@@ -52,35 +44,17 @@ export class Joins {
   }
 
   /**
-   * Whether a join that ignores old events runs, and we still wait for our first state. Until
-   * then, we cannot tell old user events from new ones, since the peer may tell others of us
-   * before its state arrives. Those that come are dropped, and gossip repeats the new ones.
-   */
-  awaitsState(): boolean {
-    const { nowMs, userEvents } = this.#core;
-    return nowMs < this.#stateByMs && !userEvents.past.isAtHome;
-  }
-
-  /**
-   * A member has told us its state.
+   * Whether the join that has brought a state ignores old events.
    *
-   * @param isMember whether it lists us as a member that has not left
    * @param exchange whether somebody joins with it, and whether we have asked for it
-   * @returns when its past has ended, ms; see `Past.endMs`
+   * @returns `undefined` if no join of ours says so
    */
-  pastEndMs(
-    isMember: boolean,
+  ignoresOld(
     exchange: { readonly isJoin: boolean; readonly isReply: boolean },
-  ): number {
-    const { isJoin, isReply } = exchange;
-    const { past } = this.#core.userEvents;
-    const [search] = isReply ? this.#searches : [];
-    const ignoresOld = isJoin
-      ? this.#running?.ignoreOld ?? search?.ignoreOld
-      : undefined;
-    if (ignoresOld === false) past.want();
-    const endMs = past.endMs();
-    return ignoresOld && !isMember ? Infinity : endMs;
+  ): boolean | undefined {
+    if (!exchange.isJoin) return undefined;
+    const [search] = exchange.isReply ? this.#searches : [];
+    return this.#running?.ignoreOld ?? search?.ignoreOld;
   }
 
   /** @throws {StateError} when we are not alive, or too many joins wait */
@@ -99,7 +73,7 @@ export class Joins {
 
   /**
    * Joins a place where the finder expects a member, beside the requested joins. Does not
-   * wait for its state (`awaitsState`): a silent place would cost us events of others.
+   * wait for its state (see `past.ts`): a silent place would cost us events of others.
    *
    * @param ignoreOld `undefined` for a member that we know
    */
@@ -134,7 +108,7 @@ export class Joins {
     const { contacted, errors } = outcome;
     if (this.#hasMet(outcome)) this.#intents.announceJoin();
     this.#running = undefined;
-    this.#stateByMs = Number.NEGATIVE_INFINITY;
+    this.#core.past.joinEnded();
     const hasFailed = contacted === 0 && errors.length > 0;
     this.#core.finish(join.operation, {
       contacted,
@@ -145,7 +119,6 @@ export class Joins {
   }
 
   #runNext(): void {
-    const { nowMs } = this.#core;
     while (this.#running === undefined) {
       const join = this.#waiting.shift();
       if (join === undefined) return;
@@ -154,7 +127,7 @@ export class Joins {
         this.#core.finish(join.operation, { contacted: 0, errors: [], error });
         continue;
       }
-      if (join.ignoreOld) this.#stateByMs = nowMs + FIRST_STATE_MS;
+      if (join.ignoreOld) this.#core.past.joinStarted();
       this.#running = join;
       this.#join(join.targets, (outcome) => this.#ended(join, outcome));
     }

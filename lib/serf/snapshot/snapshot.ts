@@ -137,7 +137,7 @@ export class Snapshot implements EarlierMembers {
     this.#clock = clockOf("clock");
     this.#eventClock = clockOf("eventClock");
     this.#queryClock = clockOf("queryClock");
-    core.userEvents.seen.ignoreBefore(nextLTime(this.#eventClock.time));
+    core.past.restored(nextLTime(this.#eventClock.time));
     queries.ignoreBefore(nextLTime(this.#queryClock.time));
     if (restored.isDamaged) this.rewrite();
   }

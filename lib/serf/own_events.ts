@@ -1,0 +1,76 @@
+/**
+ * Sends the user events of this node, also those from before its first join.
+ *
+ * A node that has no state of another member does not know the cluster's event clock. An *early*
+ * event therefore gets a Lamport time that the cluster has passed long ago. Members would drop it
+ * as old, or as a copy of the same event from the machine's last boot. So an early event is
+ * delivered here at once, but is kept from others until the first state arrives:
+ *
+ * - If we come to a cluster, or a cluster that knows us finds us again, the event gets a new
+ *   Lamport time and is gossiped.
+ * - If another node comes to us, the event is from before its time. It stays as it is, and our
+ *   state carries it like any other, for a node that replays.
+ * - The same holds for an event that has waited longer than `EARLY_MS_MAX`. Its age in our state
+ *   tells the members whether they were there when it was sent.
+ *
+ * HashiCorp's agents gossip an early event with its first time, however long it has waited.
+ */
+
+import type { SerfCore } from "./core.ts";
+import type { UserEvent } from "./event.ts";
+import { userMessage } from "./queues.ts";
+import type { SentEvent } from "./user_events.ts";
+
+/**
+ * Longest wait of an early event for the first join, ms: two tries of `-retry-join`. Members take
+ * it for new then, even one that has started in the meantime.
+ */
+export const EARLY_MS_MAX = 60_000;
+
+export class OwnEvents {
+  readonly #core: SerfCore;
+  /** Oldest first, and at most as many as may wait for gossip. */
+  #early: SentEvent[] = [];
+
+  constructor(core: SerfCore) {
+    this.#core = core;
+  }
+
+  /** The early events that will get a new time if we come to a cluster now. */
+  get waiting(): readonly SentEvent[] {
+    const { nowMs } = this.#core;
+    return this.#early.filter(({ atMs }) => nowMs - atMs <= EARLY_MS_MAX);
+  }
+
+  /** @throws {RangeError} when the event is too long; nothing has changed */
+  send(event: Pick<UserEvent, "name" | "payload" | "coalesce">): void {
+    const { config, past, swim, userEvents } = this.#core;
+    const { isSynced, awaitsState } = past;
+    const sent = userEvents.send(event);
+    if (!isSynced && (awaitsState || !swim.hasGossipTargets)) {
+      if (this.#early.push(sent) > config.queueDepthMax) this.#early.shift();
+      return;
+    }
+    // With new times, earlier events would follow this one.
+    this.#early = [];
+    this.#gossip(sent);
+  }
+
+  /**
+   * A state has set our clock. Call this before its events are merged.
+   *
+   * @param comesToUs whether its sender comes to us, and has got our early events in our state
+   */
+  stateArrived(comesToUs: boolean): void {
+    const { past, userEvents } = this.#core;
+    if (!past.isSynced) return;
+    const { waiting } = this;
+    this.#early = [];
+    if (comesToUs) return;
+    for (const sent of userEvents.sendAgain(waiting)) this.#gossip(sent);
+  }
+
+  #gossip({ body, message: { ltime } }: SentEvent): void {
+    this.#core.queues.put("Event", userMessage(body), "own", { ltime });
+  }
+}
