@@ -1,17 +1,22 @@
 /** `serf event`: sends a custom event through the cluster. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { agentCommand, type Command } from "./command.ts";
+import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 
 const ALONE_WARNING =
   "Warning: the agent knows no other live member, so only it has got the event so far.\n";
 
-/** Whether the agent is the only live member. False if it does not say, as to some tokens. */
-async function isAlone(client: RpcClient): Promise<boolean> {
+/**
+ * Warns if the agent is the only live member. Does not ask with a token: it may allow nothing but
+ * the event, and the agent would log the question as a refused request.
+ */
+async function warnIfAlone(call: AgentCall, client: RpcClient): Promise<void> {
+  if (call.values["rpc-auth"] !== "") return;
   const stats = await client.stats().catch(() => undefined);
   const count = (name: string) => Number(stats?.get("serf")?.get(name));
-  return count("members") - count("failed") - count("left") <= 1;
+  const liveCount = count("members") - count("failed") - count("left");
+  if (liveCount <= 1) call.terminal.err(ALONE_WARNING);
 }
 
 export const command: Command = agentCommand({
@@ -52,7 +57,7 @@ export const command: Command = agentCommand({
     if (file === "") {
       return await call.withClient(complaint, async (client) => {
         await client.userEvent(name, payload, { coalesce });
-        if (await isAlone(client)) call.terminal.err(ALONE_WARNING);
+        await warnIfAlone(call, client);
         return call.print({ text: `${said}\n`, json: { name, coalesce } });
       });
     }
@@ -66,7 +71,7 @@ export const command: Command = agentCommand({
     if (content === undefined) return 1;
     return await call.withClient(complaint, async (client) => {
       const copies = await client.largeEvent(name, content, { coalesce });
-      if (await isAlone(client)) call.terminal.err(ALONE_WARNING);
+      await warnIfAlone(call, client);
       return call.print({
         text: `${said}. ${copiesText(copies)}\n`,
         json: { name, coalesce, size: content.length, copies },

@@ -163,6 +163,42 @@ const EVENTS: readonly Mistake[] = [
     tests: ["test/serf/past_test.ts"],
   },
   {
+    effect: "a query waits for the next member, long after its deadline",
+    file: "lib/serf/queues.ts",
+    right: "const expiresMs = this.#core.nowMs + lifetimeMs;",
+    wrong: "const expiresMs = Infinity * lifetimeMs;",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "an event of a lone member waits for the next member",
+    file: "lib/serf/queues.ts",
+    right: "if (Event.size > 0 && !swim.hasGossipTargets) Event.prune(0);",
+    wrong: "",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "a node that came during a cut misses the events of the other side",
+    file: "lib/serf/past.ts",
+    right:
+      "return newIf(ageMs !== undefined && nowMs - ageMs > boundary.atMs);",
+    wrong: 'return "old";',
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "an event from before the first join keeps its Lamport time",
+    file: "lib/serf/own_events.ts",
+    right: "if (!isSynced && (awaitsState || !swim.hasGossipTargets)) {",
+    wrong: "if (false) {",
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
+    effect: "the queries of a packet are handled backwards",
+    file: "lib/serf/inbox.ts",
+    right: "Number(a.query.ltime - b.query.ltime)",
+    wrong: "Number(b.query.ltime - a.query.ltime)",
+    tests: ["test/serf/expiry_test.ts"],
+  },
+  {
     effect: "an event longer than the limit is sent, and reaches nobody",
     file: "lib/serf/user_events.ts",
     right: "if (body.length > limit) {",

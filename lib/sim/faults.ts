@@ -48,6 +48,10 @@ export const FAULT_CLASSES = [
   "nameReuse",
   /** The address of a seed that is gone is given to a node of another cluster. */
   "addressReuse",
+  /** A node starts during a partition, and sends an event before it has joined. */
+  "joinDuringCut",
+  /** A member is alone for minutes before another one comes. */
+  "longAlone",
   // Actions of operators.
   /** A seed is withdrawn while it is dialed, and another cluster gets its address. */
   "seedWithdrawal",
@@ -60,7 +64,12 @@ export const FAULT_CLASSES = [
 export type FaultClass = typeof FAULT_CLASSES[number];
 
 /** The ways to cut the network into parts. */
-export type CutClass = "partition" | "isolation" | "threeWay" | "bridge";
+export type CutClass =
+  | "partition"
+  | "isolation"
+  | "threeWay"
+  | "bridge"
+  | "joinDuringCut";
 
 /** How often each fault happened: packets lost or late, restarts, steps of a rotation. */
 export type FaultCounts = Record<FaultClass, number>;

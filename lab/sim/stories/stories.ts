@@ -299,6 +299,7 @@ export function faultRun(options: FaultStoryOptions): SimulationOptions {
     untilMs: toMs,
     demandsAgreement: true,
     endsWithOutages: true,
+    endsWithLateJoins: true,
     mask,
     link: { ...drawNoise(seed), chunkBytesMax: 400 },
   };

@@ -27,6 +27,7 @@
 import type { SerfConfig } from "../../serf/config.ts";
 import type { SwimView } from "../../serf/engine.ts";
 import { WAIT_MAX_MS } from "../../serf/missed_events.ts";
+import { EARLY_MS_MAX } from "../../serf/own_events.ts";
 import { isMemberEvent, type SerfEvent } from "../../serf/event.ts";
 import type { SwimMember } from "../../swim/member.ts";
 import type { NodeStateName } from "../../wire/messages.ts";
@@ -126,7 +127,9 @@ export class Checkers implements ClusterObserver {
     if (action.kind !== "userEvent") return;
     const node = this.#cluster.node(action.node);
     if (!node.isUp) return;
-    this.#past.hears(action.name, this.#cluster.nowMs);
+    // An event from before the first join may wait for it.
+    const waitMs = node.engine?.members().length === 1 ? EARLY_MS_MAX : 0;
+    this.#past.hears(action.name, this.#cluster.nowMs + waitMs);
     if (this.#isForeign(node)) return;
     this.#order.sends(node, action.name, this.#cluster.nowMs);
   }

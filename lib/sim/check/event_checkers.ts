@@ -250,7 +250,7 @@ export class PastChecker {
   }
 
   hears(name: string, atMs: number): void {
-    this.#heardMs.set(name, atMs);
+    this.#heardMs.set(name, Math.max(atMs, this.#heardMs.get(name) ?? atMs));
   }
 
   starts({ index, disk }: Pick<SimNode, "index" | "disk">, atMs: number): void {

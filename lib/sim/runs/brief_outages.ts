@@ -48,7 +48,7 @@ export function runBriefOutages(
     onEvent(node, event) {
       if (event.type !== "member-failed") return;
       for (const { name } of event.members) {
-        if (!cluster.byName(name)?.isServing) continue;
+        if (rule === "" || !cluster.byName(name)?.isServing) continue;
         report(rule, `${node.name} calls ${name} failed, which runs`);
       }
     },
@@ -71,4 +71,6 @@ export function runBriefOutages(
     const groups = cluster.nodes.map((node) => Number(node === alone));
     outage({ kind: "partition", groups, fault: "isolation" }, { kind: "heal" });
   }
+  // The run may go on with longer faults.
+  rule = "";
 }

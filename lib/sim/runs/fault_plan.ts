@@ -229,6 +229,8 @@ function addFault(
     if (!comesBack || !mask.has(fault)) return;
     const alone = isFound && "ifSought";
     add(atMs, { kind: "restart", node, wipes: !keepsDisk, alone });
+    // The machine announces itself before it has joined.
+    if (isGraceful) add(atMs, { kind: "userEvent", node, name: `boot-${i}` });
   };
   switch (choice) {
     case "partition":

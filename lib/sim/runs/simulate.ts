@@ -13,10 +13,11 @@ import { convergenceMs } from "../check/bounds.ts";
 import { Checkers, type UsedLimits } from "../check/checkers.ts";
 import type { Violation } from "../check/violation.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";
-import type { FaultCounts } from "../faults.ts";
+import { ALL_FAULTS, type FaultCounts } from "../faults.ts";
 import { Views } from "../check/views.ts";
 import type { SimNode } from "../node.ts";
 import { runBriefOutages } from "./brief_outages.ts";
+import { runLateJoins } from "./late_joins.ts";
 
 /** Everything that a run depends on. */
 export interface SimulationOptions extends ClusterOptions {
@@ -26,6 +27,8 @@ export interface SimulationOptions extends ClusterOptions {
   readonly demandsAgreement: boolean;
   /** Whether outages of a few seconds follow the agreement, in which no member may fail. */
   readonly endsWithOutages?: boolean;
+  /** Whether nodes then come during a partition, or to a member that was alone for long. */
+  readonly endsWithLateJoins?: boolean;
   /** Nodes that handle user events by the rules of another program. */
   readonly isForeign?: (node: SimNode) => boolean;
   /** Called with the cluster before it runs, for observers. */
@@ -94,6 +97,15 @@ export function simulate(options: SimulationOptions): SimulationReport {
   if (options.endsWithOutages && agreedAfterMs !== undefined) {
     const report = checkers.report.bind(checkers);
     runBriefOutages(cluster, { seed, report, isForeign });
+  }
+  // Nodes of another program have their own rules for events.
+  if (options.endsWithLateJoins && agreedAfterMs !== undefined && !isForeign) {
+    const { mask = ALL_FAULTS } = options;
+    runLateJoins(
+      cluster,
+      { seed, mask },
+      (rule, text) => checkers.report(rule, text),
+    );
   }
 
   return {
