@@ -7,6 +7,7 @@
  * a live member may rightly be called failed, so no rule could tell a hasty verdict there.
  */
 
+import { equalBytes } from "../../kit/bytes.ts";
 import { Random } from "../../kit/random.ts";
 import type { Action } from "../actions.ts";
 import type { Report } from "../check/violation.ts";
@@ -46,9 +47,11 @@ export function runBriefOutages(
   let rule = "";
   cluster.observers.push({
     onEvent(node, event) {
-      if (event.type !== "member-failed") return;
-      for (const { name } of event.members) {
-        if (rule === "" || !cluster.byName(name)?.isServing) continue;
+      if (rule === "" || event.type !== "member-failed") return;
+      for (const { name, addr } of event.members) {
+        const subject = cluster.byName(name);
+        // A member may still be listed at an address that it has given up.
+        if (!subject?.isServing || !equalBytes(subject.addr, addr)) continue;
         report(rule, `${node.name} calls ${name} failed, which runs`);
       }
     },
