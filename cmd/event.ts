@@ -4,7 +4,7 @@ import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 
-const ALONE_WARNING =
+export const ALONE_WARNING =
   "Warning: the agent knows no other live member, so only it has got the event so far.\n";
 
 /**

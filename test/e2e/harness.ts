@@ -8,6 +8,7 @@
  * the failure shows the output of every agent.
  */
 
+import { ALONE_WARNING } from "../../cmd/event.ts";
 import { dirname } from "node:path";
 import { lacks, type ProgramName } from "../programs.ts";
 import { untangled, wholeLines } from "./console_text.ts";
@@ -193,7 +194,9 @@ export class Agent {
     args: readonly string[] = [],
   ): Promise<string> {
     const result = await this.command(kind, command, args);
-    if (result.code !== 0 || result.stderr !== "") {
+    // Many tests send events to a single agent.
+    const complaints = result.stderr.replace(ALONE_WARNING, "");
+    if (result.code !== 0 || complaints !== "") {
       throw new Error(
         `${kind} 'serf ${command} ${
           args.join(" ")

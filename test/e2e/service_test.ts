@@ -40,7 +40,9 @@ testCluster(
     agent.signal("SIGHUP");
     await cluster.eventually("it has reloaded", () => states().length === 3);
     // None of this is for scripts.
-    await agent.succeed("ours", "event", ["look"]);
+    const sent = await agent.command("ours", "event", ["look"]);
+    assert.equal(sent.code, 0);
+    assert.match(sent.stderr, /^Warning: the agent knows no other live member/);
     await cluster.eventually(
       "the script's word",
       () => Deno.readTextFileSync(answer).includes("SERF_EVENT=user"),
