@@ -10,7 +10,8 @@ import {
   type DrainReport,
   drainReportOf,
 } from "../parts/rollout/drain.ts";
-import { neededServer, roleOf } from "../parts/rollout/servers.ts";
+import { neededServer } from "../parts/rollout/servers.ts";
+import { roleOfMember } from "../parts/views/member.ts";
 import { ask } from "./ask.ts";
 import { listMembers } from "./members.ts";
 
@@ -68,9 +69,9 @@ export async function roleThatNeeds(
 ): Promise<string | undefined> {
   const members = await listMembers(client);
   const member = members.find(({ name }) => name === node);
-  const role = member === undefined ? "" : roleOf(member);
+  const role = member === undefined ? "" : roleOfMember(member);
   if (role === "") return undefined;
-  const peers = members.filter((each) => roleOf(each) === role);
+  const peers = members.filter((each) => roleOfMember(each) === role);
   return neededServer(peers, new Set([node])) === node ? role : undefined;
 }
 

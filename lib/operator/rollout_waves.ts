@@ -7,8 +7,8 @@
  * rollout is about them.
  */
 
-import { neededServer, roleOf, serversOf } from "../parts/rollout/servers.ts";
-import type { ViewMember } from "../parts/views/member.ts";
+import { neededServer, serversOf } from "../parts/rollout/servers.ts";
+import { roleOfMember, type ViewMember } from "../parts/views/member.ts";
 
 /** The cluster at one moment. */
 export interface Census {
@@ -53,9 +53,9 @@ export class Roles {
       ),
     );
     const counted = members.filter((member) =>
-      roleOf(member) !== "" || matching.has(member.name)
+      roleOfMember(member) !== "" || matching.has(member.name)
     );
-    for (const peers of Map.groupBy(counted, roleOf).values()) {
+    for (const peers of Map.groupBy(counted, roleOfMember).values()) {
       for (const { name } of peers) this.#peers.set(name, peers);
     }
   }
@@ -63,7 +63,7 @@ export class Roles {
   /** Empty if the member has no role. */
   roleOf(node: string): string {
     const [peer] = this.#peersOf(node);
-    return peer === undefined ? "" : roleOf(peer);
+    return peer === undefined ? "" : roleOfMember(peer);
   }
 
   /**

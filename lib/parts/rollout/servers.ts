@@ -5,13 +5,14 @@
  * would be if some members were drained, or were not.
  */
 
-import { ROLE_TAG, type ViewMember } from "../views/member.ts";
-import { offerAt, trafficOf } from "../views/traffic.ts";
+import type { ViewMember } from "../views/member.ts";
+import { isKnownToWork, offerAt, trafficOf } from "../views/traffic.ts";
 
 const NOBODY: ReadonlySet<string> = new Set();
 
 /**
- * The names of the members of a list that are healthy and get traffic.
+ * The names of the members of a list that are healthy and get traffic. Members that get it only
+ * because of a hold or the floor do not count.
  *
  * @param drained members to count as drained
  * @param undrained members to count as not drained
@@ -28,9 +29,7 @@ export function serversOf(
       : member;
   });
   return trafficOf(assumed, offerAt(""))
-    .filter(({ state, obstacle }) =>
-      state === "active" && obstacle === undefined
-    )
+    .filter((each) => each.state === "active" && isKnownToWork(each))
     .map(({ member }) => member.name);
 }
 
@@ -47,9 +46,4 @@ export function neededServer(
 ): string | undefined {
   if (serversOf(list, drained).length > 0) return undefined;
   return serversOf(list, NOBODY, areDrained ? drained : NOBODY).sort().at(-1);
-}
-
-/** Empty for a member without a role. */
-export function roleOf({ tags }: ViewMember): string {
-  return tags.get(ROLE_TAG) ?? "";
 }

@@ -69,7 +69,13 @@ import {
   type Published,
   type Work,
 } from "./published.ts";
-import { isKeptByFloor, offerAt, trafficByRole, trafficOf } from "./traffic.ts";
+import {
+  isKeptByFloor,
+  isKnownToWork,
+  offerAt,
+  trafficByRole,
+  trafficOf,
+} from "./traffic.ts";
 import {
   hasDeparted,
   isFailing,
@@ -159,10 +165,9 @@ export class StableList {
       const selected = forgotten.filter((view) => this.#selects({ view }));
       this.#forgotten = { all: forgotten, selected };
     }
-    const known = this.#rows.values().map(({ shown, entry }) =>
+    return [...this.#rows.values()].map(({ shown, entry }) =>
       shown ?? entry.view
-    );
-    return [...known, ...this.#forgotten.selected];
+    ).concat(this.#forgotten.selected);
   }
 
   /** When `handleTimeout` has work, ms; `Infinity` if nothing is pending. */
@@ -292,28 +297,41 @@ export class StableList {
     const all = this.#all();
     const traffic = trafficByRole(all);
     const getsWork = (i: number) => traffic[i]?.state === "active";
-    const current = this.#listOf(
-      rows.map(({ entry }, i) => withWork(entry.view, getsWork(i))),
-    );
+    const currentList = () =>
+      this.#listOf(
+        rows.map(({ entry }, i) => withWork(entry.view, getsWork(i))),
+      );
     if (this.#cold !== undefined) {
-      return { members: [], current, lastServers: [], forgotten: [] };
+      return {
+        members: [],
+        current: currentList(),
+        lastServers: [],
+        forgotten: [],
+      };
     }
     const shown = all.map((member, i) => withWork(member, getsWork(i)));
-    const lastServers = this.#selector.hasStatus("alive")
-      ? trafficOf(shown, offerAt("")).filter(isKeptByFloor).map(({ member }) =>
+    // The usual case, which saves a second decision about thousands of members.
+    const hasServer = traffic.some((each) =>
+      each.port !== undefined && isKnownToWork(each)
+    );
+    const lastServers = hasServer || !this.#selector.hasStatus("alive")
+      ? []
+      : trafficOf(shown, offerAt("")).filter(isKeptByFloor).map(({ member }) =>
         member
-      )
-      : [];
+      );
     const isLast = new Set(lastServers);
-    const forgotten = shown.slice(rows.length);
+    const { kept = [], others = [] } = Object.groupBy(
+      shown.slice(rows.length),
+      (member) => isLast.has(member) ? "kept" : "others",
+    );
+    const members = this.#listOf(shown.slice(0, rows.length).concat(kept));
+    const isCurrent = kept.length === 0 &&
+      rows.every(({ entry, shown }) => entry.view === shown);
     return {
-      members: this.#listOf([
-        ...shown.slice(0, rows.length),
-        ...forgotten.filter((member) => isLast.has(member)),
-      ]),
-      current,
+      members,
+      current: isCurrent ? members : currentList(),
       lastServers: lastServers.sort(byName),
-      forgotten: forgotten.filter((member) => !isLast.has(member)),
+      forgotten: others,
     };
   }
 

@@ -95,5 +95,5 @@ export function giveUp(
 
 /** The members that the node knows, and the forgotten ones. */
 export function allOf({ entries, forgotten }: Census): ViewMember[] {
-  return [...entries.values().map(({ view }) => view), ...forgotten];
+  return [...entries.values()].map(({ view }) => view).concat(forgotten);
 }

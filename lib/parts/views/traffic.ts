@@ -116,8 +116,8 @@ function obstacleOf(
 
 /** The members that keep their traffic although they are gone or critical. */
 function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
-  const usable = entries.filter(({ obstacle }) => obstacle === undefined);
-  if (usable.some(({ member }) => !member.isHeld)) return new Set();
+  if (entries.some(isKnownToWork)) return new Set();
+  const hasHeld = entries.some(({ obstacle }) => obstacle === undefined);
   // Drained members count here. Otherwise a drain of the last server would bring back members
   // that went days ago.
   const lastMs = entries.reduce(
@@ -129,7 +129,14 @@ function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
     stoppedMs !== undefined && stoppedMs >= lastMs - LAST_WAVE_MS
   );
   const healthy = lastWave.filter(({ isCritical }) => !isCritical);
-  return new Set(healthy.length + usable.length > 0 ? healthy : lastWave);
+  return new Set(hasHeld || healthy.length > 0 ? healthy : lastWave);
+}
+
+/** Whether a member could take traffic, by what it says itself and not because of a hold. */
+export function isKnownToWork(
+  { member, obstacle }: Omit<Traffic, "state">,
+): boolean {
+  return obstacle === undefined && !member.isHeld;
 }
 
 /** Whether a member is in a list only because the list would have no server otherwise. */
@@ -157,10 +164,16 @@ export function offerAt(port: string): (member: ViewMember) => Offer {
  * @returns an entry for each member, in the same order
  */
 export function trafficByRole(members: readonly ViewMember[]): Traffic[] {
-  const roles = Map.groupBy(members, roleOfMember);
-  const byMember = new Map<ViewMember, Traffic>();
-  const add = (traffic: Traffic) => byMember.set(traffic.member, traffic);
-  if (roles.delete("")) trafficOf(members).forEach(add);
-  for (const role of roles.values()) trafficOf(role, offerAt("")).forEach(add);
-  return members.map((member) => byMember.get(member) as Traffic);
+  const roles = members.map(roleOfMember);
+  const lists = Map.groupBy(members, (_, i) => roles[i] as string);
+  const whole = lists.delete("") ? trafficOf(members) : [];
+  // The entries of each role are in the order of its members.
+  const entries = new Map(
+    [...lists].map((
+      [role, list],
+    ) => [role, trafficOf(list, offerAt("")).values()]),
+  );
+  return roles.map((role, i) =>
+    (entries.get(role)?.next().value ?? whole[i]) as Traffic
+  );
 }
