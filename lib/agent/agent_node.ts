@@ -13,7 +13,7 @@ import { RuntimeWatch } from "../parts/telemetry/runtime_metrics.ts";
 import type { AgentFiles } from "./agent_files.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineConfig } from "./config/engine_config.ts";
-import { usableAddress } from "./config/interface_address.ts";
+import { interfaceChoices } from "./config/interface_address.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
 /** @throws {AgentStartError} */
@@ -60,17 +60,15 @@ export function startNode(
     takeMissed,
     freeMemory,
   );
-  const chooseHost = () =>
-    usableAddress(interfaceAddresses(settings.interfaceName) ?? [], {
-      prefersIpv6: node.bound.host.includes(":"),
-    });
+  const { interfaceName: name, interfaceWildcard: wildcard } = settings;
   let node: NodeDriver;
   try {
     node = new NodeDriver({
       sockets,
       ...(settings.advertise && { advertise: settings.advertise }),
-      ...(settings.isBoundToInterface && {
-        chooseHost,
+      ...(wildcard !== undefined && {
+        interfaceChoices: () =>
+          interfaceChoices(name, interfaceAddresses(name) ?? [], wildcard),
         onRebound: (host: string) => exchange?.rebind(host),
       }),
       ...(snapshot && { snapshot }),

@@ -7,6 +7,7 @@ import type { Metrics } from "../kit/metrics.ts";
 import { type SerfConfig, serfConfig } from "../serf/config.ts";
 import type { SerfEvent } from "../serf/event.ts";
 import type { QueryReply } from "../serf/output.ts";
+import type { AddressChoice } from "../serf/member/address_watch.ts";
 import { joinErrorText } from "../serf/member/join.ts";
 import type { SocketPair } from "./bind.ts";
 import type { SnapshotStore } from "./disk/snapshot_store.ts";
@@ -24,9 +25,9 @@ export type DriverConfig = Omit<GivenSerf, "swim" | "snapshot"> & {
 export interface DriverOptions {
   /** From `bindSockets`. The driver closes them, also when it cannot start. */
   readonly sockets: SocketPair;
-  /** For a node of a network interface: the address to bind to when that has lost its own. */
-  chooseHost?(): string | undefined;
-  /** The node is bound to an address from `chooseHost` now. */
+  /** For a node of a network interface: the addresses that it may bind to, the best one first. */
+  interfaceChoices?(): readonly AddressChoice[];
+  /** The node is bound to another one of `interfaceChoices` now. */
   onRebound?(host: string): void;
   /** IP address and port to announce, if they differ; port 0 means the bound one. */
   readonly advertise?: HostPort;

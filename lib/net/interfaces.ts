@@ -1,20 +1,26 @@
 /**
- * Chooses the address to announce for a node that is bound to every interface.
+ * Ranks the addresses that a node may announce if it is bound to every interface.
  *
- * The first private address that can be forwarded, preferring the interface with the
- * default route, then IPv4; a public one if there is no private one. Only families that
- * the socket hears count, and only interfaces that are up.
+ * A private address that leads to a network comes before a public one, as with HashiCorp's
+ * agent. Among equals, the interface with the default route wins, then IPv4. Only interfaces
+ * that are up count.
  *
- * Bridges for containers come last. HashiCorp's agents announce 172.17.0.1 on each machine
- * that has Docker and no other private address.
+ * These come after all others: a temporary or deprecated IPv6 address; then an address that leads
+ * to no other machine; then one on the loopback interface. HashiCorp's agents announce
+ * 172.17.0.1 on each machine that has Docker and no other private address.
+ *
+ * Routes are read from /proc, so no packet is sent. Where they are unknown, the system's order
+ * decides among equals. A wrong guess is corrected when members do not answer there; see
+ * `address_watch.ts` in `lib/serf/member`.
  *
  * Source: memberlist `NetTransport.FinalAdvertiseAddr`; go-sockaddr
  * `GetPrivateIP`, `rfc.go` and `IfByFlag("forwardable")`.
  */
 
 import { localAddresses, readSystemFile } from "../platform/mod.ts";
-import { parseIp } from "../kit/address.ts";
+import { formatIp, parseIp } from "../kit/address.ts";
 import type { LocalAddress } from "../platform/contract.ts";
+import type { AddressChoice } from "../serf/member/address_watch.ts";
 
 type Purpose = "private" | "local" | "other";
 
@@ -47,11 +53,19 @@ const SPECIAL_BLOCKS: readonly (readonly [cidr: string, Purpose])[] = [
 const PREFERENCE = { private: 0, public: 1, other: 2, local: 3 } as const;
 
 /**
- * Interfaces that Docker, Podman, LXC, libvirt, VirtualBox and VMware make for their guests.
- * Other machines do not reach them, and mostly have the same address themselves.
+ * Interfaces that Docker, Podman, Kubernetes, LXC, libvirt, VirtualBox and VMware make for their
+ * guests. Their routes look like those of a private LAN, so only their names tell them apart.
  */
 const GUEST_INTERFACE =
-  /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+|lx[cd]br\d+|virbr\d+|vboxnet\d+|vmnet\d+)$/;
+  /^(docker0|docker_gwbridge|br-[0-9a-f]{12}|(cni-)?podman\d+|cni\d+|flannel\.\d+|cilium_host|weave|lx[cd]br\d+|virbr\d+|vboxnet\d+|vmnet\d+)$/;
+const LOOPBACK_INTERFACE = /^(lo\d*(:.*)?|Loopback Pseudo-Interface \d+)$/;
+/** The addresses that are valid on one link only. */
+const LINK_LOCAL = /^(169\.254\.|fe[89ab][0-9a-f]:)/i;
+/** The hardware address of a tunnel. */
+const NO_MAC = "00:00:00:00:00:00";
+/** IFA_F_TEMPORARY, IFA_F_DADFAILED and IFA_F_DEPRECATED of Linux's if_addr.h. */
+const UNSTABLE_FLAGS = 0x01 | 0x08 | 0x20;
+const IPV6_ADDRESSES = "/proc/net/if_inet6";
 
 /** 0.0.0.0 in the table of routes. */
 const NO_ADDRESS = "00000000";
@@ -62,6 +76,10 @@ export interface InterfaceFacts {
   readonly byDefault?: string;
   /** Those that are up; absent if nobody knows. */
   readonly up?: ReadonlySet<string>;
+  /** Those that an IPv4 route leads through; absent if nobody knows. */
+  readonly routed?: ReadonlySet<string>;
+  /** IPv6 addresses that are temporary, deprecated, or used by another machine. */
+  readonly unstable?: ReadonlySet<string>;
 }
 
 export function isPublicIp(ip: string): boolean {
@@ -72,58 +90,93 @@ export function isWildcard(ip: string): boolean {
   return ip === "0.0.0.0" || ip === "::";
 }
 
+export function isLinkLocal(ip: string): boolean {
+  return LINK_LOCAL.test(ip);
+}
+
 /**
- * @param wildcard `0.0.0.0` for IPv4 only, `::` for both families
- * @returns `undefined` when there are only loopback and link-local addresses
+ * @param wildcard with `0.0.0.0`, IPv6 addresses come after those of IPv4
+ * @returns the best one first; without 127.0.0.1, ::1 and link-local addresses
  */
-export function chooseAdvertisedIp(
+export function rankAddresses(
   wildcard: string,
   addresses: readonly LocalAddress[],
-  { byDefault, up }: InterfaceFacts,
-): string | undefined {
-  const usable = addresses.filter(({ name, address }) => {
+  facts: InterfaceFacts,
+): AddressChoice[] {
+  const { byDefault, up, unstable } = facts;
+  const usable = addresses.filter(({ name, address }) =>
+    purposeOf(address) !== "local" && (up?.has(name) ?? true)
+  );
+  const choices = usable.map((local): AddressChoice => {
+    const { name, address } = local;
     const isVersion6 = address.includes(":");
-    return (wildcard === "::" || !isVersion6) &&
-      purposeOf(address) !== "local" && (up?.has(name) ?? true);
+    const isLoopback = LOOPBACK_INTERFACE.test(name);
+    const isInternal = GUEST_INTERFACE.test(name) || isDeadEnd(local, facts);
+    // Each line outweighs all that follow.
+    const rank = (isLoopback ? 128 : 0) +
+      (isVersion6 && wildcard !== "::" ? 64 : 0) +
+      (isInternal ? 32 : 0) +
+      (unstable?.has(address) ? 16 : 0) +
+      PREFERENCE[purposeOf(address) ?? "public"] * 4 +
+      (name === byDefault ? 0 : 2) +
+      (isVersion6 ? 1 : 0);
+    return { name, address, rank, isForOthers: !isLoopback && !isInternal };
   });
-  const score = ({ name, address }: LocalAddress) =>
-    (GUEST_INTERFACE.test(name) ? 16 : 0) +
-    PREFERENCE[purposeOf(address) ?? "public"] * 4 +
-    (name === byDefault ? 0 : 2) +
-    (address.includes(":") ? 1 : 0);
-  return usable.toSorted((a, b) => score(a) - score(b))[0]?.address;
-}
-
-/** Whether other machines may reach this one at an address. */
-export function isForOthers({ name, address }: LocalAddress): boolean {
-  return !GUEST_INTERFACE.test(name) && purposeOf(address) !== "local";
+  return choices.sort((a, b) => a.rank - b.rank);
 }
 
 /**
- * The addresses of a network interface, in the system's order.
+ * Whether an address has no subnet and its interface no route, as the addresses of services on
+ * `kube-ipvs0`. Tunnels are exempt, because a VPN may keep its routes in a table of its own.
+ */
+function isDeadEnd(
+  { name, netmask, mac = NO_MAC }: LocalAddress,
+  { routed }: InterfaceFacts,
+): boolean {
+  return netmask === "255.255.255.255" && mac !== NO_MAC &&
+    routed?.has(name) === false;
+}
+
+/**
+ * The addresses of a network interface, in the system's order, but unstable IPv6 addresses last.
  *
  * @returns `undefined` when the interface does not exist; except on Linux, also
  * when it has no address
  */
 export function interfaceAddresses(name: string): string[] | undefined {
   const found = localAddresses().filter((each) => each.name === name);
-  if (found.length > 0) return found.map(({ address }) => address);
+  if (found.length > 0) return stableFirst(found.map(({ address }) => address));
   // The system lists only interfaces with addresses; Linux also knows the others.
   const lines = readSystemFile("/proc/net/dev")?.split("\n") ?? [];
   const isThere = lines.some((line) => line.trimStart().startsWith(`${name}:`));
   return isThere ? [] : undefined;
 }
 
+function stableFirst(addresses: string[]): string[] {
+  const isGlobal6 = (ip: string) => ip.includes(":") && !isLinkLocal(ip);
+  if (addresses.filter(isGlobal6).length < 2) return addresses;
+  const { unstable } = parseInterfaceFacts(
+    readSystemFile(IPV6_ADDRESSES) ?? "",
+  );
+  const rank = (ip: string) => Number(unstable?.has(ip) ?? false);
+  return addresses.sort((a, b) => rank(a) - rank(b));
+}
+
 /** Asks the kernel. Our executables may have to start a program for that, which takes a moment. */
 export function interfaceFacts(): InterfaceFacts {
-  const text = readSystemFile("/proc/net/route", "/proc/net/igmp");
+  const text = readSystemFile(
+    "/proc/net/route",
+    "/proc/net/igmp",
+    "/proc/net/ipv6_route",
+    IPV6_ADDRESSES,
+  );
   return text === undefined ? {} : parseInterfaceFacts(text);
 }
 
 /**
- * Reads the texts of /proc/net/route and /proc/net/igmp.
+ * Reads the texts of route, igmp, ipv6_route and if_inet6 in /proc/net, in this order.
  *
- * The route to 0.0.0.0/0 counts only with a gateway. A VPN for everything has none, and other
+ * The default route of IPv6 counts if IPv4 has none. Either counts only with a gateway. A VPN for everything has none, and other
  * members are not behind it. An interface is up if it has joined the group of all hosts,
  * 224.0.0.1. (/sys/class/net has the flags, but perhaps those of another network namespace.)
  */
@@ -131,6 +184,8 @@ export function parseInterfaceFacts(text: string): InterfaceFacts {
   let byDefault: string | undefined;
   let device = "";
   const up = new Set<string>();
+  let routed: Set<string> | undefined;
+  const unstable = new Set<string>();
   for (const line of text.split("\n")) {
     const columns = line.trim().split(/\s+/);
     const [first = "", second = ""] = columns;
@@ -139,12 +194,27 @@ export function parseInterfaceFacts(text: string): InterfaceFacts {
     if (/^\s+(010000E0|E0000001)\s/.test(line)) up.add(device);
     const isDefault = second === NO_ADDRESS && columns[7] === NO_ADDRESS;
     if (isDefault && columns[2] !== NO_ADDRESS) byDefault ??= first;
+    if (first === "Iface") routed = new Set();
+    else if (/^[0-9A-F]{8}$/.test(second)) routed?.add(first);
+    if (!/^[0-9a-f]{32}$/.test(first)) continue;
+    // The fifth column has the flags of an address, or the gateway of a route.
+    const fifth = columns[4] ?? "";
+    if (columns.length === 6) {
+      if (parseInt(fifth, 16) & UNSTABLE_FLAGS) unstable.add(ipOfHex(first));
+    } else if (second === "00" && /[^0]/.test(fifth)) byDefault ??= columns[9];
   }
   return {
     ...(byDefault !== undefined && { byDefault }),
     // The loopback interface is always there, unless the kernel lacks the file.
     ...(up.size > 0 && { up }),
+    ...(routed && { routed }),
+    unstable,
   };
+}
+
+function ipOfHex(hex: string): string {
+  const pairs = hex.match(/../g) ?? [];
+  return formatIp(Uint8Array.from(pairs, (pair) => parseInt(pair, 16)));
 }
 
 /** @returns `undefined` for public addresses, and for texts that are no address */

@@ -1,5 +1,6 @@
 /** The sockets of a node: UDP for packets, TCP for streams. They can move to another address. */
 
+import { listenUdp } from "../platform/mod.ts";
 import type { HostPort } from "../kit/address.ts";
 import { bindSockets, type SocketPair } from "./bind.ts";
 import { type StreamHandlers, StreamTable } from "./tcp.ts";
@@ -7,11 +8,20 @@ import { type UdpHandlers, UdpSocket } from "./udp.ts";
 
 export type SocketHandlers = StreamHandlers & UdpHandlers;
 
+interface ExtraSocket {
+  readonly udp: UdpSocket;
+  readonly isVersion6: boolean;
+  /** Resolves when it is closed. */
+  readonly ended: Promise<void>;
+}
+
 export class NodeSockets {
   readonly streams: StreamTable;
   readonly #handlers: SocketHandlers;
   #pair: SocketPair;
   #udp: UdpSocket;
+  /** At other addresses, while members try to reach us there. */
+  #extra: ExtraSocket[] = [];
   /** Resolves when nothing is open any more, which begins with `close`. */
   #ended: Promise<unknown> = Promise.resolve();
   #isClosed = false;
@@ -35,6 +45,43 @@ export class NodeSockets {
 
   send(to: string, bytes: Uint8Array): void {
     this.#udp.send(to, bytes);
+    for (const { udp, isVersion6 } of this.#extra) {
+      if (isVersion6 === to.startsWith("[")) udp.send(to, bytes);
+    }
+  }
+
+  /**
+   * Also receives packets at other addresses of this machine, and sends a copy of each packet
+   * from there, until `closeExtra`. An address that cannot be bound is left out.
+   */
+  openExtra(hosts: readonly string[]): Promise<unknown> {
+    const others = hosts.filter((host) => host !== this.at.host);
+    const opened = Promise.all(others.map((host) => this.#openExtra(host)));
+    this.#endAfter(opened);
+    return opened;
+  }
+
+  async #openExtra(host: string): Promise<void> {
+    let udp: UdpSocket;
+    try {
+      const conn = await listenUdp({ hostname: host, port: this.at.port });
+      udp = new UdpSocket(conn, this.#handlers);
+    } catch (error) {
+      return this.#handlers.onTrouble("bind", (error as Error).message);
+    }
+    if (this.#isClosed) return udp.close();
+    const isVersion6 = host.includes(":");
+    this.#extra.push({ udp, isVersion6, ended: udp.receive() });
+  }
+
+  /** @returns resolves when their ports are free */
+  closeExtra(): Promise<unknown> {
+    const extra = this.#extra;
+    this.#extra = [];
+    for (const { udp } of extra) udp.close();
+    const ended = Promise.all(extra.map(({ ended }) => ended));
+    this.#endAfter(ended);
+    return ended;
   }
 
   /** Opens others at another address of this machine instead. @param onMoved then called */
@@ -63,6 +110,7 @@ export class NodeSockets {
     if (!this.#isClosed) {
       this.#isClosed = true;
       this.#closePair();
+      this.closeExtra();
       this.streams.shutdown();
     }
     return this.#ended;
@@ -74,6 +122,7 @@ export class NodeSockets {
   }
 
   #endAfter(work: Promise<unknown>): void {
-    this.#ended = Promise.all([this.#ended, work]);
+    // Without the results, which would otherwise pile up with each trial.
+    this.#ended = Promise.all([this.#ended, work]).then(() => {});
   }
 }

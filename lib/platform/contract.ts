@@ -94,6 +94,10 @@ export interface OpenFile extends Disposable {
 export interface LocalAddress {
   readonly name: string;
   readonly address: string;
+  /** Such as `255.255.255.0`. */
+  readonly netmask?: string;
+  /** The hardware address of the interface; all zeros if it has none. */
+  readonly mac?: string;
 }
 
 /** Sends HTTP requests through a Unix socket. */

@@ -57,6 +57,7 @@ export type SerfView = Pick<
   | "facts"
   | "goneForMs"
   | "isPruned"
+  | "hasOthers"
   | "localMember"
   | "member"
   | "memberList"
@@ -244,6 +245,35 @@ export class SerfEngine implements Engine<Output> {
         snapshot?.leave();
       }
       return departures.leave();
+    });
+  }
+
+  /** Whether we know another member that has not left; it may have failed. */
+  get hasOthers(): boolean {
+    const { upCount, failedCount } = this.#core.roster;
+    return upCount + failedCount > 1;
+  }
+
+  /**
+   * Finds out at which addresses of our machine members reach us, in three probe timeouts at
+   * most. Changes nothing. The result has `isReached`.
+   *
+   * @param addresses 4 or 16 bytes each. The trial ends when the first of them is reached
+   * @throws {StateError} after a shutdown
+   */
+  tryAddresses(addresses: readonly Uint8Array[], nowMs: number): OperationId {
+    return this.#request("try addresses", nowMs, () => {
+      const core = this.#core;
+      const operation = core.begin();
+      core.swim.tryAddresses(
+        addresses.map(copyBytes),
+        core.roster.failedTargets().map(({ name = "", address }) => ({
+          name,
+          address,
+        })),
+        (isReached) => core.finish(operation, { isReached }),
+      );
+      return operation;
     });
   }
 

@@ -16,6 +16,8 @@ export interface OperationResult {
   readonly keys?: KeyReport;
   /** Trials of a member only: which ways to it work; absent if it is unknown. */
   readonly trial?: TrialResult;
+  /** Trials of our addresses only: for each one, whether a member has reached us there. */
+  readonly isReached?: readonly boolean[];
   /** Why it failed; absent on success. */
   readonly error?: string;
 }

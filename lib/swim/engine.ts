@@ -23,6 +23,7 @@ import {
 } from "../wire/messages.ts";
 import { Memo } from "../wire/message_codec.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
+import { AddressTrial, type AddressTrialListener } from "./address_trial.ts";
 import { Claims } from "./claims.ts";
 import { ClusterGuard } from "./cluster_guard.ts";
 import type { SwimConfig } from "./config.ts";
@@ -63,6 +64,8 @@ function isClaim(part: Uint8Array): boolean {
 
 /** Work that is overdue by this much is noted, ms. Others notice it as a missed ping. */
 const LATE_MS = 500;
+/** How many members are asked to reach us at another address. */
+const ADDRESS_HELPERS = 3;
 
 /** @param error why an announcement was not gossiped as often as it should be */
 type SpreadListener = (error: string | undefined) => void;
@@ -270,6 +273,24 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
    */
   setAddress(advertiseAddr: Uint8Array): void {
     Object.assign(this.#core.config, { advertiseAddr });
+  }
+
+  /**
+   * Asks a few members to reach us at addresses of our machine; see `address_trial.ts`.
+   *
+   * @param failed members to ask if too few are alive, as after a long time without an address
+   */
+  tryAddresses(
+    addrs: readonly Uint8Array[],
+    failed: readonly NamedAddress[],
+    onEnd: AddressTrialListener,
+  ): void {
+    const core = this.#core;
+    const live = core.members.pick(ADDRESS_HELPERS, ({ isLive }) => isLive);
+    const others = [...failed];
+    core.random.shuffle(others);
+    const helpers = [...live, ...others].slice(0, ADDRESS_HELPERS);
+    new AddressTrial(core, helpers, addrs, onEnd);
   }
 
   /** Announces us again after a leave, at our new address. */

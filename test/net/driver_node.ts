@@ -25,7 +25,7 @@ export class Node {
       port?: number;
       key?: Uint8Array;
       advertise?: DriverOptions["advertise"];
-      chooseHost?: DriverOptions["chooseHost"];
+      interfaceChoices?: DriverOptions["interfaceChoices"];
       onTimer?: DriverOptions["onTimer"];
       snapshot?: SnapshotStore;
       onEvent?: (event: SerfEvent) => void;
@@ -35,11 +35,11 @@ export class Node {
   ) {
     const { host = "127.0.0.1", key, advertise } = options;
     const port = options.port ?? freeAddress(host).port;
-    const { chooseHost, onTimer, saveKeyring, snapshot } = options;
+    const { interfaceChoices, onTimer, saveKeyring, snapshot } = options;
     this.driver = new NodeDriver({
       sockets: socketsAt(host, port),
       ...(advertise && { advertise }),
-      ...(chooseHost && { chooseHost }),
+      ...(interfaceChoices && { interfaceChoices }),
       ...(onTimer && { onTimer }),
       ...(snapshot && { snapshot }),
       config: {

@@ -55,7 +55,7 @@ Deno.test("NodeDriver rests after a leave, also without its address", async () =
   let timers = 0;
   using node = new Node("a", {
     host: "127.0.0.5",
-    chooseHost: () => undefined,
+    interfaceChoices: () => [],
     onTimer: () => timers++,
   });
   await node.leave();

@@ -1,9 +1,19 @@
 import assert from "node:assert/strict";
 import {
-  chooseAdvertisedIp,
+  type InterfaceFacts,
   isPublicIp,
   parseInterfaceFacts,
+  rankAddresses,
 } from "../../lib/net/interfaces.ts";
+import type { LocalAddress } from "../../lib/platform/contract.ts";
+
+function best(
+  wildcard: string,
+  addresses: readonly LocalAddress[],
+  facts: InterfaceFacts,
+): string | undefined {
+  return rankAddresses(wildcard, addresses, facts)[0]?.address;
+}
 
 Deno.test("isPublicIp() knows the special blocks of RFC 6890", () => {
   const special = "0.0.0.0 10.255.255.255 100.64.0.1 100.127.255.255 " +
@@ -26,34 +36,35 @@ const MACHINE = [
 
 const ETH0 = { byDefault: "eth0" };
 
-Deno.test("chooseAdvertisedIp() prefers private, the default route, then IPv4", () => {
-  assert.equal(chooseAdvertisedIp("0.0.0.0", MACHINE, ETH0), "192.168.1.5");
+Deno.test("rankAddresses() prefers private, the default route, then IPv4", () => {
+  assert.equal(best("0.0.0.0", MACHINE, ETH0), "192.168.1.5");
   const lan = { name: "eth1", address: "10.1.1.1" };
   assert.equal(
-    chooseAdvertisedIp("0.0.0.0", [lan, ...MACHINE], ETH0),
+    best("0.0.0.0", [lan, ...MACHINE], ETH0),
     "192.168.1.5",
   );
   assert.equal(
-    chooseAdvertisedIp("0.0.0.0", [lan, ...MACHINE], {}),
+    best("0.0.0.0", [lan, ...MACHINE], {}),
     "10.1.1.1",
   );
   assert.equal(
-    chooseAdvertisedIp("0.0.0.0", MACHINE.slice(3, 5), ETH0),
+    best("0.0.0.0", MACHINE.slice(3, 5), ETH0),
     "9.9.9.9",
     "a public address is better than one that an IPv4 socket cannot hear",
   );
-  assert.equal(chooseAdvertisedIp("::", MACHINE.slice(3, 5), ETH0), "fd00::2");
+  assert.equal(best("::", MACHINE.slice(3, 5), ETH0), "fd00::2");
 });
 
-Deno.test("chooseAdvertisedIp() takes an address that all machines have only if there is no other", () => {
+Deno.test("rankAddresses() takes an address that all machines have only if there is no other", () => {
   const shared = [
     ...["docker0", "br-0123456789ab", "podman0", "cni-podman0", "virbr0"],
     ...["lxcbr0", "lxdbr0", "vboxnet0", "vmnet8", "docker_gwbridge"],
+    ...["cni0", "flannel.1", "cilium_host", "weave", "lo", "lo0"],
   ];
   for (const name of shared) {
     const bridge = { name, address: "172.17.0.1" };
     const choose = (...others: typeof MACHINE) =>
-      chooseAdvertisedIp("0.0.0.0", [bridge, ...others], { byDefault: name });
+      best("0.0.0.0", [bridge, ...others], { byDefault: name });
     assert.equal(choose({ name: "eth0", address: "9.9.9.9" }), "9.9.9.9");
     assert.equal(choose(), "172.17.0.1");
   }
@@ -61,23 +72,72 @@ Deno.test("chooseAdvertisedIp() takes an address that all machines have only if 
   for (const name of ["br0", "br-lan", "vmbr0"]) {
     const bridge = { name, address: "10.0.0.7" };
     const eth1 = { name: "eth1", address: "10.9.9.9" };
-    assert.equal(chooseAdvertisedIp("0.0.0.0", [bridge, eth1], {}), "10.0.0.7");
+    assert.equal(best("0.0.0.0", [bridge, eth1], {}), "10.0.0.7");
   }
 });
 
-Deno.test("chooseAdvertisedIp() never chooses an interface that is down", () => {
+Deno.test("rankAddresses() never chooses an interface that is down", () => {
   const eth1 = { name: "eth1", address: "9.9.9.10" };
   const choose = (...up: string[]) =>
-    chooseAdvertisedIp("0.0.0.0", [...MACHINE, eth1], { up: new Set(up) });
+    best("0.0.0.0", [...MACHINE, eth1], { up: new Set(up) });
   assert.equal(choose("lo", "eth1"), "9.9.9.10");
   assert.equal(choose("lo"), undefined);
 });
 
-Deno.test("chooseAdvertisedIp() never chooses a local address", () => {
+Deno.test("rankAddresses() never chooses a local address", () => {
   assert.equal(
-    chooseAdvertisedIp("::", [...MACHINE.slice(0, 2), MACHINE[6]!], {}),
+    best("::", [...MACHINE.slice(0, 2), MACHINE[6]!], {}),
     undefined,
   );
+});
+
+Deno.test("rankAddresses() prefers a private address to the default route only if it leads to a network", () => {
+  const choose = (
+    name: string,
+    more: Partial<LocalAddress>,
+    routed: string[] = [],
+  ) =>
+    best("0.0.0.0", [
+      { name: "eth0", address: "9.9.9.9" },
+      {
+        name,
+        address: "10.1.1.1",
+        mac: "02:00:00:00:00:01",
+        netmask: "255.255.255.255",
+        ...more,
+      },
+    ], { ...ETH0, routed: new Set(["eth0", ...routed]) });
+  assert.equal(
+    choose("eth1", { netmask: "255.255.255.0" }),
+    "10.1.1.1",
+    "a LAN",
+  );
+  assert.equal(
+    choose("eth1", {}, ["eth1"]),
+    "10.1.1.1",
+    "a LAN behind a gateway",
+  );
+  assert.equal(
+    choose("tun0", { mac: "00:00:00:00:00:00" }),
+    "10.1.1.1",
+    "a VPN",
+  );
+  assert.equal(choose("kube-ipvs0", {}), "9.9.9.9");
+});
+
+Deno.test("temporary and deprecated IPv6 addresses come last, and IPv6 has a default route", () => {
+  const zeros = "0".repeat(32);
+  const facts = parseInterfaceFacts([
+    `${zeros} 00 ${zeros} 00 ${zeros} ffffffff 00000001 00000000 00200200       lo`,
+    `${zeros} 00 ${zeros} 00 fe800000000000000000000000000001 00000400 00000001 00000000 00000003     eth1`,
+    "fd630000000000007ca146c3f82400fa 02 40 00 01     eth1",
+    "fd990000000000000000000000000001 02 40 00 a0     eth1",
+    "fd630000000000000000000000000001 02 40 00 80     eth1",
+  ].join("\n"));
+  const addresses = ["fd63::7ca1:46c3:f824:fa", "fd99::1", "fd63::1"]
+    .map((address) => ({ name: "eth1", address }));
+  const other = { name: "eth0", address: "fd11::1" };
+  assert.equal(best("0.0.0.0", [other, ...addresses], facts), "fd63::1");
 });
 
 const ROUTES = "Iface\tDestination\tGateway\tFlags\tRefCnt\tUse\tMetric\tMask";

@@ -11,8 +11,8 @@ import type { MergedSettings } from "./table.ts";
 interface ResolvedSettings {
   /** The port may be 0. */
   readonly bind: HostPort;
-  /** Whether `bind` has an address of the interface that nobody has named. */
-  readonly isBoundToInterface: boolean;
+  /** The wildcard that was given, if `bind` is an address that we chose from `interfaceName`. */
+  readonly interfaceWildcard: string | undefined;
   readonly advertise: HostPort | undefined;
   /** Of any length; the keyring checks it. */
   readonly encryptKey: Uint8Array | undefined;

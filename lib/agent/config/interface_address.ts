@@ -6,11 +6,9 @@
  */
 
 import { type HostPort, parseIp } from "../../kit/address.ts";
-import { isWildcard, isWithin } from "../../net/interfaces.ts";
+import { isLinkLocal, isWildcard } from "../../net/interfaces.ts";
+import type { AddressChoice } from "../../serf/member/address_watch.ts";
 import { ConfigError } from "../../parts/start_error.ts";
-
-/** The addresses that are valid on one link only. */
-const LINK_LOCAL = ["169.254.0.0/16", "fe80::/10"];
 
 /**
  * @param addresses those of the interface, in the system's order
@@ -28,21 +26,30 @@ export function addressOnInterface(
     if (addresses.includes(bind.host)) return bind;
     throw interfaceError(`Interface '${name}' has no '${bind.host}' address`);
   }
-  const host = usableAddress(addresses, { prefersIpv6: bind.host === "::" });
-  if (host !== undefined) return { host, port: bind.port };
+  const [best] = interfaceChoices(name, addresses, bind.host);
+  if (best !== undefined) return { host: best.address, port: bind.port };
   throw interfaceError(`Failed to find usable address for interface '${name}'`);
 }
 
-/** @returns `undefined` if all are link-local */
-export function usableAddress(
+/**
+ * The addresses of an interface that are not link-local, the best one first.
+ *
+ * @param wildcard its family comes first
+ */
+export function interfaceChoices(
+  name: string,
   addresses: readonly string[],
-  { prefersIpv6 }: { readonly prefersIpv6: boolean },
-): string | undefined {
-  const usable = addresses.filter((address) => {
-    const ip = parseIp(address.replace(/%.*/, ""));
-    return ip !== undefined && !LINK_LOCAL.some((block) => isWithin(ip, block));
-  });
-  return usable.find((ip) => prefersIpv6 && ip.includes(":")) ?? usable[0];
+  wildcard: string,
+): AddressChoice[] {
+  return addresses
+    .filter((address) =>
+      parseIp(address) !== undefined && !isLinkLocal(address)
+    )
+    .map((address) => {
+      const isPreferred = address.includes(":") === (wildcard === "::");
+      return { name, address, rank: isPreferred ? 0 : 1, isForOthers: true };
+    })
+    .sort((a, b) => a.rank - b.rank);
 }
 
 function interfaceError(message: string): ConfigError {

@@ -276,7 +276,9 @@ export async function resolveSettings(
     ...merged,
     logLevel,
     bind,
-    isBoundToInterface: merged.interfaceName !== "" && isWildcard(given.host),
+    interfaceWildcard: merged.interfaceName !== "" && isWildcard(given.host)
+      ? given.host
+      : undefined,
     advertise,
     encryptKey,
     profile,

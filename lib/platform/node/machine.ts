@@ -34,7 +34,7 @@ export function hostName(): string {
 
 export function localAddresses(): LocalAddress[] {
   return Object.entries(interfaces()).flatMap(([name, found = []]) =>
-    found.map(({ address }) => ({ name, address }))
+    found.map(({ address, netmask, mac }) => ({ name, address, netmask, mac }))
   );
 }
 

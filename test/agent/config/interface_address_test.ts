@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import {
   addressOnInterface,
-  usableAddress,
+  interfaceChoices,
 } from "../../../lib/agent/config/interface_address.ts";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
 import { readSettings } from "../read_settings.ts";
@@ -45,9 +45,9 @@ Deno.test("addressOnInterface() says why an interface cannot be used", () => {
   }
 });
 
-Deno.test("usableAddress() finds none as long as all are link-local", () => {
+Deno.test("interfaceChoices() finds none as long as all are link-local", () => {
   const next = (...addresses: string[]) =>
-    usableAddress(addresses, { prefersIpv6: false });
+    interfaceChoices("eth0", addresses, "0.0.0.0")[0]?.address;
   assert.equal(next(), undefined);
   assert.equal(next("169.254.1.1", "fe80::1"), undefined);
   assert.equal(next("169.254.1.1", "10.0.0.6"), "10.0.0.6");
@@ -56,13 +56,13 @@ Deno.test("usableAddress() finds none as long as all are link-local", () => {
 Deno.test("readSettings() says which address of an interface it uses, unless it was given", async () => {
   const read = async (layer: SettingsLayer) => {
     const said: string[] = [];
-    const { bind, isBoundToInterface } = await readSettings([layer], {
+    const { bind, interfaceWildcard } = await readSettings([layer], {
       hostname: () => "this-machine",
       interfaceAddresses: () => ["10.0.0.5"],
       say: (message) => said.push(message),
     });
     assert.equal(bind.host, "10.0.0.5");
-    return [isBoundToInterface, ...said];
+    return [interfaceWildcard !== undefined, ...said];
   };
   const interfaceName = "eth0";
   const chosen = [true, "Using interface 'eth0' address '10.0.0.5'"];

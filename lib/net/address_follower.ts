@@ -1,0 +1,135 @@
+/**
+ * Carries out the steps of an `AddressWatch` on the real network: trials, new sockets for a node
+ * that is bound to an interface, and the move itself.
+ */
+
+import { type HostPort, parseIp } from "../kit/address.ts";
+import { unreachable } from "../kit/assert.ts";
+import type { SerfEngine, SerfView } from "../serf/engine.ts";
+import { AddressWatch, type Move } from "../serf/member/address_watch.ts";
+import type { OperationResult } from "../serf/output.ts";
+import type { OperationId } from "../swim/output.ts";
+import { addressSourceOf } from "./advertise.ts";
+import { monotonicMs } from "./clock.ts";
+import type { DriverOptions } from "./driver_options.ts";
+import { isWildcard } from "./interfaces.ts";
+import type { NodeSockets } from "./node_sockets.ts";
+
+/** What the follower needs of its driver. */
+export interface FollowedNode {
+  readonly engine: SerfView;
+  readonly sockets: NodeSockets;
+  advertised(): HostPort;
+  /** Tells the cluster of our new address. */
+  moveTo(host: string): void;
+  operation(
+    use: (engine: SerfEngine, nowMs: number) => OperationId,
+  ): Promise<OperationResult>;
+  warn(text: string): void;
+}
+
+export class AddressFollower {
+  readonly #node: FollowedNode;
+  readonly #options: DriverOptions;
+  readonly #watch: AddressWatch;
+
+  constructor(node: FollowedNode, options: DriverOptions) {
+    this.#node = node;
+    this.#options = options;
+    this.#watch = new AddressWatch(addressSourceOf(options));
+  }
+
+  /** When to call `look` at the latest. */
+  get nextMs(): number {
+    return this.#isAlive ? this.#watch.nextMs : Infinity;
+  }
+
+  look(nowMs: number): void {
+    if (!this.#isAlive) return;
+    const { engine } = this.#node;
+    const current = this.#current;
+    // With a given address only our sockets move, and members have nothing to try.
+    const hasMembers = !this.#isGiven && engine.hasOthers;
+    const { isAnswered } = engine.swim;
+    const step = this.#watch.look({ current, isAnswered, hasMembers }, nowMs);
+    if (step === undefined) return;
+    switch (step.kind) {
+      case "lost":
+        return this.#node.warn(
+          `This machine has no ${current} any more, the address that this node was told to use, ` +
+            "so no member reaches it. Bring the address back, or restart the node with another one",
+        );
+      case "try":
+        this.#try(step.hosts);
+        return;
+      case "move":
+        return this.#move(step);
+      default:
+        return unreachable(step);
+    }
+  }
+
+  /** Only a live node moves. */
+  get #isAlive(): boolean {
+    return this.#node.engine.state === "alive";
+  }
+
+  get #isGiven(): boolean {
+    return this.#options.advertise !== undefined;
+  }
+
+  get #hearsEveryAddress(): boolean {
+    return isWildcard(this.#node.sockets.at.host);
+  }
+
+  get #current(): string {
+    const node = this.#node;
+    return (this.#hearsEveryAddress ? node.advertised() : node.sockets.at).host;
+  }
+
+  async #try(hosts: readonly string[]): Promise<void> {
+    const { sockets } = this.#node;
+    if (!this.#hearsEveryAddress) await sockets.openExtra(hosts);
+    const addrs = hosts.map((host) => parseIp(host) as Uint8Array);
+    const { isReached = [] } = this.#isAlive
+      ? await this.#node.operation((engine, nowMs) =>
+        engine.tryAddresses(addrs, nowMs)
+      )
+      : {};
+    await sockets.closeExtra();
+    const reached = hosts.filter((_, index) => isReached[index]);
+    const move = this.#watch.tried(reached, monotonicMs());
+    if (move !== undefined && this.#isAlive) this.#move(move);
+  }
+
+  #move(move: Move): void {
+    const { host } = move;
+    const why = reasonText(move, this.#current);
+    const announce = (): void => {
+      this.#watch.moved(move);
+      if (this.#isGiven) return this.#node.warn(`${why}, bound to ${host} now`);
+      this.#node.warn(`${why}, moving to ${host}`);
+      this.#node.moveTo(host);
+    };
+    if (this.#hearsEveryAddress) return announce();
+    this.#node.sockets.rebind(host, () => {
+      announce();
+      this.#options.onRebound?.(host);
+    });
+  }
+}
+
+function reasonText({ reason }: Move, former: string): string {
+  switch (reason) {
+    case "lost":
+      return `This machine has no ${former} any more`;
+    case "returned":
+      return `The network that this node had before ${former} is back`;
+    case "unanswered":
+      return `No member reaches this node at ${former}`;
+    case "better":
+      return `This machine has a better address than ${former} now`;
+    default:
+      return unreachable(reason);
+  }
+}

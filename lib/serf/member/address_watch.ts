@@ -1,0 +1,329 @@
+/**
+ * Decides when a node moves to another address of its machine. Drivers, real and simulated, tell
+ * it what the machine has and carry out its steps.
+ *
+ *     look ──a reason to move──▶ try ──a member reaches us there──▶ move
+ *       ▲                         │
+ *       └────────backoff──────────┘
+ *
+ * There are four reasons:
+ *
+ *     lost         the machine no longer has our address
+ *     returned     it has the address again that we lost first, or a new one in its place
+ *     unanswered   members have never answered us here, as on a VPN that was up before DHCP
+ *     better       the same for a node without members: a start would now choose another address
+ *
+ * A node stays at an address that has worked for as long as the machine has it, unless it is
+ * only there because it lost another one. So an outage of the network moves nobody.
+ *
+ * Two moves need no answer. A node without members has nobody to ask. And if no member answers
+ * anywhere for a long time, a node follows a new lease of its interface: all members may have
+ * new addresses, and then could not ask each other.
+ */
+
+/** Least time between two looks at the addresses of the machine, ms. */
+const LOOK_INTERVAL_MS = 1_000;
+/** How long the addresses must stay the same before we act: many come back at once, ms. */
+const SETTLE_MS = 2_000;
+/** How long members must answer before an address counts as working, ms. */
+const ANSWERED_MS = 5_000;
+/** How long they may be silent at an address that has never worked, ms. */
+const UNANSWERED_MS = 3_000;
+/** Trials in a row that such an address must fail while another one passes. */
+const FAILED_TRIALS_MIN = 2;
+/** How long a new lease waits for the answer of a member, ms. */
+const NEW_LEASE_MS = 30_000;
+/** Longest wait between two trials, ms. It doubles, and begins anew when the addresses change. */
+const BACKOFF_MAX_MS = 16_000;
+/** Most addresses in one trial; the others are worse. */
+const TRIED_MAX = 4;
+
+export interface MachineAddress {
+  /** Of the interface. */
+  readonly name: string;
+  readonly address: string;
+}
+
+export interface AddressChoice extends MachineAddress {
+  /** Lower is better. */
+  readonly rank: number;
+  /** False if it seems to serve only this machine and its guests. */
+  readonly isForOthers: boolean;
+}
+
+/** Where a node has its address from. */
+export interface AddressSource {
+  /** The addresses of the machine. May throw if the system refuses to list them. */
+  addresses(): readonly MachineAddress[];
+  /**
+   * The addresses that the node may take, the best one first. This may cost more, and is asked
+   * only for a reason. Absent if the user has given the address.
+   */
+  choices?(): readonly AddressChoice[];
+}
+
+/** What the node knows of itself. */
+export interface AddressSituation {
+  readonly current: string;
+  /** See `SwimView.isAnswered`. */
+  readonly isAnswered: boolean;
+  /** Whether there is a member to ask, alive or failed. */
+  readonly hasMembers: boolean;
+}
+
+export type MoveReason = "lost" | "returned" | "unanswered" | "better";
+
+/** Move there, and then call `moved`. */
+export interface Move {
+  readonly kind: "move";
+  readonly host: string;
+  readonly reason: MoveReason;
+  /** Whether a member has reached us there. */
+  readonly isReached: boolean;
+}
+
+export type AddressStep =
+  | Move
+  /** Ask members to reach us at these addresses, and then call `tried`. */
+  | { readonly kind: "try"; readonly hosts: readonly string[] }
+  /** The machine has lost an address that the user has given. */
+  | { readonly kind: "lost" };
+
+/** A reason to move, and where to, the best address first. */
+interface Wish {
+  readonly reason: MoveReason;
+  readonly choices: readonly MachineAddress[];
+}
+
+export class AddressWatch {
+  readonly #source: AddressSource;
+  /** Our address; `undefined` if the machine never had it. */
+  #own: MachineAddress | undefined;
+  /** The address that we lost first, until we are back there. */
+  #home: MachineAddress | undefined;
+  /** All addresses at the last look that found ours. */
+  #formerHosts: readonly string[] = [];
+  #isLost = false;
+  #isReported = false;
+  /** Whether members have answered us at our address. */
+  #hasWorked = false;
+  /** Since when members answer, or do not. */
+  #answers = { isAnswered: false, sinceMs: Infinity };
+  /** What the last look found, as one text, and since when. */
+  #seen: { readonly text: string; readonly sinceMs: number } | undefined;
+  #lookMs = -Infinity;
+  #trial: (Wish & { readonly current: string }) | undefined;
+  #failedTrials = 0;
+  #nextTryMs = 0;
+  #backoffMs = LOOK_INTERVAL_MS;
+
+  constructor(source: AddressSource) {
+    this.#source = source;
+  }
+
+  /** When to look at the latest; `Infinity` if the node's own timers are enough. */
+  get nextMs(): number {
+    return this.#isLost ? this.#lookMs + LOOK_INTERVAL_MS : Infinity;
+  }
+
+  /**
+   * Call it about once a second, or more often. While members answer a node that has not moved,
+   * it asks the source nothing.
+   */
+  look(situation: AddressSituation, nowMs: number): AddressStep | undefined {
+    const { current, isAnswered, hasMembers } = situation;
+    this.#noteAnswers(situation, nowMs);
+    const isWell = isAnswered && !this.#isLost && this.#home === undefined;
+    if (isWell || nowMs - this.#lookMs < LOOK_INTERVAL_MS) return undefined;
+    this.#lookMs = nowMs;
+    const addresses = this.#addresses();
+    if (addresses === undefined) return undefined;
+    this.#noteAddresses(addresses, situation, nowMs);
+    if (this.#trial !== undefined || nowMs < this.#nextTryMs) return undefined;
+    if (this.#source.choices === undefined) return this.#report();
+
+    const wish = this.#wish(addresses, situation, nowMs);
+    if (wish === undefined) return undefined;
+    const { reason, choices } = wish;
+    const [best] = choices;
+    if (best === undefined) {
+      // An interface can come up later than its address, but only members wait for that.
+      if (hasMembers) this.#backOff(nowMs);
+      else this.#nextTryMs = Infinity;
+      return undefined;
+    }
+    if (!hasMembers) {
+      return { kind: "move", host: best.address, reason, isReached: false };
+    }
+    this.#trial = { ...wish, current };
+    const hosts = choices.slice(0, TRIED_MAX).map(({ address }) => address);
+    const isDoubted = reason === "unanswered";
+    return { kind: "try", hosts: isDoubted ? [current, ...hosts] : hosts };
+  }
+
+  /** Ends a trial. @param reached the addresses at which a member has reached us */
+  tried(reached: readonly string[], nowMs: number): Move | undefined {
+    const trial = this.#trial;
+    if (trial === undefined) return undefined;
+    this.#trial = undefined;
+    this.#backOff(nowMs);
+    const { reason, choices, current } = trial;
+    const best = choices.find(({ address }) => reached.includes(address));
+    if (reason === "unanswered") {
+      this.#hasWorked ||= reached.includes(current);
+      this.#failedTrials = best === undefined ? 0 : this.#failedTrials + 1;
+      if (this.#hasWorked || this.#failedTrials < FAILED_TRIALS_MIN) {
+        return undefined;
+      }
+    }
+    // It may have come back during the trial.
+    const isThere = this.#addresses()?.some(({ address }) =>
+      address === current
+    );
+    if (reason === "lost" && isThere) return undefined;
+    const chosen = best ??
+      (reason === "lost" ? this.#newLease(choices, nowMs) : undefined);
+    if (chosen === undefined) return undefined;
+    const isReached = chosen === best;
+    return { kind: "move", host: chosen.address, reason, isReached };
+  }
+
+  /** The node has made a move. If it could not, a later look asks for it again. */
+  moved({ host, reason, isReached }: Move): void {
+    if (reason === "lost") this.#home ??= this.#own;
+    if (host === this.#home?.address) this.#home = undefined;
+    this.#own = this.#addresses()?.find(({ address }) => address === host);
+    this.#isLost = false;
+    this.#hasWorked = isReached;
+    this.#answers = { isAnswered: false, sinceMs: Infinity };
+    this.#failedTrials = 0;
+  }
+
+  #noteAnswers(situation: AddressSituation, nowMs: number): void {
+    const { isAnswered, hasMembers } = situation;
+    const answers = this.#answers;
+    if (isAnswered !== answers.isAnswered || answers.sinceMs === Infinity) {
+      answers.isAnswered = isAnswered;
+      answers.sinceMs = nowMs;
+    }
+    // Silence counts only once there is a member that could answer.
+    if (!isAnswered && !hasMembers) answers.sinceMs = Infinity;
+    const isSteady = isAnswered && nowMs - answers.sinceMs >= ANSWERED_MS;
+    this.#hasWorked ||= isSteady && !this.#isLost;
+  }
+
+  #noteAddresses(
+    addresses: readonly MachineAddress[],
+    { current, hasMembers }: AddressSituation,
+    nowMs: number,
+  ): void {
+    const hosts = addresses.map(({ address }) => address);
+    const own = addresses.find(({ address }) => address === current);
+    // An address that the user has given may belong to a router that passes everything on.
+    const canBeLost = this.#own !== undefined ||
+      this.#source.choices !== undefined;
+    this.#isLost = own === undefined && canBeLost;
+    if (own !== undefined) {
+      this.#own = own;
+      this.#formerHosts = hosts;
+      this.#isReported = false;
+    }
+    const text = `${hasMembers} ${hosts}`;
+    if (text === this.#seen?.text) return;
+    // The first look of a lone node finds what it has just chosen from.
+    const isNews = this.#seen !== undefined || hasMembers || this.#isLost;
+    this.#seen = { text, sinceMs: nowMs };
+    this.#nextTryMs = isNews ? nowMs + SETTLE_MS : Infinity;
+    this.#backoffMs = LOOK_INTERVAL_MS;
+  }
+
+  #report(): AddressStep | undefined {
+    if (!this.#isLost || this.#isReported) return undefined;
+    this.#isReported = true;
+    return { kind: "lost" };
+  }
+
+  /** @returns `undefined` if there is no reason to move */
+  #wish(
+    addresses: readonly MachineAddress[],
+    { current, isAnswered, hasMembers }: AddressSituation,
+    nowMs: number,
+  ): Wish | undefined {
+    const own = this.#own;
+    const home = this.#home;
+    if (this.#isLost) {
+      const lost = home ?? own;
+      const closeness = (choice: MachineAddress): number =>
+        Number(choice.address === lost?.address) +
+        Number(isAlike(choice, lost));
+      const choices = this.#choices()
+        .filter((choice) => choice.isForOthers || closeness(choice) > 0)
+        .sort((a, b) => closeness(b) - closeness(a));
+      return { reason: "lost", choices };
+    }
+    const isHome = (choice: MachineAddress): boolean =>
+      choice.address === home?.address ||
+      (isAlike(choice, home) && !isAlike(own, home));
+    const isSilent = !isAnswered &&
+      nowMs - this.#answers.sinceMs >= UNANSWERED_MS;
+    if (!this.#hasWorked && isSilent) {
+      const choices = this.#choices().filter(({ address }) =>
+        address !== current
+      );
+      return { reason: "unanswered", choices };
+    }
+    if (addresses.some(isHome)) {
+      const all = this.#choices().filter(isHome);
+      const same = all.filter(({ address }) => address === home?.address);
+      return { reason: "returned", choices: same.length > 0 ? same : all };
+    }
+    if (this.#hasWorked || hasMembers) return undefined;
+    const all = this.#choices();
+    const { rank = Infinity } =
+      all.find(({ address }) => address === current) ?? {};
+    const choices = all.filter((each) => each.isForOthers && each.rank < rank);
+    return { reason: "better", choices };
+  }
+
+  /** An address that has taken the place of ours on its interface, a long time ago. */
+  #newLease(
+    choices: readonly MachineAddress[],
+    nowMs: number,
+  ): MachineAddress | undefined {
+    if (nowMs - (this.#seen?.sinceMs ?? nowMs) < NEW_LEASE_MS) return undefined;
+    return choices.find((choice) =>
+      isAlike(choice, this.#own) && !this.#formerHosts.includes(choice.address)
+    );
+  }
+
+  #backOff(nowMs: number): void {
+    this.#nextTryMs = nowMs + this.#backoffMs;
+    this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MAX_MS);
+  }
+
+  /** `undefined` if the system does not tell them, because we may have lost the right to ask. */
+  #addresses(): readonly MachineAddress[] | undefined {
+    try {
+      return this.#source.addresses();
+    } catch {
+      return undefined;
+    }
+  }
+
+  #choices(): readonly AddressChoice[] {
+    try {
+      return this.#source.choices?.() ?? [];
+    } catch {
+      return [];
+    }
+  }
+}
+
+/** Whether two addresses are of the same interface and the same family. */
+function isAlike(
+  a: MachineAddress | undefined,
+  b: MachineAddress | undefined,
+): boolean {
+  return a !== undefined && b !== undefined && a.name === b.name &&
+    a.address.includes(":") === b.address.includes(":");
+}

@@ -1,0 +1,170 @@
+/** When a node moves to another address of its machine, in virtual time. */
+
+import assert from "node:assert/strict";
+import {
+  type AddressChoice,
+  AddressWatch,
+} from "../../../lib/serf/member/address_watch.ts";
+
+const choice = (
+  name: string,
+  address: string,
+  rank: number,
+): AddressChoice => ({
+  name,
+  address,
+  rank,
+  isForOthers: name !== "docker0",
+});
+const OWN = choice("eth0", "10.0.0.3", 0);
+const LEASE = choice("eth0", "10.0.0.33", 0);
+const VPN = choice("tun0", "100.64.0.3", 2);
+const DOCKER = choice("docker0", "172.17.0.1", 32);
+const IPV6 = choice("eth0", "fd63::3", 64);
+
+/** A machine, a watch, and members that reach some addresses. */
+class Machine {
+  hasMembers = true;
+  /** Where members reach the machine while it has the address. */
+  reachable: readonly AddressChoice[] = [OWN, LEASE];
+  trials = 0;
+  #has: readonly AddressChoice[] = [];
+  #current: string;
+  #nowMs = 0;
+  readonly #watch: AddressWatch;
+
+  constructor(first: AddressChoice, { isGiven = false } = {}) {
+    this.#current = first.address;
+    const addresses = () => this.#has;
+    const choices = () => this.#has.toSorted((a, b) => a.rank - b.rank);
+    this.#watch = new AddressWatch(
+      isGiven ? { addresses } : { addresses, choices },
+    );
+  }
+
+  /** Lets time pass with these addresses. @returns the moves and reports of that time */
+  run(seconds: number, ...has: AddressChoice[]): string[] {
+    this.#has = has;
+    const isReached = (host: string) =>
+      this.hasMembers &&
+      has.some((each) =>
+        each.address === host && this.reachable.includes(each)
+      );
+    const changes: string[] = [];
+    for (let left = seconds; left > 0; left--, this.#nowMs += 1_000) {
+      let step = this.#watch.look({
+        current: this.#current,
+        // The first look comes before the first answer.
+        isAnswered: this.#nowMs > 0 && isReached(this.#current),
+        hasMembers: this.hasMembers,
+      }, this.#nowMs);
+      if (step?.kind === "try") {
+        this.trials++;
+        step = this.#watch.tried(step.hosts.filter(isReached), this.#nowMs);
+      }
+      if (step?.kind === "lost") changes.push("lost");
+      if (step?.kind !== "move") continue;
+      this.#watch.moved(step);
+      this.#current = step.host;
+      changes.push(`${step.reason}: ${step.host}`);
+    }
+    return changes;
+  }
+}
+
+/** A machine whose node has worked at its own address for a while. */
+function working(...others: AddressChoice[]): Machine {
+  const machine = new Machine(OWN);
+  assert.deepEqual(machine.run(10, OWN, ...others), []);
+  assert.equal(machine.trials, 0);
+  return machine;
+}
+
+Deno.test("AddressWatch does not move to an address at which no member answers", () => {
+  const others = [VPN, DOCKER, IPV6, choice("eth0", "10.9.9.9", 0)];
+  const machine = working(...others);
+  assert.deepEqual(machine.run(3_600, ...others), []);
+  assert.ok(machine.trials < 3_600 / 15, "trials back off");
+  assert.deepEqual(machine.run(60, OWN, ...others), []);
+});
+
+Deno.test("AddressWatch follows a new lease after two seconds, and goes back", () => {
+  const machine = working(VPN);
+  assert.deepEqual(machine.run(100, VPN), []);
+  assert.deepEqual(machine.run(2, VPN, LEASE), []);
+  assert.deepEqual(machine.run(1, VPN, LEASE), ["lost: 10.0.0.33"]);
+  assert.deepEqual(machine.run(60, VPN, LEASE), []);
+  assert.deepEqual(machine.run(60, VPN, LEASE, OWN), ["returned: 10.0.0.3"]);
+});
+
+Deno.test("AddressWatch leaves a stopgap that works once its own interface does", () => {
+  for (const stopgap of [VPN, IPV6]) {
+    for (const back of [OWN, LEASE]) {
+      const machine = working(stopgap);
+      machine.reachable = [stopgap];
+      assert.deepEqual(machine.run(10, stopgap), [`lost: ${stopgap.address}`]);
+      assert.deepEqual(machine.run(60, stopgap, back), []);
+      machine.reachable = [stopgap, back];
+      assert.deepEqual(machine.run(60, stopgap, back), [
+        `returned: ${back.address}`,
+      ]);
+    }
+  }
+});
+
+Deno.test("AddressWatch stays at an address that has worked, whatever the network does", () => {
+  const machine = working(VPN);
+  machine.reachable = [VPN];
+  assert.deepEqual(machine.run(600, OWN, VPN), []);
+  assert.equal(machine.trials, 0);
+});
+
+Deno.test("AddressWatch corrects the choice of a node that started before DHCP was done", () => {
+  for (const first of [VPN, IPV6, DOCKER]) {
+    for (
+      const [hasMembers, reason] of [[true, "unanswered"], [
+        false,
+        "better",
+      ]] as const
+    ) {
+      const machine = new Machine(first);
+      machine.hasMembers = hasMembers;
+      assert.deepEqual(machine.run(20, first), []);
+      assert.deepEqual(machine.run(10, first, OWN), [`${reason}: 10.0.0.3`]);
+    }
+  }
+  const answered = new Machine(VPN);
+  answered.reachable = [VPN, OWN];
+  assert.deepEqual(
+    [...answered.run(2, VPN), ...answered.run(60, VPN, OWN)],
+    [],
+  );
+});
+
+Deno.test("AddressWatch moves a node without members unasked, and back", () => {
+  const machine = new Machine(OWN);
+  machine.hasMembers = false;
+  assert.deepEqual(
+    [...machine.run(5, OWN, DOCKER), ...machine.run(5, DOCKER)],
+    [],
+  );
+  assert.deepEqual(machine.run(5, DOCKER, VPN), ["lost: 100.64.0.3"]);
+  assert.deepEqual(machine.run(5, DOCKER, VPN, OWN), ["returned: 10.0.0.3"]);
+});
+
+Deno.test("AddressWatch follows a new lease late if all members are out of reach", () => {
+  const machine = working(VPN);
+  machine.reachable = [];
+  assert.deepEqual(machine.run(30, VPN, LEASE), []);
+  assert.deepEqual(machine.run(20, VPN, LEASE), ["lost: 10.0.0.33"]);
+});
+
+Deno.test("AddressWatch reports a lost address that was given, once each time", () => {
+  const machine = new Machine(OWN, { isGiven: true });
+  for (let time = 0; time < 2; time++) {
+    assert.deepEqual(machine.run(1, OWN), []);
+    assert.deepEqual(machine.run(60, LEASE), ["lost"]);
+  }
+  const behindRouter = new Machine(OWN, { isGiven: true });
+  assert.deepEqual(behindRouter.run(60, LEASE), []);
+});
