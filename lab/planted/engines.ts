@@ -8,6 +8,13 @@ import type { Mistake } from "./mistake.ts";
 
 const MEMBERS: readonly Mistake[] = [
   {
+    effect: "a node that lost its address moves to one that no member reaches",
+    file: "lib/serf/member/address_watch.ts",
+    right: "if (best !== undefined && !hasMembers) {",
+    wrong: 'if (best !== undefined && (!hasMembers || reason === "lost")) {',
+    tests: ["test/sim/faults_sweep_test.ts"],
+  },
+  {
     effect: "a withdrawn seed is still tried, and joins a stranger",
     file: "lib/serf/member/finder.ts",
     right: "if (isGone) this.#drop(place);",

@@ -53,6 +53,13 @@ export type Action =
     readonly node: number;
     readonly by: StrangerKind;
   }
+  /** The machine of a node loses its address, or has one again; see `machines.ts`. */
+  | { readonly kind: "loseAddress"; readonly node: number }
+  | {
+    readonly kind: "regainAddress";
+    readonly node: number;
+    readonly isNew: boolean;
+  }
   /** An operator gives the cluster a new key until an instant, ms; see `key_operator.ts`. */
   | { readonly kind: "rotateKeys"; readonly untilMs: number }
   | {

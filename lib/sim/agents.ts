@@ -63,7 +63,8 @@ export class SimAgents implements ClusterObserver {
     const { life } = node;
     this.#driver.after(REJOIN_MS, () => {
       if (node.life !== life) return;
-      if (node.isPaused) this.#joinLater(node, via);
+      const isMoving = node.isServing && node.engine?.state === "leaving";
+      if (node.isPaused || isMoving) this.#joinLater(node, via);
       else if (node.isServing) this.join(node, via);
     });
   }

@@ -31,6 +31,7 @@ import {
 import { deriveSeed, Fingerprint } from "./fingerprint.ts";
 import { type FormedSeeds, formedSeeds } from "./formed.ts";
 import { rotateKeys } from "./key_operator.ts";
+import { Machines } from "./machines.ts";
 import { type Bridge, Network } from "./network.ts";
 import { SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
@@ -80,6 +81,7 @@ export class Cluster {
   readonly #options: ClusterOptions;
   readonly #driver: SimDriver;
   readonly #agents: SimAgents;
+  readonly #machines: Machines;
   readonly #pool = new MemberPool();
   readonly #byAddress = new Map<string, SimNode>();
   readonly #byName = new Map<string, SimNode>();
@@ -96,7 +98,8 @@ export class Cluster {
     });
     this.#driver = new SimDriver(this, this.#byAddress, options.answer);
     this.#agents = new SimAgents(this.#driver);
-    this.observers.push(this.#agents);
+    this.#machines = new Machines(this, options.makeEngine === undefined);
+    this.observers.push(this.#agents, this.#machines);
   }
 
   get nowMs(): number {
@@ -426,6 +429,12 @@ export class Cluster {
         return withdrawSeed(this, this.node(action.node));
       case "reuseAddress":
         return reuseAddress(this, this.node(action.node), action.by);
+      case "loseAddress":
+        this.#machines.loseAddress(this.node(action.node));
+        return this.#tellTopology();
+      case "regainAddress":
+        this.#machines.regainAddress(this.node(action.node), action.isNew);
+        return this.#tellTopology();
       case "rotateKeys":
         return rotateKeys(this.#driver, this.nodes, {
           untilMs: action.untilMs,
@@ -454,6 +463,8 @@ export class Cluster {
           engine.userEvent(action.name, EMPTY_BYTES, options, nowMs);
         });
       case "setTags":
+        // A node that is moving takes no tags.
+        if (this.node(action.node).engine?.state === "leaving") return;
         return this.#request(action.node, (engine, nowMs) => {
           const tags = new Map(action.tags);
           const { clusterName } = this.#options.settings ?? {};

@@ -54,6 +54,8 @@ export interface ClusterObserver {
   onAction?(action: Action): void;
   onLifecycle?(node: SimNode, change: Lifecycle): void;
   onTopology?(): void;
+  /** A running node is about to announce another address. */
+  onMove?(node: SimNode, ip: string): void;
   onEvent?(node: SimNode, event: SerfEvent): void;
   /** All that observers see of the nodes of other clusters, see `strangers.ts`. */
   onStrangerEvent?(node: SimNode, event: SerfEvent): void;

@@ -46,6 +46,8 @@ export const FAULT_CLASSES = [
   "slow",
   /** A node comes back under the same name at another address. */
   "nameReuse",
+  /** A machine is without its address for a while, and gets it or another one back. */
+  "addressLoss",
   /** The address of a seed that is gone is given to a node of another cluster. */
   "addressReuse",
   /** A node starts during a partition, and sends an event before it has joined. */

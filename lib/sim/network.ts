@@ -103,6 +103,8 @@ export class Network {
   readonly #refused = new Set<string>();
   /** Nodes whose firewall rejects all that comes in. */
   readonly #firewalled = new Set<number>();
+  /** Nodes whose machines have no address. */
+  readonly #offline = new Set<number>();
   readonly #impaired = new Map<number, Impairment>();
   /** The present chances: those of the profile, or 0 for classes that are off. */
   #loss = 0;
@@ -201,6 +203,16 @@ export class Network {
     } else this.#impaired.set(node, loss);
   }
 
+  /** Nothing reaches a machine without an address, and it sends nothing. `heal` does not end that. */
+  setOffline(node: number, isOffline: boolean): void {
+    if (!isOffline) this.#offline.delete(node);
+    else if (this.#mask.has("addressLoss")) this.#offline.add(node);
+  }
+
+  isOffline(node: number): boolean {
+    return this.#offline.size > 0 && this.#offline.has(node);
+  }
+
   heal(): void {
     this.#groups = undefined;
     this.#blocked.clear();
@@ -209,7 +221,8 @@ export class Network {
   /** Whether packets from `from` to `to` are all lost to a cut or a firewall. */
   isCut(from: number, to: number): boolean {
     return this.#isPartitioned(from, to) || this.#isBlocked(from, to) ||
-      this.#firewalled.has(to);
+      this.#firewalled.has(to) ||
+      this.#lacksAddress(from, to);
   }
 
   /** Whether two nodes can send to each other, as far as cuts are concerned. */
@@ -223,6 +236,10 @@ export class Network {
     const bridge = this.#bridge;
     if (bridge === undefined) return true;
     return to !== bridge.node && !(from === bridge.node && bridge.isHeard);
+  }
+
+  #lacksAddress(from: number, to: number): boolean {
+    return from !== to && (this.isOffline(from) || this.isOffline(to));
   }
 
   #isBlocked(from: number, to: number): boolean {
@@ -303,6 +320,7 @@ export class Network {
   #meetsCut(from: number, to: number): boolean {
     if (this.#isPartitioned(from, to)) this.counts[this.#cutClass]++;
     else if (this.#isBlocked(from, to)) this.counts.oneWay++;
+    else if (this.#lacksAddress(from, to)) this.counts.addressLoss++;
     else return false;
     return true;
   }

@@ -96,6 +96,8 @@ function* outdatedMembers(
     const held = engine.swim.member(name);
     if (held?.incarnation !== own?.incarnation || held?.state !== "alive") {
       yield `${observer.name} holds ${name} ${held?.state}@${held?.incarnation}, which is alive@${own?.incarnation}`;
+    } else if (held.address !== subject.address) {
+      yield `${observer.name} holds ${name} at ${held.address}, which is at ${subject.address}`;
     } else if (!isSameTags(tags.get(name), subject.engine.localMember().tags)) {
       yield `${observer.name} holds old tags of ${name}`;
     }

@@ -18,6 +18,7 @@
  * 9. The user events of one sender are delivered in the order in which they were sent.
  * 10. A node that starts with an empty disk delivers no user event from before.
  * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
+ * 12. A node never moves to an address at which no member reaches it.
  *
  * Small clusters are checked after every input, rules 7 and 8 after some. In large ones,
  * rules 1 to 3, 7 and 8 are checked from time to time for a few nodes, to keep the checks
@@ -40,6 +41,7 @@ import {
   PastChecker,
 } from "./event_checkers.ts";
 import type { Action } from "../actions.ts";
+import { VPN_IP } from "../machines.ts";
 import type { SimNode } from "../node.ts";
 import type { SimEngine } from "../sim_engine.ts";
 import { checkOwnCluster } from "./stranger_checker.ts";
@@ -148,6 +150,15 @@ export class Checkers implements ClusterObserver {
     this.#calledDead.forget(node);
   }
 
+  onMove(node: SimNode, ip: string): void {
+    this.#calledDead.disturb(node);
+    if (ip !== VPN_IP) return;
+    this.report(
+      "reachable address",
+      `${node.name} moves to ${ip}, which no member reaches`,
+    );
+  }
+
   onTopology(): void {
     for (const node of this.#cluster.nodes) this.#calledDead.disturb(node);
   }
@@ -172,7 +183,11 @@ export class Checkers implements ClusterObserver {
     const { engine } = node;
     if (engine === undefined) return;
     this.#tables.noteOwn(node, engine.swim);
-    for (const name of engine.swim.stalledInquiries?.() ?? []) {
+    // A node that has lost its name has ended all timers.
+    const stalled = engine.state === "shutdown"
+      ? []
+      : engine.swim.stalledInquiries?.();
+    for (const name of stalled ?? []) {
       const text = `${node.name} has no timer and no dial for ${name}`;
       this.report("inquiries go on", text);
     }
@@ -213,7 +228,9 @@ const STATE_RANKS: Readonly<Record<NodeStateName, number>> = {
   left: 2,
 };
 
-type Owner = Pick<SimNode, "index" | "name" | "isServing">;
+type Owner =
+  & Pick<SimNode, "index" | "name" | "isServing">
+  & Partial<Pick<SimNode, "engine">>;
 
 /** Rules 1 to 3: what member tables may hold. */
 export class TableChecker {
@@ -303,7 +320,10 @@ export class TableChecker {
         `${observer.name} lists ${row.name}, which never existed`,
       );
     } else if (subject === observer.index) {
-      if (observer.isServing && row.state !== "alive") {
+      // A node that moves has left for a moment.
+      const isMoving = row.state === "left" &&
+        observer.engine?.state === "leaving";
+      if (observer.isServing && row.state !== "alive" && !isMoving) {
         this.#report(
           "self alive",
           `${observer.name} calls itself ${row.state}`,
@@ -358,8 +378,12 @@ class NumberChecker {
     const depths = [
       ["intent", intents, INTENT_QUEUES * queueDepthMax],
       ["event", events, queueDepthMax],
-      // Broadcasts about one member replace each other.
-      ["swim", engine.swim.queueDepth, this.#cluster.nodes.length],
+      // Broadcasts about one member replace each other. A node that has moved also has its departure.
+      [
+        "swim",
+        engine.swim.queueDepth,
+        this.#cluster.nodes.length + Number(node.hasLeft),
+      ],
     ] as const;
     for (const [queue, depth, limit] of depths) {
       if (queue !== "swim") this.queues = Math.max(this.queues, depth / limit);

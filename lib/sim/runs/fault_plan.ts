@@ -37,6 +37,7 @@ const NODES_PER_FAULT = 20;
 const PAUSE_FACTOR = 3;
 /** Share of the crashed nodes that wait until others find them when they are back. */
 const FOUND_SHARE = 0.25;
+const ADDRESS_LOSS_MAX_MS = 60_000;
 const JUMP_MAX_MS = 300_000;
 /** Longest delay of a message in a slow node, ms. */
 const SLOW_MAX_MS = 4_000;
@@ -100,6 +101,7 @@ export function drawFaultPlan(options: FaultPlanOptions): Plan {
   if (mask.has("firewall")) addFirewall(options, add);
   if (mask.has("reset")) addResets(options, add);
   addStrangers(options, add);
+  if (mask.has("addressLoss")) addAddressLosses(options, add);
   for (let node = 0; node < nodes; node++) {
     add(toMs, { kind: "slow", node, byMs: 0 });
     if (node > 0) add(toMs, { kind: "resume", node });
@@ -179,6 +181,24 @@ function addStrangers(
   add(reusedMs, { kind: "reuseAddress", node, by });
   add(reusedMs, { kind: "userEvent", node: 0, name: "ours-only" });
   add(toMs, { kind: "restart", node, wipes: true, fault });
+}
+
+/** A machine is without its address in each half of the plan, from a moment to a minute. */
+function addAddressLosses(
+  { seed, nodes, fromMs, toMs }: FaultPlanOptions,
+  add: Add,
+): void {
+  const random = new Random(deriveSeed(seed, 0x4144_52));
+  const halfMs = (toMs - fromMs) / 2;
+  for (const beginMs of [fromMs, fromMs + halfMs]) {
+    const node = 1 + random.below(nodes - 1);
+    const lastingMs = random.fraction() ** 2 *
+      Math.min(halfMs, ADDRESS_LOSS_MAX_MS);
+    const lostMs = beginMs + random.fraction() * (halfMs - lastingMs);
+    const isNew = random.chance(0.5);
+    add(lostMs, { kind: "loseAddress", node });
+    add(lostMs + lastingMs, { kind: "regainAddress", node, isNew });
+  }
 }
 
 /** Makes the draws for every possible choice, whether or not it is on. */

@@ -75,8 +75,11 @@ function describeAction(
     case "makeSeed":
     case "withdrawSeed":
     case "reuseAddress":
+    case "loseAddress":
     case "relocate":
       return `${action.kind} ${node}`;
+    case "regainAddress":
+      return `${node} gets ${action.isNew ? "a new" : "its"} address`;
     case "restart": {
       const disk = action.wipes ? " with an empty disk" : "";
       return `restart ${node}${disk}${action.alone ? " alone" : ""}`;
