@@ -10,27 +10,26 @@
  *
  *     lost         the machine no longer has our address
  *     returned     it has the address again that we lost first, or a new one in its place
- *     unanswered   members have never answered us here, as on a VPN that was up before DHCP
+ *     unanswered   no member has ever reached us here, as on a VPN that was up before DHCP
  *     better       the same for a node without members: a start would now choose another address
  *
- * A node stays at an address that has worked for as long as the machine has it, unless it is
- * only there because it lost another one. So an outage of the network moves nobody.
+ * A node tries its own address once it has members. Answers to probes would not prove it: a member
+ * that lists us elsewhere answers to where the ping came from. It then stays there for as long as
+ * the machine has the address, unless it is only there because it lost another one. So an outage
+ * of the network moves nobody.
  *
- * Two moves need no answer. A node without members has nobody to ask. And if no member answers
- * anywhere for a long time, a node follows a new lease of its interface: all members may have
- * new addresses, and then could not ask each other.
+ * Two moves need no answer. A node without members has nobody to ask; it replaces a lost address
+ * only by one of the same interface and family. And if no member answers anywhere for a long time,
+ * a node follows a new lease of its interface: all members may have new addresses, and then could
+ * not ask each other.
  */
 
 /** Least time between two looks at the addresses of the machine, ms. */
 const LOOK_INTERVAL_MS = 1_000;
 /** How long the addresses must stay the same before we act: many come back at once, ms. */
 const SETTLE_MS = 2_000;
-/** How long members must answer before an address counts as working, ms. */
-const ANSWERED_MS = 5_000;
-/** How long they may be silent at an address that has never worked, ms. */
-const UNANSWERED_MS = 3_000;
-/** Trials in a row that such an address must fail while another one passes. */
-const FAILED_TRIALS_MIN = 2;
+/** Trials in a row that an address must fail before we leave it, if it has never worked. */
+const FAILED_TRIALS_MIN = 3;
 /** How long a new lease waits for the answer of a member, ms. */
 const NEW_LEASE_MS = 30_000;
 /** Longest wait between two trials, ms. It doubles, and begins anew when the addresses change. */
@@ -105,10 +104,8 @@ export class AddressWatch {
   #formerHosts: readonly string[] = [];
   #isLost = false;
   #isReported = false;
-  /** Whether members have answered us at our address. */
+  /** Whether a member has reached us at our address. */
   #hasWorked = false;
-  /** Since when members answer, or do not. */
-  #answers = { isAnswered: false, sinceMs: Infinity };
   /** What the last look found, as one text, and since when. */
   #seen: { readonly text: string; readonly sinceMs: number } | undefined;
   #lookMs = -Infinity;
@@ -127,13 +124,16 @@ export class AddressWatch {
   }
 
   /**
-   * Call it about once a second, or more often. While members answer a node that has not moved,
+   * Call it about once a second, or more often. While members answer a node whose address has worked and that has not moved,
    * it asks the source nothing.
    */
   look(situation: AddressSituation, nowMs: number): AddressStep | undefined {
     const { current, isAnswered, hasMembers } = situation;
-    this.#noteAnswers(situation, nowMs);
-    const isWell = isAnswered && !this.#isLost && this.#home === undefined;
+    // A driver that follows only with its sockets has answers, but offers no member for a trial.
+    this.#hasWorked ||= isAnswered && !hasMembers && !this.#isLost;
+    const needsTrial = !this.#hasWorked && this.#source.choices !== undefined;
+    const isWell = isAnswered && !needsTrial && !this.#isLost &&
+      this.#home === undefined;
     if (isWell || nowMs - this.#lookMs < LOOK_INTERVAL_MS) return undefined;
     this.#lookMs = nowMs;
     const addresses = this.#addresses();
@@ -142,23 +142,23 @@ export class AddressWatch {
     if (this.#trial !== undefined || nowMs < this.#nextTryMs) return undefined;
     if (this.#source.choices === undefined) return this.#report();
 
-    const wish = this.#wish(addresses, situation, nowMs);
+    const wish = this.#wish(addresses, situation);
     if (wish === undefined) return undefined;
     const { reason, choices } = wish;
     const [best] = choices;
-    if (best === undefined) {
+    const hosts = choices.slice(0, TRIED_MAX).map(({ address }) => address);
+    if (reason === "unanswered") hosts.unshift(current);
+    if (hosts.length === 0) {
       // An interface can come up later than its address, but only members wait for that.
       if (hasMembers) this.#backOff(nowMs);
       else this.#nextTryMs = Infinity;
       return undefined;
     }
-    if (!hasMembers) {
+    if (best !== undefined && !hasMembers) {
       return { kind: "move", host: best.address, reason, isReached: false };
     }
     this.#trial = { ...wish, current };
-    const hosts = choices.slice(0, TRIED_MAX).map(({ address }) => address);
-    const isDoubted = reason === "unanswered";
-    return { kind: "try", hosts: isDoubted ? [current, ...hosts] : hosts };
+    return { kind: "try", hosts };
   }
 
   /** Ends a trial. @param reached the addresses at which a member has reached us */
@@ -171,7 +171,7 @@ export class AddressWatch {
     const best = choices.find(({ address }) => reached.includes(address));
     if (reason === "unanswered") {
       this.#hasWorked ||= reached.includes(current);
-      this.#failedTrials = best === undefined ? 0 : this.#failedTrials + 1;
+      this.#failedTrials++;
       if (this.#hasWorked || this.#failedTrials < FAILED_TRIALS_MIN) {
         return undefined;
       }
@@ -195,21 +195,7 @@ export class AddressWatch {
     this.#own = this.#addresses()?.find(({ address }) => address === host);
     this.#isLost = false;
     this.#hasWorked = isReached;
-    this.#answers = { isAnswered: false, sinceMs: Infinity };
     this.#failedTrials = 0;
-  }
-
-  #noteAnswers(situation: AddressSituation, nowMs: number): void {
-    const { isAnswered, hasMembers } = situation;
-    const answers = this.#answers;
-    if (isAnswered !== answers.isAnswered || answers.sinceMs === Infinity) {
-      answers.isAnswered = isAnswered;
-      answers.sinceMs = nowMs;
-    }
-    // Silence counts only once there is a member that could answer.
-    if (!isAnswered && !hasMembers) answers.sinceMs = Infinity;
-    const isSteady = isAnswered && nowMs - answers.sinceMs >= ANSWERED_MS;
-    this.#hasWorked ||= isSteady && !this.#isLost;
   }
 
   #noteAddresses(
@@ -246,8 +232,7 @@ export class AddressWatch {
   /** @returns `undefined` if there is no reason to move */
   #wish(
     addresses: readonly MachineAddress[],
-    { current, isAnswered, hasMembers }: AddressSituation,
-    nowMs: number,
+    { current, hasMembers }: AddressSituation,
   ): Wish | undefined {
     const own = this.#own;
     const home = this.#home;
@@ -257,19 +242,19 @@ export class AddressWatch {
         Number(choice.address === lost?.address) +
         Number(isAlike(choice, lost));
       const choices = this.#choices()
-        .filter((choice) => choice.isForOthers || closeness(choice) > 0)
+        .filter((choice) =>
+          closeness(choice) > 0 || (hasMembers && choice.isForOthers)
+        )
         .sort((a, b) => closeness(b) - closeness(a));
       return { reason: "lost", choices };
     }
     const isHome = (choice: MachineAddress): boolean =>
       choice.address === home?.address ||
       (isAlike(choice, home) && !isAlike(own, home));
-    const isSilent = !isAnswered &&
-      nowMs - this.#answers.sinceMs >= UNANSWERED_MS;
-    if (!this.#hasWorked && isSilent) {
-      const choices = this.#choices().filter(({ address }) =>
-        address !== current
-      );
+    if (!this.#hasWorked && hasMembers) {
+      // Members may log that they cannot reach an address, so the first trial has only ours.
+      const all = this.#failedTrials === 0 ? [] : this.#choices();
+      const choices = all.filter(({ address }) => address !== current);
       return { reason: "unanswered", choices };
     }
     if (addresses.some(isHome)) {
@@ -277,7 +262,7 @@ export class AddressWatch {
       const same = all.filter(({ address }) => address === home?.address);
       return { reason: "returned", choices: same.length > 0 ? same : all };
     }
-    if (this.#hasWorked || hasMembers) return undefined;
+    if (this.#hasWorked) return undefined;
     const all = this.#choices();
     const { rank = Infinity } =
       all.find(({ address }) => address === current) ?? {};

@@ -54,8 +54,7 @@ class Machine {
     for (let left = seconds; left > 0; left--, this.#nowMs += 1_000) {
       let step = this.#watch.look({
         current: this.#current,
-        // The first look comes before the first answer.
-        isAnswered: this.#nowMs > 0 && isReached(this.#current),
+        isAnswered: isReached(this.#current),
         hasMembers: this.hasMembers,
       }, this.#nowMs);
       if (step?.kind === "try") {
@@ -76,7 +75,7 @@ class Machine {
 function working(...others: AddressChoice[]): Machine {
   const machine = new Machine(OWN);
   assert.deepEqual(machine.run(10, OWN, ...others), []);
-  assert.equal(machine.trials, 0);
+  assert.equal(machine.trials, 1, "only the first one, of its own address");
   return machine;
 }
 
@@ -116,7 +115,7 @@ Deno.test("AddressWatch stays at an address that has worked, whatever the networ
   const machine = working(VPN);
   machine.reachable = [VPN];
   assert.deepEqual(machine.run(600, OWN, VPN), []);
-  assert.equal(machine.trials, 0);
+  assert.equal(machine.trials, 1, "only the first one, of its own address");
 });
 
 Deno.test("AddressWatch corrects the choice of a node that started before DHCP was done", () => {
@@ -136,20 +135,18 @@ Deno.test("AddressWatch corrects the choice of a node that started before DHCP w
   const answered = new Machine(VPN);
   answered.reachable = [VPN, OWN];
   assert.deepEqual(
-    [...answered.run(2, VPN), ...answered.run(60, VPN, OWN)],
+    [...answered.run(1, VPN), ...answered.run(60, VPN, OWN)],
     [],
   );
 });
 
-Deno.test("AddressWatch moves a node without members unasked, and back", () => {
+Deno.test("AddressWatch lets a node without members follow only its own interface", () => {
   const machine = new Machine(OWN);
   machine.hasMembers = false;
-  assert.deepEqual(
-    [...machine.run(5, OWN, DOCKER), ...machine.run(5, DOCKER)],
-    [],
-  );
-  assert.deepEqual(machine.run(5, DOCKER, VPN), ["lost: 100.64.0.3"]);
-  assert.deepEqual(machine.run(5, DOCKER, VPN, OWN), ["returned: 10.0.0.3"]);
+  assert.deepEqual(machine.run(5, OWN, DOCKER, VPN, IPV6), []);
+  assert.deepEqual(machine.run(60, DOCKER, VPN, IPV6), []);
+  assert.deepEqual(machine.run(5, VPN, LEASE), ["lost: 10.0.0.33"]);
+  assert.deepEqual(machine.run(5, VPN, LEASE, OWN), ["returned: 10.0.0.3"]);
 });
 
 Deno.test("AddressWatch follows a new lease late if all members are out of reach", () => {
@@ -161,6 +158,7 @@ Deno.test("AddressWatch follows a new lease late if all members are out of reach
 
 Deno.test("AddressWatch reports a lost address that was given, once each time", () => {
   const machine = new Machine(OWN, { isGiven: true });
+  machine.hasMembers = false;
   for (let time = 0; time < 2; time++) {
     assert.deepEqual(machine.run(1, OWN), []);
     assert.deepEqual(machine.run(60, LEASE), ["lost"]);
