@@ -92,7 +92,7 @@ Deno.test("differences() has nothing to do if HAProxy has what the file says", (
   assert.deepEqual(differencesFor(SAME), []);
 });
 
-Deno.test("differences() adds and changes servers", () => {
+Deno.test("differences() gives servers traffic before it takes that of others", () => {
   const found = differencesFor([
     server("ready", "10.0.0.9", { tags: { port: "81", drain: "yes" } }),
     server("drained", "10.0.0.2", { tags: { weight: "5" } }),
@@ -105,32 +105,32 @@ Deno.test("differences() adds and changes servers", () => {
     server("down", "10.0.0.6", { status: "failed", args: "" }),
   ], { hasDynamicCookies: true });
   assert.deepEqual(found.map(({ server, text }) => `${server} ${text}`), [
-    "ready has the address 10.0.0.1:80, not 10.0.0.9:81",
-    "ready has the weight 1, not 0",
-    'ready is in the state "ready", not "drain"',
     "drained has the weight 0, not 5",
     'drained is in the state "drain", not "ready"',
     'failed is in the state "maint", not "ready"',
-    'busy is in the state "ready", not "maint"',
     "new is missing",
+    "ready has the address 10.0.0.1:80, not 10.0.0.9:81",
+    "ready has the weight 1, not 0",
+    'ready is in the state "ready", not "drain"',
+    'busy is in the state "ready", not "maint"',
     "down is missing",
   ]);
   const first = "pool-purge-delay 5s pool-max-conn -1 error-limit 10 " +
     "on-error fail-check";
   assert.deepEqual(found.flatMap(({ commands }) => commands), [
-    "set server web/ready addr 10.0.0.9 port 81",
-    "set server web/ready weight 0",
-    "set server web/ready state drain",
     "set server web/drained weight 5",
     "set server web/drained state ready",
     "set server web/failed state ready",
-    "set server web/busy state maint",
     `add server web/new 10.0.0.5:80 weight 1 ${first} maxconn 50 check inter 1s ` +
     "agent-check sni str(a\\ b)",
     "enable dynamic-cookie backend web",
     "enable health web/new",
     "set server web/new state ready",
     "enable agent web/new",
+    "set server web/ready addr 10.0.0.9 port 81",
+    "set server web/ready weight 0",
+    "set server web/ready state drain",
+    "set server web/busy state maint",
     `add server web/down 10.0.0.6:80 weight 1 ${first}`,
     "enable dynamic-cookie backend web",
   ]);

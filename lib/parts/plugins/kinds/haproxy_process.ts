@@ -108,7 +108,12 @@ export interface Comparison {
 export function differences(comparison: Comparison): Difference[] {
   const { backend, wanted, running, isForeign } = comparison;
   const found: Difference[] = [];
-  for (const server of wanted) {
+  // Commands take effect one by one, so servers get traffic before others lose theirs.
+  const { ready = [], others = [] } = Object.groupBy(
+    wanted,
+    ({ mode }) => mode === "ready" ? "ready" : "others",
+  );
+  for (const server of [...ready, ...others]) {
     const now = running.get(server.name);
     if (now === undefined) found.push(additionOf(server, comparison));
     else found.push(...changesOf(server, now, comparison));
