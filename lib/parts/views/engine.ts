@@ -64,11 +64,6 @@ export class ViewEngine implements Timed {
     };
   }
 
-  /** Whether the agent has yet to meet the cluster. */
-  get isCold(): boolean {
-    return this.#cold !== undefined;
-  }
-
   /** Takes the members of the agent's last run. Call it before the first `handleMembers`. */
   restore(members: readonly ViewMember[]): void {
     if (members.length === 0) return;

@@ -41,8 +41,8 @@ interface StoredMember {
 
 export interface ServersMemoryOptions {
   readonly path: string;
-  /** All members that the views know; `undefined` while they have not met the cluster. */
-  members(): readonly ViewMember[] | undefined;
+  /** All members that the views know, forgotten ones included. */
+  members(): readonly ViewMember[];
   /** The wall clock at an instant of the monotonic clock. */
   wallMs(nowMs: number): number;
   warn(text: string): void;
@@ -96,7 +96,6 @@ export class ServersMemory {
   #save(): void {
     this.#isWaiting = false;
     const members = this.#options.members();
-    if (members === undefined) return;
     const stored = storedOf(members, this.#options.wallMs);
     this.#saving = this.#saving.then(() => this.#write(stored));
   }

@@ -130,8 +130,7 @@ export class ViewDriver implements ViewSource {
     const { serversPath: path, log } = options;
     this.#memory = path === undefined ? undefined : new ServersMemory({
       path,
-      members: () =>
-        this.#engine.isCold ? undefined : allOf(this.#engine.census),
+      members: () => allOf(this.#engine.census),
       wallMs: this.#wallMs,
       warn: (text) => log("WARN", `agent: ${text}`),
     });
