@@ -72,23 +72,38 @@ export class ClientCluster {
   async leftLately(names: readonly string[]): Promise<readonly string[]> {
     const unknown = names.filter((name) => !this.#longGone.has(name));
     if (unknown.length === 0) return [];
-    const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
     for (const nodes of groupsOf(unknown, NAMES_BYTES)) {
       if (!this.#tellsLeaves) break;
-      const away = await this.ask(
-        { do: "check", nodes, isDraining: false, asks: "away" },
-        { of: [own] },
-      ).then(
-        ({ answers }) => answers.get(own)?.away,
-        // A token may only allow to look at a rollout.
-        () => undefined,
-      );
+      const away = await this.#askWhoIsAway(nodes);
       this.#tellsLeaves = away !== undefined;
       for (const name of nodes) {
         if (away?.includes(name) === false) this.#longGone.add(name);
       }
     }
     return unknown.filter((name) => !this.#longGone.has(name));
+  }
+
+  /**
+   * Members that our agent knew before it restarted, and has not met since. A restarted agent
+   * learns only of live members, so its list lacks them, and their tags are unknown.
+   */
+  async unlisted(): Promise<readonly string[]> {
+    return this.#tellsLeaves && await this.#askWhoIsAway([]) || [];
+  }
+
+  /** @returns `undefined` if our agent does not tell */
+  async #askWhoIsAway(
+    nodes: readonly string[],
+  ): Promise<readonly string[] | undefined> {
+    const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
+    return await this.ask(
+      { do: "check", nodes, isDraining: false, asks: "away" },
+      { of: [own] },
+    ).then(
+      ({ answers }) => answers.get(own)?.away,
+      // A token may only allow to look at a rollout.
+      () => undefined,
+    );
   }
 
   /** Sends a request. Waits for answers for some seconds. */

@@ -82,7 +82,14 @@ export class RolloutTraffic {
   /** See `missedMembers`. `serf config push` names them by itself. */
   async missed(): Promise<ReadonlyMap<string, string>> {
     if (this.#isConfig) return new Map();
-    return missedMembers(await this.#look(), this.rollout.members);
+    const { members } = this.rollout;
+    const unlisted = (await this.cluster.unlisted()).filter((name) =>
+      !members.has(name)
+    );
+    return new Map([
+      ...missedMembers(await this.#look(), members),
+      ...unlisted.map((name) => [name, "unknown"] as const),
+    ]);
   }
 
   wasDrained(node: string): boolean {

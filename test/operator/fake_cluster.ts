@@ -186,6 +186,7 @@ export class FakeCluster {
             .map(({ name }) => name),
         )),
       members: (tags) => alive(Promise.resolve(this.#list(tags))),
+      unlisted: () => Promise.resolve([]),
       leftLately: (names) =>
         alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
       ask: (request, options) => alive(this.#ask(request, options)),

@@ -76,8 +76,8 @@ import {
 
 /** Characters of the handlers' output that the answer has room for. */
 const TEXT_MAX = 200;
-/** Bytes that the answer has for the names of members that are down. */
-const DOWN_BYTES_MAX = 400;
+/** Bytes that the answer has for the names of members that are down or away. */
+const NAMES_BYTES_MAX = 400;
 /** A member that has left is expected back for this long, as after a reboot, ms. */
 const LEFT_LATELY_MS = 3_600_000;
 
@@ -238,7 +238,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     // The answer has room for one list of names.
     const [down] = asks === "away"
       ? []
-      : groupsOf(plugins.downMembers(), DOWN_BYTES_MAX);
+      : groupsOf(plugins.downMembers(), NAMES_BYTES_MAX);
     const answer: RolloutAnswer = {
       id: "",
       state: "unknown",
@@ -275,11 +275,18 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return {};
   }
 
+  /** @param nodes the members in question; if empty, those that only the snapshot knows */
   #leftLately(nodes: ReadonlySet<string>): string[] {
+    const { engine } = this.#agent.node;
     const sinceMs = monotonicMs() - LEFT_LATELY_MS;
-    return [...this.#agent.node.engine.awaySince("left")]
-      .filter(([name, leftMs]) => nodes.has(name) && leftMs >= sinceMs)
+    const isAsked = (name: string) =>
+      nodes.size === 0 ? engine.member(name) === undefined : nodes.has(name);
+    const names = [...engine.awaySince("left")]
+      .filter(([name, leftMs]) => isAsked(name) && leftMs >= sinceMs)
       .map(([name]) => name);
+    return nodes.size > 0
+      ? names
+      : [...groupsOf(names, NAMES_BYTES_MAX)[0] ?? []];
   }
 
   /** Drains this member for good, or ends that, if its settings allow it. */
