@@ -1,7 +1,6 @@
 /** The tags of a drained member: `drain=yes`, and optionally `drain.reason=new disk`. */
 
 import { utf8Bytes } from "./bytes.ts";
-import { isYes } from "./service_tags.ts";
 
 export const DRAIN_REASON_TAG = "drain.reason";
 /** Longest reason, bytes. All tags of a member share 512. */
@@ -19,12 +18,4 @@ export function checkDrainReason(reason: string): void {
       "The reason for a drain must be one line without control characters",
     );
   }
-}
-
-/** @returns `undefined` if the member is not drained, or gives no reason */
-export function drainReasonIn(
-  tags: ReadonlyMap<string, string>,
-): string | undefined {
-  if (!isYes(tags.get("drain"))) return undefined;
-  return tags.get(DRAIN_REASON_TAG) || undefined;
 }

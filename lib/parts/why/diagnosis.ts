@@ -2,7 +2,8 @@
 
 import type { Journal } from "../journal/journal.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
-import { drainReasonIn } from "../../kit/drain_tags.ts";
+import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
+import { isYes } from "../../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
@@ -124,6 +125,14 @@ export async function workOf(
     drainReason: drainReasonIn(engine.member(node)?.tags ?? new Map()),
     lists: using.map(([name]) => name),
   };
+}
+
+/** @returns `undefined` if the member is not drained, or gives no reason */
+function drainReasonIn(
+  tags: ReadonlyMap<string, string>,
+): string | undefined {
+  if (!isYes(tags.get("drain"))) return undefined;
+  return tags.get(DRAIN_REASON_TAG) || undefined;
 }
 
 /** When a member began to drain; `undefined` if the journal does not reach so far. */
