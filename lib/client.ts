@@ -39,7 +39,7 @@ export {
   type RpcStats,
 } from "./parts/control/protocol.ts";
 export type { WorkCause, WorkReport } from "./parts/views/work_text.ts";
-export type { WhyLine, WhyReport } from "./parts/why/report.ts";
+export type { WhyBalancer, WhyLine, WhyReport } from "./parts/why/report.ts";
 export type { Cause } from "./parts/why/words.ts";
 export type { Check, DoctorReport, Level } from "./parts/why/check.ts";
 export { RecordText, type RecordValue } from "./parts/control/records.ts";
