@@ -106,9 +106,12 @@ Deno.test("a command that talks to an agent needs four files", async () => {
     ["./main.js", ...["client", "program", "rolldown-runtime"].map(chunkOf)]
       .sort(),
   );
-  const names = [...Deno.readDirSync(folder)].map(({ name }) => name);
+  // Only the files of commands count: a module of the library may have the same name.
+  const names = (modules.get(chunkOf("program"))?.dependencies ?? [])
+    .map(({ specifier }) => specifier);
+  assert.ok(names.includes(chunkOf("client")), `${names}`);
   for (const call of CALLS) {
-    assert.ok(!names.some((name) => name.startsWith(`${call}-`)), call);
+    assert.ok(!names.some((name) => name.startsWith(`./${call}-`)), call);
   }
 });
 

@@ -221,6 +221,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "A configuration file": ["agent/config/files.ts CONFIG_BYTES_MAX"],
   "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
+  "The reason for a drain": ["kit/drain_tags.ts DRAIN_REASON_BYTES_MAX"],
   "Pings that wait": ["swim/acks.ts AWAITED_MAX"],
   "Metrics named by": [
     "kit/metrics.ts FAMILY_NAMES_MAX",
