@@ -15,6 +15,8 @@ const STEPS = 24;
 /** How soon all must know of a leave or return, and of a crash, ms. */
 const SOON_MS = 500;
 const CRASH_MS = 6_000;
+/** A member that has just joined has no watch connections yet, so a suspicion must run out. */
+const NEWCOMER = { ageMs: 2_000, crashMs: 10_000 };
 /** From a moment to longer than the SWIM layer remembers a dead member, ms. */
 const PAUSES_MS = [0, 10, 500, 5_000, 40_000] as const;
 
@@ -23,6 +25,7 @@ class Life {
   readonly #random: Random;
   readonly #up = new Map<string, Node>();
   readonly #gone = new Map<string, { node: Node; status: "left" | "failed" }>();
+  readonly #startedMs = new Map<string, number>();
   readonly #story: string[] = [];
 
   constructor(seed: number) {
@@ -62,7 +65,9 @@ class Life {
   #crash(node: Node): void {
     this.#tell(`${node.name} crashes`);
     this.#end(node, "failed");
-    this.#expect(CRASH_MS, `member-failed: ${node.name}(failed)`);
+    const ageMs = this.#cluster.nowMs - (this.#startedMs.get(node.name) ?? 0);
+    const limitMs = ageMs < NEWCOMER.ageMs ? NEWCOMER.crashMs : CRASH_MS;
+    this.#expect(limitMs, `member-failed: ${node.name}(failed)`);
   }
 
   #return(name: string, old: Node): void {
@@ -91,6 +96,7 @@ class Life {
     const node = this.#cluster.make(name, {}, {}, old);
     this.#cluster.call(node, (engine, nowMs) => engine.start(nowMs));
     this.#up.set(name, node);
+    this.#startedMs.set(name, this.#cluster.nowMs);
     if (other === undefined) return;
     this.#tell(`${name} joins ${other.name}`);
     this.#cluster.finish(node, this.#cluster.join(node, other));
