@@ -1,14 +1,7 @@
 /** `serf tags`: changes the tags of an agent. */
 
 import { quoteText } from "../lib/kit/quote.ts";
-import { serviceTagDoubts } from "../lib/kit/service_tags.ts";
-import {
-  drainWarnings,
-  lastServerWarning,
-  ownDrainReport,
-  roleThatNeeds,
-} from "../lib/operator/drain.ts";
-import { DRAIN_TAG, isDraining } from "../lib/parts/views/member.ts";
+import { isYes, serviceTagDoubts } from "../lib/kit/service_tags.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { listFlag, pairFlag, parsePairs } from "./flags.ts";
 import { formatFlag } from "./format.ts";
@@ -40,16 +33,23 @@ export const command: Command = agentCommand({
     if (given.length === 0 && deleted.length === 0) return call.showHelp();
     return await call.withClient("Error setting tags", async (client) => {
       const set = parsePairs(given);
-      const self = deleted.length > 0 || isDraining(set)
+      const isDraining = isYes(set.get("drain"));
+      // Loaded here, because few changes of tags are about a drain.
+      const drain = isDraining || deleted.includes("drain")
+        ? await import("../lib/operator/drain.ts")
+        : undefined;
+      const self = deleted.length > 0 || isDraining
         ? await ownMember(client)
         : undefined;
       const missing = deleted.filter((key) => self && !self.tags?.has(key));
-      const role = self && isDraining(set)
-        ? await roleThatNeeds(client, self.name)
+      const role = self && isDraining
+        ? await drain?.roleThatNeeds(client, self.name)
         : undefined;
       await client.changeTags({ set, delete: deleted });
-      if (self !== undefined && role !== undefined) {
-        call.terminal.err(`Warning: ${lastServerWarning(self.name, role)}.\n`);
+      if (drain && self && role !== undefined) {
+        call.terminal.err(
+          `Warning: ${drain.lastServerWarning(self.name, role)}.\n`,
+        );
       }
       for (const key of missing) {
         const more = key.includes(",")
@@ -60,11 +60,13 @@ export const command: Command = agentCommand({
       for (const doubt of serviceTagDoubts(set)) {
         call.terminal.err(`${doubt}.\n`);
       }
-      if (isDraining(set) || deleted.includes(DRAIN_TAG)) {
+      if (drain !== undefined) {
         // A token for tags need not allow to read.
-        const report = await ownDrainReport(client).catch(() => undefined);
+        const report = await drain.ownDrainReport(client).catch(() =>
+          undefined
+        );
         for (
-          const warning of report ? drainWarnings(report, isDraining(set)) : []
+          const warning of report ? drain.drainWarnings(report, isDraining) : []
         ) {
           call.terminal.err(`Warning: ${warning}.\n`);
         }
