@@ -38,7 +38,12 @@
  * @module
  */
 
-export { type Action, type Plan, type Step } from "./actions.ts";
+export {
+  type Action,
+  type Plan,
+  type Step,
+  type StrangerKind,
+} from "./actions.ts";
 export { disagreements, wrongLists } from "./check/agreement.ts";
 export {
   convergenceMs,
