@@ -261,10 +261,12 @@ END`,
           -members=three_servers.json > expected`,
       },
     },
+    // The restart has dropped the tags, and the plug-in waits for a member that it selects.
     after: `
+      until serf tags -set role=web -set port=8080; do sleep 0.2; done
       until serf plugin status | grep '^haproxy: in step'; do sleep 0.2; done
-      grep 'server .* 10.0.0.1:8080' /etc/haproxy/haproxy.cfg
-      systemctl reload haproxy`,
+      grep 'server .* 10.0.0.1:8080' /etc/haproxy/haproxy.cfg &&
+        systemctl reload haproxy`,
   },
   "docs/rollout.md": {
     before: `
@@ -380,7 +382,7 @@ END
             sed -i "s/127.0.0.1/10.0.0.$n/" /tmp/web$n/web.json
             machine web$((n - 1)) $n -config-dir=/tmp/web$n
           done
-          until serf plugin status | grep 'in step'; do sleep 0.2; done`,
+          until serf plugin status -format=json | grep '"up": *2'; do sleep 0.2; done`,
       },
       "serf members": {
         // Nobody has noticed yet, so only the retries save these requests.
