@@ -133,6 +133,8 @@ export class FakeCluster {
   loss = 0;
   /** Members that have left long ago. */
   readonly retired = new Set<string>();
+  /** Members that only the snapshot of the asked agent knows. */
+  readonly unlisted: string[] = [];
   readonly broken = new Set<string>();
   /** Members whose handlers never end. */
   readonly hung = new Set<string>();
@@ -186,7 +188,7 @@ export class FakeCluster {
             .map(({ name }) => name),
         )),
       members: (tags) => alive(Promise.resolve(this.#list(tags))),
-      unlisted: () => Promise.resolve([]),
+      unlisted: () => Promise.resolve(this.unlisted),
       leftLately: (names) =>
         alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
       ask: (request, options) => alive(this.#ask(request, options)),

@@ -233,6 +233,14 @@ Deno.test("a rollout names members and possible balancers that are away", async 
   assert.equal(retry.waves, "n3");
 });
 
+Deno.test("a rollout names members that its restarted agent has not met again", async () => {
+  const cluster = clusterOf(WEB, WEB);
+  cluster.unlisted.push("n9");
+  const { error, steering } = await roll(cluster, DRAINING);
+  assert.equal(error, "");
+  assert.deepEqual([...steering.missed], [["n9", "unknown"]]);
+});
+
 Deno.test("a rollout stops for a balancer whose agent goes away", async () => {
   const cluster = clusterOf(WEB, WEB);
   cluster.addBalancer("b1", 100);
