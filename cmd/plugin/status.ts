@@ -40,6 +40,10 @@ export async function release(call: PluginCall, name: string): Promise<number> {
   return await call.withClient("Error releasing", async (client) => {
     await reportOf(client);
     await client.releasePlugin(name);
+    const { plugins } = await reportOf(client);
+    if (plugins.find((each) => each.name === name)?.members === 0) {
+      call.terminal.err(`Warning: the list of ${oneLine(name)} is empty now\n`);
+    }
     return call.print({
       text: `${name} uses the members as they are\n`,
       json: { released: name },
@@ -79,8 +83,10 @@ function rowText(row: RpcPlugin): string {
     tell("error", [...error.text.split("\n"), `since ${error.since}`]);
   }
   if (held !== null) {
-    const release = `\`serf plugin release ${name}\` lets go of it`;
-    tell("held", [held.text, ...(held.by === "cold" ? [] : [release])]);
+    const effect = held.by === "cold"
+      ? "ends the wait, and may leave the list empty"
+      : "lets go of it";
+    tell("held", [held.text, `\`serf plugin release ${name}\` ${effect}`]);
   }
   if (change !== null) {
     tell("changed", [change.at, ...change.diff.map(oneLine)]);

@@ -44,5 +44,5 @@ export function troubleOf(
 /** @param since when the agent began to wait */
 export function coldText(since: string): string {
   return `waiting for the cluster since ${since}: the other program keeps its old list, ` +
-    "and learns of no join, failure or drain";
+    "until this agent has met members that belong in it";
 }
