@@ -2,6 +2,7 @@
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import type { Member } from "../serf/member/member.ts";
+import { MISSING_SECTION } from "../parts/away.ts";
 import { type ViewMember, viewMember } from "../parts/views/member.ts";
 
 /**
@@ -20,4 +21,11 @@ export async function listMembers(
       status: member.status as Member["status"],
     }, 0)
   );
+}
+
+/** The names of the members that only the agent's snapshot knows; see `missingSection`. */
+export async function unlistedMembers(
+  client: Pick<RpcClient, "stats">,
+): Promise<readonly string[]> {
+  return [...(await client.stats()).get(MISSING_SECTION)?.keys() ?? []];
 }

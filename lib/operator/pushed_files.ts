@@ -25,6 +25,7 @@ import {
 import { PUSHED } from "../parts/questions.ts";
 import type { RolloutPlan } from "../parts/rollout/messages.ts";
 import { ask } from "./ask.ts";
+import { unlistedMembers } from "./members.ts";
 import { awaitNone } from "./polling.ts";
 
 /** How long a member of an earlier release may take to refuse a version, ms. */
@@ -177,6 +178,7 @@ export async function awaitUse(
   const versions = await client.call(configVersions, { name }).catch(() => []);
   const ours = versions.find((each) => each.sha256 === sha256);
   const pushedMs = ours?.pushedMs ?? 0;
+  const unlisted = await unlistedMembers(client);
   // One list for both, or a member that returns meanwhile would be in neither.
   const all = await client.members();
   const members = all.filter(isAlive);
@@ -212,7 +214,10 @@ export async function awaitUse(
         ? { ...each, state: "refused", problem }
         : each
     ),
-    away: awayTakers(all),
+    away: [
+      ...awayTakers(all),
+      ...unlisted.filter((name) => !all.some((each) => each.name === name)),
+    ],
     successor: successorOf()?.sha256,
   };
 }

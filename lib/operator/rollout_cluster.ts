@@ -11,7 +11,7 @@ import type {
 } from "../parts/rollout/messages.ts";
 import type { ViewMember } from "../parts/views/member.ts";
 import { type Answers, ask, type AskOptions } from "./ask.ts";
-import { listMembers } from "./members.ts";
+import { listMembers, unlistedMembers } from "./members.ts";
 
 /**
  * Longest wait for answers that come immediately, ms. It doubles when some members have
@@ -72,9 +72,17 @@ export class ClientCluster {
   async leftLately(names: readonly string[]): Promise<readonly string[]> {
     const unknown = names.filter((name) => !this.#longGone.has(name));
     if (unknown.length === 0) return [];
+    const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
     for (const nodes of groupsOf(unknown, NAMES_BYTES)) {
       if (!this.#tellsLeaves) break;
-      const away = await this.#askWhoIsAway(nodes);
+      const away = await this.ask(
+        { do: "check", nodes, isDraining: false, asks: "away" },
+        { of: [own] },
+      ).then(
+        ({ answers }) => answers.get(own)?.away,
+        // A token may only allow to look at a rollout.
+        () => undefined,
+      );
       this.#tellsLeaves = away !== undefined;
       for (const name of nodes) {
         if (away?.includes(name) === false) this.#longGone.add(name);
@@ -83,27 +91,9 @@ export class ClientCluster {
     return unknown.filter((name) => !this.#longGone.has(name));
   }
 
-  /**
-   * Members that our agent knew before it restarted, and has not met since. A restarted agent
-   * learns only of live members, so its list lacks them, and their tags are unknown.
-   */
-  async unlisted(): Promise<readonly string[]> {
-    return this.#tellsLeaves && await this.#askWhoIsAway([]) || [];
-  }
-
-  /** @returns `undefined` if our agent does not tell */
-  async #askWhoIsAway(
-    nodes: readonly string[],
-  ): Promise<readonly string[] | undefined> {
-    const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
-    return await this.ask(
-      { do: "check", nodes, isDraining: false, asks: "away" },
-      { of: [own] },
-    ).then(
-      ({ answers }) => answers.get(own)?.away,
-      // A token may only allow to look at a rollout.
-      () => undefined,
-    );
+  /** See `unlistedMembers`. */
+  unlisted(): Promise<readonly string[]> {
+    return unlistedMembers(this.client);
   }
 
   /** Sends a request. Waits for answers for some seconds. */

@@ -56,6 +56,7 @@ import type {
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
+import { leftLately } from "../away.ts";
 import { DRAIN, DRAIN_NOTE } from "../questions.ts";
 import {
   DRAIN_DONE,
@@ -76,10 +77,8 @@ import {
 
 /** Characters of the handlers' output that the answer has room for. */
 const TEXT_MAX = 200;
-/** Bytes that the answer has for the names of members that are down or away. */
-const NAMES_BYTES_MAX = 400;
-/** A member that has left is expected back for this long, as after a reboot, ms. */
-const LEFT_LATELY_MS = 3_600_000;
+/** Bytes that the answer has for the names of members that are down. */
+const DOWN_BYTES_MAX = 400;
 
 interface DeployingAgent extends PartAgent {
   readonly handlers: EventHandlers;
@@ -238,7 +237,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     // The answer has room for one list of names.
     const [down] = asks === "away"
       ? []
-      : groupsOf(plugins.downMembers(), NAMES_BYTES_MAX);
+      : groupsOf(plugins.downMembers(), DOWN_BYTES_MAX);
     const answer: RolloutAnswer = {
       id: "",
       state: "unknown",
@@ -275,18 +274,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return {};
   }
 
-  /** @param nodes the members in question; if empty, those that only the snapshot knows */
   #leftLately(nodes: ReadonlySet<string>): string[] {
-    const { engine } = this.#agent.node;
-    const sinceMs = monotonicMs() - LEFT_LATELY_MS;
-    const isAsked = (name: string) =>
-      nodes.size === 0 ? engine.member(name) === undefined : nodes.has(name);
-    const names = [...engine.awaySince("left")]
-      .filter(([name, leftMs]) => isAsked(name) && leftMs >= sinceMs)
-      .map(([name]) => name);
-    return nodes.size > 0
-      ? names
-      : [...groupsOf(names, NAMES_BYTES_MAX)[0] ?? []];
+    return leftLately(this.#agent.node.engine, monotonicMs())
+      .filter((name) => nodes.has(name));
   }
 
   /** Drains this member for good, or ends that, if its settings allow it. */
