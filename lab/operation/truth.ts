@@ -86,8 +86,8 @@ export function drainingRollouts({ commands }: History): Command[] {
 
 /**
  * When a server may be drained on purpose, until an undo has succeeded. A `serf drain`
- * that failed may have done it, too. So may a deploy during which the agent ended, because
- * a member whose deploy has failed stays drained.
+ * that failed may have done it, too. So may a deploy during which the agent ended or the
+ * service was sick, because a member whose deploy has failed stays drained.
  *
  * @returns `doneMs`: when the command or the deploy had ended
  */
@@ -100,7 +100,8 @@ export function possibleDrains(
   const brokenDeploys = history.deploys.filter((deploy) =>
     deploy.server === server && releases.includes(deploy.release) &&
     history.troubles.some((trouble) =>
-      trouble.kind === "agentDown" && trouble.machines.includes(server) &&
+      ["agentDown", "sick"].includes(trouble.kind) &&
+      trouble.machines.includes(server) &&
       overlap(trouble, extended(deploy, GRACE_MS.gossip))
     )
   );
