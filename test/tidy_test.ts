@@ -465,6 +465,16 @@ Deno.test("pure folders use no clock, no random numbers, and never wait", () => 
   assert.deepEqual(problems, []);
 });
 
+Deno.test("only one file starts processes", () => {
+  const starts =
+    /new Deno\.Command\b|Deno\.(spawn|run)\w*\(|node:child_process/;
+  assert.deepEqual(
+    [...sourceFiles("lib", "cmd")].filter(({ code }) => starts.test(code))
+      .map(({ path }) => path),
+    ["lib/platform/children.ts"],
+  );
+});
+
 Deno.test("there are no leftovers and no files that are too long", () => {
   const problems: string[] = [];
   for (const file of sourceFiles("lib", "cmd", "build")) {

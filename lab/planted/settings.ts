@@ -84,8 +84,8 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
   tests: ["test/agent/handlers/lane_test.ts"],
 }, {
   effect: "a script that was killed after its timeout leaves its children",
-  file: "lib/parts/handlers/invoke.ts",
-  right: "detached: mayBeKilled && shell.killsByGroup,",
+  file: "lib/net/program.ts",
+  right: "detached: mayBeKilled && !IS_WINDOWS,",
   wrong: "detached: false,",
   tests: ["test/agent/handlers/invoke_test.ts"],
 }, {

@@ -15,8 +15,8 @@
  */
 
 import type { LogLevel } from "../kit/log.ts";
-import { isLeftToRuntime } from "../net/children.ts";
 import { pause } from "../net/clock.ts";
+import { isLeftToRuntime } from "../platform/children.ts";
 import { openLibc } from "../platform/libc.ts";
 
 const P_ALL = 0;

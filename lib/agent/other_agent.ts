@@ -6,6 +6,7 @@
  *     deno run -A main.ts agent ...                      the source
  */
 
+import { askSystemTool } from "../platform/children.ts";
 import { readSystemFile } from "../platform/mod.ts";
 
 /** The run-time of our executables has this name, however the file is called. */
@@ -30,14 +31,9 @@ export function strangerText(pid: number): string | undefined {
 function commandLineOf(pid: number): readonly string[] {
   const text = Deno.build.os === "linux"
     ? readSystemFile(`/proc/${pid}/cmdline`)?.replaceAll("\0", "\n")
-    : textFromPs(pid).replaceAll(" ", "\n");
+    : askSystemTool("ps", ["-o", "args=", "-p", `${pid}`])?.replaceAll(
+      " ",
+      "\n",
+    );
   return text?.trim().split("\n").filter((word) => word !== "") ?? [];
-}
-
-function textFromPs(pid: number): string {
-  const ps = new Deno.Command("ps", {
-    args: ["-o", "args=", "-p", `${pid}`],
-    stderr: "null",
-  });
-  return new TextDecoder().decode(ps.outputSync().stdout);
 }

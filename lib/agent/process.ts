@@ -11,7 +11,7 @@
  */
 
 import { shownMetricName } from "../parts/access/command_line.ts";
-import { expectChildren } from "../net/children.ts";
+import { expectChildren } from "../platform/children.ts";
 import { pause, wallMs } from "../net/clock.ts";
 import { Metrics } from "../kit/metrics.ts";
 import { portRows } from "../parts/open_ports.ts";

@@ -5,8 +5,9 @@
  * Deno can only change the effective user, which a shell would undo.
  */
 
-import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { openLibc } from "../platform/libc.ts";
+import { failureText, runProgram } from "./program.ts";
 
 const SYMBOLS = {
   initgroups: { parameters: ["buffer", "u32"], result: "i32" },
@@ -45,11 +46,12 @@ export async function accountOf(name: string): Promise<Account> {
 
 /** Asks `id`, which also knows the users of directory services. */
 async function askId(...args: readonly string[]): Promise<number> {
-  const { success, stdout, stderr } = await new Deno.Command("id", {
-    args: [...args],
-    env: { LC_ALL: "C" },
-  }).output();
-  const text = utf8Text(success ? stdout : stderr).trim();
-  if (!success) throw new Error(text.replace(/^\S*id: /, ""));
-  return Number(text);
+  const { end, output, errorOutput = EMPTY_BYTES } = await runProgram(
+    { path: "id", args },
+    { env: { LC_ALL: "C" }, isErrorApart: true },
+  );
+  const text = utf8Text(output).trim();
+  if (/^\d+$/.test(text)) return Number(text);
+  const complaint = utf8Text(errorOutput).trim().replace(/^\S*id: /, "");
+  throw new Error(complaint || (failureText(end) ?? "id gives no number"));
 }

@@ -36,20 +36,43 @@ const LEFTOVERS_MAX = 64;
 
 type Pipe = ReadableStream<Uint8Array>;
 
+interface Pipes {
+  readonly stdout: Pipe;
+  readonly stderr: Pipe;
+}
+
+interface OutputOptions {
+  /** How much of the end of each output is kept, bytes. */
+  readonly outputBytesMax?: number;
+  /** Whether standard error is an output of its own. */
+  readonly isErrorApart?: boolean;
+}
+
 export class ProgramOutput {
   /** Fulfilled when all writers have closed the pipe. */
   readonly closed: Promise<void>;
   readonly #readers: readonly ReadableStreamDefaultReader<Uint8Array>[];
   readonly #bytesMax: number;
   readonly #tail: OutputTail;
+  readonly #errorTail: OutputTail | undefined;
+  #bytesTotal = 0;
   #isClosed = false;
   #isTaken = false;
 
-  constructor(pipes: readonly Pipe[], bytesMax: number = OUTPUT_BYTES_MAX) {
-    this.#bytesMax = bytesMax;
-    this.#tail = new OutputTail(bytesMax);
-    this.#readers = pipes.map((pipe) => pipe.getReader());
-    const reads = this.#readers.map((reader) => this.#readAll(reader));
+  constructor(
+    { stdout, stderr }: Pipes,
+    { outputBytesMax = OUTPUT_BYTES_MAX, isErrorApart }: OutputOptions,
+  ) {
+    this.#bytesMax = outputBytesMax;
+    this.#tail = new OutputTail(outputBytesMax);
+    this.#errorTail = isErrorApart ? new OutputTail(outputBytesMax) : undefined;
+    const outReader = stdout.getReader();
+    const errorReader = stderr.getReader();
+    this.#readers = [outReader, errorReader];
+    const reads = [
+      this.#readAll(outReader, this.#tail),
+      this.#readAll(errorReader, this.#errorTail ?? this.#tail),
+    ];
     this.closed = Promise.all(reads).then(() => {
       this.#isClosed = true;
     });
@@ -63,7 +86,7 @@ export class ProgramOutput {
   async settled(): Promise<void> {
     const end = new AbortController();
     this.closed.then(() => end.abort());
-    let bytesBefore = this.#tail.bytesTotal;
+    let bytesBefore = this.#bytesTotal;
     let quietSteps = 0;
     for (
       let steps = 0;
@@ -71,16 +94,18 @@ export class ProgramOutput {
       steps++
     ) {
       if (!await pause(STEP_MS, end.signal)) return;
-      const { bytesTotal } = this.#tail;
-      quietSteps = bytesTotal === bytesBefore ? quietSteps + 1 : 0;
-      bytesBefore = bytesTotal;
+      quietSteps = this.#bytesTotal === bytesBefore ? quietSteps + 1 : 0;
+      bytesBefore = this.#bytesTotal;
     }
   }
 
   /** The end of the output so far. Later output is discarded. */
-  take(): Uint8Array {
+  take(): { output: Uint8Array; errorOutput?: Uint8Array } {
     this.#isTaken = true;
-    return this.#tail.toBytes();
+    return {
+      output: this.#tail.toBytes(),
+      ...(this.#errorTail && { errorOutput: this.#errorTail.toBytes() }),
+    };
   }
 
   /** Closes our end. Processes that still write then get a broken pipe. */
@@ -90,6 +115,7 @@ export class ProgramOutput {
 
   async #readAll(
     reader: ReadableStreamDefaultReader<Uint8Array>,
+    tail: OutputTail,
   ): Promise<void> {
     try {
       while (true) {
@@ -99,8 +125,9 @@ export class ProgramOutput {
           await pause(LEFTOVER_PAUSE_MS);
           continue;
         }
-        this.#tail.push(value);
-        if (this.#tail.bytesTotal > this.#bytesMax) {
+        this.#bytesTotal += value.length;
+        tail.push(value);
+        if (tail.bytesTotal > this.#bytesMax) {
           await pause(FLOOD_PAUSE_MS);
         }
       }
@@ -116,7 +143,7 @@ export class ProgramOutput {
  * @returns a function that stops writing
  */
 export function feedProgram(
-  { stdin }: Deno.ChildProcess,
+  stdin: WritableStream<Uint8Array>,
   input: Uint8Array,
 ): () => void {
   const writer = stdin.getWriter();

@@ -1,5 +1,6 @@
 /** The library's platform when it runs on Deno; `contract.ts` has the docs. */
 
+import { askSystemTool } from "./children.ts";
 import type {
   Conn,
   LocalAddress,
@@ -143,19 +144,12 @@ export function readSystemFile(
     try {
       texts.push(Deno.readTextFileSync(path));
     } catch (error) {
-      if (error instanceof Deno.errors.NotCapable) return readWithCat(paths);
+      if (error instanceof Deno.errors.NotCapable) {
+        return askSystemTool("cat", paths);
+      }
     }
   }
   return texts.length === 0 ? undefined : texts.join("");
-}
-
-function readWithCat(paths: readonly string[]): string | undefined {
-  try {
-    const cat = new Deno.Command("cat", { args: [...paths], stderr: "null" });
-    return new TextDecoder().decode(cat.outputSync().stdout);
-  } catch {
-    return undefined;
-  }
 }
 
 export function reportError(error: unknown): void {

@@ -29,6 +29,22 @@ async function stateFromPs(pid: number): Promise<string> {
   return new TextDecoder().decode(stdout).trim();
 }
 
+/** Until it is disposed, process groups cannot be killed, as if they belonged to another user. */
+export function refuseKills(): Disposable {
+  const { kill } = Deno;
+  Deno.kill = (pid, signal) => {
+    if (pid > 0) return kill(pid, signal);
+    throw new Deno.errors.PermissionDenied(
+      "Operation not permitted (os error 1)",
+    );
+  };
+  return {
+    [Symbol.dispose]() {
+      Deno.kill = kill;
+    },
+  };
+}
+
 /** A file to which scripts write process ids, one on each line. */
 export class PidFile implements AsyncDisposable {
   readonly path = Deno.makeTempFileSync({ prefix: "serf_pids_" });

@@ -5,10 +5,8 @@
 
 import assert from "node:assert/strict";
 import process from "node:process";
-import {
-  signalByPidFile,
-  tryCommand,
-} from "../../lib/parts/plugins/command.ts";
+import { tryCommand } from "../../lib/parts/plugins/command.ts";
+import { signalByPidFile } from "../../lib/parts/plugins/pid_file.ts";
 import { lacks } from "../programs.ts";
 import { PluginBench } from "./harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";

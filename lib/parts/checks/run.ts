@@ -8,13 +8,9 @@ import { EMPTY_BYTES, utf8Text } from "../../kit/bytes.ts";
 import { formatDuration } from "../../kit/duration.ts";
 import { visibleText } from "../../kit/visible.ts";
 import { limitPeers } from "../../net/clock.ts";
+import { commandLine, failureText, runProgram } from "../../net/program.ts";
 import { systemErrorText } from "../../net/system_error.ts";
-import {
-  failureText,
-  type Invocation,
-  runScript,
-  shellOf,
-} from "../handlers/invoke.ts";
+import { runScript } from "../handlers/invoke.ts";
 import { checkHttp } from "./http.ts";
 
 /** Longest output that is kept, characters. */
@@ -31,7 +27,7 @@ export async function runCheck(
 ): Promise<CheckResult> {
   const { target, timeoutMs } = spec;
   if (target.kind === "exec") {
-    return printable(await runProgram(target.command, timeoutMs, end));
+    return printable(await checkProgram(target.command, timeoutMs, end));
   }
   const late = new AbortController();
   const cancel = limitPeers(timeoutMs, () => late.abort());
@@ -65,18 +61,15 @@ export async function runCheck(
 /** The exit status as Nagios and Consul have it. */
 const LEVEL_OF_CODE = ["passing", "warning"] as const;
 
-async function runProgram(
+async function checkProgram(
   command: string | readonly string[],
   timeoutMs: number,
   killSignal: AbortSignal,
 ): Promise<CheckResult> {
-  const { end, output } = await runScript({
-    ...(typeof command === "string" ? { script: command } : alone(command)),
-    env: {},
-    input: EMPTY_BYTES,
-    timeoutMs,
-    killSignal,
-  });
+  const options = { env: {}, input: EMPTY_BYTES, timeoutMs, killSignal };
+  const { end, output } = typeof command === "string"
+    ? await runScript({ script: command, ...options })
+    : await runProgram(commandLine(command), options);
   const text = utf8Text(output).trim();
   if (end.kind !== "exited") {
     const reason = failureText(end) ?? "";
@@ -86,14 +79,6 @@ async function runProgram(
     level: LEVEL_OF_CODE[end.code] ?? "critical",
     output: text || `exit status ${end.code}`,
   };
-}
-
-/** A program in the place of the shell, so that nothing in its arguments is special. */
-function alone(
-  [path = "", ...args]: readonly string[],
-): Pick<Invocation, "script" | "shell"> {
-  const shell = { ...shellOf(Deno.build.os), path, args: () => args };
-  return { script: path, shell };
 }
 
 function printable({ level, output }: CheckResult): CheckResult {

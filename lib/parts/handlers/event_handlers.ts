@@ -38,8 +38,9 @@ import { HandlerLane } from "./lane.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
 import { scriptTrouble } from "./script_trouble.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
+import { failureText } from "../../net/program.ts";
 import { Leftovers } from "../../net/program_io.ts";
-import { failureText, runScript } from "./invoke.ts";
+import { runScript } from "./invoke.ts";
 
 /** The exit codes of a shell that could not execute, or find, a command. */
 const NOT_RUN_CODES = [126, 127];

@@ -22,7 +22,7 @@ import { equalBytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
-import { rootCheckOf } from "./command.ts";
+import { rootCheckOf } from "./check_and_reload.ts";
 import { LiveFile } from "./live_file.ts";
 import {
   contentFor,

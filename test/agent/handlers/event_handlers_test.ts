@@ -13,11 +13,12 @@ import {
   type HandlerEntry,
   parseHandler,
 } from "../../../lib/parts/handlers/spec.ts";
-import type {
-  Invocation,
-  ScriptEnd,
-  ScriptResult,
-} from "../../../lib/parts/handlers/invoke.ts";
+import type { Invocation } from "../../../lib/parts/handlers/invoke.ts";
+import {
+  type ProgramEnd,
+  type ProgramResult,
+  ProgramStartError,
+} from "../../../lib/net/program.ts";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 import { Metrics } from "../../../lib/kit/metrics.ts";
 import { member, queryEvent, userEvent } from "../../tools/fake_agent.ts";
@@ -34,7 +35,7 @@ class ManualHandlers {
   readonly invocations: Invocation[] = [];
   readonly handlers: EventHandlers;
   /** By run; one that runs twice has two. */
-  readonly #ends = new Map<string, ((result: ScriptResult) => void)[]>();
+  readonly #ends = new Map<string, ((result: ProgramResult) => void)[]>();
 
   constructor(entries: readonly HandlerEntry[]) {
     this.metrics.subscribe(({ name }) => {
@@ -56,13 +57,13 @@ class ManualHandlers {
     });
   }
 
-  #run(invocation: Invocation): Promise<ScriptResult> {
+  #run(invocation: Invocation): Promise<ProgramResult> {
     const { env, script } = invocation;
     const name = env.SERF_USER_EVENT ?? env.SERF_QUERY_NAME ?? env.SERF_EVENT;
     const text = `${script} ${name}`;
     this.begun.push(text);
     this.invocations.push(invocation);
-    const { promise, resolve } = Promise.withResolvers<ScriptResult>();
+    const { promise, resolve } = Promise.withResolvers<ProgramResult>();
     this.#ends.set(text, [...this.#ends.get(text) ?? [], resolve]);
     return promise;
   }
@@ -75,7 +76,7 @@ class ManualHandlers {
   async end(
     run: string,
     output = "",
-    end: ScriptEnd = { kind: "exited", code: 0 },
+    end: ProgramEnd = { kind: "exited", code: 0 },
     isHeld = false,
   ): Promise<void> {
     const resolve = this.#ends.get(run)?.shift();
@@ -111,8 +112,9 @@ Deno.test("a failure stops neither the other handlers nor the next event", async
   const t = new ManualHandlers(["a", "b"]);
   t.handle("x", "y");
   await t.end("a x", "", { kind: "exited", code: 7 });
-  await t.end("b x", "", { kind: "signaled", signal: "SIGKILL" });
-  await t.end("a y", "", { kind: "notStarted", reason: "why" });
+  await t.end("b x", "", { kind: "signaled", signal: "SIGKILL", code: 137 });
+  const error = new ProgramStartError("sh", new Error("why"));
+  await t.end("a y", "", { kind: "notStarted", error });
   await t.end("b y", "", { kind: "timedOut", afterMs: 30_000 });
   assert.deepEqual(t.takeBegun(), ["a x", "b x", "a y", "b y"]);
   assert.deepEqual(t.lines, [
@@ -120,7 +122,7 @@ Deno.test("a failure stops neither the other handlers nor the next event", async
     "[ERR] agent: Error invoking script 'a': exit status 7",
     "[DEBUG] agent: Event 'user' script output: ",
     "[ERR] agent: Error invoking script 'b': signal: killed",
-    "[ERR] agent: Error invoking script 'a': why",
+    "[ERR] agent: Error invoking script 'a': fork/exec sh: why",
     "[DEBUG] agent: Event 'user' script output: ",
     "[ERR] agent: Error invoking script 'b': timed out after 30s, " +
     "its process group was killed",

@@ -2,17 +2,20 @@
 
 import assert from "node:assert/strict";
 import {
-  failureText,
   type Invocation,
   runScript,
-  shellOf,
 } from "../../../lib/parts/handlers/invoke.ts";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
+import {
+  failureText,
+  runProgram,
+  shellLine,
+} from "../../../lib/net/program.ts";
 import { Leftovers, OUTPUT_BYTES_MAX } from "../../../lib/net/program_io.ts";
-import { run as runProgram } from "../../tools/run.ts";
+import { run as runTool } from "../../tools/run.ts";
 import { until } from "../../tools/until.ts";
 import { HeldTimers } from "../held_timers.ts";
-import { isAlive, PidFile } from "../processes.ts";
+import { isAlive, PidFile, refuseKills } from "../processes.ts";
 
 const isWindows = Deno.build.os === "windows";
 
@@ -122,11 +125,11 @@ test("runScript() says why a script could not be started", async () => {
     output: "",
     failure: "fork/exec /bin/sh: argument list too long",
   });
-  const shell = { ...shellOf("linux"), path: "/no/such/shell" };
-  assert.deepEqual(await run("true", { shell }), {
-    output: "",
-    failure: "fork/exec /no/such/shell: no such file or directory",
-  });
+  const { end } = await runProgram({ path: "/no/such/shell", args: [] });
+  assert.equal(
+    failureText(end),
+    "fork/exec /no/such/shell: no such file or directory",
+  );
 });
 
 test("runScript() survives a flood of 100 MB with little memory", async () => {
@@ -150,7 +153,7 @@ test("runScript() survives a flood of 100 MB with little memory", async () => {
     const text = new TextDecoder().decode(output);
     console.log(JSON.stringify({ text, grownMb: (most - before) / 1e6 }));
     Deno.exit();`;
-  const { stdout } = await runProgram([
+  const { stdout } = await runTool([
     ...[Deno.execPath(), "eval", "--quiet", "--ext=ts", program],
   ]);
   const { text, grownMb } = JSON.parse(stdout);
@@ -316,17 +319,10 @@ test("runScript() waits no longer for what has left the group", async () => {
 
 test("runScript() says when a group could not be killed", async () => {
   await using file = new PidFile();
-  const shell = {
-    ...shellOf("linux"),
-    killGroup() {
-      throw new Deno.errors.PermissionDenied(
-        "Operation not permitted (os error 1)",
-      );
-    },
-  };
+  using _ = refuseKills();
   const script = `echo $$ >>${file.path}; exec sleep 1000`;
   using timers = holdHour();
-  const ran = run(script, { timeoutMs: HOUR_MS, shell });
+  const ran = run(script, { timeoutMs: HOUR_MS });
   await file.has(1);
   timers.fire();
   assert.equal(
@@ -383,30 +379,36 @@ test("runScript() lets a script run on when nobody waits any more, but no flood"
   }
 });
 
-test("runScript() reads two pipes, where a system has no way to join them", async () => {
-  const shell = {
-    ...shellOf("linux"),
-    args: (script: string) => ["-c", script],
-  };
-  const { output, failure } = await run("echo out; echo err >&2; exit 3", {
-    shell,
-  });
-  assert.deepEqual(output.split("\n").sort(), ["", "err", "out"]);
-  assert.equal(failure, "exit status 3");
-  const input = utf8Bytes("x");
-  assert.deepEqual(await run("cat >&2", { shell, input }), said("x"));
+test("runProgram() reads both pipes into one output", async () => {
+  const { end, output } = await runProgram(
+    shellLine("echo out; cat >&2; exit 3"),
+    { input: utf8Bytes("err\n") },
+  );
+  assert.deepEqual(utf8Text(output).split("\n").sort(), ["", "err", "out"]);
+  assert.equal(failureText(end), "exit status 3");
 });
 
-Deno.test("shellOf() is cmd on Windows and /bin/sh elsewhere", () => {
-  const windows = shellOf("windows");
-  assert.equal(windows.path, "cmd");
-  assert.deepEqual(windows.args('echo "a b" & dir'), [
-    "/C",
-    'echo "a b" & dir',
-  ]);
-  assert.ok(!windows.killsByGroup);
+test("runScript() keeps standard error apart if it is asked to", async () => {
+  const { output, errorOutput } = await runScript({
+    script: "echo out; echo err >&2",
+    env: {},
+    input: new Uint8Array(0),
+    isErrorApart: true,
+  });
+  assert.deepEqual([output, errorOutput], ["out\n", "err\n"].map(utf8Bytes));
+});
+
+Deno.test("shellLine() is cmd with the script as it is on Windows, and /bin/sh elsewhere", () => {
+  const script = String.raw`"C:\Program Files\app\h.cmd" a & dir`;
+  assert.deepEqual(shellLine(script, "windows"), {
+    path: "cmd",
+    args: ["/S", "/C", `"${script}"`],
+    isVerbatim: true,
+  });
   for (const os of ["linux", "darwin", "freebsd"] as const) {
-    assert.equal(shellOf(os).path, "/bin/sh");
-    assert.deepEqual(shellOf(os).args("x y"), ["-c", "exec 2>&1;x y"]);
+    assert.deepEqual(shellLine("x y", os), {
+      path: "/bin/sh",
+      args: ["-c", "x y"],
+    });
   }
 });

@@ -2,9 +2,8 @@
 
 import { concatBytes } from "../../../kit/bytes.ts";
 import { savedText } from "../../../kit/saved_text.ts";
-import { leaveToRuntime } from "../../../net/children.ts";
 import { readSaved } from "../../../net/disk/read_saved.ts";
-import { shellOf } from "../../handlers/invoke.ts";
+import { failureText, Program, shellLine } from "../../../net/program.ts";
 import { parseAddressList } from "./address_list.ts";
 import type { AskOptions } from "./spec.ts";
 
@@ -28,25 +27,31 @@ export async function askCommand(
   { command }: { readonly command: string },
   { signal, warn }: AskOptions,
 ): Promise<string[]> {
-  const shell = shellOf(Deno.build.os);
-  const child = new Deno.Command(shell.path, {
-    args: Deno.build.os === "windows" ? ["/C", command] : ["-c", command],
+  signal.throwIfAborted();
+  const program = new Program(shellLine(command), {
     stdin: "null",
-    stdout: "piped",
     // For the log of the agent, or the terminal of `serf join`.
     stderr: "inherit",
-    detached: shell.killsByGroup,
-  }).spawn();
-  leaveToRuntime(child);
-  const kill = () => shell.killGroup(child.pid);
+    mayBeKilled: true,
+  });
+  const kill = () => {
+    const { killError } = program.kill();
+    if (killError === undefined) return;
+    program.abandon();
+    warn?.(`its process group could not be killed: ${killError}`);
+  };
   signal.addEventListener("abort", kill);
   try {
-    const text = await limitedText(child.stdout);
-    const { code, signal: killedBy } = await child.status;
-    if (code !== 0) throw new Error(killedBy ?? `exit status ${code}`);
+    // The signal closes our end of the pipe, also if the command cannot be killed.
+    const text = await limitedText(
+      program.stdout.pipeThrough(new TransformStream(), { signal }),
+    );
+    const end = await program.ended;
+    const failure = end.kind === "signaled" ? end.signal : failureText(end);
+    if (failure !== undefined) throw new Error(failure);
     return parseAddressList(text, warn);
   } catch (error) {
-    kill();
+    if (!signal.aborted) kill();
     throw error;
   } finally {
     signal.removeEventListener("abort", kill);

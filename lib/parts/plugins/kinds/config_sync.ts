@@ -18,8 +18,8 @@ import {
   checkDoubts,
   RELOAD,
   rootCheckOf,
-  runCommand,
-} from "../command.ts";
+} from "../check_and_reload.ts";
+import { runCommand } from "../command.ts";
 import { command, optional, path, text } from "../../../kit/options.ts";
 import { isPushedName } from "../../pushed_files/claim.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";

@@ -12,7 +12,8 @@
 import { path } from "../../../kit/options.ts";
 import { CLASS_CHAOS } from "../../../wire/dns/response.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
-import { isSoInTime, signalByPidFile, signalCommand } from "../command.ts";
+import { signalByPidFile, signalCommand } from "../pid_file.ts";
+import { isSoInTime } from "../waiting.ts";
 import { hostsLines, NAME_OPTIONS, readNameOptions } from "../host_names.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { type Finding, PluginError, type PluginKind } from "../plugin.ts";

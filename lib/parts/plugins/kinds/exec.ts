@@ -18,10 +18,12 @@
 
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { formatDuration } from "../../../kit/duration.ts";
+import { pause } from "../../../net/clock.ts";
+import { failureText, type Program } from "../../../net/program.ts";
 import { memberJson } from "../../views/member_json.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { offerAt, trafficOf } from "../../views/traffic.ts";
-import { endProgram, runCommand, startProgram } from "../command.ts";
+import { runCommand, startProgram } from "../command.ts";
 import { command, duration, flag } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
 
@@ -95,9 +97,9 @@ function lineOf(members: readonly ViewMember[]): string {
 }
 
 interface Running {
-  readonly child: Deno.ChildProcess;
+  readonly program: Program;
   readonly stdin: WritableStreamDefaultWriter<Uint8Array>;
-  readonly answers: AsyncIterator<string>;
+  readonly answers: AsyncGenerator<string>;
 }
 
 /**
@@ -138,7 +140,7 @@ class StayingProgram {
       refusal = await Promise.race([ask(running, line), isLate]);
     } catch (error) {
       // It may answer this line later, so the next one needs a new program.
-      await this.end();
+      await this.end({ withChildren: true });
       throw error;
     } finally {
       clearTimeout(timer);
@@ -146,49 +148,80 @@ class StayingProgram {
     if (refusal !== undefined) throw new PluginError(refusal);
   }
 
-  async end(): Promise<void> {
-    const running = this.#running;
+  /**
+   * Asks the program to end, and kills it with its children if it does not.
+   *
+   * @param options.withChildren kills its children in any case
+   */
+  async end({ withChildren = false } = {}): Promise<void> {
+    const program = this.#running?.program;
     this.#running = undefined;
-    if (running === undefined) return;
-    const { child } = running;
-    endProgram(child);
-    const timer = setTimeout(() => endProgram(child, "SIGKILL"), END_MS);
-    await child.status;
-    clearTimeout(timer);
+    if (program === undefined) return;
+    program.askToEnd();
+    if (await endsInTime(program) && !withChildren) return;
+    const { killError } = program.kill();
+    if (killError !== undefined) {
+      const text = `Its process group could not be killed: ${killError}`;
+      this.#tools.log("WARN", text);
+    }
+    if (killError !== undefined || !await endsInTime(program)) {
+      program.abandon();
+    }
   }
 
   #start(): Running {
-    const { log, wake } = this.#tools;
-    const child = startProgram(this.#command);
+    const program = startProgram(this.#command);
     const running: Running = {
-      child,
-      stdin: child.stdin.getWriter(),
-      answers: linesOf(child.stdout),
+      program,
+      stdin: program.stdin.getWriter(),
+      answers: linesOf(program.stdout),
     };
-    child.status.then(() => {
-      running.stdin.abort().catch(() => {});
-      if (this.#running !== running) return;
-      this.#running = undefined;
-      wake();
-    });
-    (async () => {
-      for await (const line of linesOf(child.stderr)) log("INFO", line);
-    })();
+    Promise.all([this.#logErrorOutput(program), this.#noticeEnd(running)])
+      .catch((error) =>
+        this.#tools.log("WARN", `Cannot read its output: ${error.message}`)
+      );
     return running;
   }
+
+  async #logErrorOutput({ stderr }: Program): Promise<void> {
+    for await (const line of linesOf(stderr)) this.#tools.log("INFO", line);
+  }
+
+  async #noticeEnd(running: Running): Promise<void> {
+    await running.program.ended;
+    // The pipe may be broken already.
+    running.stdin.abort().catch(() => {});
+    if (this.#running === running) {
+      this.#running = undefined;
+      this.#tools.wake();
+    }
+    // This closes the pipe, after an answer that is being read.
+    await running.answers.return(undefined);
+  }
+}
+
+async function endsInTime({ ended }: Program): Promise<boolean> {
+  const timer = new AbortController();
+  const first = await Promise.race([ended, pause(END_MS, timer.signal)]);
+  timer.abort();
+  return typeof first !== "boolean";
 }
 
 /** @returns why it refuses; `undefined` if it does not */
 async function ask(
-  { child, stdin, answers }: Running,
+  { program, stdin, answers }: Running,
   line: string,
 ): Promise<string | undefined> {
   // Not awaited: it may end without reading everything. Then there is no answer.
   stdin.write(utf8Bytes(line)).catch(() => {});
   const { value, done } = await answers.next();
   if (!done) return readAnswer(value);
-  const { code } = await child.status;
-  throw new PluginError(`It ended with exit status ${code}`);
+  const end = await program.ended;
+  throw new PluginError(
+    "code" in end
+      ? `It ended with exit status ${end.code}`
+      : `It ended: ${failureText(end)}`,
+  );
 }
 
 function readAnswer(line: string): string | undefined {

@@ -15,7 +15,7 @@
 
 import { formatEndpoint, formatIp, parseIp } from "../../../kit/address.ts";
 import { systemErrorText } from "../../../net/system_error.ts";
-import { askSocket } from "../command.ts";
+import { askSocket } from "../ask_socket.ts";
 import { PluginError } from "../plugin.ts";
 
 /**

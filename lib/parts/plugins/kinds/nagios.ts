@@ -17,7 +17,8 @@
 import { wallMs } from "../../../net/clock.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../views/member.ts";
-import { isSoInTime, tryCommand } from "../command.ts";
+import { tryCommand } from "../command.ts";
+import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   command,

@@ -15,14 +15,10 @@
 import { formatEndpoint } from "../../../kit/address.ts";
 import { wallMs } from "../../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
-import {
-  hasEnded,
-  isSoInTime,
-  readPid,
-  rootCheckOf,
-  runCommand,
-  tryCommand,
-} from "../command.ts";
+import { rootCheckOf } from "../check_and_reload.ts";
+import { runCommand, tryCommand } from "../command.ts";
+import { hasEnded, readPid } from "../pid_file.ts";
+import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   command,

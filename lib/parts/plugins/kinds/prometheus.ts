@@ -12,7 +12,7 @@
  */
 
 import { targetsOf } from "../../views/prometheus_targets.ts";
-import { isSoInTime } from "../command.ts";
+import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { path, text } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";

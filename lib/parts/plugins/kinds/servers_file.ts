@@ -12,7 +12,9 @@
 
 import { formatEndpoint } from "../../../kit/address.ts";
 import { isCheckTag } from "../../views/member.ts";
-import { RELOAD, runCommand, signalByPidFile } from "../command.ts";
+import { RELOAD } from "../check_and_reload.ts";
+import { runCommand } from "../command.ts";
+import { signalByPidFile } from "../pid_file.ts";
 import { ESCAPES } from "../escape.ts";
 import { optional, path, text } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";

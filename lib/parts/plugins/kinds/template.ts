@@ -27,8 +27,8 @@ import {
   checkDoubts,
   RELOAD,
   rootCheckOf,
-  runCommand,
-} from "../command.ts";
+} from "../check_and_reload.ts";
+import { runCommand } from "../command.ts";
 import { type EscapeFormat, ESCAPES } from "../escape.ts";
 import { duration, path, text } from "../../../kit/options.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";

@@ -17,7 +17,10 @@
 import { splitHostPort } from "../../../kit/address.ts";
 import { usingFile } from "../../../net/system_error.ts";
 import type { ViewMember } from "../../views/member.ts";
-import { askSocket, isSoInTime, readPid, runCommand } from "../command.ts";
+import { askSocket } from "../ask_socket.ts";
+import { runCommand } from "../command.ts";
+import { readPid } from "../pid_file.ts";
+import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   command,
