@@ -39,7 +39,10 @@ export interface SwimLimits {
   readonly verifications: ReplyRates;
   /** Acks and answers to queries, by the member that asked. */
   readonly queryReplies: ReplyRates;
-  /** Queries between members that are answered, by the member that asked. Others are dropped. */
+  /**
+   * Queries between members that are answered, by the member that asked. Others are dropped.
+   * Looks, keys and rollouts each have a budget of this size.
+   */
   readonly internalReplies: ReplyRates;
   /** Copies of these sent over relays, by the member that asked. */
   readonly queryCopies: ReplyRates;

@@ -31,10 +31,19 @@ const DESTINATIONS_MAX = 32;
 /** Requests that are only answered a few times per packet. */
 type Asked = Record<"ping" | "indirectPing" | "staleClaim", number>;
 
+/**
+ * The budgets for queries between members. Changes of keys and rollouts have their own, so that
+ * queries that only look cannot use them up. Each has the rates of `internalReplies`.
+ */
+export type InternalBudget =
+  | "internalReplies"
+  | "keyReplies"
+  | "rolloutReplies";
+
 /** Messages that the layer above sends because a peer asked for them. */
 export type HostReply =
   | "queryReplies"
-  | "internalReplies"
+  | InternalBudget
   | "queryCopies"
   | "forwards";
 
@@ -108,12 +117,16 @@ export class Replies {
     this.#toMembers = {
       queryReplies: new RateBudget(limits.queryReplies),
       internalReplies: new RateBudget(limits.internalReplies),
+      keyReplies: new RateBudget(limits.internalReplies),
+      rolloutReplies: new RateBudget(limits.internalReplies),
       queryCopies: new RateBudget(limits.queryCopies),
       forwards: new RateBudget(limits.forwards),
     };
     this.#toStrangers = {
       queryReplies: new RateBudget(limits.strangerReplies),
       internalReplies: new RateBudget(limits.strangerInternalReplies),
+      keyReplies: new RateBudget(limits.strangerInternalReplies),
+      rolloutReplies: new RateBudget(limits.strangerInternalReplies),
       queryCopies: new RateBudget(limits.strangerReplies),
       forwards: new RateBudget(limits.strangerReplies),
     };

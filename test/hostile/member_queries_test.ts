@@ -110,6 +110,26 @@ for (const name of Object.keys(MEMBER_QUERIES)) {
   });
 }
 
+for (const look of ["_serf_why", "_serf_ping", "serf-checks", "serf-config"]) {
+  Deno.test(`a member's flood of ${look} leaves the budgets of keys and rollouts`, () => {
+    const target = new Target(new Keyring([new Uint8Array(16).fill(1)]));
+    const refused = () =>
+      target.outputs.filter((output) =>
+        output.kind === "log" && output.text.includes("too many queries")
+      );
+    const { burst } = SWIM_LIMITS.internalReplies.perDestination;
+    for (let i = 0; i <= burst; i++) target.ask(look, MEMBER, 0);
+    assert.equal(refused().length, 1);
+    target.outputs = [];
+    const changes = ["serf-encrypt", "serf-drain", "serf-rollout"];
+    for (const name of ["_serf_list-keys", "_serf_key-habits", ...changes]) {
+      target.ask(name, MEMBER, 0);
+    }
+    assert.deepEqual(refused(), []);
+    assert.deepEqual(target.delivered.map(({ name }) => name), changes);
+  });
+}
+
 Deno.test("a stranger cannot change the keys of a member that accepts plaintext", () => {
   const [own, his] = [new Uint8Array(16).fill(1), new Uint8Array(16).fill(2)];
   const ring = new Keyring([own]);

@@ -1,16 +1,15 @@
 /** Answers `serf why`: collects what this agent and, if wanted, all members know. */
 
 import type { Journal } from "../journal/journal.ts";
-import { utf8Bytes } from "../../kit/bytes.ts";
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
 import { isYes } from "../../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
-import { WHY_QUERY } from "../../serf/query/member_queries.ts";
 import { isMemberEvent } from "../../serf/event.ts";
 import { isDraining, viewMember } from "../views/member.ts";
 import { timeText } from "../views/member_json.ts";
 import type { FailedChecks } from "./ask_checks.ts";
+import type { MemberSurveys } from "./ask_members.ts";
 import { ToldFindings } from "./balancers.ts";
 import { companionsOf, Inquiry, type Trial } from "./evidence.ts";
 import { reportOf, type WhyReport } from "./report.ts";
@@ -24,11 +23,6 @@ import type { Request } from "../control/request.ts";
 import type { LoggedTrouble } from "../log/recent_trouble.ts";
 import type { PartAgent } from "../part.ts";
 import type { ViewSource } from "../views/published.ts";
-
-/** Members that carry a copy of each answer, for those that cannot reach us. */
-const RELAYS = 2;
-/** HashiCorp's agents never answer, so a mixed cluster takes all of it. */
-const TIMEOUT_MS = 5_000;
 
 /** A check of a service here. */
 interface ServiceCheck {
@@ -65,24 +59,37 @@ export interface ExaminedAgent extends PartAgent {
 export async function whyOf(
   agent: ExaminedAgent,
   node: string,
-  { all, others }: { readonly all: boolean; readonly others: FailedChecks },
+  { all, others, surveys }: {
+    readonly all: boolean;
+    readonly others: FailedChecks;
+    readonly surveys: MemberSurveys;
+  },
 ): Promise<WhyReport> {
   const { name: self, node: driver } = agent;
   if (driver.engine.facts === undefined) {
     throw new RangeError("This agent keeps no facts; see the setting 'facts'");
   }
   const { engine } = driver;
-  const inquiry = new Inquiry(node, self, monotonicMs());
   const own = engine.testimony(node, monotonicMs());
-  const companions = companionsOf(engine.members(), own, inquiry);
+  const companions = companionsOf(engine.members(), own, {
+    subject: node,
+    asker: self,
+  });
   const tried = tryMembers(driver, [node, ...companions], self);
   const checked = failingChecks(agent, node, others);
-  const told = new ToldFindings(self);
-  if (all) {
-    await inquire(driver, inquiry, (from, payload) => told.add(from, payload));
-  }
-  const trials = await tried;
+  const [trials, checks, survey] = await Promise.all([
+    tried,
+    checked,
+    all ? surveys.about(node) : undefined,
+  ]);
   const nowMs = monotonicMs();
+  // The query may have waited for its turn, which is no delay of the member.
+  const inquiry = new Inquiry(node, self, survey?.asked.atMs ?? nowMs);
+  const told = new ToldFindings(self);
+  for (const { from, payload, atMs } of survey?.answers ?? []) {
+    inquiry.answered(from, payload, atMs);
+    told.add(from, payload);
+  }
   const known = inquiry.end(engine.testimony(node, nowMs), nowMs);
   const isKnown = engine.member(node) !== undefined ||
     [...known.testimonies.values()].some(({ facts, state }) =>
@@ -95,7 +102,7 @@ export async function whyOf(
     agent: self,
   }));
   const balancers = [...here, ...told.all];
-  return reportOf({ ...known, trials, checks: await checked, work, balancers });
+  return reportOf({ ...known, trials, checks, work, balancers });
 }
 
 /**
@@ -209,27 +216,4 @@ function momentText(ms: number): string {
   const [today] = timeText(wallMs()).split("T");
   const text = `${clock.slice(0, 5)} UTC`;
   return day === today ? text : `${day} ${text}`;
-}
-
-/** Asks all members about the subject, or about themselves if it is empty. */
-export async function inquire(
-  driver: NodeDriver,
-  inquiry: Inquiry,
-  onAnswer: (from: string, payload: Uint8Array) => void = () => {},
-): Promise<void> {
-  await new Promise<void>((resolve) =>
-    driver.query({
-      name: WHY_QUERY,
-      payload: utf8Bytes(inquiry.subject),
-      relayFactor: RELAYS,
-      timeoutMs: TIMEOUT_MS,
-    }, {
-      onReply(reply) {
-        if (reply.kind !== "response") return;
-        inquiry.answered(reply.from, reply.payload, monotonicMs());
-        onAnswer(reply.from, reply.payload);
-      },
-      onDone: () => resolve(),
-    })
-  );
 }

@@ -3,6 +3,7 @@
 import type { AnswersTo } from "../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";
 import { FailedChecks } from "./ask_checks.ts";
+import { MemberSurveys } from "./ask_members.ts";
 import { type ExaminedAgent, whyOf } from "./diagnosis.ts";
 import type { ExaminedSettings } from "./observations.ts";
 import type * as requests from "./requests.ts";
@@ -11,15 +12,17 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
   open(agent, settings) {
     let current = settings;
     const others = new FailedChecks(agent.node);
+    const surveys = new MemberSurveys(agent.node);
     return {
       answers: {
-        why: ({ node, all }) => whyOf(agent, node, { all, others }),
+        why: ({ node, all }) => whyOf(agent, node, { all, others, surveys }),
         failedChecks: ({ nodes }) => others.of(nodes),
         async doctor({ all }, asker) {
           const { examineAgent } = await import("./agent_doctor.ts");
-          return await examineAgent(agent, current, { all, asker });
+          return await examineAgent(agent, current, { all, asker, surveys });
         },
       } satisfies AnswersTo<typeof requests>,
+      [Symbol.asyncDispose]: () => Promise.resolve(surveys.close()),
       prepareReload: (next) =>
         Promise.resolve(() => {
           current = next;

@@ -9,9 +9,9 @@ import { localAddresses } from "../../platform/mod.ts";
 import { formatEndpoint, parseIp, splitHostPort } from "../../kit/address.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { shortText } from "../../kit/short_text.ts";
-import { monotonicMs, pause, wallMs } from "../../net/clock.ts";
+import { monotonicMs, pause } from "../../net/clock.ts";
 import { seededRandom } from "../../net/entropy.ts";
-import { KeyError, type NodeDriver } from "../../net/driver.ts";
+import type { NodeDriver } from "../../net/driver.ts";
 import {
   checkReplaceable,
   checkWritable,
@@ -30,18 +30,14 @@ import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
 import { troubleOf } from "../plugins/findings.ts";
+import type { MemberSurveys } from "./ask_members.ts";
 import { ToldFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
 import { Inquiry, type Trial } from "./evidence.ts";
 import { reportOf } from "./report.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../control/port/answers.ts";
-import {
-  type ExaminedAgent,
-  inquire,
-  tryMembers,
-  workOf,
-} from "./diagnosis.ts";
+import { type ExaminedAgent, tryMembers, workOf } from "./diagnosis.ts";
 import type { LoggedTrouble } from "../log/recent_trouble.ts";
 
 /** Live members that are tried; in larger clusters, a random choice. */
@@ -93,7 +89,11 @@ export async function observe(
 async function observeAll(
   agent: ExaminedAgent,
   settings: ExaminedSettings,
-  { all, asker }: { readonly all: boolean; readonly asker: Asker },
+  { all, asker, surveys }: {
+    readonly all: boolean;
+    readonly asker: Asker;
+    readonly surveys: MemberSurveys;
+  },
 ) {
   const { name, node, answers, process } = agent;
   const { engine } = node;
@@ -101,10 +101,10 @@ async function observeAll(
   const [trials, seeds, keys, files, delayMs, told] = await Promise.all([
     tryMembers(node, triedOf(engine.members(), name), name),
     seedsOf(agent, asker),
-    keysOf(node, isEncrypted),
+    keysOf(surveys, isEncrypted),
     triedFiles(settings),
     loopDelay(),
-    askMembers(node, name, all),
+    askMembers(node, name, all ? surveys : undefined),
     Promise.race([
       answers.runChecks?.({ name: "" }, asker),
       pause(CHECKS_MS_MAX),
@@ -210,23 +210,28 @@ function triedOf(members: readonly Member[], self: string): string[] {
  * What all members say about themselves, this one included, and how far their wall clocks are
  * ahead of most, ms; those of other programs do not tell.
  *
- * @param isWanted if not, nobody is asked
+ * @param surveys without them, nobody is asked
  */
-async function askMembers(driver: NodeDriver, self: string, isWanted: boolean) {
+async function askMembers(
+  driver: NodeDriver,
+  self: string,
+  surveys: MemberSurveys | undefined,
+) {
   const inquiry = new Inquiry("", "", monotonicMs());
   const aheadMs = new Map<string, number>();
   const findings = new ToldFindings(self);
-  const askedMs = wallMs();
-  if (isWanted) {
-    await inquire(driver, inquiry, (from, payload) => {
+  if (surveys !== undefined) {
+    const { asked, answers } = await surveys.about("");
+    for (const { from, payload, atMs, wallMs } of answers) {
+      inquiry.answered(from, payload, atMs);
       const toldMs = wallMsIn(payload);
       const isMember = driver.engine.member(from) !== undefined;
       if (isMember) findings.add(from, payload);
-      if (toldMs === undefined || !isMember) return;
-      // It was read between the question and now.
-      const nearestMs = Math.min(Math.max(toldMs, askedMs), wallMs());
+      if (toldMs === undefined || !isMember) continue;
+      // It was read between the question and the answer.
+      const nearestMs = Math.min(Math.max(toldMs, asked.wallMs), wallMs);
       aheadMs.set(from, toldMs - nearestMs);
-    });
+    }
   }
   return {
     aheadMs: comparedWithMost(aheadMs),
@@ -296,14 +301,9 @@ async function seedsOf({ name, answers }: ExaminedAgent, asker: Asker) {
 }
 
 /** How many answering members have each key. */
-async function keysOf(driver: NodeDriver, isEncrypted: boolean) {
+async function keysOf(surveys: MemberSurveys, isEncrypted: boolean) {
   if (!isEncrypted) return undefined;
-  const { nodes, responses, errors, keyCounts } = await driver
-    .changeKeys({ kind: "list" }).catch((error) => {
-      // Some members did not answer.
-      if (error instanceof KeyError) return error.report;
-      throw error;
-    });
+  const { nodes, responses, errors, keyCounts } = await surveys.keys();
   return {
     nodes,
     counts: [...(keyCounts?.values() ?? [])],

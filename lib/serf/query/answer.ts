@@ -15,7 +15,7 @@
  * Source: serf `event.go` (Respond), `query.go` (relayResponse), `serf.go` (handleQuery).
  */
 
-import { isMemberQuery } from "./member_queries.ts";
+import { isMemberQuery, MEMBER_QUERIES } from "./member_queries.ts";
 import { formatEndpoint, formatIp, isSameIp } from "../../kit/address.ts";
 import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import {
@@ -47,7 +47,7 @@ export class Answers {
     const core = this.#core;
     const address = datagramAddress({ addr, port });
     const asker = address && { name: sourceNode, address };
-    if (asker && core.swim.mayReply("internalReplies", asker)) {
+    if (asker && core.swim.mayReply(MEMBER_QUERIES[name].budget, asker)) {
       return true;
     }
     const from = address ?? "nowhere";

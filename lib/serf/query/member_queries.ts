@@ -2,14 +2,15 @@
  * The queries that members send to each other and answer by themselves: what each costs a
  * member, what it changes there, and whether its sender must have the key.
  *
- * Without encryption a stranger can send any of them, as often as he likes. So one limit holds
- * for all (`lib/serf/query/answer.ts`), and a query that changes something needs a proof that
+ * Without encryption a stranger can send any of them, as often as he likes. So each is charged
+ * to a budget (`lib/serf/query/answer.ts`), and a query that changes something needs a proof that
  * its sender has the key, or a setting by which the user allows it to everybody.
  *
  * Not for: who may send them through the ports of an agent
  * (`lib/parts/access/query_rights.ts`). Source of the names: serf `internal_query.go`.
  */
 
+import type { InternalBudget } from "../../swim/replies.ts";
 import type { QueryEvent } from "../event.ts";
 
 /** Begins the names of those that the engine answers. They never reach the application. */
@@ -27,6 +28,8 @@ export const KEY_HABITS_QUERY = `${INTERNAL_PREFIX}key-habits`;
 export interface MemberQuery {
   /** Whether the sender must prove that he has the key of the cluster. */
   readonly needsKey: "never" | "to change" | "always";
+  /** Which budget pays for its answer. */
+  readonly budget: InternalBudget;
   /** The most that a member does for one of them, besides its answer. */
   readonly costs: string;
   /** What may be different at the member afterwards. */
@@ -35,9 +38,14 @@ export interface MemberQuery {
   readonly isQuiet?: true;
 }
 
-const LOOK = { needsKey: "never", changes: "nothing" } as const;
+const LOOK = {
+  needsKey: "never",
+  budget: "internalReplies",
+  changes: "nothing",
+} as const;
 const KEY_CHANGE = {
   needsKey: "always",
+  budget: "keyReplies",
   costs: "one reading and one write of the keyring file",
 } as const;
 
@@ -48,6 +56,7 @@ export const MEMBER_QUERIES = {
   [WHY_QUERY]: { ...LOOK, costs: "one search in what it saw lately, 0.1 ms" },
   "_serf_list-keys": {
     needsKey: "always",
+    budget: "keyReplies",
     costs: "nothing",
     changes: "nothing",
   },
@@ -63,21 +72,25 @@ export const MEMBER_QUERIES = {
   "serf-config": { ...LOOK, costs: "one look at a pushed file on its disk" },
   "serf-drain": {
     needsKey: "never",
+    budget: "rolloutReplies",
     costs: "one change of its tags",
     changes: "its tag `drain`, if `allow_drain` is set",
   },
   "serf-drain-note": {
     needsKey: "never",
+    budget: "rolloutReplies",
     costs: "one change of its tags",
     changes: "the reason for its drain, if `allow_drain` is set",
   },
   "serf-encrypt": {
     needsKey: "to change",
+    budget: "keyReplies",
     costs: "one reading of its configuration, for all that wait",
     changes: "the next step to encryption",
   },
   "serf-rollout": {
     needsKey: "never",
+    budget: "rolloutReplies",
     costs: "one run of its handlers",
     changes:
       "what its handlers for the query of the rollout do; its tag `drain`, if " +

@@ -1,0 +1,73 @@
+/**
+ * Limits the queries that clients with the right `read` can make this agent send.
+ *
+ * Every query takes room in gossip, and members answer only a few a second for each agent.
+ * Members of earlier releases count looks and changes together. So clients that ask the same
+ * question share one query, and different questions wait for their turn.
+ */
+
+import { Budget, type BudgetRate } from "../../kit/budget.ts";
+import { monotonicMs, pause } from "../../net/clock.ts";
+import { StateError } from "../../serf/core.ts";
+
+/** Most different questions that wait for their turn. Further ones are refused. */
+const WAITING_MAX = 16;
+
+export class PacedLooks<Result> {
+  readonly #look: (subject: string) => Promise<Result>;
+  readonly #budget: Budget;
+  readonly #gapMs: number;
+  readonly #signal: AbortSignal;
+  /** The looks that wait or run, by subject. */
+  readonly #open = new Map<string, Promise<Result>>();
+  /** Resolves when the last waiting look has started. */
+  #lastTurn: Promise<void> = Promise.resolve();
+  #waiting = 0;
+
+  /** @param signal makes the waiting looks fail, because the agent stops */
+  constructor(
+    look: (subject: string) => Promise<Result>,
+    rate: BudgetRate,
+    signal: AbortSignal,
+  ) {
+    this.#look = look;
+    this.#budget = new Budget(rate);
+    this.#gapMs = 1_000 / rate.perSecond;
+    this.#signal = signal;
+  }
+
+  /**
+   * The result of the look at this subject that is under way, or else of a new one.
+   *
+   * @throws {StateError} if too many others wait, or the agent stops
+   */
+  async at(subject: string): Promise<Result> {
+    let result = this.#open.get(subject);
+    if (result === undefined) {
+      if (this.#waiting >= WAITING_MAX) {
+        throw new StateError(
+          "Too many questions to all members are waiting; try again in a few seconds",
+        );
+      }
+      result = this.#lookInTurn(subject)
+        .finally(() => this.#open.delete(subject));
+      this.#open.set(subject, result);
+    }
+    return await result;
+  }
+
+  async #lookInTurn(subject: string): Promise<Result> {
+    this.#waiting++;
+    this.#lastTurn = this.#lastTurn.then(() => this.#takeBudget());
+    await this.#lastTurn;
+    this.#waiting--;
+    if (this.#signal.aborted) throw new StateError("The agent is stopping");
+    return await this.#look(subject);
+  }
+
+  async #takeBudget(): Promise<void> {
+    while (!this.#budget.take(1, monotonicMs())) {
+      if (!await pause(this.#gapMs, this.#signal)) return;
+    }
+  }
+}
