@@ -177,6 +177,47 @@ Deno.test("a client loses its rights when its token expires or is revoked", () =
   }
 });
 
+/** A client whose token is revoked while the agent has its request. */
+function revokedDuring(command: string): ServerSession {
+  const client = new Client([entry("ci", { allow: ["admin"] })]);
+  client.auth("token of ci");
+  assert.deepEqual(client.ask(command), { isAllowed: true, answers: [] });
+  client.book.replace([]);
+  return client.session;
+}
+
+const REVOKED = /^Permission denied: .* any more: it was revoked$/;
+
+Deno.test("a request whose token is revoked while it waits gets no body", () => {
+  for (const command of ["read-events", "why", "doctor", "list-keys"]) {
+    const session = revokedDuring(command);
+    session.answer({ error: "", body: EMPTY });
+    assert.match(answers(session)[0] ?? "", REVOKED, command);
+  }
+  // A change that was made is reported as such.
+  const event = revokedDuring("event");
+  event.answer({ error: "" });
+  assert.deepEqual(answers(event), [""]);
+  const reload = revokedDuring("reload-report");
+  reload.answer({ error: "", body: EMPTY });
+  assert.deepEqual(answers(reload), ["", "{}"]);
+});
+
+Deno.test("a request that has not begun is refused after its token is revoked", () => {
+  const session = revokedDuring("event");
+  assert.equal(session.refuseIfRightIsLost(), true);
+  assert.match(answers(session)[0] ?? "", REVOKED);
+  assert.equal(session.wantsBytes, true);
+});
+
+Deno.test("the replies to a query end with its token", () => {
+  const session = revokedDuring("query");
+  session.openQuery();
+  session.answer({ error: "" });
+  session.reviewRights();
+  assert.equal(session.isClosed, true);
+});
+
 Deno.test("a client with a token cannot guess others without limit", () => {
   const client = new Client([entry("ci", { allow: ["read"] })], "master");
   client.auth("token of ci");

@@ -4,6 +4,7 @@
  * up the others.
  */
 
+import type { Scope } from "../access/rights.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import { type EventFilter, isEventWanted } from "./event_filter.ts";
 import { RpcErrorText, STREAMS_MAX, WAITING_RECORDS_MAX } from "./protocol.ts";
@@ -139,6 +140,8 @@ export class RecordStreams {
    */
   readonly #pending = new Map<bigint, QueryEvent>();
   #lastId = 0n;
+  /** The rights with which each query was sent. */
+  readonly #scopes = new WeakMap<QueryStream, readonly Scope[]>();
   /** All streams; the first is the next to write. */
   // deno-lint-ignore no-explicit-any
   #turns: RecordStream<any>[] = [];
@@ -163,6 +166,11 @@ export class RecordStreams {
     return this.#turns.filter(({ content }) => content === REPLIES).length;
   }
 
+  /** The rights that those queries need. */
+  get queryScopes(): readonly Scope[] {
+    return this.#turns.flatMap((stream) => this.#scopes.get(stream) ?? []);
+  }
+
   /** @returns the error for the client, empty on success */
   openEvents(seq: bigint, filters: readonly EventFilter[]): string {
     if (this.#events.has(seq)) return RpcErrorText.streamExists;
@@ -175,8 +183,10 @@ export class RecordStreams {
     this.#monitor = this.#open(seq, LOG);
   }
 
-  openQuery(seq: bigint): QueryStream {
-    return this.#open(seq, REPLIES);
+  openQuery(seq: bigint, scopes: readonly Scope[] = []): QueryStream {
+    const stream = this.#open(seq, REPLIES);
+    this.#scopes.set(stream, scopes);
+    return stream;
   }
 
   #open<Item>(seq: bigint, content: Content<Item>): RecordStream<Item> {

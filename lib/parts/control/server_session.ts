@@ -32,7 +32,7 @@
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 3 to 6.
  */
 
-import { type Holder, NO_RIGHTS } from "../access/rights.ts";
+import { type Holder, NO_RIGHTS, type Scope } from "../access/rights.ts";
 import { assert } from "../../kit/assert.ts";
 import { concatBytes } from "../../kit/bytes.ts";
 import { type LogLevel, parseLogLevel } from "../../kit/log.ts";
@@ -69,6 +69,7 @@ import {
   decodeBody,
   encode,
   missingScope,
+  scopesOf,
 } from "./request.ts";
 import * as requests from "./requests.ts";
 
@@ -168,7 +169,7 @@ type Reading =
   | { readonly kind: "header" }
   | { readonly kind: "body"; readonly of: Omit<Asked, "args"> }
   | { readonly kind: "droppedBody" }
-  | { readonly kind: "performing" }
+  | { readonly kind: "performing"; readonly asked: Asked }
   | { readonly kind: "heldToken"; readonly key: string }
   | { readonly kind: "closed" };
 
@@ -255,18 +256,46 @@ export class ServerSession {
     this.#close();
   }
 
-  /** Answers the request that was handed out last, and continues with the next. */
+  /**
+   * Answers the request that was handed out last, and continues with the next.
+   *
+   * If the client has lost its right meanwhile, it gets a refusal instead of a body. A reload is
+   * the exception, because it may have ended the token itself.
+   */
   answer(answer: Answer): void {
     if (this.isClosed) return;
     assert(this.#reading.kind === "performing", "a request is being performed");
-    this.#queue(answer);
+    const { request, args } = this.#reading.asked;
+    const scope = answer.body === undefined || request.closesPort
+      ? undefined
+      : missingScope(request, args, this.holder.rights);
+    if (scope === undefined) this.#queue(answer);
+    else this.#queueRefusal(request, scope);
     this.#reading = { kind: "header" };
     this.#advance();
   }
 
+  /**
+   * Refuses the request that was handed out last if the client has lost its right before the
+   * agent could begin, and then continues with the next.
+   *
+   * @returns whether the request must not be carried out
+   */
+  refuseIfRightIsLost(): boolean {
+    if (this.#reading.kind !== "performing") return true;
+    if (!this.#refuseUnlessAllowed(this.#reading.asked)) return false;
+    this.#reading = { kind: "header" };
+    this.#advance();
+    return true;
+  }
+
   /** Opens the stream for the replies to the query that was handed out last. */
   openQuery(): QueryStream {
-    return this.streams.openQuery(this.#header.seq);
+    const asked = this.#reading.kind === "performing"
+      ? this.#reading.asked
+      : undefined;
+    const scopes = asked ? scopesOf(asked.request, asked.args) : [];
+    return this.streams.openQuery(this.#header.seq, scopes);
   }
 
   /** Compares the held token, answers, and continues with the next request. */
@@ -299,7 +328,8 @@ export class ServerSession {
     const { rights } = this.holder;
     const isAllowed =
       (!this.streams.hasEventStreams || rights.allows("stream")) &&
-      (this.streams.monitorSeq === undefined || rights.allows("admin"));
+      (this.streams.monitorSeq === undefined || rights.allows("admin")) &&
+      this.streams.queryScopes.every((scope) => rights.allows(scope));
     if (isAllowed) return;
     this.#log("INFO", `Token ended, closed: ${this.options.peer}`);
     this.#close();
@@ -405,7 +435,7 @@ export class ServerSession {
       asked.request === requests.query &&
       this.streams.queryCount >= QUERIES_MAX
     ) return this.#respond(RpcErrorText.tooManyQueries);
-    this.#reading = { kind: "performing" };
+    this.#reading = { kind: "performing", asked };
     this.#outputs.push({ kind: "request", asked });
   }
 
@@ -420,20 +450,21 @@ export class ServerSession {
 
   /** @returns whether the request was refused */
   #refuseUnlessAllowed(asked: Asked): boolean {
-    const { name, rights } = this.holder;
     const { request, args } = asked;
-    const scope = missingScope(request, args, rights);
+    const scope = missingScope(request, args, this.holder.rights);
     if (scope === undefined) return false;
     this.#outputs.push({ kind: "refused", asked });
-    if (name === NO_TOKEN) {
-      this.#respond(RpcErrorText.authRequired);
-      return true;
-    }
+    this.#queueRefusal(request, scope);
+    return true;
+  }
+
+  #queueRefusal(request: AnyRequest, scope: Scope): void {
+    const { name, rights } = this.holder;
+    if (name === NO_TOKEN) return this.#respond(RpcErrorText.authRequired);
     const why = rights.end === undefined ? "" : ` any more: it ${rights.end}`;
     const error = `${RpcErrorText.notAllowed} '${scope}'${why}`;
     // Go's client reads a body after the refusal of some requests, too.
     this.#queue({ error, ...emptyAnswer(request) });
-    return true;
   }
 
   #onToken(key: string): void {

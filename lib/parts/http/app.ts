@@ -175,6 +175,13 @@ export class App {
     this.#demand(caller, scopes, request);
     const answer = await this.#carryOut(endpoint, call);
     const { body } = answer;
+    try {
+      // The request may have waited for minutes, and the token may have ended meanwhile.
+      if (body !== "") this.#demand(caller, scopes, request);
+    } catch (error) {
+      if (isByteStream(body)) body.close();
+      throw error;
+    }
     return isByteStream(body)
       ? { ...answer, body: endedWithRights(body, access, caller, scopes) }
       : answer;

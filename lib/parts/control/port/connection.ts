@@ -300,6 +300,7 @@ export class Connection {
     ) {
       await this.#until(() => !this.#isAnswering);
       if (this.#isDropped) return;
+      if (this.#session.refuseIfRightIsLost()) return this.#settle();
     }
     const { target } = this.port;
     const { holder, streams } = this.#session;
