@@ -76,6 +76,35 @@ Deno.test("pages of others cannot use the port", async () => {
   assert.equal(await status("OPTIONS", "Origin: http://evil.example"), "403");
 });
 
+Deno.test("pages of others cannot send a GET without an origin, but may link to the port", async () => {
+  await using port = await servePort(new FakeTarget());
+  const status = (
+    path: string,
+    site: string,
+    mode: string,
+    ...more: string[]
+  ) =>
+    ask(
+      port,
+      `GET ${path} HTTP/1.1`,
+      "Host: localhost:7380",
+      `Sec-Fetch-Site: ${site}`,
+      `Sec-Fetch-Mode: ${mode}`,
+      ...more,
+    );
+  for (const site of ["cross-site", "same-site"]) {
+    assert.equal(await status("/v1/agent", site, "no-cors"), "403");
+    // A frame, or a script that sets the location.
+    assert.equal(await status("/v1/agent", site, "navigate"), "403");
+    const click = "Sec-Fetch-User: ?1";
+    assert.equal(await status("/v1/agent", site, "navigate", click), "200");
+    assert.equal(await status("/", site, "navigate"), "301");
+    assert.equal(await status("/ui/", site, "navigate"), "200");
+  }
+  assert.equal(await status("/v1/agent", "same-origin", "cors"), "200");
+  assert.equal(await status("/v1/agent", "none", "navigate"), "200");
+});
+
 Deno.test("a body must be JSON, which pages of others cannot send", async () => {
   await using port = await servePort(new FakeTarget());
   const post = (headers: Record<string, string>) =>
@@ -213,6 +242,23 @@ Deno.test("a stream ends when its token is revoked", async () => {
   // Only what was sent before.
   assert.doesNotMatch(await stream.text(), /event: (?!progress)/);
   await until("its end", () => port.metrics.streams.value === 0);
+});
+
+Deno.test("a request whose token is revoked while it waits gets no answer", async () => {
+  const access = new TokenAccess();
+  access.allowed.add("keys");
+  const target = new FakeTarget({ access });
+  const report = target.onChangeKeys();
+  target.onChangeKeys = () => {
+    access.revoke("keys");
+    return report;
+  };
+  await using port = await servePort(target);
+  const headers = { Authorization: "Bearer good" };
+  assert.equal(
+    await problemOf(await fetch(`${port.url}/v1/keys`, { headers })),
+    "403 The token 'ci' does not allow keys",
+  );
 });
 
 Deno.test("paths have no tricks", async () => {

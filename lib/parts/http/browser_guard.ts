@@ -7,8 +7,10 @@
  *   in `http.allow_hosts`.
  * - A page can send requests without reading the answers. Browsers say where such a
  *   request comes from (`Origin`), so it must come from our own pages.
+ * - For an image or a `no-cors` GET, browsers send no `Origin`, but `Sec-Fetch-Site`. They
+ *   send that header only to HTTPS and loopback addresses.
  *
- * Source: Fetch standard, "Origin header".
+ * Sources: Fetch standard, "Origin header"; W3C, "Fetch Metadata Request Headers".
  */
 
 import { parseIp } from "../../kit/address.ts";
@@ -17,9 +19,10 @@ import { Problem } from "./problem.ts";
 
 /** @param hosts names of this agent, in lower case and without ports */
 export function refuseForeignPages(
-  { headers, peer }: HttpRequest,
+  request: HttpRequest,
   hosts: ReadonlySet<string>,
 ): void {
+  const { headers, peer } = request;
   const host = headers.get("host");
   const name = hostnameOf(host ?? "");
   const isOurs = hosts.has(name) || parseIp(name) !== undefined ||
@@ -35,13 +38,30 @@ export function refuseForeignPages(
     );
   }
   const origin = headers.get("origin");
-  if (origin === undefined) return;
+  if (origin === undefined) {
+    if (!isSentByForeignPage(request)) return;
+    throw new Problem(
+      403,
+      `A web page of another site may not use this agent, only pages of ${host}`,
+    );
+  }
   const from = origin.replace(/^https?:\/\//, "").toLowerCase();
   if (from === host?.toLowerCase()) return;
   throw new Problem(
     403,
     `A web page of ${origin} may not use this agent, only pages of ${host}`,
   );
+}
+
+/** The addresses at which a browser opens the dashboard. */
+const DASHBOARD = /^\/(ui\/?)?(\?|$)/;
+
+/** Other pages may lead to the dashboard, and people may click a link to anything. */
+function isSentByForeignPage({ headers, target }: HttpRequest): boolean {
+  const site = headers.get("sec-fetch-site");
+  if (site !== "cross-site" && site !== "same-site") return false;
+  if (headers.get("sec-fetch-mode") !== "navigate") return true;
+  return !DASHBOARD.test(target) && headers.get("sec-fetch-user") !== "?1";
 }
 
 /**
