@@ -46,6 +46,7 @@ Deno.test("the systemd unit has the settings for operation and safety", () => {
     "Service.MemoryMax": "1G",
     "Service.OOMPolicy": "continue",
     "Service.TasksMax": "512",
+    "Service.LimitNOFILE": "16384:524288",
     "Service.StateDirectory": "serf",
     "Service.ConfigurationDirectory": "serf",
     "Service.NoNewPrivileges": "yes",
@@ -164,6 +165,7 @@ Deno.test({
     assert.deepEqual(list.KeepAlive, { SuccessfulExit: false });
     assert.ok(list.ExitTimeOut > 3);
     assert.equal(list.Umask, 0o077);
+    assert.deepEqual(list.SoftResourceLimits, { NumberOfFiles: 10_240 });
   },
 });
 
