@@ -37,6 +37,7 @@ systemd-sysusers serf.conf
 install -d -o serf -g serf -m 711 /var/lib/serf
 systemctl daemon-reload > /dev/null 2>&1 || :
 [ $1 -gt 1 ] || systemctl preset serf.service > /dev/null 2>&1 || :
+/usr/lib/serf/serf-root --review >&2 || :
 
 %preun
 [ $1 -gt 0 ] || systemctl disable --now serf.service serf-root.socket > /dev/null 2>&1 || :

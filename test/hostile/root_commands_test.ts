@@ -93,11 +93,62 @@ Deno.test("root uses no file that the agent could have written", {
     const { code, output } = await runAsRoot(command);
     assert.equal(code, undefined);
     assert.equal(
-      output,
+      output.split(". ")[0],
       `Root does not use ${path}, because the user nobody could have written it`,
     );
   }
   assert.throws(() => Deno.statSync(marker), Deno.errors.NotFound);
+});
+
+Deno.test("root trusts nothing that the agent owns, in whatever word", {
+  ignore: lacksRootSide(),
+}, async () => {
+  await using root = await RootSide.start();
+  using folders = new Folders();
+  const own = folders.write("own", "of the agent\n");
+  const roots = `${folders.agent}/roots`;
+  Deno.writeTextFileSync(roots, "of root\n");
+  // The agent can undo this at any time.
+  for (const path of [own, folders.agent]) Deno.chmodSync(path, 0o555);
+  // The agent cannot see where this link leads.
+  const hidden = `${folders.root}/hidden`;
+  Deno.mkdirSync(hidden, { mode: 0o700 });
+  Deno.symlinkSync(own, `${hidden}/link`);
+  const loop = `${folders.root}/loop`;
+  Deno.symlinkSync(loop, loop);
+  const sticky = `${folders.root}/sticky`;
+  Deno.mkdirSync(sticky);
+  Deno.chmodSync(sticky, 0o1777);
+  Deno.writeTextFileSync(`${sticky}/roots`, "of root\n");
+  Deno.writeTextFileSync(`${sticky}/own`, "", { mode: 0o444 });
+  Deno.chownSync(`${sticky}/own`, NOBODY, null);
+  const refused = [
+    ["cat", own],
+    ["cat", roots],
+    ["cat", `${hidden}/link`],
+    ["cat", `${hidden}/../../agent/own`],
+    ["cat", loop],
+    ["cat", `${sticky}/own`],
+    ["cat", `${sticky}/not-yet`],
+    ["dd", `if=${own}`],
+    ["grep", `-f${own}`],
+    ["echo", `--files=${folders.secret},${own}`],
+  ];
+  for (const command of refused) {
+    root.allow(command);
+    const { code, output } = await runAsRoot(command);
+    assert.equal(code, undefined, command.join(" "));
+    assert.match(output, /^Root does not use /);
+  }
+  const allowed = [
+    ["cat", `${sticky}/roots`],
+    ["dd", `if=${folders.secret}`, "of=/dev/null"],
+    ["echo", "http://127.0.0.1:9090/-/reload"],
+  ];
+  for (const command of allowed) {
+    root.allow(command);
+    assert.equal((await runAsRoot(command)).code, 0, command.join(" "));
+  }
 });
 
 function writeAsRoot(check: readonly string[], text: string) {
@@ -140,7 +191,7 @@ Deno.test("root changes only servers in a file", {
     assert.deepEqual(await write(servers), { code: 0, output: "" });
     assert.equal(present(), servers);
     assert.equal((Deno.statSync(file).mode ?? 0) & 0o777, 0o640);
-    const ofNginx = "server 10.0.0.1:80 weight=2; # web1 {\n";
+    const ofNginx = "server 10.0.0.1:80 weight=2; # web1\n";
     assert.equal((await write(servers + ofNginx)).code, 0);
     assert.equal((await write(servers)).code, 0);
   });
@@ -152,6 +203,12 @@ Deno.test("root changes only servers in a file", {
       .replace("    balance source\n", "    balance leastconn\n")
       .replace("    balance leastconn\n", "    balance source\n"),
     "a second directive": `${servers}server a; include /etc/shadow;\n`,
+    "a directive behind a #": `${servers}server unix:/run/a#; keepalive 7;\n`,
+    "a directive behind a # in an option":
+      `${servers}server 10.0.0.1:80 down#; keepalive 7;\n`,
+    "a socket": `${servers}server unix:/run/a;\n`,
+    "a socket of HAProxy": `${servers}server a /run/a\n`,
+    "a quote in a comment": `${servers}# "; keepalive 7;\n`,
     "a block": `${servers}server a {}\n`,
     "an open quote": `${servers}server "a\n`,
     "an escape": `${servers}server a \\\n`,
@@ -169,6 +226,29 @@ Deno.test("root changes only servers in a file", {
       assert.equal(present(), servers);
     });
   }
+
+  await t.step("other options only from the list or the file", async () => {
+    const withOptions = (options: string, name = "c") =>
+      `${servers}    server ${name} 10.0.0.3:443 weight 1 ${options} # web3\n`;
+    const secure = `ssl verify none crt ${folders.secret}`;
+    for (const options of [secure, "check crt key.pem", "sni str(a),map(b)"]) {
+      const { code, output } = await write(withOptions(options));
+      assert.equal(code, undefined);
+      assert.ok(output.endsWith(` has 'server-args ${options}'`), output);
+    }
+    // As an earlier release has written it.
+    Deno.writeTextFileSync(file, withOptions(secure));
+    assert.equal((await write(withOptions(secure, "d"))).code, 0);
+    assert.equal((await write(withOptions(`${secure}2`))).code, undefined);
+    assert.equal((await write(servers)).code, 0);
+    await root.allowFor({
+      use: "haproxy",
+      backend: "web",
+      server_args: secure,
+    });
+    assert.equal((await write(withOptions(secure))).code, 0);
+    assert.equal((await write(servers)).code, 0);
+  });
 
   await t.step("not too much", async () => {
     const { code, output } = await write("#\n".repeat(9_000_000));
@@ -212,6 +292,42 @@ Deno.test("root writes into no folder of the agent's", {
   root.allow(check);
   const { code, output } = await writeAsRoot(check, "server a;\n");
   assert.equal(code, undefined);
-  assert.match(output, /the user nobody could have written it$/);
+  assert.match(output, /the user nobody could have written it\. /);
   assert.deepEqual([...Deno.readDirSync(folders.agent)], []);
 });
+
+Deno.test(
+  "root takes no lines from a file of the agent's, and a review names what is left to do",
+  {
+    ignore: lacksRootSide(),
+  },
+  async () => {
+    await using root = await RootSide.start();
+    using folders = new Folders();
+    const review = async () => {
+      const { code, stdout, stderr } = await root.review();
+      assert.equal(code, stdout === "" ? 0 : 1, stderr);
+      return stdout;
+    };
+    assert.equal(await review(), "");
+    const file = `${folders.root}/haproxy.cfg`;
+    const text = "backend web\n  # BEGIN serf web\n" +
+      "  server a 10.0.0.1:443 weight 1 ssl ca-file /etc/ca.pem\n  # END serf web\n";
+    Deno.writeTextFileSync(file, text);
+    Deno.chownSync(file, NOBODY, null);
+    const check = ["test", "-s", `${folders.root}/.haproxy.cfg.serf.new`];
+    root.allow(check);
+    const { code, output } = await writeAsRoot(check, text);
+    assert.equal(code, undefined);
+    assert.ok(output.includes(`chown -h root: ${file} `), output);
+    const line = "server-args ssl ca-file /etc/ca.pem";
+    assert.equal(
+      await review(),
+      `${output}\nIf the servers in ${file} should have these options, add to ${root.list}: ${line}\n`,
+    );
+    Deno.chownSync(file, 0, null);
+    root.allow([line]);
+    assert.equal(await review(), "");
+    assert.equal((await writeAsRoot(check, text)).code, 0);
+  },
+);

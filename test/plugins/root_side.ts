@@ -8,6 +8,7 @@ import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import { lacks, lacksAbility } from "../programs.ts";
 import { type EntryJson, rawEntry } from "./harness.ts";
+import { type Outcome, run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 
 const SCRIPT = new URL("../../packaging/root/serf-root", import.meta.url)
@@ -62,6 +63,11 @@ export class RootSide implements AsyncDisposable {
   allow(...commands: readonly (readonly string[])[]): void {
     const lines = commands.map((command) => `${command.join(" ")}\n`);
     Deno.writeTextFileSync(this.list, lines.join(""), { append: true });
+  }
+
+  /** What an upgrade prints about the list. */
+  review(): Promise<Outcome> {
+    return run([SCRIPT, "--review", this.list, "nobody"]);
   }
 
   /** Allows what `serf plugin install` prints for an entry. */

@@ -10,7 +10,8 @@
  *
  * A program does what its files say, so an agent that could write them would have all
  * rights of that program. Therefore root takes the new content, and replaces the file if
- * only lines of servers differ and the command, which checks it, succeeds.
+ * only lines of servers differ, each in a form that root knows, and the command, which checks
+ * it, succeeds.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -22,6 +23,8 @@ export const ROOT_SOCKET = { path: "/run/serf-root.sock" };
 export const ROOT_COMMANDS = "/etc/serf/root-commands";
 /** Before a command in that file: not only servers may change. */
 export const ANY_CONTENT = "any-content";
+/** Before the options of HAProxy's servers in that file: root may write these, too. */
+export const SERVER_ARGS = "server-args";
 
 /** A word that no program could take for anything else. */
 const PLAIN_WORD = /^[\w@%+=:,./-]+$/;

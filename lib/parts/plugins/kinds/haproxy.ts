@@ -23,6 +23,7 @@
 import { formatEndpoint } from "../../../kit/address.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
+import { SERVER_ARGS } from "../as_root.ts";
 import { tryCommand } from "../command.ts";
 import {
   command,
@@ -118,8 +119,14 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     "The servers are written into the backend. All other lines stay as they are.\n" +
     "To take a server out by hand, use `serf drain` on its machine: what is\n" +
     `changed at ${socket} is changed back.`,
-  // To check the file, it reads the private keys of certificates.
-  rootCommands: (options) => [checkOf(options, candidateOf(options.file))],
+  rootCommands: (options) => [
+    // To check the file, it reads the private keys of certificates.
+    checkOf(options, candidateOf(options.file)),
+    // By itself, root writes only common options, and none that names a file.
+    ...(/^(check)?$/.test(options.server_args)
+      ? []
+      : [[SERVER_ARGS, ...options.server_args.trim().split(/\s+/)]]),
+  ],
   inspect: async (options) => [
     ...await fileFindings(options),
     ...await processFindings(options),
