@@ -32,9 +32,9 @@
  * that cannot be loaded counts as a failed test, and so do wrong types, with
  * which no test runs.
  *
- * Where several files run, up to three that failed get a second chance at the end, alone:
- * a test of whole programs may fail because the machine had no time for them. What passes
- * then counts as passed, and is listed with its first errors, so that it can be mended.
+ * Every test runs with Deno's checks for leaks: it fails if it leaves a file, a socket,
+ * a process, a timer or an operation behind. `--trace-leaks` shows where a leak began.
+ * Each test runs once, because a second try would hide races.
  */
 
 import { Executable } from "./executable.ts";
@@ -52,12 +52,11 @@ const PROGRAMS_AT_ONCE = 4;
 const NO_INSTALL = "--no-install";
 const QUICK = "--quick";
 const NO_CHECK = "--no-check";
+const LEAK_CHECKS = ["--sanitize-ops", "--sanitize-resources"];
 /** All code. */
 const TYPED = ["main.ts", "build", "cmd", "demo", "lab", "lib", "test"];
 /** How much of the errors of a file is repeated at the end, characters. */
 const REASON_LENGTH_MAX = 1_500;
-/** Where more files fail, the machine is not the reason. */
-const SECOND_CHANCES_MAX = 3;
 /** How many of the slowest files are listed. */
 const SLOWEST_FILES = 15;
 
@@ -71,8 +70,6 @@ interface Run {
   readonly env: Readonly<Record<string, string>>;
   /** By file, or by what several files are called together. */
   readonly results: Map<string, Result>;
-  /** The first errors of files that passed on their second run. */
-  readonly unsteady: Map<string, string>;
   /** Set when the user ends the test command. No further file begins. */
   isStopped: boolean;
 }
@@ -116,28 +113,6 @@ async function runPlan(plan: Plan, run: Run): Promise<void> {
     together(programs.map(batchOf), PROGRAMS_AT_ONCE),
     examples.length > 0 && runExamples(examples, run),
   ]);
-  if (!isSingle) {
-    await runAgain([...units, ...programs.map(batchOf)], run);
-  }
-}
-
-/** Gives those that failed their second chance. */
-async function runAgain(batches: readonly Batch[], run: Run): Promise<void> {
-  const failed = failedOf(run.results);
-  if (failed.length > SECOND_CHANCES_MAX) return;
-  for (const [name, { reason }] of failed) {
-    const batch = batches.find((each) => each.name === name);
-    if (run.isStopped || batch === undefined) continue;
-    write(`\n${name} has failed, and runs again alone:\n`);
-    await runBatch(batch, run, true);
-    if (run.results.get(name)?.counts.failed === 0) {
-      run.unsteady.set(name, reason);
-    }
-  }
-}
-
-function failedOf(results: ReadonlyMap<string, Result>): [string, Result][] {
-  return [...results].filter(([, { counts }]) => counts.failed > 0);
 }
 
 async function runBatch(
@@ -186,7 +161,7 @@ async function runTests(
 ): Promise<Result> {
   const startMs = performance.now();
   const child = new Deno.Command(Deno.execPath(), {
-    args: ["test", "-A", "--permit-no-files", ...args],
+    args: ["test", "-A", "--permit-no-files", ...LEAK_CHECKS, ...args],
     cwd: ROOT,
     env: run.env,
     stdout: "piped",
@@ -334,15 +309,13 @@ export function slowestOf(
     );
 }
 
-/** Errors by file, then the files once more under a title. */
-function listFailures(
-  title: string,
-  reasons: readonly (readonly [file: string, reason: string])[],
-): void {
-  if (reasons.length === 0) return;
-  for (const [file, reason] of reasons) write(`\n--- ${file}\n${reason}\n`);
-  const files = reasons.map(([file]) => file);
-  write(`\n${[title, ...files].join("\n  ")}\n`);
+/** Prints the errors of each file that failed, then the names of these files. */
+function listFailures(results: ReadonlyMap<string, Result>): void {
+  const failed = [...results].filter(([, { counts }]) => counts.failed > 0);
+  if (failed.length === 0) return;
+  for (const [file, { reason }] of failed) write(`\n--- ${file}\n${reason}\n`);
+  const files = failed.map(([file]) => file);
+  write(`\n${["Files with failed tests:", ...files].join("\n  ")}\n`);
 }
 
 /** The last line of all. */
@@ -397,7 +370,6 @@ if (import.meta.main) {
     scratch,
     env: { ...executable?.env, [SKIPPED_FILE]: skippedFile },
     results: new Map(),
-    unsteady: new Map(),
     isStopped: false,
   };
   if (hasRightTypes) await runPlan(plan, run);
@@ -419,11 +391,7 @@ if (import.meta.main) {
   if (isComplete && failed === 0 && !isEmpty) {
     writeTimes(timesAfter(TIMES, run.results));
   }
-  listFailures("Failed at first, and passed alone:", [...run.unsteady]);
-  listFailures(
-    "Files with failed tests:",
-    failedOf(run.results).map(([file, { reason }]) => [file, reason]),
-  );
+  listFailures(run.results);
   const skippedTests = [...run.results].flatMap(([file, { skippedTests }]) =>
     skippedTests.map((test) => `${file}: ${test}`)
   );

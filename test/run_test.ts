@@ -8,6 +8,8 @@ import { describe, listOfSkipped, packagesOf } from "./programs.ts";
 import { planOf } from "./plan.ts";
 import { countsOf, lastLine, skippedIn, slowestOf, sum } from "./run.ts";
 import { TIMES, timesAfter } from "./times.ts";
+import { tempFolder } from "./tools/folder.ts";
+import { run } from "./tools/run.ts";
 
 Deno.test("countsOf() reads the last summary of Deno", () => {
   const cases: readonly (readonly [string, number[]])[] = [
@@ -105,48 +107,44 @@ Deno.test("the last line has the totals of all phases, with skipped tests if the
   );
 });
 
-Deno.test("each file has a process of its own; failures run again, and are listed with their errors", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "serf_run_" });
-  try {
-    for (const name of ["a", "b", "c"]) {
-      Deno.writeTextFileSync(
-        `${folder}/${name}_test.ts`,
-        `Deno.test("its process", () => {
-          const isFirst = !Deno.readTextFileSync("${folder}/pids").includes("${name}");
-          Deno.writeTextFileSync("${folder}/pids", "${name}" + Deno.pid + "\\n", { append: true });
-          if ("${name}" === "b") throw new Error("on purpose");
-          if ("${name}" === "c" && isFirst) throw new Error("only once");
-        });`,
-      );
-    }
-    Deno.writeTextFileSync(`${folder}/pids`, "");
-    const { code, stdout } = await new Deno.Command(Deno.execPath(), {
-      args: ["run", "-A", "test/run.ts", "--no-check", folder],
-      cwd: new URL("..", import.meta.url),
-      stderr: "null",
-    }).output();
-    const text = new TextDecoder().decode(stdout);
-    assert.match(text, /\n--- \S+\/b_test.ts\nits process .*\n.* on purpose\n/);
-    assert.match(text, /\n--- \S+\/c_test.ts\nits process .*\n.* only once\n/);
-    assert.ok(
-      text.includes(
-        `\nFailed at first, and passed alone:\n  ${folder}/c_test.ts\n`,
-      ),
-      text,
+Deno.test("each file runs once, in a process of its own; errors and leaks fail it, and are listed", async () => {
+  using folder = tempFolder({ pids: "" });
+  const steps = new URL("tools/steps.ts", import.meta.url);
+  const tests = {
+    passes:
+      `testAtOnce("it", [{ name: "a", fn() {} }, { name: "b", fn() {} }])`,
+    throws: `Deno.test("it", () => { throw new Error("on purpose"); })`,
+    file: `Deno.test("it", () => void Deno.openSync("deno.json"))`,
+    timer: `Deno.test("it", () => void setTimeout(() => {}, 60_000))`,
+    step:
+      `testAtOnce("it", [{ name: "a", fn: () => void Deno.openSync("deno.json") }])`,
+  };
+  for (const [name, test] of Object.entries(tests)) {
+    folder.write(
+      `${name}_test.ts`,
+      `import { testAtOnce } from "${steps}";
+      Deno.writeTextFileSync("${
+        folder.at("pids")
+      }", Deno.pid + "\\n", { append: true });
+      ${test};`,
     );
-    assert.ok(
-      text.endsWith(
-        `\nFiles with failed tests:\n  ${folder}/b_test.ts\n\n2 passed, 1 failed\n`,
-      ),
-      text,
-    );
-    assert.equal(code, 1);
-    const pids = Deno.readTextFileSync(`${folder}/pids`).trim().split("\n");
-    assert.deepEqual(pids.map((line) => line[0]).sort(), [..."abbcc"]);
-    assert.equal(new Set(pids.map((line) => line.slice(1))).size, 5);
-  } finally {
-    Deno.removeSync(folder, { recursive: true });
   }
+  const command = [Deno.execPath(), "run", "-A", "test/run.ts", "--no-check"];
+  const { code, stdout } = await run([...command, folder.path]);
+  const reasonOf = (name: string): string =>
+    stdout.split("\n--- ").find((part) => part.startsWith(folder.at(name))) ??
+      "";
+  assert.match(reasonOf("throws"), /on purpose/);
+  assert.match(reasonOf("file"), /Leaks detected:\n.* file was opened/);
+  assert.match(reasonOf("timer"), /Leaks detected:\n.* timer was started/);
+  assert.match(reasonOf("step"), /Leaks detected:\n.* file was opened/);
+  assert.match(
+    stdout,
+    /\nFiles with failed tests:\n(  \S+_test.ts\n){4}\n1 passed, 4 failed\n$/,
+  );
+  assert.equal(code, 1);
+  const pids = folder.read("pids").trim().split("\n");
+  assert.deepEqual([pids.length, new Set(pids).size], [5, 5]);
 });
 
 Deno.test("listOfSkipped() counts tests for each program, in descending order", () => {
