@@ -26,15 +26,15 @@ export interface FreeAddress {
  * listen there are gone.
  */
 export class PortSource {
-  #locks: Deno.Listener[] = [];
-  #nextPort = 0;
-  #endPort = 0;
+  readonly #locks: Deno.Listener[] = [];
+  /** The ports of its blocks that it has not handed out yet. */
+  readonly #unused: number[] = [];
 
   /** @throws {Error} when the whole range is taken */
   take(host: string): FreeAddress {
     while (true) {
-      if (this.#nextPort === this.#endPort) this.#lockBlock();
-      const port = this.#nextPort++;
+      this.reserve(1);
+      const port = this.#unused.shift() as number;
       if (isFree(host, port)) {
         const text = host.includes(":")
           ? `[${host}]:${port}`
@@ -44,9 +44,18 @@ export class PortSource {
     }
   }
 
+  /**
+   * Locks blocks until it has so many unused ports.
+   *
+   * @throws {Error} when the whole range is taken
+   */
+  reserve(ports: number): void {
+    while (this.#unused.length < ports) this.#lockBlock();
+  }
+
   [Symbol.dispose](): void {
     for (const lock of this.#locks.splice(0)) lock.close();
-    this.#nextPort = this.#endPort = 0;
+    this.#unused.length = 0;
   }
 
   #lockBlock(): void {
@@ -54,8 +63,9 @@ export class PortSource {
       const lock = tryListen("127.0.0.1", base);
       if (lock === undefined) continue;
       this.#locks.push(lock);
-      this.#nextPort = base + 1;
-      this.#endPort = base + BLOCK_PORTS;
+      for (let port = base + 1; port < base + BLOCK_PORTS; port++) {
+ this.#unused.push(port);
+}
       return;
     }
     throw new Error(`Cannot find free ports from ${FIRST_PORT} to ${END_PORT}`);
@@ -63,10 +73,12 @@ export class PortSource {
 }
 
 const own = new PortSource();
+// These locks stay until the process ends. Taken during a test, they would count as its leak.
+Deno.test.beforeEach(() => own.reserve(BLOCK_PORTS - 1));
 
 /**
  * A free address that no other test gets while this process runs, nor this one
- * again.
+ * again. A test that needs more than 99 uses a `PortSource` of its own.
  *
  * Nodes need it, also when any port would do: members that have lost a node
  * gossip to its port for a while. A port that the system chooses may be one
