@@ -1,69 +1,42 @@
 /**
  * Installs the programs that tests need, before a full run.
  *
- * It uses apt-get if that exists and we are root or have sudo without a
- * password. Programs that Debian lacks come from conda-forge into the user's
- * cache, if micromamba exists. Otherwise, or if it fails, the tests that need a missing program
- * are skipped.
+ * Only root installs Debian's packages, through `install_packages.sh`, which starts no
+ * service. Other users get the command to copy; this file never runs sudo. Programs that
+ * Debian lacks come from conda-forge into the user's cache, if micromamba exists. Tests
+ * that need a program that is still missing are skipped.
  */
 
 import {
   CONDA_FOLDER,
   debianOf,
   describe,
+  howToInstall,
+  INSTALLER,
+  isDebian,
   missingPrograms,
   packagesOf,
   type ProgramName,
 } from "./programs.ts";
 
-/** A machine without a network is not to be waited for long. */
-const APT_GET = [
-  "apt-get",
-  "-q",
-  ...["-o", "Acquire::Retries=1", "-o", "Acquire::http::Timeout=30"],
-  ...["-o", "DPkg::Lock::Timeout=120"],
-];
+const ROOT = new URL("..", import.meta.url);
 
-/**
- * Installs the missing programs, as far as possible, and says so.
- *
- * @param isWanted with false it only says what is missing
- */
-export async function installMissing(isWanted: boolean): Promise<void> {
+/** Installs the missing programs as far as it may, and lists the rest. */
+export async function installMissing(): Promise<void> {
   const missing = missingPrograms();
   if (missing.length === 0) return;
-  say("Some tests need programs that are not here:", missing);
-  if (!isWanted) {
-    console.log("They are not installed, because of --no-install.");
-    return;
-  }
   await installFromDebian(packagesOf(missing));
   await installFromConda(
     missing.filter((name) => debianOf(name) === undefined),
   );
   const left = missingPrograms();
-  if (left.length > 0) say("These could not be installed:", left);
+  if (left.length > 0) say("The tests that need these will be skipped:", left);
 }
 
 async function installFromDebian(packages: readonly string[]): Promise<void> {
-  if (packages.length === 0) return;
-  const asRoot = await wayToRoot();
-  if (asRoot === undefined) {
-    console.log("Debian's packages take apt-get, and root or sudo.");
-    return;
-  }
+  if (packages.length === 0 || !isDebian() || Deno.uid() !== 0) return;
   console.log(`Installing ${packages.join(" ")}`);
-  const isUpdated = await succeeds([...asRoot, ...APT_GET, "update"]);
-  const install = (names: readonly string[]) =>
-    succeeds([
-      ...asRoot,
-      ...["env", "DEBIAN_FRONTEND=noninteractive"],
-      ...[...APT_GET, "install", "-y", "--no-install-recommends", ...names],
-    ]);
-  // One that this system does not have must not keep out the others.
-  if (!await install(packages) && isUpdated) {
-    for (const name of packages) await install([name]);
-  }
+  await succeeds(["sh", INSTALLER, ...packages]);
 }
 
 async function installFromConda(names: readonly string[]): Promise<void> {
@@ -78,18 +51,7 @@ async function installFromConda(names: readonly string[]): Promise<void> {
 
 function say(title: string, programs: readonly ProgramName[]): void {
   console.log([title, ...programs.map(describe)].join("\n  "));
-}
-
-/**
- * The prefix for commands that need root, if this is Debian and we have the
- * right.
- */
-async function wayToRoot(): Promise<string[] | undefined> {
-  if (Deno.build.os !== "linux") return undefined;
-  if (!await succeeds(["apt-get", "--version"], "null")) return undefined;
-  if (Deno.uid() === 0) return [];
-  const sudo = ["sudo", "-n"];
-  return await succeeds([...sudo, "true"], "null") ? sudo : undefined;
+  for (const line of howToInstall(programs)) console.log(line);
 }
 
 async function succeeds(
@@ -99,6 +61,7 @@ async function succeeds(
   try {
     const { success } = await new Deno.Command(program, {
       args,
+      cwd: ROOT,
       stdin: "null",
       stdout: output,
       stderr: output,

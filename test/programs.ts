@@ -268,12 +268,23 @@ export const SKIPPED_FILE = "SERF_TESTS_SKIPPED";
 /** Where Debian has programs that are not on the PATH of every user. */
 const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
 
+/** The script that installs Debian's packages, from the root of the project. */
+export const INSTALLER = "test/install_packages.sh";
+
 /** Where a full run installs the programs from conda-forge. */
 export const CONDA_FOLDER: string = join(
   Deno.env.get("XDG_CACHE_HOME") || join(homedir(), ".cache"),
   "serf-tests",
   "conda",
 );
+
+/** Lets this process and its children find the programs in `/usr/sbin`, too. */
+export function addFoldersOfRoot(): void {
+  if (Deno.build.os === "windows") return;
+  const folders = Deno.env.get("PATH")?.split(delimiter) ?? [];
+  const added = FOLDERS_OF_ROOT.filter((folder) => !folders.includes(folder));
+  Deno.env.set("PATH", [...folders, ...added].join(delimiter));
+}
 
 /** The file of a program; its name if there is none. */
 export function pathOf(program: ProgramName): string {
@@ -290,11 +301,24 @@ export function has(program: ProgramName): boolean {
 
 /** The programs that a full run installs where it can, as far as not there. */
 export function missingPrograms(): ProgramName[] {
-  const folders = [...foldersOnPath(), ...FOLDERS_OF_ROOT];
-  return NAMES.filter((name) =>
-    PROGRAMS[name].isInstalled && !has(name) &&
-    !pathsOf(name, folders).some(isFile)
+  return NAMES.filter((name) => PROGRAMS[name].isInstalled && !has(name));
+}
+
+/** Whether this system is Debian or derived from it. */
+export function isDebian(): boolean {
+  return isFile("/etc/debian_version");
+}
+
+/** The lines with the command that installs these programs; none if there is no such command. */
+export function howToInstall(programs: readonly ProgramName[]): string[] {
+  const packages = packagesOf(
+    programs.filter((name) => PROGRAMS[name].isInstalled),
   );
+  if (packages.length === 0 || !isDebian()) return [];
+  return [
+    "This command installs Debian's packages, and starts no service:",
+    `  ${Deno.uid() === 0 ? "" : "sudo "}sh ${INSTALLER} ${packages.join(" ")}`,
+  ];
 }
 
 /** The packages of Debian that have these programs. */
@@ -362,6 +386,22 @@ export function lacksOwnMounts(): boolean {
 }
 
 /**
+ * Whether a test cannot use loopback addresses other than 127.0.0.1, which is noted. macOS
+ * has only that one.
+ */
+export function lacksMoreLoopbacks(): boolean {
+  let isThere = true;
+  try {
+    // Any address would do but 127.0.0.2, which people tend to add by hand.
+    Deno.listen({ hostname: "127.0.0.254", port: 0 }).close();
+  } catch (error) {
+    if (!(error instanceof Deno.errors.AddrNotAvailable)) throw error;
+    isThere = false;
+  }
+  return lacksAbility("loopback addresses other than 127.0.0.1", isThere);
+}
+
+/**
  * Notes that a test, or a step of it, is skipped because something is missing.
  */
 export function noteSkipped(what: string): void {
@@ -384,7 +424,11 @@ export function listOfSkipped(notes: string): string[] {
     .map(([what, count]) =>
       `  ${describe(what)}: ${count} ${count === 1 ? "test" : "tests"}`
     );
-  return ["Tests skipped because something is missing:", ...lines];
+  return [
+    "Tests skipped because something is missing:",
+    ...lines,
+    ...howToInstall([...counts.keys()].filter(isProgramName)),
+  ];
 }
 
 /** A line about a program: its name, package and use. */

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import {
+  addFoldersOfRoot,
   has,
   lacks,
   lacksAbility,
@@ -55,4 +56,13 @@ Deno.test("has() looks for HashiCorp's serf where SERF_ORACLE says", () => {
     assert.ok(has("serf"));
   });
   withEnv({ SERF_ORACLE: "/nonexistent/serf" }, () => assert.ok(!has("serf")));
+});
+
+Deno.test("addFoldersOfRoot() puts /usr/sbin behind the user's folders, once", {
+  ignore: Deno.build.os === "windows",
+}, () => {
+  withEnv({ PATH: "/sbin:/usr/bin" }, () => {
+    addFoldersOfRoot();
+    assert.equal(Deno.env.get("PATH"), "/sbin:/usr/bin:/usr/sbin");
+  });
 });

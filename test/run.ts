@@ -19,11 +19,12 @@
  *
  * Before the tests, it checks their types, or without paths those of all code. If
  * some tests start whole programs, it builds the executable (`executable.ts`).
- * Without paths, it also installs the external programs that tests need (`programs.ts`), if it can: on
- * Debian, as root or with sudo that asks for no password. `--no-install`
- * switches this off. Tests that need a missing program are skipped.
+ * Without paths, it also installs the external programs that tests need, as far as
+ * it may (`installing.ts`). `--no-install` switches this off. Tests that need a
+ * missing program are skipped.
  *
- * Files that took long in the last complete run begin first (`times.ts`).
+ * Files that take long begin first (`times.ts`). With `--write-times`, a complete run
+ * that passes updates these times. No other run changes a file under version control.
  *
  * It prints a line with the time for each test, then the slowest files, the files with
  * failed tests and the beginnings of their errors, the skipped tests, the missing programs
@@ -40,7 +41,7 @@
 import { Executable } from "./executable.ts";
 import { installMissing } from "./installing.ts";
 import { type Batch, type Plan, planOf } from "./plan.ts";
-import { listOfSkipped, SKIPPED_FILE } from "./programs.ts";
+import { addFoldersOfRoot, listOfSkipped, SKIPPED_FILE } from "./programs.ts";
 import { TIMES, timesAfter, writeTimes } from "./times.ts";
 
 const ROOT = new URL("..", import.meta.url);
@@ -51,6 +52,8 @@ const PROGRAMS_AT_ONCE = 4;
 /** Flags for us, not for Deno. */
 const NO_INSTALL = "--no-install";
 const QUICK = "--quick";
+const WRITE_TIMES = "--write-times";
+const OWN_FLAGS = [NO_INSTALL, QUICK, WRITE_TIMES];
 const NO_CHECK = "--no-check";
 const LEAK_CHECKS = ["--sanitize-ops", "--sanitize-resources"];
 /** All code. */
@@ -344,13 +347,18 @@ async function checkTypes(paths: readonly string[]): Promise<boolean> {
 }
 
 if (import.meta.main) {
-  const args = Deno.args.filter((arg) => arg !== NO_INSTALL && arg !== QUICK);
+  const args = Deno.args.filter((arg) => !OWN_FLAGS.includes(arg));
   const isQuick = Deno.args.includes(QUICK);
   const paths = args.filter((arg) => !arg.startsWith("-"));
   const flags = args.filter((arg) => arg.startsWith("-"));
-  if (paths.length === 0 && !isQuick) {
-    await installMissing(!Deno.args.includes(NO_INSTALL));
+  const isComplete = paths.length === 0 && !isQuick;
+  const writesTimes = Deno.args.includes(WRITE_TIMES);
+  if (writesTimes && (!isComplete || flags.some((flag) => flag !== NO_CHECK))) {
+    console.error(`error: ${WRITE_TIMES} needs a run of all tests`);
+    Deno.exit(1);
   }
+  addFoldersOfRoot();
+  if (isComplete && !Deno.args.includes(NO_INSTALL)) await installMissing();
   const plan = planOf(paths, isQuick);
   const files = [
     ...plan.units.flatMap(({ files }) => files),
@@ -386,9 +394,7 @@ if (import.meta.main) {
   if (run.results.size > 1) {
     write(`\n${["Slowest files:", ...slowestOf(run.results)].join("\n")}\n`);
   }
-  const isComplete = paths.length === 0 && !isQuick &&
-    flags.every((flag) => flag === NO_CHECK);
-  if (isComplete && failed === 0 && !isEmpty) {
+  if (writesTimes && failed === 0 && !isEmpty && !run.isStopped) {
     writeTimes(timesAfter(TIMES, run.results));
   }
   listFailures(run.results);

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { describe, listOfSkipped, packagesOf } from "./programs.ts";
+import { describe, isDebian, listOfSkipped, packagesOf } from "./programs.ts";
 import { planOf } from "./plan.ts";
 import { countsOf, lastLine, skippedIn, slowestOf, sum } from "./run.ts";
 import { TIMES, timesAfter } from "./times.ts";
@@ -149,14 +149,26 @@ Deno.test("each file runs once, in a process of its own; errors and leaks fail i
 
 Deno.test("listOfSkipped() counts tests for each program, in descending order", () => {
   assert.deepEqual(listOfSkipped(""), []);
+  const lines = listOfSkipped("zsh\nserf\nthe right to mount a disk\nserf\n");
   assert.deepEqual(
-    listOfSkipped("zsh\nserf\nthe right to mount a disk\nserf\n"),
+    lines.slice(0, 4),
     [
       "Tests skipped because something is missing:",
       `  ${describe("serf")}: 2 tests`,
       "  the right to mount a disk: 1 test",
       "  zsh (Debian package zsh), for completion in zsh: 1 test",
     ],
+  );
+  assert.equal(
+    /^ {2}(sudo )?sh test\/install_packages.sh zsh serf$/.test(
+      lines.at(-1) ?? "",
+    ),
+    isDebian(),
+  );
+  // A right cannot be installed, and systemd is not to be.
+  assert.equal(
+    listOfSkipped("systemd-analyze\nthe right to mount\n").length,
+    3,
   );
 });
 

@@ -1,6 +1,6 @@
 /**
- * How long the files of tests take, in `times.json`. Each complete run writes down what
- * has changed much, and the next one begins with the longest.
+ * How long the files of tests take, in `times.json`. A run begins with the longest.
+ * `deno task test --write-times` writes down the times that have changed much.
  */
 
 const FILE = new URL("times.json", import.meta.url);

@@ -8,6 +8,7 @@ import { question, read } from "../dns/dns_packet.ts";
 import { until } from "../tools/until.ts";
 import { readSettings } from "./read_settings.ts";
 import { TestAgent } from "./test_agent.ts";
+import { lacksMoreLoopbacks } from "../programs.ts";
 
 /** What the port answers, as `short` does. */
 async function ask(
@@ -27,32 +28,40 @@ async function ask(
   return answers(read(bytes.subarray(2, filled)));
 }
 
-Deno.test("the DNS port waits for the cluster, and keeps a member whose failure is held back", async () => {
-  // One of three is too many. Another one must be left to confirm the failure, or it takes long.
-  const settings = { expect: 2, viewShrinkPercent: 30 };
-  await using cluster = await DnsCluster.start(settings);
-  assert.equal(await ask(cluster, "web.role.serf", "A"), "SERVFAIL");
-  const seeds = await ask(cluster, "_serf._udp.serf", "SRV");
-  assert.match(seeds, /^SRV 0 0 \d+ first.node.serf$/);
-  await cluster.join(2);
-  const { agent } = await cluster.join(3, { role: "mail" });
-  const address = () => ask(cluster, "mail.role.serf", "A");
-  await until(
-    "it has an address",
-    async () => await address() === "A 127.0.0.3",
-  );
-  // The port has the same one.
-  const view = await cluster.first.agent.views.open({});
-  await agent.shutdown();
-  await until("the view is held", () => view.published.held !== undefined);
-  assert.equal(await address(), "A 127.0.0.3");
-  view.release();
-  view.close();
-  assert.equal(await address(), "no records");
-  assert.equal(await ask(cluster, "db.role.serf", "A"), "NXDOMAIN");
-});
+Deno.test(
+  "the DNS port waits for the cluster, and keeps a member whose failure is held back",
+  {
+    ignore: lacksMoreLoopbacks(),
+  },
+  async () => {
+    // One of three is too many. Another one must be left to confirm the failure, or it takes long.
+    const settings = { expect: 2, viewShrinkPercent: 30 };
+    await using cluster = await DnsCluster.start(settings);
+    assert.equal(await ask(cluster, "web.role.serf", "A"), "SERVFAIL");
+    const seeds = await ask(cluster, "_serf._udp.serf", "SRV");
+    assert.match(seeds, /^SRV 0 0 \d+ first.node.serf$/);
+    await cluster.join(2);
+    const { agent } = await cluster.join(3, { role: "mail" });
+    const address = () => ask(cluster, "mail.role.serf", "A");
+    await until(
+      "it has an address",
+      async () => await address() === "A 127.0.0.3",
+    );
+    // The port has the same one.
+    const view = await cluster.first.agent.views.open({});
+    await agent.shutdown();
+    await until("the view is held", () => view.published.held !== undefined);
+    assert.equal(await address(), "A 127.0.0.3");
+    view.release();
+    view.close();
+    assert.equal(await address(), "no records");
+    assert.equal(await ask(cluster, "db.role.serf", "A"), "NXDOMAIN");
+  },
+);
 
-Deno.test("secondaries are told of changes until they confirm it", async () => {
+Deno.test("secondaries are told of changes until they confirm it", {
+  ignore: lacksMoreLoopbacks(),
+}, async () => {
   using ends = new DisposableStack();
   const secondary = Deno.listenDatagram({
     transport: "udp",

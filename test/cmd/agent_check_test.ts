@@ -1,11 +1,13 @@
 /** `serf agent -check`: the problems it finds and the settings it shows. */
 
 import assert from "node:assert/strict";
+import { freeAddress } from "../e2e/ports.ts";
 import { check, KEY, messages, rowsOf } from "./agent_check.ts";
 
 Deno.test("-check shows the settings in force and their sources", async () => {
+  const bind = freeAddress().text;
   const outcome = await check(
-    ["-config-dir=DIR", "-tag", "dc=east", "-bind=127.0.0.1:5", "-role=web"],
+    ["-config-dir=DIR", "-tag", "dc=east", `-bind=${bind}`, "-role=web"],
     {
       "a.json": {
         node_name: "web-1",
@@ -27,7 +29,7 @@ Deno.test("-check shows the settings in force and their sources", async () => {
   const expected: Record<string, [string, string]> = {
     node_name: ["web-1", "DIR/a.json"],
     tags: ["x=y, dc=east, role=web", "DIR/b.json, command line"],
-    bind: ["127.0.0.1:5", "command line"],
+    bind: [bind, "command line"],
     advertise: ["(none)", "default"],
     profile: ["lan", "default"],
     protocol: ["5", "default"],
@@ -217,24 +219,36 @@ Deno.test("-check blames the setting whose file cannot be read", async () => {
 });
 
 Deno.test("-check -format=report prints everything as one document", async () => {
-  const good = await check(["-format=report", "-node=n", "-rpc-addr=:1"]);
+  const address = `:${freeAddress().port}`;
+  const good = await check([
+    "-format=report",
+    "-node=n",
+    `-rpc-addr=${address}`,
+  ]);
   assert.deepEqual([good.code, good.stderr], [0, ""]);
   const { valid, problems, notes, settings, security } = JSON.parse(
     good.stdout,
   );
   assert.deepEqual([valid, problems, settings.node_name], [true, [], "n"]);
-  assert.match(notes[0], /^Warning: Anyone who can reach :1 can control/);
+  assert.match(
+    notes[0],
+    new RegExp(`^Warning: Anyone who can reach ${address} can control`),
+  );
   const { ports, rpc, gossip, ...others } = security;
   const reach = "all addresses";
   const everybody = "no token: anyone may do everything";
   assert.deepEqual(ports, [
-    { name: "rpc", address: ":1", reach, users: everybody },
+    { name: "rpc", address, reach, users: everybody },
     {
       ...{ name: "gossip", address: "0.0.0.0", reach },
       users: "no key: anyone may join",
     },
   ]);
-  assert.deepEqual([rpc.address, rpc.reach, rpc.token], [":1", reach, false]);
+  assert.deepEqual([rpc.address, rpc.reach, rpc.token], [
+    address,
+    reach,
+    false,
+  ]);
   assert.deepEqual(gossip, { bind: "0.0.0.0", reach, advertise: null });
   assert.deepEqual(others, {
     encryption: { on: false, keys_from: null, keys: null, mode: null },

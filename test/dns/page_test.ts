@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { decodeConfig } from "../../lib/agent/config/decode.ts";
-import { lacks } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../programs.ts";
 import { answers, DnsCluster } from "./cluster.ts";
 
 const PAGE = Deno.readTextFileSync(
@@ -10,7 +10,7 @@ const PAGE = Deno.readTextFileSync(
 );
 
 Deno.test("the commands of docs/dns.md print what the page shows", {
-  ignore: lacks("dig"),
+  ignore: lacks("dig") || lacksMoreLoopbacks(),
 }, async () => {
   await using cluster = await DnsCluster.start();
   await cluster.join(2, { dc: "eu" });

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { PortSource } from "../e2e/ports.ts";
 import { until } from "../tools/until.ts";
-import { lacks } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../programs.ts";
 import { answers, dig, DnsCluster, serversInUse } from "./cluster.ts";
 import { SECONDARIES } from "./secondaries.ts";
 
@@ -13,7 +13,7 @@ const WEB = "_web._tcp.serf";
 const PRESENT = SECONDARIES.filter(({ program }) => !lacks("dig", program));
 
 Deno.test("secondary name servers follow the cluster, also over restarts", {
-  ignore: PRESENT.length === 0,
+  ignore: PRESENT.length === 0 || lacksMoreLoopbacks(),
 }, async (t) => {
   using ports = new PortSource();
   const primary = ports.take("127.0.0.1");
@@ -84,7 +84,7 @@ Deno.test("secondary name servers follow the cluster, also over restarts", {
 
 Deno.test(
   "HAProxy follows SRV records, and members that stay keep their servers",
-  { ignore: lacks("haproxy") },
+  { ignore: lacks("haproxy") || lacksMoreLoopbacks() },
   async () => {
     await using cluster = await DnsCluster.start();
     await using ends = new AsyncDisposableStack();

@@ -15,7 +15,7 @@ import { freeAddress } from "../e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";
 import { viewMember } from "../tools/fake_agent.ts";
-import { lacks, lacksOwnMounts } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks, lacksOwnMounts } from "../programs.ts";
 import { zoneOf } from "./answers.ts";
 import { answers, dig, Program } from "./cluster.ts";
 import { question, read } from "./dns_packet.ts";
@@ -93,7 +93,7 @@ Deno.test("dig, kdig and dnsmasq ask over TCP when they are told to", {
 
 Deno.test("the resolver of glibc asks over TCP when it is told to", {
   ignore: lacks("unshare", "getent") ||
-    lacksOwnMounts(),
+    lacksOwnMounts() || lacksMoreLoopbacks(),
 }, async () => {
   await using _server = new ReferringServer(SYSTEM_PORT);
   using folder = tempFolder();

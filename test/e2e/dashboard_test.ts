@@ -1,8 +1,10 @@
 /** Chromium shows the dashboard of a real agent, which follows its cluster. */
 
 import assert from "node:assert/strict";
-import { openBrowser } from "../http/ui/browser.ts";
+import { lacksPackages } from "../fetched.ts";
+import { openBrowser, PLAYWRIGHT } from "../http/ui/browser.ts";
 import { runCli, testCluster } from "./harness.ts";
+import { lacks } from "../programs.ts";
 
 /** A machine may be busy; a page waits for what it should show. */
 const DEADLINE_MS = 60_000;
@@ -157,4 +159,4 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     },
   );
   assert.deepEqual(troubles, []);
-}, { needs: ["chromium"] });
+}, { ignore: lacks("chromium") || await lacksPackages(PLAYWRIGHT) });

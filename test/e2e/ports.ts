@@ -64,8 +64,8 @@ export class PortSource {
       if (lock === undefined) continue;
       this.#locks.push(lock);
       for (let port = base + 1; port < base + BLOCK_PORTS; port++) {
- this.#unused.push(port);
-}
+        this.#unused.push(port);
+      }
       return;
     }
     throw new Error(`Cannot find free ports from ${FIRST_PORT} to ${END_PORT}`);

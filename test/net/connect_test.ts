@@ -3,6 +3,7 @@ import type { HostPort } from "../../lib/kit/address.ts";
 import { connectTcp } from "../../lib/net/connect.ts";
 import { dialRpc } from "../../lib/net/endpoint.ts";
 import { freeAddress } from "../e2e/ports.ts";
+import { lacksMoreLoopbacks } from "../programs.ts";
 
 /** Longer than any test takes: nothing here ends because of the time. */
 const TIMEOUT_MS = 600_000;
@@ -99,7 +100,9 @@ Deno.test("connectTcp() has one deadline for all addresses", async () => {
   }
 });
 
-Deno.test("dialRpc() reaches an agent at the second address of its host", async () => {
+Deno.test("dialRpc() reaches an agent at the second address of its host", {
+  ignore: lacksMoreLoopbacks(),
+}, async () => {
   const { port } = freeAddress();
   using listener = Deno.listen({ hostname: "127.0.0.1", port });
   const accepted = listener.accept();
@@ -109,7 +112,9 @@ Deno.test("dialRpc() reaches an agent at the second address of its host", async 
   using _agent = await accepted;
 });
 
-Deno.test("dialRpc() names the address when no agent answers", async () => {
+Deno.test("dialRpc() names the address when no agent answers", {
+  ignore: lacksMoreLoopbacks(),
+}, async () => {
   const { port } = freeAddress();
   const lookup = () => Promise.resolve(["127.0.0.2", "127.0.0.1"]);
   await assert.rejects(dialRpc(`serf.test:${port}`, { lookup }), {

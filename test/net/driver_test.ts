@@ -9,6 +9,7 @@ import { freeAddress } from "../e2e/ports.ts";
 import { pause } from "../../lib/net/clock.ts";
 import { until } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
+import { lacksMoreLoopbacks } from "../programs.ts";
 
 Deno.test("NodeDriver.join() lists the errors in the order of the addresses", async () => {
   using a = new Node("a");
@@ -51,7 +52,9 @@ Deno.test("NodeDriver warns of a public address without encryption", () => {
   }
 });
 
-Deno.test("NodeDriver rests after a leave, also without its address", async () => {
+Deno.test("NodeDriver rests after a leave, also without its address", {
+  ignore: lacksMoreLoopbacks(),
+}, async () => {
   let timers = 0;
   using node = new Node("a", {
     host: "127.0.0.5",

@@ -5,6 +5,7 @@ import { StreamTable } from "../../lib/net/tcp.ts";
 import { freeAddress } from "../e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { readToEnd } from "./rpc/served.ts";
+import { lacksMoreLoopbacks } from "../programs.ts";
 
 /** A table that notes what it is told; inputs have numbers from 1, dials choose theirs. */
 class Notes {
@@ -174,7 +175,9 @@ function overfull(notes: Notes): string[] {
   return notes.lines.filter((line) => line.startsWith("overfull"));
 }
 
-Deno.test("StreamTable limits the bytes that wait for slow peers", async () => {
+Deno.test("StreamTable limits the bytes that wait for slow peers", {
+  ignore: lacksMoreLoopbacks(),
+}, async () => {
   await using a = new Notes({
     waitingBytesMax: 2.1 * ANSWER_BYTES,
     onData: (id) => a.table.write(id, new Uint8Array(ANSWER_BYTES)),
@@ -198,42 +201,57 @@ Deno.test("StreamTable limits the bytes that wait for slow peers", async () => {
   for (const socket of sockets) socket.destroy();
 });
 
-Deno.test("StreamTable drops closing streams for new ones, from the largest source first", async () => {
-  await using a = new Notes({
-    inboundMax: 4,
-    waitingBytesMax: Infinity,
-    onData: (id) => {
-      a.table.write(id, new Uint8Array(ANSWER_BYTES));
-      a.table.close(id);
-    },
-  });
-  const sockets = [
-    await ask(a, 1, "127.0.0.3"),
-    await ask(a, 2, "127.0.0.2"),
-    await ask(a, 3, "127.0.0.2"),
-    await ask(a, 4, "127.0.0.2"),
-  ];
-  assert.deepEqual(overfull(a), []);
-  sockets.push(await ask(a, 5, "127.0.0.4"));
-  sockets.push(await ask(a, 6, "127.0.0.4"));
-  assert.deepEqual(overfull(a), Array(2).fill("overfull 127.0.0.2"));
-  assert.ok(!a.lines.some((line) => line.startsWith("refuse")), `${a.lines}`);
-  assert.equal(a.table.size, 4);
-  for (const socket of sockets) socket.destroy();
-});
+Deno.test(
+  "StreamTable drops closing streams for new ones, from the largest source first",
+  {
+    ignore: lacksMoreLoopbacks(),
+  },
+  async () => {
+    await using a = new Notes({
+      inboundMax: 4,
+      waitingBytesMax: Infinity,
+      onData: (id) => {
+        a.table.write(id, new Uint8Array(ANSWER_BYTES));
+        a.table.close(id);
+      },
+    });
+    const sockets = [
+      await ask(a, 1, "127.0.0.3"),
+      await ask(a, 2, "127.0.0.2"),
+      await ask(a, 3, "127.0.0.2"),
+      await ask(a, 4, "127.0.0.2"),
+    ];
+    assert.deepEqual(overfull(a), []);
+    sockets.push(await ask(a, 5, "127.0.0.4"));
+    sockets.push(await ask(a, 6, "127.0.0.4"));
+    assert.deepEqual(overfull(a), Array(2).fill("overfull 127.0.0.2"));
+    assert.ok(!a.lines.some((line) => line.startsWith("refuse")), `${a.lines}`);
+    assert.equal(a.table.size, 4);
+    for (const socket of sockets) socket.destroy();
+  },
+);
 
-Deno.test("StreamTable silently drops a stream that only waits for its peer to end", async () => {
-  await using a = new Notes({
-    inboundMax: 2,
-    onData: (id) => a.table.close(id),
-  });
-  const sockets: net.Socket[] = [];
-  for (let id = 1; id <= 50; id++) {
-    sockets.push(await ask(a, id, "127.0.0.2"));
-  }
-  assert.deepEqual(a.lines.filter((line) => /refuse|overfull/.test(line)), []);
-  for (const socket of sockets) socket.destroy();
-});
+Deno.test(
+  "StreamTable silently drops a stream that only waits for its peer to end",
+  {
+    ignore: lacksMoreLoopbacks(),
+  },
+  async () => {
+    await using a = new Notes({
+      inboundMax: 2,
+      onData: (id) => a.table.close(id),
+    });
+    const sockets: net.Socket[] = [];
+    for (let id = 1; id <= 50; id++) {
+      sockets.push(await ask(a, id, "127.0.0.2"));
+    }
+    assert.deepEqual(
+      a.lines.filter((line) => /refuse|overfull/.test(line)),
+      [],
+    );
+    for (const socket of sockets) socket.destroy();
+  },
+);
 
 Deno.test("StreamTable.drop() ends a stream or a dial immediately, and close() a dial", async () => {
   await using a = new Notes({

@@ -40,8 +40,10 @@ Deno.test("JSR accepts the package, with types that need no inference", async ()
 });
 
 /** JSR gives Node and Bun each source file as JavaScript, and one manifest for all. */
-for (const name of HAS_RUN_TIMES ? RUN_TIMES : []) {
-  Deno.test(`the source finds its platform on ${name}`, async () => {
+for (const name of RUN_TIMES) {
+  Deno.test(`the source finds its platform on ${name}`, {
+    ignore: !HAS_RUN_TIMES,
+  }, async () => {
     using project = tempFolder();
     writeScripts(ROOT, ["lib/mod.ts"], project.path);
     linkPackages(project.path);

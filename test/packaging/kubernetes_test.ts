@@ -12,7 +12,7 @@ import { parseAllDocuments } from "yaml";
 import { poll, randomKey } from "../e2e/harness.ts";
 import { runCli } from "../e2e/programs.ts";
 import { freeAddress } from "../e2e/ports.ts";
-import { lacks, lacksOwnMounts } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks, lacksOwnMounts } from "../programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -238,7 +238,7 @@ class Pod implements AsyncDisposable {
 for (const file of FILES) {
   Deno.test({
     name: `${file}: agents in pods find each other, and leave on SIGTERM`,
-    ignore: lacks("unshare") || lacksOwnMounts(),
+    ignore: lacks("unshare") || lacksOwnMounts() || lacksMoreLoopbacks(),
     fn: () => testPods(objectsIn(file)),
   });
 }

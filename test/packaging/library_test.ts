@@ -14,6 +14,7 @@ import { writeLibrary } from "../../build/library.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import { blocksOf } from "../e2e/pages/page.ts";
 import { freeAddress } from "../e2e/ports.ts";
+import { lacksRegistry } from "../fetched.ts";
 import { until } from "../tools/until.ts";
 import {
   HAS_RUN_TIMES,
@@ -315,12 +316,16 @@ Deno.test("the packed library works on each run-time", async (test) => {
   const packed = await pack(packing.path);
   using project = tempFolder();
   await makeProject(project.path, packed);
-  await test.step("a checker of packages finds no mistake", async () => {
-    const { code, stdout, stderr } = await run([
-      ...[Deno.execPath(), "run", "-A", "--no-config", "--quiet"],
-      ...[...CHECKER, packed],
-    ]);
-    assert.equal(code, 0, stdout + stderr);
+  await test.step({
+    name: "a checker of packages finds no mistake",
+    ignore: await lacksRegistry(),
+    async fn() {
+      const { code, stdout, stderr } = await run([
+        ...[Deno.execPath(), "run", "-A", "--no-config", "--quiet"],
+        ...[...CHECKER, packed],
+      ]);
+      assert.equal(code, 0, stdout + stderr);
+    },
   });
   await test.step("an editor finds no mistake in the programs", () => {
     assert.deepEqual(mistakesIn(project.path), []);

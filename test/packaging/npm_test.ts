@@ -18,7 +18,7 @@ import {
 } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { lacksAbility } from "../programs.ts";
+import { lacksRegistry } from "../fetched.ts";
 
 const USER = new URL("npm_user.mjs", import.meta.url).pathname;
 
@@ -107,11 +107,6 @@ Deno.test({
     });
     assert.deepEqual([...Deno.readDirSync(dirname(place))], []);
   },
-});
-
-/** The first start of the command brings Deno. */
-const registry = await run(["npm", "ping"], {
-  env: { npm_config_fetch_retries: "0" },
 });
 
 /** Installs the package as npm does, in an empty project. */
@@ -259,6 +254,7 @@ testCluster(
   },
   {
     needs: ["serf"],
-    ignore: lacksAbility("access to npm's packages", registry.code === 0),
+    // The first start of the command brings Deno.
+    ignore: await lacksRegistry(),
   },
 );

@@ -5,7 +5,7 @@ import { dirname } from "node:path";
 import { startScript } from "../../build/start_script.ts";
 import { type FreeAddress, PortSource } from "../e2e/ports.ts";
 import { until } from "../tools/until.ts";
-import { lacks, lacksAbility } from "../programs.ts";
+import { INSTALLER, lacks, lacksAbility } from "../programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { type Outcome, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -31,6 +31,7 @@ Deno.test({
         HANDLER,
         ROOT,
         NPM,
+        INSTALLER,
         ...DEBIAN,
       ],
     ]);

@@ -1,6 +1,6 @@
 /** Other run-times for the library, and the packages that it needs there. */
 
-import { fetched } from "../fetched.ts";
+import { fetched, lacksPackages } from "../fetched.ts";
 
 /** Packages that have the program itself, and where. */
 const PROGRAMS = {
@@ -12,9 +12,10 @@ const PROGRAMS = {
 export type RunTime = keyof typeof PROGRAMS;
 
 export const RUN_TIMES = Object.keys(PROGRAMS) as RunTime[];
-/** The packages are for this system alone. */
+/** Whether they can run here. The packages are for Linux on x86-64 alone. */
 export const HAS_RUN_TIMES =
-  `${Deno.build.os} ${Deno.build.arch}` === "linux x86_64";
+  `${Deno.build.os} ${Deno.build.arch}` === "linux x86_64" &&
+  !await lacksPackages(...Object.values(PROGRAMS).map(([packed]) => packed));
 
 /** Where the program is. */
 export async function pathOf(name: RunTime): Promise<string> {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
 import { answers, DnsCluster } from "../dns/cluster.ts";
 import { until } from "../tools/until.ts";
-import { lacks } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../programs.ts";
 
 /** The lines for a program: the paragraphs below its name. */
 function linesFor(program: string, address: string): string {
@@ -21,7 +21,7 @@ async function started() {
 }
 
 Deno.test("dnsmasq forwards with the lines for it", {
-  ignore: lacks("dig", "dnsmasq"),
+  ignore: lacks("dig", "dnsmasq") || lacksMoreLoopbacks(),
 }, async () => {
   const { cluster, address, at } = await started();
   await using _ = cluster;
@@ -42,7 +42,7 @@ Deno.test("dnsmasq forwards with the lines for it", {
 });
 
 Deno.test("unbound forwards with the lines for it", {
-  ignore: lacks("dig", "unbound"),
+  ignore: lacks("dig", "unbound") || lacksMoreLoopbacks(),
 }, async () => {
   const { cluster, address, at } = await started();
   await using _ = cluster;

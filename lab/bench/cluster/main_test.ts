@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { poll } from "../../../test/e2e/harness.ts";
-import { lacks } from "../../../test/programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../../../test/programs.ts";
 import { ROWS } from "./results.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;
@@ -24,7 +24,8 @@ function benchmark(...args: readonly string[]): Deno.Command {
   });
 }
 
-const ignore = Deno.build.os !== "linux" || lacks("serf");
+const ignore = Deno.build.os !== "linux" || lacks("serf") ||
+  lacksMoreLoopbacks();
 
 Deno.test({
   name: "bench:cluster measures every row for both implementations",

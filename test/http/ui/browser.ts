@@ -2,6 +2,8 @@
 
 import { fetched } from "../../fetched.ts";
 
+export const PLAYWRIGHT = "playwright-core@1.66.0";
+
 type Pattern = string | RegExp;
 
 /** What the tests use of Playwright, whose own types would be fetched for each build. */
@@ -51,7 +53,7 @@ interface Browser extends AsyncDisposable {
 
 /** Opens Debian's Chromium without a window. It is closed with its scope. */
 export async function openBrowser(): Promise<Browser> {
-  const { href } = await fetched("playwright-core@1.66.0", "index.mjs");
+  const { href } = await fetched(PLAYWRIGHT, "index.mjs");
   const { chromium } = await import(href);
   return await chromium.launch({
     executablePath: "/usr/bin/chromium",

@@ -15,6 +15,7 @@ import { TroubleLog } from "../../../lib/net/trouble_log.ts";
 import { Keyring } from "../../../lib/wire/keyring.ts";
 import { until } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";
+import { lacksMoreLoopbacks } from "../../programs.ts";
 
 const BODY = new Random(1).fill(new Uint8Array(1_000_000));
 const SHA256 = createHash("sha256").update(BODY).digest("hex");
@@ -150,7 +151,9 @@ for (const key of [undefined, 7]) {
   });
 }
 
-Deno.test("FilePort.rebind() moves to another address of the machine", async () => {
+Deno.test("FilePort.rebind() moves to another address of the machine", {
+  ignore: lacksMoreLoopbacks(),
+}, async () => {
   using holder = await Node.start(1);
   using asker = await Node.start(1);
   await holder.put(BODY);
