@@ -12,6 +12,8 @@
 const FIRST_PORT = 20_000;
 const END_PORT = 32_000;
 const BLOCK_PORTS = 100;
+/** How many ports `freeAddress()` has for the tests of one process: three blocks. */
+const OWN_PORTS = 3 * (BLOCK_PORTS - 1);
 
 /** One address a program may listen on: TCP and UDP were both free. */
 export interface FreeAddress {
@@ -74,11 +76,11 @@ export class PortSource {
 
 const own = new PortSource();
 // These locks stay until the process ends. Taken during a test, they would count as its leak.
-Deno.test.beforeEach(() => own.reserve(BLOCK_PORTS - 1));
+Deno.test.beforeAll(() => own.reserve(OWN_PORTS));
 
 /**
  * A free address that no other test gets while this process runs, nor this one
- * again. A test that needs more than 99 uses a `PortSource` of its own.
+ * again. A file of tests that needs more than `OWN_PORTS` uses a `PortSource` of its own.
  *
  * Nodes need it, also when any port would do: members that have lost a node
  * gossip to its port for a while. A port that the system chooses may be one
