@@ -182,10 +182,14 @@ export class DnsPort implements OpenPart {
   static async open(agent: PortAgent, settings: DnsSettings): Promise<DnsPort> {
     const at = await READERS.dnsAddr(settings);
     const view = await agent.views.open({});
+    let sockets: SocketPair | undefined;
     try {
-      return new DnsPort(agent, settings, view, await bindSockets(at));
+      sockets = await bindSockets(at);
+      return new DnsPort(agent, settings, view, sockets);
     } catch (cause) {
       view.close();
+      sockets?.listener.close();
+      sockets?.udp.close();
       if (!(cause instanceof BindError)) throw cause;
       throw new Error(listenErrorText("udp", at, cause.cause), { cause });
     }
@@ -209,8 +213,6 @@ export class DnsPort implements OpenPart {
     };
     this.#mayTransfer = READERS.dnsTransfer(settings);
     this.#metrics = agent.metrics.of(DNS_METRICS);
-    // It has shown that the port is free at every address.
-    udp.close();
     this.#listener = listener as Deno.TcpListener;
     const secondaries = READERS.dnsNotify(settings);
     this.#notifier = new Notifier({
@@ -232,6 +234,8 @@ export class DnsPort implements OpenPart {
       );
       this.#toSecondaries.receive();
     }
+    // It has shown that the port is free at every address.
+    udp.close();
     this.#followAddresses();
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
     acceptClients({
