@@ -55,7 +55,11 @@ const QUICK = "--quick";
 const WRITE_TIMES = "--write-times";
 const OWN_FLAGS = [NO_INSTALL, QUICK, WRITE_TIMES];
 const NO_CHECK = "--no-check";
-const LEAK_CHECKS = ["--sanitize-ops", "--sanitize-resources"];
+const LEAK_CHECKS = [
+  "--sanitize-ops",
+  "--sanitize-resources",
+  "--preload=./test/after_each.ts",
+];
 /** All code. */
 const TYPED = ["main.ts", "build", "cmd", "demo", "lab", "lib", "test"];
 /** How much of the errors of a file is repeated at the end, characters. */

@@ -140,7 +140,7 @@ Deno.test("each file runs once, in a process of its own; errors and leaks fail i
   assert.match(reasonOf("step"), /Leaks detected:\n.* file was opened/);
   assert.match(
     stdout,
-    /\nFiles with failed tests:\n(  \S+_test.ts\n){4}\n1 passed, 4 failed\n$/,
+    /\nFiles with failed tests:\n( {2}\S+_test.ts\n){4}\n1 passed, 4 failed\n$/,
   );
   assert.equal(code, 1);
   const pids = folder.read("pids").trim().split("\n");

@@ -51,3 +51,16 @@ export function pause(ms: number, signal?: AbortSignal): Promise<boolean> {
     signal?.addEventListener("abort", onAbort, { once: true });
   });
 }
+
+/** Waits for a promise, but no longer than `limitMs`, and leaves no timer behind. */
+export async function waitAtMost(
+  limitMs: number,
+  promise: unknown,
+): Promise<void> {
+  const isOver = new AbortController();
+  try {
+    await Promise.race([promise, pause(limitMs, isOver.signal)]);
+  } finally {
+    isOver.abort();
+  }
+}

@@ -46,6 +46,7 @@ export class UdpSocket {
   readonly #onSent = () => {
     this.#sendsPending--;
   };
+  readonly #closing = new AbortController();
   #sendsPending = 0;
   #isClosed = false;
 
@@ -70,13 +71,13 @@ export class UdpSocket {
         if (this.#isClosed) return;
         this.#handlers.onPacket(endpointOf(from), bytes);
         const pauseMs = this.#handlers.pauseMs?.() ?? 0;
-        if (pauseMs > 0) await pause(pauseMs);
+        if (pauseMs > 0) await pause(pauseMs, this.#closing.signal);
       } catch (error) {
         if (this.#isClosed) return;
         if (!isSocketError(error)) throw error;
         this.#handlers.onTrouble("receive", "", error);
         if (errors.take(1, monotonicMs())) continue;
-        await pause(READ_ERROR_PAUSE_MS);
+        await pause(READ_ERROR_PAUSE_MS, this.#closing.signal);
       }
     }
   }
@@ -105,6 +106,7 @@ export class UdpSocket {
   close(): void {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#closing.abort();
     this.#conn.close();
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import process from "node:process";
-import { limitPeers, pause } from "../../lib/net/clock.ts";
+import { limitPeers, pause, waitAtMost } from "../../lib/net/clock.ts";
 import { until } from "../tools/until.ts";
 
 Deno.test("limitPeers() does not count the time in which this process stood still", async () => {
@@ -48,4 +48,13 @@ Deno.test("pause() longer than the largest timer does not end immediately", asyn
   await pause(20, new AbortController().signal);
   abort.abort();
   assert.equal(await year, false);
+});
+
+Deno.test("waitAtMost() ends with the promise or the limit, and leaves no timer", async () => {
+  await waitAtMost(1, new Promise(() => {}));
+  // The check for leaks would find these timers.
+  await waitAtMost(3_600_000, Promise.resolve());
+  await assert.rejects(waitAtMost(3_600_000, Promise.reject(new Error("no"))), {
+    message: "no",
+  });
 });

@@ -9,7 +9,7 @@ import { localAddresses } from "../../platform/mod.ts";
 import { formatEndpoint, parseIp, splitHostPort } from "../../kit/address.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { shortText } from "../../kit/short_text.ts";
-import { monotonicMs, pause } from "../../net/clock.ts";
+import { monotonicMs, pause, waitAtMost } from "../../net/clock.ts";
 import { seededRandom } from "../../net/entropy.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import {
@@ -105,10 +105,7 @@ async function observeAll(
     triedFiles(settings),
     loopDelay(),
     askMembers(node, name, all ? surveys : undefined),
-    Promise.race([
-      answers.runChecks?.({ name: "" }, asker),
-      pause(CHECKS_MS_MAX),
-    ]),
+    waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, asker)),
   ]);
   const services = (await answers.checks?.(undefined, asker) ?? []).flatMap((
     { name, level, output },

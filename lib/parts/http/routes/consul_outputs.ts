@@ -6,7 +6,7 @@
  */
 
 import type { FailedCheck } from "../../views/failed_check.ts";
-import { pause } from "../../../net/clock.ts";
+import { waitAtMost } from "../../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { Derived } from "../derived.ts";
 
@@ -48,10 +48,10 @@ export class CheckOutputs {
     if (failing.length === 0) return members;
     const isNew = (member: ViewMember) => !this.#asked.has(member);
     if (failing.some(isNew)) this.#askAll(failing.filter(isNew), ask);
-    await Promise.race([
+    await waitAtMost(
+      WAIT_MS,
       Promise.all(failing.map((member) => this.#asked.get(member))),
-      pause(WAIT_MS),
-    ]);
+    );
     return this.#lists.of(
       members,
       () => members.map((each) => this.#explained.get(each) ?? each),
