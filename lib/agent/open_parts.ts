@@ -10,6 +10,10 @@
  *
  * In this order no port is open without its tokens, even for a moment, whether a reload
  * brings or removes them. A part that does not open comes back with its old settings.
+ *
+ * Opening for a question and opening for a reload take turns, so no part opens twice. Questions
+ * do not wait while a reload reads files. A part that they open meanwhile has the old settings,
+ * and gets the new ones in the reload's turn.
  */
 
 import { pause } from "../net/clock.ts";
@@ -53,12 +57,16 @@ interface Slot {
   settings: PlainSettings;
   /** Set while it opens because somebody needs it. */
   opening?: Promise<Running> | undefined;
+  /** Whether it opens on demand, and was closed when the last reload was prepared. */
+  isUnprepared?: boolean;
   /** Whether the agent has ended. */
   isOver: boolean;
 }
 
 export class OpenParts {
   readonly #slots = new Map<PartName, Slot>();
+  /** Fulfilled when all parts that were to be opened are open, or have failed. */
+  #turn: Promise<unknown> = Promise.resolve();
 
   /** Lets questions open the parts that wait for them. */
   attach(agent: AgentOfParts, settings: PlainSettings): void {
@@ -172,7 +180,14 @@ export class OpenParts {
     if (slot === undefined || slot.isOver) {
       throw new Error("The agent has shut down");
     }
-    return slot.part ?? await (slot.opening ??= openNow(slot));
+    if (slot.part !== undefined) return slot.part;
+    return await (slot.opening ??= this.#inTurn(() => openNow(slot)));
+  }
+
+  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    const turn = this.#turn.then(work);
+    this.#turn = turn.catch(() => {});
+    return turn;
   }
 
   /**
@@ -184,7 +199,6 @@ export class OpenParts {
   ): Promise<() => readonly SettingName[]> {
     const applies: (() => readonly SettingName[])[] = [];
     for (const [name, slot] of this.#slots) {
-      await slot.opening;
       const isReopened = hasChanged(name, slot, next);
       // The readers of an open port would find that its address is taken.
       if ((isReopened || isOnDemand(name)) && isOn(name, next)) {
@@ -192,8 +206,10 @@ export class OpenParts {
         for await (const mistake of mistakesIn(part, next)) throw mistake;
       }
       if (isReopened) continue;
-      const apply = await slot.part?.prepareReload?.(next);
+      const { part } = slot;
+      const apply = await part?.prepareReload?.(next);
       applies.push(() => {
+        slot.isUnprepared = isOnDemand(name) && part === undefined;
         slot.settings = next;
         return apply?.() ?? [];
       });
@@ -220,23 +236,17 @@ export class OpenParts {
       slot.part?.[Symbol.asyncDispose]?.();
       slot.part = undefined;
     }
-    return async () => {
-      const problems: string[] = [];
-      for (const [name, slot] of changed) {
-        const old = slot.settings;
-        const problem = await openAgain(slot, next);
-        if (problem === undefined) continue;
-        const isBack = !losesTokens &&
-          await openAgain(slot, old) === undefined;
-        if (!isBack) {
-          const off = DEFAULT_SETTINGS[name as SettingName];
-          slot.settings = { ...old, [name]: off };
+    return () =>
+      this.#inTurn(async () => {
+        const problems: (string | undefined)[] = [];
+        for (const [name, slot] of changed) {
+          problems.push(await reopen(name, slot, next, losesTokens));
         }
-        const outcome = isBack ? "stays as it was" : "is off now";
-        problems.push(`${problem}; '${settingOf(name)?.label}' ${outcome}`);
-      }
-      return problems;
-    };
+        for (const [name, slot] of this.#slots) {
+          if (slot.isUnprepared) problems.push(await catchUp(name, slot, next));
+        }
+        return problems.filter((problem) => problem !== undefined);
+      });
   }
 
   /** The settings that the parts were opened with. */
@@ -274,7 +284,8 @@ async function openWith(
 
 async function openNow(slot: Slot): Promise<Running> {
   try {
-    return slot.part = await slot.open(slot.settings) ?? {};
+    // A reload may have opened it while the question waited for its turn.
+    return slot.part ??= await slot.open(slot.settings) ?? {};
   } finally {
     slot.opening = undefined;
   }
@@ -286,15 +297,63 @@ async function closeSlot(slot: Slot): Promise<void> {
   await slot.part?.[Symbol.asyncDispose]?.();
 }
 
-/** Whether a reload closes or opens a part. */
+/** Whether a reload closes a part and opens it again. Those on demand stay open. */
 function hasChanged(
   name: PartName,
-  { part, settings }: Slot,
+  { settings }: Slot,
   next: MergedSettings,
 ): boolean {
-  if (isOnDemand(name)) return part === undefined && isOn(name, next);
-  return changedSettings(settings, next)
-    .some((setting) => settingOf(setting)?.reopens === name);
+  return !isOnDemand(name) &&
+    changedSettings(settings, next)
+      .some((setting) => settingOf(setting)?.reopens === name);
+}
+
+/**
+ * Opens a part with the new settings, or else with the old ones.
+ *
+ * @param losesTokens see `OpenParts.close`
+ * @returns what has failed
+ */
+async function reopen(
+  name: PartName,
+  slot: Slot,
+  next: MergedSettings,
+  losesTokens: boolean,
+): Promise<string | undefined> {
+  const old = slot.settings;
+  const problem = await openAgain(slot, next);
+  if (problem === undefined) return undefined;
+  const isBack = !losesTokens && await openAgain(slot, old) === undefined;
+  if (!isBack) {
+    slot.settings = { ...old, [name]: DEFAULT_SETTINGS[name as SettingName] };
+  }
+  const outcome = isBack ? "stays as it was" : "is off now";
+  return `${problem}; '${settingOf(name)?.label}' ${outcome}`;
+}
+
+/**
+ * Gives the new settings to a part on demand that a question has opened during the reload, or
+ * opens it if they turn it on.
+ *
+ * @returns what has failed
+ */
+async function catchUp(
+  name: PartName,
+  slot: Slot,
+  next: MergedSettings,
+): Promise<string | undefined> {
+  slot.isUnprepared = false;
+  if (slot.isOver) return undefined;
+  if (slot.part === undefined) {
+    return isOn(name, next) ? await openAgain(slot, next) : undefined;
+  }
+  try {
+    const apply = await slot.part.prepareReload?.(next);
+    apply?.();
+    return undefined;
+  } catch (error) {
+    return (error as Error).message;
+  }
 }
 
 /** @returns why it stays closed; absent if it is open, or off */

@@ -120,6 +120,9 @@ async function run(
   nodeName?: string,
 ): Promise<End> {
   const { sources, console } = options;
+  // A SIGHUP from now on may be about a change that this start does not read. It waits until
+  // the agent is up.
+  using signals = new ProcessSignals(["hangup"]);
   const merged = await sources.merge();
   console.open(merged.logJson);
   for (const warning of warningsOf(sources.layers)) console.warn(warning);
@@ -147,8 +150,6 @@ async function run(
   ends.defer(() => agent.shutdown());
   let isLast = true;
   ends.defer(() => isLast ? service?.stopping() : service?.awaitNext());
-  // Once the port answers, scripts may ask for a reload, although a join can still take long.
-  using signals = new ProcessSignals(["hangup"]);
   const rpcAt = await agent.serveRpc();
   const open = await parts.openAll(agent, settings, ends);
   await logPorts(merged, sources, log);
@@ -158,6 +159,8 @@ async function run(
   console.introduce(startUpFacts(settings, agent.bound, rpcAt, ports));
   const end = new AbortController();
   ends.defer(() => end.abort());
+  // Released before anything is closed, so that a further signal ends a shutdown that hangs.
+  ends.use(signals);
   /** What follows this agent after the cluster has given its name to another member. */
   const afterLoss = (
     { onConflict }: Pick<AgentSettings, "onConflict">,

@@ -6,6 +6,9 @@
  * agent, the reload has failed, since somebody may rely on it. If the settings have a mistake or
  * cannot be read in time, nothing changes.
  *
+ * Reloads take turns. One that is asked for meanwhile waits, and reads the files when its turn
+ * has come. All further requests until then share it, since it will see their changes, too.
+ *
  * Source: serf `command.go` (handleReload). It applies the rest of a file with an invalid log
  * level or tags that are too long; ours does not. All but the log level, the tags, the event
  * handlers and the effect of signals is our addition, and so is the report.
@@ -37,6 +40,15 @@ export interface ReloadTarget extends Required<Pick<Running, "prepareReload">> {
   say(message: string): void;
 }
 
+/**
+ * Reads all sources, and calls `prepare` with the result.
+ *
+ * @throws {ConfigError} if anything is wrong
+ */
+type ReadSettings = (
+  prepare: (next: MergedSettings) => Promise<void>,
+) => Promise<MergedSettings>;
+
 export class Reloader {
   /** The settings in force: those that need a restart are still the old ones. */
   current: MergedSettings;
@@ -44,8 +56,10 @@ export class Reloader {
   readonly #open: OpenParts;
   readonly #pause: Pause;
   /** Fulfilled when the last reload has put its settings in force, or has failed. */
-  #applying: Promise<unknown> = Promise.resolve();
-  /** At most one read is in progress, however long it takes. */
+  #turn: Promise<void> = Promise.resolve();
+  /** The reload that has not begun to read yet. */
+  #waiting: Promise<RpcReloadReport> | undefined;
+  /** At most one read is in progress. It outlasts its turn only if it has passed the limit. */
   #isReading = false;
 
   /** @param settings those that the agent was started with */
@@ -61,15 +75,22 @@ export class Reloader {
     this.#pause = wait;
   }
 
-  /**
-   * @param read reads all sources, and calls `prepare` with the result; throws a
-   * `ConfigError` if anything is wrong
-   * @throws {ConfigError} if the settings are wrong; then nothing has changed
-   */
-  async reload(
-    read: (
-      prepare: (next: MergedSettings) => Promise<void>,
-    ) => Promise<MergedSettings>,
+  /** @throws {ConfigError} if the settings are wrong; then nothing has changed */
+  reload(read: ReadSettings): Promise<RpcReloadReport> {
+    if (this.#waiting !== undefined) return this.#waiting;
+    const { promise, resolve: endTurn } = Promise.withResolvers<void>();
+    this.#waiting = this.#turn.then(() => {
+      this.#waiting = undefined;
+      return this.#reloadNow(read, endTurn).finally(endTurn);
+    });
+    this.#turn = promise;
+    return this.#waiting;
+  }
+
+  /** @param endTurn lets the next reload begin */
+  async #reloadNow(
+    read: ReadSettings,
+    endTurn: () => void,
   ): Promise<RpcReloadReport> {
     const target = this.#target;
     const problems: string[] = [];
@@ -95,12 +116,9 @@ export class Reloader {
       throw error;
     }
     const next = this.#withoutLate(given);
-    // Before the tags: they take seconds, and by then a later reload may have read newer files.
-    const applying = this.#applying.then(() =>
-      this.#apply(next, applies, complain)
-    );
-    this.#applying = applying.catch(() => {});
-    const changed = await applying;
+    const changed = await this.#apply(next, applies, complain);
+    // Other members may take seconds to confirm the tags, which have a queue of their own.
+    endTurn();
     try {
       await target.setTags(next.tags);
     } catch (error) {
@@ -159,7 +177,7 @@ export class Reloader {
     ]);
   }
 
-  /** @throws {ConfigError} after the limit, or if another read still runs */
+  /** @throws {ConfigError} after the limit, or while an earlier read that passed it still runs */
   async #readInTime(
     read: () => Promise<MergedSettings>,
   ): Promise<MergedSettings> {

@@ -159,6 +159,44 @@ Deno.test("a reload applies every setting of a part that it can open", async () 
   }
 });
 
+Deno.test("a part that a question opens during a reload gets the new settings", async (t) => {
+  const checks = [new Map([["name", "web"], ["ttl", "1h"]])];
+  const next = { ...DEFAULT_SETTINGS, checks };
+  for (const moment of ["while files are read", "just before", "just after"]) {
+    await t.step(moment, async () => {
+      await using test = await TestAgent.start("n1");
+      const { answers, parts } = test.agent;
+      const ask = async () => await answers.checks(undefined, OPERATOR);
+      const apply = await parts.prepareReload(next);
+      if (moment === "while files are read") await ask();
+      const before = moment === "just before" ? ask() : undefined;
+      const open = parts.close(next, false);
+      apply();
+      const opened = open();
+      await Promise.all([before, moment === "just after" && ask()]);
+      assert.deepEqual(await opened, []);
+      assert.deepEqual((await ask()).map(({ name }) => name), ["web"]);
+    });
+  }
+});
+
+Deno.test("a reload and a question at the same time open a part once", async () => {
+  await using ends = new AsyncDisposableStack();
+  const parts = new OpenParts();
+  await using test = await TestAgent.start("n1");
+  ends.defer(() => parts.closeAsked());
+  parts.attach(test.agent, DEFAULT_SETTINGS);
+  const checks = [new Map([["name", "web"], ["ttl", "1h"]])];
+  const next = { ...DEFAULT_SETTINGS, checks };
+  const apply = await parts.prepareReload(next);
+  const open = parts.close(next, false);
+  apply();
+  const opened = open().then(() => parts.health);
+  await parts.answers.checks(undefined, OPERATOR);
+  assert.ok(await opened === parts.health);
+  assert.equal((await parts.answers.checks(undefined, OPERATOR)).length, 1);
+});
+
 Deno.test("queries that still wait when the agent ends are left alone", async () => {
   await using test = await TestAgent.start("n1");
   const source = test.agent.parts.sourceOf("serf-drain");

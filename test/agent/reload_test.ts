@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { setImmediate } from "node:timers/promises";
 import { ConfigError } from "../../lib/parts/start_error.ts";
 import {
   DEFAULT_SETTINGS,
@@ -217,6 +218,27 @@ Deno.test("Reloader puts files in force without waiting for the tags, and report
   assert.deepEqual((await first).problems, []);
 });
 
+Deno.test("reloads that come during a read wait for it, and share one more read", async () => {
+  const { reloader } = new FakeTarget();
+  const slow = Promise.withResolvers<MergedSettings>();
+  const first = reloader.reload(() => slow.promise);
+  await setImmediate();
+  let reads = 0;
+  const read = () => {
+    reads++;
+    return Promise.resolve({ ...AT_START, logLevel: "warn" });
+  };
+  const later = [reloader.reload(read), reloader.reload(read)];
+  await setImmediate();
+  assert.equal(reads, 0);
+  slow.reject(new ConfigError("Error decoding 'x': EOF"));
+  await assert.rejects(first, ConfigError);
+  for (const { changed } of await Promise.all(later)) {
+    assert.deepEqual(changed, ["log_level"]);
+  }
+  assert.equal(reads, 1);
+});
+
 Deno.test("Reloader gives up on files that hang, and starts no second read", async () => {
   const target = new FakeTarget();
   const late = Promise.withResolvers<boolean>();
@@ -233,18 +255,20 @@ Deno.test("Reloader gives up on files that hang, and starts no second read", asy
     return hanging.promise;
   };
   const first = assert.rejects(reloader.reload(read), ConfigError);
-  await assert.rejects(reloader.reload(read), ConfigError);
+  await setImmediate();
+  const second = assert.rejects(reloader.reload(read), ConfigError);
   late.resolve(true);
   await first;
+  await second;
   const fails = (reason: string) => [
     `say ${reason}`,
     "say Failed to reload configs",
   ];
   assert.deepEqual(target.calls, [
     BEGINS,
+    ...fails("The files could not be read within 10s"),
     BEGINS,
     ...fails("The files of the last reload are still being read"),
-    ...fails("The files could not be read within 10s"),
   ]);
   assert.equal(reads, 1);
   // The late result is ignored, but the next reload may read again.
