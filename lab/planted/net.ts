@@ -80,7 +80,7 @@ export const NET_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a line of a snapshot is written behind half of another one",
   file: "lib/net/disk/snapshot_disk.ts",
-  right: "if (this.#isTorn) await file.truncate(this.#bytes);",
+  right: "await writable.truncate(this.#bytes);",
   wrong: "",
   tests: ["test/net/disk/snapshot_disk_test.ts"],
 }, {

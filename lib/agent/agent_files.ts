@@ -1,8 +1,16 @@
-/** Opens the files and folders that an agent works with, before it starts gossiping. */
+/**
+ * Opens the files and folders that an agent works with, before it starts gossiping.
+ *
+ *     read tags, keys and tokens ──▶ take the ports ──▶ take the locks ──▶ open the rest
+ *
+ * Only the last step changes a file. So a start that fails because of its settings, or because
+ * an agent runs already, leaves the files as they are.
+ */
 
 import type { RotationRecord } from "../serf/query/key_record.ts";
 import { Journal } from "../parts/journal/journal.ts";
 import type { Metrics } from "../kit/metrics.ts";
+import type { SocketPair } from "../net/bind.ts";
 import { wallMs } from "../net/clock.ts";
 import type { SnapshotStore } from "../net/disk/snapshot_store.ts";
 import { META_BYTES_MAX } from "../swim/config.ts";
@@ -18,6 +26,8 @@ import { openPart } from "./config/parts.ts";
 import type { OpenParts } from "./open_parts.ts";
 import { openKeyring, readKeyRecord } from "../parts/keys/keyring.ts";
 import type { AgentLog } from "../parts/log/log.ts";
+import { FileLocks } from "./file_locks.ts";
+import { takePorts } from "./take_ports.ts";
 
 /**
  * What others have changed through this agent, and what its views show. Only the beginning
@@ -26,6 +36,9 @@ import type { AgentLog } from "../parts/log/log.ts";
 const TOLD = /^\S+ \S+ \[\w+\] agent(?:\.(access))?: ((?:token=|View of ).*)$/;
 
 export interface AgentFiles {
+  /** Those of gossip, which are bound before any file is written. */
+  readonly sockets: SocketPair;
+  readonly locks: FileLocks;
   /** Those of the user, with an operator's drain from the last run. */
   readonly tags: ReadonlyMap<string, string>;
   /** What rollouts add to them at the start. */
@@ -56,6 +69,19 @@ export async function openFiles(
   const warn = (text: string) => log.log("WARN", `agent: ${text}`);
   const configured = await openTags(settings, log);
   const keyring = await openKeyring(settings, log);
+  const access = await AgentAccess.open(settings, log, metrics);
+  ends.defer(() => access.close());
+  refuseEngineProblems({ ...settings, tags: configured });
+  const locks = ends.use(new FileLocks(settings, warn));
+  const sockets = await takePorts(settings, locks, ends);
+  await locks.takeAll();
+  const exchange = await open.open(
+    "bodiesDir",
+    settings,
+    ends,
+    ({ FileExchange }) =>
+      FileExchange.open({ settings, keyring, metrics, warn }),
+  );
   const keyRecord = keyringFile === ""
     ? undefined
     : await readKeyRecord(keyringFile, warn);
@@ -65,32 +91,29 @@ export async function openFiles(
     ({ SnapshotStore }) => SnapshotStore.open(snapshotPath, settings),
   );
   ends.defer(() => snapshot?.close());
-  const journal = await openJournal(settings, log);
-  ends.defer(() => journal.close());
-  const access = await AgentAccess.open(settings, log, metrics);
-  ends.defer(() => access.close());
-  const exchange = await open.open(
-    "bodiesDir",
-    settings,
-    ends,
-    ({ FileExchange }) =>
-      FileExchange.open({ settings, keyring, metrics, warn }),
-  );
-  const drain = await OwnDrain.open(settings, log);
+  // A drain is kept neither in nor beside the tags file of another agent.
+  const ownsTags = settings.tagsFile !== "" &&
+    await locks.claim(settings.tagsFile) === undefined;
+  const tagsFile = ownsTags ? settings.tagsFile : "";
+  const drain = await OwnDrain.open({ snapshotPath, tagsFile }, log);
   ends.defer(() => drain.close());
   const fits = (tags: ReadonlyMap<string, string>) =>
     encodeTags(
       new Map([...tags, ...exchange?.tags ?? []]),
       settings.protocolVersion,
     ).length <= META_BYTES_MAX;
-  const tags = await drain.restore(configured, settings.tagsFile, fits);
+  const tags = await drain.restore(configured, tagsFile, fits);
   const rolloutTags = drain.rolloutTags(
     tags,
     (more) => fits(new Map([...tags, ...more])),
   );
-  const [problem] = engineProblems({ ...settings, tags });
-  if (problem !== undefined) throw problem;
+  refuseEngineProblems({ ...settings, tags });
+  // Last, because it records that the agent has started.
+  const journal = await openJournal(settings, log);
+  ends.defer(() => journal.close());
   return {
+    sockets,
+    locks,
     access,
     drain,
     rolloutTags,
@@ -102,6 +125,11 @@ export async function openFiles(
     snapshot,
     tags,
   };
+}
+
+function refuseEngineProblems(settings: AgentSettings): void {
+  const [problem] = engineProblems(settings);
+  if (problem !== undefined) throw problem;
 }
 
 /** @throws {AgentStartError} if the folder of the event log cannot be used */

@@ -1,33 +1,19 @@
 /** The node of an agent: it gossips with the settings, keys and files of the agent. */
 
 import { FactKind } from "../facts/kinds.ts";
-import { BindError, bindSockets, type SocketPair } from "../net/bind.ts";
 import { monotonicMs } from "../net/clock.ts";
 import { NodeDriver } from "../net/driver.ts";
 import type { DriverOptions } from "../net/driver_options.ts";
 import { interfaceAddresses } from "../net/interfaces.ts";
 import { keyringSaver } from "../parts/keys/keyring.ts";
 import type { AgentLog } from "../parts/log/log.ts";
-import { AgentStartError, bindText, startText } from "../parts/start_error.ts";
+import { AgentStartError, startText } from "../parts/start_error.ts";
 import { RuntimeWatch } from "../parts/telemetry/runtime_metrics.ts";
 import type { AgentFiles } from "./agent_files.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineConfig } from "./config/engine_config.ts";
 import { interfaceChoices } from "./config/interface_address.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
-
-/** @throws {AgentStartError} */
-export async function bindNode(
-  { bind }: Pick<AgentSettings, "bind">,
-): Promise<SocketPair> {
-  try {
-    return await bindSockets(bind);
-  } catch (cause) {
-    if (!(cause instanceof BindError)) throw cause;
-    const text = bindText(cause.message);
-    throw new AgentStartError(text, { cause, setting: "bind" });
-  }
-}
 
 interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
   readonly log: AgentLog;
@@ -39,12 +25,11 @@ interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
 
 /** @throws {AgentStartError} */
 export function startNode(
-  sockets: SocketPair,
   settings: AgentSettings,
   files: AgentFiles,
   { log, descriptors, freeMemory, loopCount, ...listeners }: NodeHooks,
 ): NodeDriver {
-  const { exchange, keyring, metrics, snapshot } = files;
+  const { exchange, keyring, locks, metrics, snapshot, sockets } = files;
   /** See `RuntimeWatch`. */
   const takeMissed = () => {
     const missed = descriptors?.takeDropped() ?? 0;
@@ -74,7 +59,7 @@ export function startNode(
       ...(snapshot && { snapshot }),
       metrics,
       config: engineConfig(settings, files),
-      ...keyringSaver(settings, keyring, log),
+      ...keyringSaver(settings, keyring, log, locks),
       onTimer: (lateMs, nowMs) => runtime.timerFired(lateMs, nowMs),
       onLog: (level, text) => log.log(level, text),
       ...listeners,

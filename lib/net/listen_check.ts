@@ -1,7 +1,8 @@
 /**
  * Says beforehand whether the system would let us listen somewhere.
  *
- * It does not matter who holds the port now: the agent whose new settings are checked does.
+ * Except for `checkFree`, it does not matter who holds the port now: the agent whose new
+ * settings are checked does.
  */
 
 import type { HostPort } from "../kit/address.ts";
@@ -50,6 +51,29 @@ export async function checkListen(
   } catch (cause) {
     throw new Error(listenFailure(at, cause, network), { cause });
   }
+}
+
+/**
+ * Like `checkListen`, and also fails if another program listens there now.
+ *
+ * @throws {Error} with the text of `listenFailure`
+ */
+export async function checkFree(at: RpcEndpoint): Promise<void> {
+  await checkListen(at);
+  try {
+    if ("path" in at) await refuseLiveSocket(at.path);
+    else {Deno.listen({ hostname: listenHostOf(at.host), port: at.port })
+        .close();}
+  } catch (cause) {
+    throw new Error(listenFailure(at, cause), { cause });
+  }
+}
+
+async function refuseLiveSocket(path: string): Promise<void> {
+  using conn = await Deno.connect({ transport: "unix", path })
+    .catch(() => undefined);
+  if (conn === undefined) return;
+  throw new Deno.errors.AddrInUse("address already in use");
 }
 
 /** Why we cannot listen there: `listen unix /run/serf.sock: bind: permission denied`. */

@@ -128,6 +128,8 @@ export interface Platform {
    */
   readSystemFile(...paths: readonly string[]): string | undefined;
 
+  /** Whether a lock on a file keeps all other handles from reading it, as on Windows. */
+  hasBindingLocks(): boolean;
   openFile(path: string, options: OpenOptions): Promise<OpenFile>;
   readFile(path: string): Promise<Uint8Array>;
   realPath(path: string): Promise<string>;

@@ -170,3 +170,7 @@ export const { open: openFile, remove: removeFile } = Deno;
 export function makeTempFile(folder: string, prefix: string): Promise<string> {
   return Deno.makeTempFile({ dir: folder, prefix });
 }
+
+export function hasBindingLocks(): boolean {
+  return Deno.build.os === "windows";
+}

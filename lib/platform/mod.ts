@@ -23,6 +23,8 @@ export const fetcherOf: Platform["fetcherOf"] = here.fetcherOf;
 export const hostName: Platform["hostName"] = here.hostName;
 export const localAddresses: Platform["localAddresses"] = here.localAddresses;
 export const readSystemFile: Platform["readSystemFile"] = here.readSystemFile;
+export const hasBindingLocks: Platform["hasBindingLocks"] =
+  here.hasBindingLocks;
 export const openFile: Platform["openFile"] = here.openFile;
 export const readFile: Platform["readFile"] = here.readFile;
 export const realPath: Platform["realPath"] = here.realPath;

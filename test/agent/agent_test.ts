@@ -210,13 +210,17 @@ Deno.test("serf keys changes the keyring file", async () => {
   assert.equal((await client.listKeys()).keyCounts?.size, 2);
 });
 
-Deno.test("Agent.start() closes the snapshot if it fails", async () => {
-  using folder = tempFolder();
-  const snapshotPath = folder.at("snapshot");
-  using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const bind = `127.0.0.1:${listener.addr.port}`;
-  await assert.rejects(TestAgent.start("a", { snapshotPath, bind }), {
-    message: /^Failed to start the Serf agent: .*address already in use$/,
-  });
-  await untilReleased(snapshotPath);
+Deno.test("Agent.start() closes the snapshot and its port if it fails", async () => {
+  using folder = tempFolder({ "events/runs": "format 99 serf 9.0.0\n" });
+  const layer = {
+    snapshotPath: folder.at("snapshot"),
+    bind: freeAddress().text,
+  };
+  const eventLog = folder.at("events");
+  await assert.rejects(
+    TestAgent.start("a", { ...layer, eventLog }),
+    /format 99/,
+  );
+  await untilReleased(layer.snapshotPath);
+  await using _again = await TestAgent.start("a", layer);
 });

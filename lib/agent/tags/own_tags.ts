@@ -19,7 +19,7 @@
  *
  * Users may edit the tags file. Then the next change starts from the edited tags. If the file
  * cannot be read, the change is refused and the file stays as it is. If it is gone, it is
- * written again.
+ * written again. If another agent has the file, changes are refused.
  *
  * A drain also lasts without a tags file, and rollouts have a drain of their own; see
  * `own_drain.ts`.
@@ -29,6 +29,7 @@
 
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
 import { inOneLine } from "../../kit/saved_text.ts";
+import type { FileClaims } from "../../net/disk/file_lock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { isSameTags } from "../../serf/member/member.ts";
 import type { AgentSettings } from "../config/agent_settings.ts";
@@ -78,6 +79,7 @@ export class OwnTags {
   readonly #log: Pick<AgentLog, "log">;
   readonly #tagsFile: string;
   readonly #drain: OwnDrain;
+  readonly #locks: FileClaims | undefined;
   #ofUser: Tags;
   /** What `change` has done since the start, and the drain of the last run. */
   readonly #changed: Map<string, string | undefined>;
@@ -95,7 +97,9 @@ export class OwnTags {
     fixed: Tags = new Map(),
     log: Pick<AgentLog, "log">,
     drain: OwnDrain = new OwnDrain(),
+    locks?: FileClaims,
   ) {
+    this.#locks = locks;
     this.#drain = drain;
     this.#changed = new Map(drain.restored);
     this.#driver = driver;
@@ -273,6 +277,13 @@ export class OwnTags {
 
   async #save(tags: Tags): Promise<void> {
     if (this.#tagsFile === "") return;
+    const refusal = await this.#locks?.claim(this.#tagsFile);
+    if (refusal !== undefined) {
+      if (isSameTags(tags, await this.#load() ?? new Map())) return;
+      throw new Error(
+        `Failed to write tags file: ${refusal}. Give each agent its own file`,
+      );
+    }
     await this.#logged(writeTagsFile(this.#tagsFile, tags));
   }
 

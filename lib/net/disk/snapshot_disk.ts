@@ -9,12 +9,17 @@
  * - A replacement that fails leaves the old file.
  *
  * If other programs delete or replace the file, we would keep writing to one without
- * a name; `change` notices that. A lock warns a second agent with the same path.
+ * a name; `change` notices that.
+ *
+ * Agents keep each other out with `file_lock.ts`. The snapshot itself is locked, too, for those
+ * that do not look there: earlier releases, nodes of the library, and containers that mount only
+ * this file. On Windows it is not, because nobody could read it then.
  *
  * Not for: deciding when to write, or handling errors (`snapshot_store.ts`).
  */
 
 import {
+  hasBindingLocks,
   openFile,
   readFile,
   realPath,
@@ -285,7 +290,11 @@ class FileDisk {
 
   async #untorn(): Promise<OpenFile> {
     const file = await this.#opened();
-    if (this.#isTorn) await file.truncate(this.#bytes);
+    if (this.#isTorn) {
+      // Windows does not truncate a file through a handle that appends.
+      using writable = await openFile(this.#path, { write: true });
+      await writable.truncate(this.#bytes);
+    }
     this.#isTorn = false;
     return file;
   }
@@ -293,6 +302,7 @@ class FileDisk {
 
 /** @returns false when another process holds the file */
 async function tryLock(file: OpenFile): Promise<boolean> {
+  if (hasBindingLocks()) return true;
   try {
     return await file.tryLock(true);
   } catch {

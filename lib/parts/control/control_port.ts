@@ -4,7 +4,11 @@ import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { removeDeadSocket, resolveEndpoint } from "../../net/listener.ts";
 import type { RpcTarget } from "./port/answers.ts";
 import { RpcServer } from "./port/server.ts";
-import { checkListen, listenFailure } from "../../net/listen_check.ts";
+import {
+  checkFree,
+  checkListen,
+  listenFailure,
+} from "../../net/listen_check.ts";
 import { startErrorOf, starting } from "../start_error.ts";
 
 const FAILURE = "Error starting RPC listener: ";
@@ -28,6 +32,12 @@ export async function openControlPort(
 export async function checkControlPort(address: string): Promise<void> {
   const at = await controlEndpoint(address);
   await starting("rpcAddr", FAILURE, () => checkListen(at));
+}
+
+/** @throws {AgentStartError} if it could not be opened now */
+export async function checkControlPortFree(address: string): Promise<void> {
+  const at = await controlEndpoint(address);
+  await starting("rpcAddr", FAILURE, () => checkFree(at));
 }
 
 /** @throws {AgentStartError} if the address is invalid */

@@ -27,6 +27,7 @@ import {
 import type { QueryEvent } from "../../serf/event.ts";
 import type { EncryptionRules } from "../../wire/codec_config.ts";
 import type { Keyring } from "../../wire/keyring.ts";
+import type { FileClaims } from "../../net/disk/file_lock.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { keyringSaver, type KeySettings, openKeyring } from "./keyring.ts";
 import type { Answerer, LoadedPart, OpenPart, PartAgent } from "../part.ts";
@@ -39,6 +40,7 @@ const RULES: Readonly<Record<Exclude<Stage, "plain">, EncryptionRules>> = {
 };
 
 export interface KeyedAgent extends Pick<PartAgent, "answer" | "log" | "node"> {
+  readonly locks: FileClaims;
   /** Reads the configuration again. @throws {Error} with the reason */
   readSettings(): Promise<KeySettings>;
   /** The node has keys that it was started without. */
@@ -159,7 +161,12 @@ export class Encryption implements OpenPart {
     // First, so that no packet is refused in between.
     this.#setRules(RULES[stage]);
     if (stage === "prepared") {
-      const { saveKeyring } = keyringSaver(settings, keyring, this.#agent);
+      const { saveKeyring } = keyringSaver(
+        settings,
+        keyring,
+        this.#agent,
+        this.#agent.locks,
+      );
       this.#agent.node.provideKeyring(keyring, saveKeyring);
       this.#agent.keyringChanged();
     }

@@ -13,7 +13,9 @@ import {
   decodeRecord,
   type RotationRecord,
 } from "../../serf/query/key_record.ts";
+import { monotonicMs, pause } from "../../net/clock.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
+import type { FileClaims } from "../../net/disk/file_lock.ts";
 import { FORMAT_FIELDS, readShared } from "../../net/disk/stored_format.ts";
 import type { DriverOptions } from "../../net/driver_options.ts";
 import { fileErrorText } from "../../net/system_error.ts";
@@ -32,6 +34,10 @@ import {
   starting,
   startText,
 } from "../start_error.ts";
+
+/** How long the owner of a shared file may take to save the same change, ms. */
+const OWNER_MS = 1_000;
+const LOOK_EVERY_MS = 20;
 
 /** The settings that say where the keys are, and who must have them. */
 export interface KeySettings {
@@ -87,17 +93,27 @@ async function makeKeyring(keys: readonly Uint8Array[]): Promise<Keyring> {
 /**
  * Writes changed keys to the keyring file, if there is one, and reads them back. The keys in
  * use win: if the file was edited, a warning is logged before the file is replaced.
+ *
+ * A file that another agent has is never written. Members of one cluster get the same changes,
+ * so the keys count as saved when that agent has saved them.
  */
 export function keyringSaver(
   { keyringFile }: Pick<KeySettings, "keyringFile">,
   keyring: Keyring | undefined,
   log: Pick<AgentLog, "log">,
+  locks?: FileClaims,
 ): Pick<DriverOptions, "saveKeyring"> {
   if (keyringFile === "") return {};
   let known = keyring?.keys() ?? [];
   let knownRecord: RotationRecord | undefined;
   return {
     async saveKeyring(keys, record, isRepeated = false) {
+      const refusal = await locks?.claim(keyringFile);
+      if (refusal !== undefined) {
+        await awaitOwner(keyringFile, keys, refusal);
+        known = [...keys];
+        return;
+      }
       if (await keyringFileChange(keyringFile, keys) !== undefined) {
         const edited = await keyringFileChange(keyringFile, known);
         if (edited !== undefined) {
@@ -124,6 +140,23 @@ export function keyringSaver(
       }
     },
   };
+}
+
+/** @throws {KeyringFileError} unless another agent writes these keys to its file soon */
+async function awaitOwner(
+  keyringFile: string,
+  keys: readonly Uint8Array[],
+  refusal: string,
+): Promise<void> {
+  const endMs = monotonicMs() + OWNER_MS;
+  while (await keyringFileChange(keyringFile, keys) !== undefined) {
+    if (monotonicMs() >= endMs) {
+      throw new KeyringFileError(
+        `${refusal}, which has other keys. Give each agent its own file`,
+      );
+    }
+    await pause(LOOK_EVERY_MS);
+  }
 }
 
 function recordPathOf(keyringFile: string): string {

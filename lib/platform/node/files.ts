@@ -5,6 +5,11 @@ import fs, { type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import type { FileInfo, OpenFile, OpenOptions } from "../contract.ts";
 
+/** Node has no locks at all. */
+export function hasBindingLocks(): boolean {
+  return false;
+}
+
 export async function openFile(
   path: string,
   options: OpenOptions,
