@@ -3,8 +3,11 @@
  * of a setting, such as a plug-in.
  *
  *     look ──▶ plugin-NAME.json ──▶ reload ──▶ how is it doing?
- *                     ▲                │ refused
- *                     └──── undone ────┘
+ *                                      │ refused
+ *                                      └──▶ undo ──▶ reload
+ *
+ * Commands take turns in a folder, from the first change to the last reload. A signal may cause
+ * a reload at any time, so a file gets its name only when it is complete and checked.
  *
  * A file of its own, because HashiCorp's agent refuses a file with these keys.
  */
@@ -16,13 +19,18 @@ import type {
   SettingsLayer,
 } from "../lib/agent/config/table.ts";
 import type { RpcClient } from "../lib/api/rpc_client.ts";
+import { utf8Bytes } from "../lib/kit/bytes.ts";
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { type Account, accountOf } from "../lib/net/become_user.ts";
-import { fileErrorText, usingFile } from "../lib/net/system_error.ts";
+import { folderOf, replaceFile } from "../lib/net/disk/atomic_file.ts";
+import { lockPathInFolder } from "../lib/net/disk/file_lock.ts";
+import { usingFile } from "../lib/net/system_error.ts";
 import { RpcErrorText } from "../lib/parts/control/protocol.ts";
 import type { AgentCall, ClientOptions } from "./command.ts";
+import { checkNewEntry } from "./entry_check.ts";
 import type { Flag } from "./flags.ts";
 import { reportOf } from "./plugin/status.ts";
+import { takeTurn, type Turn } from "./take_turn.ts";
 
 export const WRITING: ClientOptions = { needs: ["read", "write", "run"] };
 
@@ -59,10 +67,18 @@ export async function addEntry(
 ): Promise<{ readonly path: string; readonly trouble: string }> {
   const { configPaths, uid, gid } = await reportOf(client);
   const folder = await firstFolder(configPaths);
+  if (folder === undefined) {
+    throw new Error(
+      "the agent reads no folder of configuration files; start it with " +
+        "-config-dir=/etc/serf, or give the folder with -dir",
+    );
+  }
   const agent = uid === undefined || gid === undefined
     ? undefined
     : { uid, gid };
-  const path = await writeEntry(folder, file, text, agent);
+  await using _turn = await turnIn(folder);
+  const path = `${folder}/${file}`;
+  await createEntry(path, text, configPaths, agent);
   const trouble = await reload(client, () => Deno.remove(path));
   return { path, trouble };
 }
@@ -83,38 +99,60 @@ async function reload(
     const { message } = error as Error;
     if (message.startsWith(RpcErrorText.reloadedPartly)) return `${message}\n`;
     await undo();
+    // Another reload may have read the change meanwhile. If this one is refused, too, the
+    // first refusal says why.
+    await client.reload().catch(() => {});
     throw error;
   }
 }
 
+function turnIn(folder: string): Promise<Turn> {
+  return takeTurn(lockPathInFolder(folder, "commands"), folder);
+}
+
 /**
- * Writes a new file for the agent, and returns its path. Only the agent and whoever gives
- * this command can read it, since it may have passwords in it.
+ * Writes a new file for an agent that is not asked, and returns its path.
  *
- * @param agent as whom it runs; the user of a service unless given
+ * @throws {Error} if the agent would refuse the folder because of it; then nothing has changed
  */
 export async function writeEntry(
   folder: string,
   file: string,
   text: string,
-  agent?: Account,
 ): Promise<string> {
+  await using _turn = await turnIn(folder);
   const path = `${folder}/${file}`;
-  try {
-    await Deno.writeTextFile(path, text, { createNew: true, mode: 0o600 });
-    if (Deno.build.os !== "windows") {
-      await shareWith(agent ?? await serviceAccount(), path);
-    }
-    return path;
-  } catch (cause) {
-    if (cause instanceof Deno.errors.AlreadyExists) {
-      throw new Error(
-        `${path} exists already; remove it first, or take another name`,
-        { cause },
-      );
-    }
-    throw new Error(fileErrorText("open", path, cause), { cause });
+  await createEntry(path, text, [folder]);
+  return path;
+}
+
+/**
+ * Only the agent and whoever gives this command can read the file, since it may have passwords
+ * in it.
+ *
+ * @param configPaths all that the agent reads, as far as we know
+ * @param agent as whom it runs; the user of a service unless given
+ */
+async function createEntry(
+  path: string,
+  text: string,
+  configPaths: readonly string[],
+  agent?: Account,
+): Promise<void> {
+  if (await Deno.lstat(path).then(() => true, () => false)) {
+    throw new Error(
+      `${path} exists already; remove it first, or take another name`,
+    );
   }
+  await usingFile("open", path, () =>
+    replaceFile(path, utf8Bytes(text), {
+      mode: 0o600,
+      async prepare(temporary) {
+        if (Deno.build.os === "windows") return;
+        await shareWith(agent ?? await serviceAccount(), temporary);
+      },
+      check: (temporary) => checkNewEntry(temporary, configPaths),
+    }));
 }
 
 async function shareWith(
@@ -139,15 +177,14 @@ async function serviceAccount(): Promise<Account | undefined> {
   return undefined;
 }
 
-async function firstFolder(paths: readonly string[]): Promise<string> {
+async function firstFolder(
+  paths: readonly string[],
+): Promise<string | undefined> {
   for (const path of paths) {
     const found = await Deno.stat(path).catch(() => undefined);
     if (found?.isDirectory) return path.replace(/(.)\/+$/, "$1");
   }
-  throw new Error(
-    "the agent reads no folder of configuration files; start it with " +
-      "-config-dir=/etc/serf, or give the folder with -dir",
-  );
+  return undefined;
 }
 
 /** Removes the file of an entry. If the agent refuses the reload, the file returns. */
@@ -164,12 +201,17 @@ export async function remove(
       json: { removed: name, file: path },
     });
   if (dir !== "") {
+    await using _turn = await turnIn(dir);
     const path = await fileOf([dir], kind, name);
     await usingFile("remove", path, () => Deno.remove(path));
     return tell(path, `. The agent ends the ${word} at a reload (SIGHUP).\n`);
   }
   return await call.withClient("Error removing", async (client) => {
     const { configPaths } = await reportOf(client);
+    const [first] = configPaths;
+    await using _turn = first === undefined
+      ? undefined
+      : await turnIn(await firstFolder(configPaths) ?? folderOf(first));
     const path = await fileOf(configPaths, kind, name);
     const aside = `${path}.removed`;
     await usingFile("remove", path, () => Deno.rename(path, aside));

@@ -20,10 +20,12 @@ import {
 import { parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import { wallMs } from "../lib/net/clock.ts";
+import { lockPathOfFile } from "../lib/net/disk/file_lock.ts";
 import { runByName } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns, type Rendering } from "./format.ts";
 import { type Flag, listFlag, textFlag, ValueError } from "./flags.ts";
+import { takeTurn } from "./take_turn.ts";
 
 const FILE_DEFAULT = "/etc/serf/tokens";
 const DAY_MS = 86_400_000;
@@ -87,7 +89,14 @@ async function change(
   edit: (name: string, values: Values) => Promise<Rendering>,
   name: string,
 ): Promise<number> {
+  const path = call.values["tokens-file"];
+  await using turn = await takeTurn(await lockPathOfFile(path), path);
   const code = call.print(await edit(name, call.values));
+  if (turn.doubt !== undefined) {
+    call.terminal.err(
+      `Warning: another 'serf token' at the same time could undo this: ${turn.doubt}\n`,
+    );
+  }
   if (call.terminal.isTerminal) call.terminal.err(RELOAD_HINT);
   return code;
 }

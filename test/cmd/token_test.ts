@@ -83,3 +83,41 @@ Deno.test("serf token explains mistakes and changes nothing", async () => {
   }
   assert.equal(folder.read("tokens"), before);
 });
+
+Deno.test("commands that change tokens at the same time all take effect", async () => {
+  using folder = tempFolder();
+  const names = [..."abcdef"];
+  const all = async (...args: string[]) => {
+    const runs = names.map((name) => token(folder, ...args, name));
+    for (const { code, stdout, stderr } of await Promise.all(runs)) {
+      assert.equal(code, 0, stdout + stderr);
+    }
+    return JSON.parse(folder.read("tokens")).length;
+  };
+  assert.equal(await all("create", "-allow=admin"), names.length);
+  assert.equal(await all("revoke"), 0);
+  const left = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
+  assert.deepEqual(left, ["tokens"]);
+});
+
+Deno.test("serf token writes no file that is too large to be read", async () => {
+  const tokens = (count: number, allow: readonly string[]) =>
+    Array.from({ length: count }, (_, i) => ({
+      name: `t${i}`,
+      sha256: digestOf(`t${i}`).toHex(),
+      allow,
+    }));
+  const cases = [
+    [tokens(1_000, ["read"]), /room for 1000 tokens; revoke/],
+    // It fits only as long as it has no white space.
+    [tokens(900, Array(100).fill("read")), /room for 1048576 bytes; revoke/],
+  ] as const;
+  for (const [list, message] of cases) {
+    const text = JSON.stringify(list);
+    using folder = tempFolder({ tokens: text });
+    const refused = await token(folder, "create", "more", "-allow=read");
+    assert.equal(refused.code, 1);
+    assert.match(refused.stdout + refused.stderr, message);
+    assert.equal(folder.read("tokens"), text);
+  }
+});

@@ -54,7 +54,10 @@ export async function* configFiles(
     // Loaded only here, since most agents have no directory of files.
     const { join, resolve } = await import("node:path");
     for (const name of names.read) {
-      yield await readFile(join(path, name), { mayBePipe: false });
+      const file = await readFile(join(path, name), { mayBePipe: false });
+      // A command may have removed it since the directory was listed.
+      if (file.error !== undefined && await isGone(join(path, name))) continue;
+      yield file;
     }
     const named = paths.map((each) => resolve(each));
     const others = names.others.filter((name) =>
@@ -128,6 +131,12 @@ async function namesIn(path: string): Promise<FolderNames | undefined> {
     }
   }
   return { read: read.sort(compareText), others };
+}
+
+/** A broken link is still there. */
+function isGone(path: string): Promise<boolean> {
+  return Deno.lstat(path)
+    .then(() => false, (error) => error instanceof Deno.errors.NotFound);
 }
 
 /** A broken link is not a directory; reading it reports the error. */

@@ -17,7 +17,7 @@
 
 import { checkScopePattern } from "./scope_patterns.ts";
 import { ANONYMOUS, type TokenEntry } from "./token_book.ts";
-import { utf8Bytes } from "../../kit/bytes.ts";
+import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import {
   isMap,
   type JsonRead,
@@ -75,16 +75,18 @@ export async function readTokensFile(path: string): Promise<TokenEntry[]> {
  * Creates the file, or replaces it in one step. It keeps its owner and permissions: an agent
  * that is not root must still read it after root has added a token.
  *
- * @throws {Error} for people; the old file is then unchanged
+ * @throws {Error} for people, also if the file could not be read again; the old one then stays
  */
 export async function writeTokensFile(
   path: string,
   entries: readonly TokenEntry[],
 ): Promise<void> {
   try {
+    const contents = encodeTokens(entries);
+    refuseUnreadable(entries.length, contents);
     const old = await Deno.stat(path).catch(() => undefined);
     const mode = (old?.mode ?? MODE) & PERMISSION_BITS;
-    await replaceFile(path, encodeTokens(entries), {
+    await replaceFile(path, contents, {
       mode,
       async prepare(temporary) {
         const { uid, gid } = await Deno.stat(temporary);
@@ -96,6 +98,18 @@ export async function writeTokensFile(
     const reason = fileErrorText("open", path, cause);
     throw new Error(`Failed to write tokens file: ${reason}`, { cause });
   }
+}
+
+/** @throws {Error} if `readTokensFile` would refuse these contents */
+function refuseUnreadable(count: number, contents: Uint8Array): void {
+  const remedy = "revoke tokens that have expired or are not used";
+  if (count > TOKENS_MAX) {
+    throw new Error(`it has room for ${TOKENS_MAX} tokens; ${remedy}`);
+  }
+  if (contents.length > FILE_BYTES_MAX) {
+    throw new Error(`it has room for ${FILE_BYTES_MAX} bytes; ${remedy}`);
+  }
+  decodeTokens(utf8Text(contents));
 }
 
 class TokenMistake extends Error {

@@ -8,11 +8,11 @@ import { readJson } from "../../kit/json_reader.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { contentFor } from "./plugin.ts";
 import { type ListedMember, viewMemberOf } from "../views/member.ts";
-import { readTarget } from "./target_file.ts";
+import { bytesToWrite, readTarget } from "./target_file.ts";
 
 /**
  * @param members in any order; `where` of the entry is applied
- * @throws {PluginError} if the plug-in cannot make valid content
+ * @throws {PluginError} if the plug-in cannot make valid content, or could not write so much
  */
 export async function previewOf(
   { plugin, selector }: CheckedEntry,
@@ -22,7 +22,9 @@ export async function previewOf(
     selector.hasNameAndTags(member) && selector.hasStatus(member.status)
   ).sort((a, b) => a.name < b.name ? -1 : 1);
   const current = plugin.file && await readTarget(plugin.file);
-  return contentFor(plugin, selected, current);
+  const text = await contentFor(plugin, selected, current);
+  if (plugin.file !== undefined) bytesToWrite(plugin.file, text);
+  return text;
 }
 
 /**

@@ -100,8 +100,7 @@ export async function writeTarget(
   content: FileContent,
   { mode, check, keepsOld = false }: TargetOptions,
 ): Promise<void> {
-  const bytes = bytesOf(content);
-  if (bytes.length > FILE_BYTES_MAX) throw tooLarge(path);
+  const bytes = bytesToWrite(path, content);
   try {
     const old = await statIfThere(path);
     // Some programs want a folder for our file alone.
@@ -144,6 +143,13 @@ function headingOf(bytes: Uint8Array): string {
   const end = bytes.indexOf(0x0a);
   const line = foreignText(bytes.subarray(0, end < 0 ? bytes.length : end));
   return /[a-z]{3}/i.test(line) ? line.trim() : "";
+}
+
+/** @throws {PluginError} if the content is too large for the file of a plug-in */
+export function bytesToWrite(path: string, content: FileContent): Uint8Array {
+  const bytes = bytesOf(content);
+  if (bytes.length > FILE_BYTES_MAX) throw tooLarge(path);
+  return bytes;
 }
 
 export function bytesOf(content: FileContent): Uint8Array {
