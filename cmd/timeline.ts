@@ -6,7 +6,7 @@ import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, REACH, reachText, shownTime } from "./events.ts";
 import { textFlag } from "./flags.ts";
 
-const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/;
+const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
 
 const MEMBER_TEXTS: Readonly<Record<string, string>> = {
   "member-join": "joined",
@@ -82,8 +82,9 @@ export function timelineLine(record: TimelineRecord): string {
 function whatHappened(record: TimelineRecord): string {
   const type = String(record["type"]);
   const told = MEMBER_TEXTS[type];
-  if (told !== undefined) {
-    const members = record["members"] as unknown as readonly MemberRecord[];
+  const members = record["members"] as unknown as readonly MemberRecord[];
+  // The disk may have damaged the name of the field.
+  if (told !== undefined && Array.isArray(members)) {
     const names = shortList(members.map(({ name }) => name));
     const checks = Object.entries(members[0]?.tags ?? {})
       .filter(([tag]) => /^check(\.|$)/.test(tag))

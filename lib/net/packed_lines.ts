@@ -100,10 +100,22 @@ export async function unpackPage(page: RpcEventPage): Promise<RpcEventPage> {
   let { lost } = page;
   for (const json of page.records) {
     const lines = await unpackLine(json) ?? [json];
-    records.push(...lines.map((line) => line.slice(line.indexOf("{"))));
-    lost += Math.max(1, packedCountOf(json)) - lines.length;
+    const whole = lines.map((line) => line.slice(line.indexOf("{")))
+      .filter(isWholeRecord);
+    records.push(...whole);
+    lost += Math.max(0, Math.max(1, packedCountOf(json)) - whole.length);
   }
   return { ...page, records, lost };
+}
+
+/** Whether the JSON of a record can be read, and has the fields that all records have. */
+export function isWholeRecord(json: string): boolean {
+  try {
+    const { id, at, type } = JSON.parse(json);
+    return [id, at, type].every((field) => typeof field === "string");
+  } catch {
+    return false;
+  }
 }
 
 async function linesIn(data: string): Promise<string[]> {

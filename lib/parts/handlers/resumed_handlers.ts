@@ -164,7 +164,8 @@ export class ResumedHandlers {
       const page = await journal.read(query);
       if (page.lost > 0) {
         onLost(page.lost);
-        this.#complain(handler, `was too slow: ${page.lost} events are gone`);
+        const why = "was too slow, or the event log is damaged";
+        this.#complain(handler, `${why}: ${page.lost} events are gone`);
       }
       return page;
     } catch (error) {

@@ -10,7 +10,7 @@
  * segment is deleted.
  *
  * A line that was not written completely, because the agent or the machine crashed, is cut off
- * at the next start. Lines that are no records are passed over, and readers are told how many
+ * at the next start. Damaged lines are skipped (`lines.ts`), and readers are told how many
  * records are missing.
  *
  * A record counts as written when the disk was tried, even if it has failed: those who follow
@@ -22,12 +22,7 @@
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
-import {
-  packedCountOf,
-  packFile,
-  packLines,
-  unpackLine,
-} from "../../net/packed_lines.ts";
+import { packFile, packLines } from "../../net/packed_lines.ts";
 import { systemErrorText, unlessDiskTrouble } from "../../net/system_error.ts";
 import {
   FORMAT_LINE,
@@ -36,6 +31,13 @@ import {
 } from "../../net/disk/stored_format.ts";
 import { checkUsable, checkWritable } from "../../net/disk/usable.ts";
 import type { LoadedPart } from "../part.ts";
+import {
+  HEAD_LENGTH_MAX,
+  highestNumberIn,
+  nextHeadIn,
+  type Position,
+  RecordReader,
+} from "./lines.ts";
 import type { EventLogSettings } from "./part.ts";
 import { MODE, Runs, type StoredRecord, textOfRuns } from "./runs.ts";
 
@@ -50,20 +52,13 @@ const PACKED_LENGTH = 16_384;
 /** How much is read at a time; also within how many bytes the search for a record ends. */
 const BLOCK_BYTES = 32_768;
 
-/** More characters than a number and a time have. */
-const PLACE_LENGTH_MAX = 64;
-
 const NEWLINE = 0x0a;
 const SEGMENT_NAME = /^(\d{12})\.jsonl$/;
-const LINE = /^(\d+) (\d+) (\{.*\})$/;
-const NEXT_RECORD = /^([^]*?\n)(\d+) (\d+) \{/;
 /** One character for each byte. */
 const LATIN_1 = new TextDecoder("latin1");
 const TORN_RECORD = /^\d/;
 /** A segment without records, perhaps with a torn line, or with NUL after a power failure. */
 const BEGUN = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
-
-type Position = Pick<StoredRecord, "number" | "atMs">;
 
 export const part: LoadedPart<EventLogSettings> = {
   failure: "Error opening the event log: ",
@@ -317,9 +312,7 @@ export class JournalDisk {
     const text = new TextDecoder().decode(bytes);
     refuseNewer(path, text, "its folder");
     const whole = text.slice(0, text.lastIndexOf("\n") + 1);
-    const line = lastRecordIn(whole);
-    // It holds several if somebody has deleted the segments after it.
-    const newest = (await recordsOf([line])).at(-1) ?? recordOf(line);
+    const newest = highestNumberIn(whole.split("\n"));
     if (newest === undefined && !BEGUN.test(text)) {
       this.#firsts.pop();
       log(
@@ -339,7 +332,7 @@ export class JournalDisk {
       this.#bytes = end;
     }
     // An empty segment is named by the record that would have been its first.
-    return newest?.number ?? last - 1;
+    return newest ?? last - 1;
   }
 
   // --- Reading --------------------------------------------------------------
@@ -422,12 +415,12 @@ export class JournalDisk {
     isBefore: (record: Position) => boolean,
     packedMax = 0,
   ): AsyncGenerator<readonly StoredRecord[]> {
+    const reader = new RecordReader(isBefore, packedMax);
     for (const first of this.#firsts.slice(start)) {
       const file = await this.#open(first);
       if (file === undefined) continue;
       for await (const lines of linesIn(file, isBefore)) {
-        const records = await recordsOf(lines, isBefore, packedMax);
-        yield records.filter((record) => !isBefore(record));
+        yield await reader.read(lines);
       }
     }
   }
@@ -446,52 +439,6 @@ export class JournalDisk {
     const name = String(first).padStart(12, "0");
     return `${this.#options.folder}/${name}.jsonl`;
   }
-}
-
-/** The last line that has a record; empty if there is none. */
-function lastRecordIn(lines: string): string {
-  for (let end = lines.length - 1; end > 0;) {
-    const start = lines.lastIndexOf("\n", end - 1) + 1;
-    const line = lines.slice(start, end);
-    if (recordOf(line) !== undefined) return line;
-    end = start - 1;
-  }
-  return "";
-}
-
-function recordOf(line: string): StoredRecord | undefined {
-  const [, number, atMs, json] = LINE.exec(line) ?? [];
-  if (json === undefined) return undefined;
-  return { number: Number(number), atMs: Number(atMs), json };
-}
-
-/**
- * Unpacks the lines that hold more than `packedMax` records, or some that come before those that
- * are wanted.
- */
-async function recordsOf(
-  lines: readonly string[],
-  isBefore: (record: Position) => boolean = () => false,
-  packedMax = 0,
-): Promise<StoredRecord[]> {
-  const records: (StoredRecord | undefined)[] = [];
-  for (const line of lines) {
-    const record = recordOf(line);
-    const count = packedCountOf(line);
-    if (record === undefined || count === 0) {
-      records.push(record);
-      continue;
-    }
-    // The time of the last one is not known.
-    const last = { number: record.number + count - 1, atMs: Infinity };
-    if (isBefore(last)) continue;
-    if (count <= packedMax && !isBefore(record)) {
-      records.push({ ...record, count });
-    } else {
-      records.push(...(await unpackLine(line) ?? []).map(recordOf));
-    }
-  }
-  return records.filter((record) => record !== undefined);
 }
 
 /** Reads a segment from about the first wanted record on, and closes it. */
@@ -547,14 +494,13 @@ async function nextRecord(
     const text = LATIN_1.decode(block.subarray(0, count));
     // A file begins with a line.
     const end = from === 0 ? "\n" : "";
-    const [, before = "", number, atMs] = NEXT_RECORD.exec(end + text) ?? [];
-    if (number !== undefined) {
-      const start = from + before.length - end.length;
-      return { start, number: Number(number), atMs: Number(atMs) };
+    const head = nextHeadIn(end + text);
+    if (head !== undefined) {
+      return { ...head, start: from + head.start - end.length };
     }
     if (count < block.length) return undefined;
     // The beginning of a line may be cut off.
-    from += count - PLACE_LENGTH_MAX;
+    from += count - HEAD_LENGTH_MAX;
   }
   return undefined;
 }

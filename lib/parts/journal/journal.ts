@@ -272,6 +272,11 @@ export class Journal {
     if (run !== undefined) {
       const next = disk?.runs.after(run, Number(number)) ??
         (run === this.#run ? Number(number) + 1 : Infinity);
+      // Earlier releases could note a run while an older run was still writing.
+      const goesBack = next <= Number(number);
+      if (goesBack && await this.#isOnDisk(since, Number(number))) {
+        return Number(number) + 1;
+      }
       if (next <= this.newest + 1) return next;
       throw new RangeError(
         `The cursor ${since} is from another event log. Begin with a time, such as 1h`,
@@ -283,6 +288,13 @@ export class Journal {
       ? await disk?.firstSince(sinceMs)
       : undefined;
     return (older ?? first)?.number ?? this.#written + 1;
+  }
+
+  /** Whether the record with a number has this id, so that no crash has deleted it. */
+  async #isOnDisk(id: string, number: number): Promise<boolean> {
+    const limits = { end: number + 1, max: 1, lengthMax: 1, packedMax: 0 };
+    const [record] = await this.#options.disk?.read(number, limits) ?? [];
+    return record?.json.startsWith(`{"id":"${id}"`) ?? false;
   }
 
   /**
