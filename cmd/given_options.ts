@@ -3,6 +3,7 @@
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { OptionSpec, OptionTable } from "../lib/kit/options.ts";
+import { parseJson } from "../lib/kit/parse_json.ts";
 import {
   quoteForShell,
   type ShellWords,
@@ -79,7 +80,7 @@ function wordsOf(key: string, text: string): ShellWords {
 
 function listOf(key: string, text: string): JsonRead {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch (cause) {
     throw new SyntaxError(
       `'${key}' is no list in JSON; did the shell take its quotes? Write\n` +

@@ -10,6 +10,7 @@
  */
 
 import { quoteText } from "../lib/kit/quote.ts";
+import { cutText } from "../lib/kit/short_text.ts";
 import type { Commands } from "./command.ts";
 import { NotTextError, ProcessTerminal, type Terminal } from "./terminal.ts";
 import { useCoreTimers } from "../lib/platform/timers.ts";
@@ -138,7 +139,7 @@ function placeOf(args: readonly string[], at: number): string {
   const before = args[at - 1] ?? "";
   return before.startsWith("-") && !before.includes("=")
     ? `after ${before}`
-    : quoteText(arg.slice(0, SHOWN_MAX));
+    : quoteText(cutText(arg, SHOWN_MAX));
 }
 
 /** An error that no command expects. Its stack helps only if it is a bug of ours. */

@@ -9,6 +9,7 @@
  */
 
 import { utf8Text } from "../lib/kit/bytes.ts";
+import { cutText } from "../lib/kit/short_text.ts";
 import { visibleLine, visibleText } from "../lib/kit/visible.ts";
 import { isDebuggerClosing } from "../lib/platform/debugger_guard.ts";
 import type { OutputQueue } from "./output_queue.ts";
@@ -155,7 +156,7 @@ export class ProcessTerminal extends Terminal {
     // A longer line would not be cleared as a whole.
     const { columns } = this.size();
     this.err(
-      `${visibleLine(what)}, ${timeLeftText(leftMs)}`.slice(0, columns - 1),
+      cutText(`${visibleLine(what)}, ${timeLeftText(leftMs)}`, columns - 1),
     );
     this.#showsTimeLeft = true;
   }

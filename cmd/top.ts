@@ -12,6 +12,7 @@ import {
   isValid,
 } from "../lib/coordinate/coordinate.ts";
 import { formatEndpoint, formatIp } from "../lib/kit/address.ts";
+import { cutText } from "../lib/kit/short_text.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { monotonicMs, pause } from "../lib/net/clock.ts";
 import type { RpcMember } from "../lib/parts/control/protocol.ts";
@@ -213,7 +214,7 @@ export class Screen {
       if (line === (this.#lines[i] ?? "")) continue;
       terminal.control(`\x1b[${i + 1};1H`);
       // In the last column, the cursor would stay on the character.
-      terminal.out(line.slice(0, columns - 1));
+      terminal.out(cutText(line, columns - 1));
       terminal.control("\x1b[K");
     }
     terminal.control(`\x1b[${lines.length + 1};1H`);

@@ -185,7 +185,7 @@ export async function resolveOptions(
   } catch (cause) {
     throw new BindError((cause as Error).message, { cause });
   }
-  const name = options.name ?? hostName();
+  const name = (options.name ?? hostName()).toWellFormed();
   if (name.length < 1 || name.length > NAME_LENGTH_MAX) {
     throw new RangeError(
       `A name must have 1 to ${NAME_LENGTH_MAX} characters, not ${name.length}`,

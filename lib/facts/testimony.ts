@@ -10,6 +10,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { parseJson } from "../kit/parse_json.ts";
 import { type FactKind, FactKind as Kind, factName } from "./kinds.ts";
 import type { Fact, FactRing } from "./ring.ts";
 
@@ -179,7 +180,7 @@ function encodeFact(fact: TimedFact): (number | string)[] {
 export function decodeTestimony(bytes: Uint8Array): Testimony | undefined {
   let value: unknown;
   try {
-    value = JSON.parse(utf8Text(bytes));
+    value = parseJson(utf8Text(bytes));
   } catch {
     return undefined;
   }

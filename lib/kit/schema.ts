@@ -15,6 +15,7 @@
 
 import { utf8Text } from "./bytes.ts";
 import { nearest } from "./nearest.ts";
+import { parseJson } from "./parse_json.ts";
 
 type JsonType =
   | "string"
@@ -170,7 +171,7 @@ export function decodeJson<T>(
 ): T | undefined {
   try {
     const written = typeof source === "string" ? source : utf8Text(source);
-    const value = JSON.parse(written);
+    const value = parseJson(written);
     return mistakeIn(json, value) === undefined ? value : undefined;
   } catch {
     return undefined;

@@ -331,7 +331,12 @@ export class SerfEngine implements Engine<Output> {
     options: { readonly coalesce: boolean },
     nowMs: number,
   ): void {
-    const event = { name, payload, coalesce: options.coalesce };
+    // Gossip replaces a lone surrogate, and would bring the event back as another one.
+    const event = {
+      name: name.toWellFormed(),
+      payload,
+      coalesce: options.coalesce,
+    };
     const { ownEvents } = this.#node;
     this.#request("send a user event", nowMs, () => ownEvents.send(event));
   }

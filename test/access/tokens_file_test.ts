@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "../properties.ts";
+import fc, { VALID_TEXT } from "../properties.ts";
 import {
   decodeTokens,
   encodeTokens,
@@ -12,7 +12,10 @@ Deno.test("decodeTokens() reads what encodeTokens() wrote", () => {
   const entry = fc.record({
     name: fc.stringMatching(/^[a-z][\w.-]{0,63}$/),
     digest: fc.uint8Array({ minLength: 32, maxLength: 32 }),
-    allow: fc.array(fc.constantFrom("read", 'event:"<ü\n>', "tags:*")),
+    allow: fc.array(fc.oneof(
+      fc.constantFrom("read", "tags:*"),
+      VALID_TEXT.map((name) => `event:<${name}>`),
+    )),
     expiresMs: fc.oneof(
       fc.constant(Infinity),
       fc.integer({ min: 0, max: 4e9 }).map((seconds) => seconds * 1_000),

@@ -6,6 +6,7 @@ import { formatEndpoint } from "../../kit/address.ts";
 import { unreachable } from "../../kit/assert.ts";
 import { EMPTY_BYTES, utf8Text } from "../../kit/bytes.ts";
 import { formatDuration } from "../../kit/duration.ts";
+import { cutText } from "../../kit/short_text.ts";
 import { visibleText } from "../../kit/visible.ts";
 import { limitPeers } from "../../net/clock.ts";
 import { commandLine, failureText, runProgram } from "../../net/program.ts";
@@ -86,5 +87,5 @@ function printable({ level, output }: CheckResult): CheckResult {
 }
 
 export function printableOutput(text: string): string {
-  return visibleText(text).trim().slice(0, OUTPUT_CHARS_MAX);
+  return cutText(visibleText(text).trim(), OUTPUT_CHARS_MAX);
 }

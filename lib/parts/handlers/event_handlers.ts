@@ -25,6 +25,7 @@ import {
   type Metrics,
   MetricSet,
 } from "../../kit/metrics.ts";
+import { cutText } from "../../kit/short_text.ts";
 import { limitPeers, monotonicMs } from "../../net/clock.ts";
 import { isEventWanted } from "../control/event_filter.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
@@ -347,7 +348,7 @@ export class EventHandlers {
 export function lastLineOf(output: Uint8Array): string {
   const text = utf8Text(output).replace(TERMINAL_CONTROLS, "").trimEnd();
   // Programs that show their progress write over their line.
-  return (text.split(/[\r\n]/).at(-1) ?? "").slice(0, LINE_MAX);
+  return cutText(text.split(/[\r\n]/).at(-1) ?? "", LINE_MAX);
 }
 
 function isWantedByAny(

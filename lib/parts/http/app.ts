@@ -16,6 +16,7 @@ import {
   type Scope,
 } from "../access/rights.ts";
 import { readJson, refuseRepeats } from "../../kit/json_reader.ts";
+import { parseJson } from "../../kit/parse_json.ts";
 import { StateError } from "../../serf/core.ts";
 import { decodeText } from "../../wire/text.ts";
 import { monotonicMs } from "../../net/clock.ts";
@@ -443,7 +444,7 @@ async function readBody(
   if (text === undefined) throw new Problem(400, "The body is not in UTF-8");
   let value: unknown;
   try {
-    value = JSON.parse(text);
+    value = parseJson(text);
     if (!isLenient) refuseRepeats(readJson(text));
   } catch (error) {
     throw new Problem(400, `The body is no JSON: ${(error as Error).message}`);

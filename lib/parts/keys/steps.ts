@@ -19,6 +19,7 @@ import {
   text,
   type ValueOf,
 } from "../../kit/schema.ts";
+import { cutText } from "../../kit/short_text.ts";
 import { STAGES } from "./introduction.ts";
 
 /** Longest step with its proof, which the agent adds to what the command has sent, bytes. */
@@ -55,7 +56,7 @@ export function decodeStep(payload: Uint8Array): Step | undefined {
 }
 
 export function encodeStepAnswer(answer: StepAnswer): Uint8Array {
-  const problem = answer.problem?.slice(0, PROBLEM_LENGTH_MAX);
+  const problem = answer.problem && cutText(answer.problem, PROBLEM_LENGTH_MAX);
   return utf8Bytes(JSON.stringify({ ...answer, problem }));
 }
 

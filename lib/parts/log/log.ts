@@ -20,6 +20,7 @@
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { type LogLevel, logLevelRank } from "../../kit/log.ts";
 import { Ring } from "../../kit/ring.ts";
+import { cutText } from "../../kit/short_text.ts";
 import { visibleEntry } from "../../kit/visible.ts";
 import { jsonLogLine, textLogLine } from "./line.ts";
 import { type LoggedTrouble, RecentTrouble } from "./recent_trouble.ts";
@@ -185,6 +186,6 @@ function shortened(text: string): string {
   const missing = text.length - ENTRY_LENGTH_MAX;
   if (missing <= 0) return text;
   // Encoded and decoded, because a slice would keep the whole string in memory.
-  const kept = utf8Text(utf8Bytes(text.slice(0, ENTRY_LENGTH_MAX)));
+  const kept = utf8Text(utf8Bytes(cutText(text, ENTRY_LENGTH_MAX)));
   return `${kept} ... (${missing} more characters)`;
 }

@@ -19,6 +19,7 @@
 
 import type { ViewMember } from "../views/member.ts";
 import { equalBytes } from "../../kit/bytes.ts";
+import { shortText } from "../../kit/short_text.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
@@ -375,9 +376,7 @@ function differences(
   const lines = [
     ...linesWithout(old, next).map((line) => `-${line}`),
     ...linesWithout(next, old).map((line) => `+${line}`),
-  ].filter((line) => line.length > 1).map((line) =>
-    line.length <= LINE_MAX ? line : `${line.slice(0, LINE_MAX)}...`
-  );
+  ].filter((line) => line.length > 1).map((line) => shortText(line, LINE_MAX));
   const more = lines.length - LINES_MAX;
   return more > 0 ? [...lines.slice(0, LINES_MAX), `(${more} more)`] : lines;
 }

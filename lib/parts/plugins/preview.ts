@@ -5,6 +5,7 @@
 
 import { parseIp } from "../../kit/address.ts";
 import { readJson } from "../../kit/json_reader.ts";
+import { parseJson } from "../../kit/parse_json.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { contentFor } from "./plugin.ts";
 import { type ListedMember, viewMemberOf } from "../views/member.ts";
@@ -36,7 +37,7 @@ export function readMemberList(text: string): ListedMember[] {
   // The command writes `null` if there are none.
   let json: unknown;
   try {
-    json = JSON.parse(text);
+    json = parseJson(text);
   } catch {
     // Our own reader is slower, and knows the place of a mistake.
     json = readJson(text);

@@ -13,6 +13,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
+import { parseJson } from "../../kit/parse_json.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
 export interface Claim {
@@ -85,7 +86,7 @@ export function decodeClaim(payload: Uint8Array): Claim | undefined {
   if (!START.every((byte, i) => payload[i] === byte)) return undefined;
   let fields: Record<string, unknown>;
   try {
-    fields = JSON.parse(utf8Text(payload));
+    fields = parseJson(utf8Text(payload));
   } catch {
     return undefined;
   }

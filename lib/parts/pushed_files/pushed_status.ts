@@ -7,6 +7,8 @@
 
 import { isPushTime, isSha256 } from "./claim.ts";
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
+import { parseJson } from "../../kit/parse_json.ts";
+import { cutText } from "../../kit/short_text.ts";
 
 /** The tag of members that take files: the number of their port. */
 export const FILES_TAG = "bodies";
@@ -52,7 +54,7 @@ export function encodePushedStatus(status: PushedStatus): Uint8Array {
     plugin: hasPlugin,
   }));
   if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
-  const shorter = problem.slice(0, Math.floor(problem.length * 0.8));
+  const shorter = cutText(problem, Math.floor(problem.length * 0.8));
   return encodePushedStatus({ ...status, problem: shorter });
 }
 
@@ -62,7 +64,7 @@ export function decodePushedStatus(
 ): PushedStatus | undefined {
   let fields: Record<string, unknown>;
   try {
-    fields = Object(JSON.parse(utf8Text(payload)));
+    fields = Object(parseJson(utf8Text(payload)));
   } catch {
     return undefined;
   }

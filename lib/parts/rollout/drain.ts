@@ -17,6 +17,7 @@ import {
   text,
   type ValueOf,
 } from "../../kit/schema.ts";
+import { cutText } from "../../kit/short_text.ts";
 import type { TagChanges } from "../control/requests.ts";
 import { DRAIN_TAG } from "../views/member.ts";
 
@@ -77,7 +78,7 @@ export function drainReportOf(
 export function encodeDrainReport(report: DrainReport): Uint8Array {
   return utf8Bytes(JSON.stringify(
     report,
-    (_, value) => typeof value === "string" ? value.slice(0, TEXT_MAX) : value,
+    (_, value) => typeof value === "string" ? cutText(value, TEXT_MAX) : value,
   ));
 }
 

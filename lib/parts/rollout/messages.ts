@@ -21,6 +21,7 @@ import {
   text,
   type ValueOf,
 } from "../../kit/schema.ts";
+import { cutText } from "../../kit/short_text.ts";
 
 /** An amount or a time in ms, which may have a fraction. */
 function amount(about: string): Schema<number> {
@@ -185,7 +186,7 @@ export function encodeAnswer(answer: RolloutAnswer): Uint8Array {
     .find((each) => answer[each]);
   if (bytes.length <= ANSWER_BYTES_MAX || key === undefined) return bytes;
   const text = answer[key] ?? "";
-  const shorter = text.slice(0, Math.floor(text.length * 0.8));
+  const shorter = cutText(text, Math.floor(text.length * 0.8));
   return encodeAnswer({ ...answer, [key]: shorter });
 }
 

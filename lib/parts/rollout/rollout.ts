@@ -56,6 +56,7 @@ import type {
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
+import { cutText } from "../../kit/short_text.ts";
 import { leftLately } from "../away.ts";
 import { DRAIN, DRAIN_NOTE } from "../questions.ts";
 import {
@@ -246,7 +247,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         : late === undefined
         ? "ready"
         : "late",
-      ...(late !== undefined && { text: late.slice(0, TEXT_MAX) }),
+      ...(late !== undefined && { text: cutText(late, TEXT_MAX) }),
       ...(down !== undefined && { down: [...down] }),
       hasLists: plugins.lists().length > 0,
       ...(asks === "needed" && this.#neededOf(new Set(nodes), isDraining)),
@@ -377,7 +378,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         ignored: getsTrafficBack ? [] : failingBefore,
         awaitsReports: getsTrafficBack,
         stopSignal,
-        onWait: (text) => rollout.waitsFor = text.slice(0, TEXT_MAX),
+        onWait: (text) => rollout.waitsFor = cutText(text, TEXT_MAX),
       });
     }
     if (endsDrain) {
@@ -411,7 +412,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
     const { output, failure } = result;
     const isOk = failure === undefined;
-    const text = (failure ?? lastLineOf(output)).slice(0, TEXT_MAX);
+    const text = cutText(failure ?? lastLineOf(output), TEXT_MAX);
     const ms = Math.round(monotonicMs() - startMs);
     rollout.ended(isOk, text, ms);
     this.#agent.log(

@@ -4,6 +4,8 @@
  */
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
+import { parseJson } from "../../kit/parse_json.ts";
+import { cutText } from "../../kit/short_text.ts";
 
 /** A check that does not pass, or that keeps failing. Times are as in RFC 3339. */
 export interface FailedCheck {
@@ -29,7 +31,7 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
     const bytes = utf8Bytes(JSON.stringify(
       checks.map(({ name, service, state, since, held_until, output }) => ({
         ...{ name, service, state, since, held_until },
-        output: output.slice(0, charsMax),
+        output: cutText(output, charsMax),
       })),
     ));
     if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
@@ -41,7 +43,7 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
 export function decodeFailed(payload: Uint8Array): readonly FailedCheck[] {
   let rows: unknown;
   try {
-    rows = JSON.parse(utf8Text(payload));
+    rows = parseJson(utf8Text(payload));
   } catch {
     return [];
   }

@@ -162,7 +162,7 @@ function checksIn(
 
 /** Reads a value of the tag `check`; `undefined` if it has another form. */
 function readHealth(value: string): Health | undefined {
-  const [, state, names = ""] = /^(warning|critical):(.+)$/.exec(value) ?? [];
+  const [, state, names = ""] = /^(warning|critical):(.+)$/s.exec(value) ?? [];
   if (names.length > CHECK_NAMES_MAX || !CHECK_NAMES.test(names)) {
     return undefined;
   }

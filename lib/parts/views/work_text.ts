@@ -6,7 +6,7 @@
  */
 
 import { DRAIN_REASON_BYTES_MAX } from "../../kit/drain_tags.ts";
-import { shortText } from "../../kit/short_text.ts";
+import { cutText, shortText } from "../../kit/short_text.ts";
 import { oneLine } from "../../kit/visible.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { ViewMember } from "./member.ts";
@@ -201,7 +201,7 @@ function checkText(
       : ["a warning", "warning"];
     return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${kept}`;
   }
-  const said = output.split("\n")[0]?.slice(0, OUTPUT_CHARS) ?? "";
+  const said = cutText(output.split("\n")[0] ?? "", OUTPUT_CHARS);
   return `its check ${name} has ${isCritical ? "failed" : "warned"}` +
     (since === "" ? "" : ` since ${since}`) +
     (said === "" ? "" : `, with "${said}"`);

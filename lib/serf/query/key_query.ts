@@ -25,6 +25,7 @@ import {
   type KeyResponse,
 } from "../../wire/serf_messages.ts";
 import { base64Text, utf8Text } from "../../kit/bytes.ts";
+import { cutText } from "../../kit/short_text.ts";
 import {
   type AwayMembers,
   decodeRecord,
@@ -102,7 +103,7 @@ export class KeyQueries {
     }
     if (error === undefined) return this.#respond(query, SUCCESS);
     const reason = error.length > REASON_LENGTH_MAX
-      ? `${error.slice(0, REASON_LENGTH_MAX)}...`
+      ? `${cutText(error, REASON_LENGTH_MAX)}...`
       : error;
     this.#fail(query, `${NOT_SAVED}: ${reason}`);
   }

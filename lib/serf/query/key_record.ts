@@ -10,6 +10,7 @@
  * Not for: deciding what to do next (`rotation.ts`).
  */
 
+import { parseJson } from "../../kit/parse_json.ts";
 import {
   flag,
   integer,
@@ -21,6 +22,7 @@ import {
   text,
   type ValueOf,
 } from "../../kit/schema.ts";
+import { cutText } from "../../kit/short_text.ts";
 
 /** Longest trouble, characters, so that an answer fits with the longest record. */
 const TROUBLE_LENGTH_MAX = 128;
@@ -131,7 +133,7 @@ export function isNewer(
 }
 
 export function encodeHabits({ file, ...habits }: KeyHabits): string {
-  const trouble = file?.trouble.slice(0, TROUBLE_LENGTH_MAX);
+  const trouble = file && cutText(file.trouble, TROUBLE_LENGTH_MAX);
   return JSON.stringify({ ...habits, file: file && { ...file, trouble } });
 }
 
@@ -178,7 +180,7 @@ function valueFor<T>({ json }: Schema<T>, value: unknown): T | undefined {
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text);
+    return parseJson(text);
   } catch {
     return undefined;
   }

@@ -29,6 +29,7 @@
 import type { LogLevel } from "../../kit/log.ts";
 import { putNewest } from "../../kit/newest.ts";
 import { quoteText } from "../../kit/quote.ts";
+import { shortText } from "../../kit/short_text.ts";
 import { decodeText } from "../../wire/text.ts";
 
 export const ALIVE_PREFIX = "alive: ";
@@ -361,5 +362,5 @@ class Reader {
 }
 
 function shown(text: string): string {
-  return text.length <= SHOWN_MAX ? text : `${text.slice(0, SHOWN_MAX)}...`;
+  return shortText(text, SHOWN_MAX);
 }

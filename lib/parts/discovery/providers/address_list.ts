@@ -17,6 +17,7 @@
 import { isMap, type JsonRead, readJson } from "../../../kit/json_reader.ts";
 import { quoteText } from "../../../kit/quote.ts";
 import { TextMistake } from "../../../kit/saved_text.ts";
+import { cutText } from "../../../kit/short_text.ts";
 import { addressDoubt, addressMistake } from "../../../net/seed_address.ts";
 
 /** Addresses of an answer that count; the others are ignored. */
@@ -92,7 +93,7 @@ function readLines(text: string): string[] {
 }
 
 function quoted(text: string): string {
-  return quoteText(text.slice(0, QUOTED_MAX));
+  return quoteText(cutText(text, QUOTED_MAX));
 }
 
 /** @param member as `serf members -format=json` prints it */

@@ -15,6 +15,7 @@
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
+import { cutText } from "../../../kit/short_text.ts";
 import { oneLine } from "../../../kit/visible.ts";
 import { readPem } from "../../../net/pem.ts";
 import { ADDRESSES_MAX, checkAddresses } from "./address_list.ts";
@@ -118,7 +119,7 @@ export async function askKubernetes(
 function reasonIn(body: string): string {
   const { message } = JSON.parse(body);
   return typeof message === "string"
-    ? oneLine(message.slice(0, REASON_LENGTH_MAX))
+    ? oneLine(cutText(message, REASON_LENGTH_MAX))
     : "";
 }
 

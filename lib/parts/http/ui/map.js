@@ -196,7 +196,10 @@ function labelsOf(places, taken) {
   /** @type {Map<string, { text: string } & typeof RIGHT>} */
   const labels = new Map();
   for (const { name, x, y } of places) {
-    const text = name.length > 18 ? `${name.slice(0, 17)}…` : name;
+    const letters = [...name];
+    const text = letters.length > 18
+      ? `${letters.slice(0, 17).join("")}…`
+      : name;
     const width = text.length * CHARACTER_WIDTH;
     const sides = x < 0
       ? [LEFT, RIGHT, ABOVE, BELOW]

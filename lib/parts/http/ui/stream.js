@@ -184,7 +184,8 @@ function messageOf(block) {
   /** @type {Record<string, string>} */
   const fields = {};
   for (const line of block.split("\n")) {
-    const [, name, value] = /^(\w+): ?(.*)$/.exec(line) ?? [];
+    // Without the flag, the dot would not match U+2028 and U+2029, which JSON may contain.
+    const [, name, value] = /^(\w+): ?(.*)$/s.exec(line) ?? [];
     if (name === undefined || value === undefined) continue;
     const before = fields[name];
     fields[name] = before === undefined ? value : `${before}\n${value}`;

@@ -25,6 +25,8 @@ import type { ViewMember } from "../../views/member.ts";
 import { offerAt, trafficOf } from "../../views/traffic.ts";
 import { runCommand, startProgram } from "../command.ts";
 import { command, duration, flag } from "../../../kit/options.ts";
+import { parseJson } from "../../../kit/parse_json.ts";
+import { cutText } from "../../../kit/short_text.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
 
 /** Longest line of the program, characters. */
@@ -227,7 +229,7 @@ async function ask(
 function readAnswer(line: string): string | undefined {
   let answer: { readonly ok?: unknown; readonly error?: unknown } = {};
   try {
-    answer = Object(JSON.parse(line));
+    answer = Object(parseJson(line));
   } catch {
     // It is no answer.
   }
@@ -235,7 +237,7 @@ function readAnswer(line: string): string | undefined {
   if ("ok" in answer) return String(answer.error ?? "It refuses");
   throw new PluginError(
     `The answer is not {"ok":true} or {"ok":false,"error":"..."}: ` +
-      line.slice(0, 200),
+      cutText(line, 200),
   );
 }
 
