@@ -366,7 +366,13 @@ Deno.test("Journal.read() begins anywhere without reading the records before", a
     for (let i = 0; i < 300; i++) {
       const n = ++number;
       const text = i % 150 === 0 ? long : "";
-      const json = JSON.stringify({ id: `0123abcd-${n}`, type: "x", n, text });
+      const json = JSON.stringify({
+        id: `0123abcd-${n}`,
+        at: "",
+        type: "x",
+        n,
+        text,
+      });
       lines.push(`${n} ${n * 1_000} ${json}\n`);
     }
     const name = `${String(first).padStart(12, "0")}.jsonl`;

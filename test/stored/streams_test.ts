@@ -1,7 +1,7 @@
 /** Each stream brings any text and any bytes to its readers, as one record. */
 
 import assert from "node:assert/strict";
-import { HttpClient, RpcClient } from "../../lib/client.ts";
+import { HttpClient, RpcClient } from "../../lib/mod.ts";
 import { messagesOf } from "../../lib/parts/http/ui/stream.js";
 import { payloadBytes } from "../../lib/parts/journal/journal.ts";
 import { AgentLog } from "../../lib/parts/log/log.ts";
