@@ -10,8 +10,8 @@
  *   a window is not mentioned, unless its address or its tags have changed. For one that joins
  *   and sets its tags, the join comes first, so that handlers for joins hear of it.
  * - User events that allow it: of each name, those with the newest Lamport time, by their times.
- *   A newer event of the name that must not be held takes them with it. Events of other names
- *   overtake them: to wait is what their sender has allowed.
+ *   A newer event that must not be held ends the window, whatever its name: the order of events
+ *   matters more than saving runs of a handler.
  *
  * Source: serf `coalesce.go`, `coalesce_member.go`, `coalesce_user.go`.
  */
@@ -114,13 +114,12 @@ export class UserEventCoalescer implements Coalescer<UserEvent> {
     }
   }
 
-  /** Gives up the events of the same name that a newer one must not overtake. */
-  takeOlder({ name, ltime }: UserEvent): readonly UserEvent[] {
-    const held = this.#held.get(name) ?? [];
-    if (held[0] === undefined || held[0].ltime >= ltime) return [];
-    this.#held.delete(name);
-    this.size -= held.length;
-    return held;
+  /** Whether an event that is delivered now would overtake an older one that is held. */
+  wouldOvertake({ ltime }: UserEvent): boolean {
+    for (const [held] of this.#held.values()) {
+      if (held !== undefined && held.ltime < ltime) return true;
+    }
+    return false;
   }
 
   /** All events held, by their times; those of one time are in order of arrival. */
@@ -206,7 +205,7 @@ export class EventPipeline {
     else if (event.type !== "user") this.members.hold(event, nowMs);
     else if (event.coalesce) this.userEvents.hold(event, nowMs);
     else {
-      this.#heldUserEvents.takeOlder(event).forEach(this.#deliver);
+      if (this.#heldUserEvents.wouldOvertake(event)) this.userEvents.flush();
       this.#deliver(event);
     }
   }

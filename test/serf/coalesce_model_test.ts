@@ -124,27 +124,28 @@ function run(steps: readonly Step[], periods: Periods): Told[] {
 
 /**
  * Cuts steps into windows, each with the instant of its end. A user event that is not held
- * is in none, but cuts off the older events of its name, as a window that ends now.
+ * is in none, but ends one that holds older events.
  */
 function windowsOf<S extends Step>(
   steps: readonly S[],
   { coalesceMs, quiescentMs }: Periods,
 ): { endMs: number; steps: S[] }[] {
   const windows: { endMs: number; latestMs: number; steps: S[] }[] = [];
-  const cutOff: { endMs: number; steps: S[] }[] = [];
   for (const step of steps) {
     let window = windows.at(-1);
     if (step.kind === "user" && !step.coalesce) {
-      if (window === undefined || window.endMs <= step.atMs) continue;
-      const isSame = (held: S) =>
-        held.kind === "user" && held.name === step.name;
-      const same = window.steps.filter(isSame);
-      const isNewer = same.every((held) =>
-        held.kind === "user" && held.ltime < step.ltime
+      const newest = new Map<string, bigint>();
+      for (const held of window?.steps ?? []) {
+        if (held.kind !== "user") continue;
+        const { name, ltime } = held;
+        if (ltime > (newest.get(name) ?? 0n)) newest.set(name, ltime);
+      }
+      const isOvertaking = [...newest.values()].some((ltime) =>
+        ltime < step.ltime
       );
-      if (!isNewer) continue;
-      window.steps = window.steps.filter((held) => !isSame(held));
-      cutOff.push({ endMs: step.atMs, steps: same });
+      if (isOvertaking && window !== undefined) {
+        window.endMs = Math.min(window.endMs, step.atMs);
+      }
       continue;
     }
     if (window === undefined || window.endMs <= step.atMs) {
@@ -155,7 +156,7 @@ function windowsOf<S extends Step>(
     window.steps.push(step);
     window.endMs = Math.min(window.latestMs, step.atMs + quiescentMs);
   }
-  return [...windows, ...cutOff];
+  return windows;
 }
 
 /** What the application is to hear, in no order within one instant. */
@@ -288,7 +289,7 @@ Deno.test("EventPipeline keeps the order within a name and a kind", () => {
   );
 });
 
-Deno.test("EventPipeline delivers no user event after a newer one of its name that came later", () => {
+Deno.test("EventPipeline delivers no user event after a newer one that came later", () => {
   fc.assert(
     fc.property(stepLists, periodPairs, (steps, periods) => {
       const heard = run(steps, periods).map(({ text }) =>
@@ -296,8 +297,8 @@ Deno.test("EventPipeline delivers no user event after a newer one of its name th
       ).filter((step) => step.kind === "user");
       for (const [i, step] of heard.entries()) {
         for (const earlier of heard.slice(0, i)) {
-          const isOvertaken = earlier.name === step.name &&
-            earlier.ltime > step.ltime && earlier.number > step.number;
+          const isOvertaken = earlier.ltime > step.ltime &&
+            earlier.number > step.number;
           assert.ok(!isOvertaken, `${step.number} after ${earlier.number}`);
         }
       }

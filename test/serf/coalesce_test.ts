@@ -140,27 +140,22 @@ Deno.test("EventPipeline without periods delivers everything immediately", () =>
   assert.equal(bench.deadlines.size, 0);
 });
 
-Deno.test("EventPipeline keeps the order of user events with one name", () => {
+Deno.test("EventPipeline keeps the order of user events, also if only some are held", () => {
   const bench = new Bench(BOTH_ON);
   const deliver = (name: string, ltime: bigint, coalesce = true) =>
     bench.pipeline.deliver(userEvent(name, ltime, "", coalesce), 0);
   deliver("open", 2n);
   deliver("shut", 3n);
-  deliver("open", 1n, false);
-  assert.deepEqual(bench.takeTold(0), ["user: open@1="]);
-  deliver("open", 4n, false);
-  assert.deepEqual(bench.takeTold(0), ["user: open@2=", "user: open@4="]);
-  assert.deepEqual(bench.takeTold(1_000), ["user: shut@3="]);
-});
-
-Deno.test("EventPipeline keeps events together while others come that must not wait", () => {
-  const bench = new Bench(BOTH_ON);
-  for (let i = 1n; i <= 10n; i++) {
-    bench.pipeline.deliver(userEvent("deploy", 2n * i, ""), 0);
-    bench.pipeline.deliver(userEvent("plain", 2n * i + 1n, "", false), 0);
-  }
-  assert.equal(bench.takeTold(0).length, 10);
-  assert.deepEqual(bench.takeTold(1_000), ["user: deploy@20="]);
+  deliver("late", 1n, false);
+  assert.deepEqual(bench.takeTold(0), ["user: late@1="]);
+  deliver("open", 4n);
+  deliver("last", 5n, false);
+  assert.deepEqual(bench.takeTold(0), [
+    "user: shut@3=",
+    "user: open@4=",
+    "user: last@5=",
+  ]);
+  assert.equal(bench.deadlines.size, 0);
 });
 
 Deno.test("EventPipeline ends a window early when it is full", () => {

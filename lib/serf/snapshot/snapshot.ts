@@ -8,8 +8,7 @@
  *                from then on only the member clock
  *
  * - Member events are recorded before they are coalesced. A user event is recorded when it is
- *   delivered: if the process dies while it is held back, it comes again from the other members,
- *   unless a later one of another name was delivered meanwhile.
+ *   delivered: if the process dies while it is held back, it comes again from the other members.
  * - The clocks of user events and queries follow the messages received, not the clocks seen in
  *   an exchange of state: an event that was announced but never received must still be accepted
  *   after a restart.
