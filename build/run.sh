@@ -23,6 +23,22 @@ case $addresses in
     ;;
 esac
 
+# Deno removes a carriage return from the end of an argument, so the program cannot tell of it.
+case $* in
+  *[[:cntrl:]]*)
+    carriage_return=$(printf '\r') argument_number=0
+    for argument in "$@"; do
+      argument_number=$((argument_number + 1))
+      case $argument in
+        *"$carriage_return")
+          printf 'Argument %s ends with a carriage return, as in a script saved with CRLF; it is removed.\n' \
+            "$argument_number" >&2
+          ;;
+      esac
+    done
+    ;;
+esac
+
 # Variables for Deno. The program restores the old values for its child processes.
 [ -z "${DENO_DIR+x}" ] || export SERF_KEPT_DENO_DIR="$DENO_DIR"
 [ -z "${DENO_DISABLE_NODE_SHIM+x}" ] ||

@@ -13,7 +13,7 @@
 
 import { quoteText } from "../lib/kit/quote.ts";
 import type { FlagTable, ParsedFlags } from "./flags.ts";
-import { dashlessFlag, meantFlag, pastedQuote } from "./pasted.ts";
+import { dashlessFlag, meantFlag, pastedQuote, pastedSpace } from "./pasted.ts";
 
 type Parsed = Omit<ParsedFlags<FlagTable>, "values">;
 
@@ -92,6 +92,7 @@ export function ignoredAdvice(
 }
 
 const EMPTY = "is empty, perhaps a variable that is not set";
+const PASTED_QUOTE = "a quote of a word processor that no shell takes away";
 
 /** The right form of `-rejoin true`, which sets nothing; empty for anything else. */
 function tornBoolean(table: FlagTable, flag: string, word: string): string {
@@ -119,6 +120,19 @@ export function oddArguments(
   if (boolean !== "") {
     advice.push(`"${first}" is taken for an argument; ${boolean}`);
   }
+  for (const [i, word] of positionals.entries()) {
+    // Later arguments are payloads, in which such a space may be meant.
+    const space = i === 0 ? pastedSpace(word) : undefined;
+    const quote = pastedQuote(word);
+    const place = `Argument ${args.indexOf(word, at) + 2}`;
+    if (quote !== undefined) {
+      advice.push(`${place} begins with ${quote}, ${PASTED_QUOTE}`);
+    } else if (space !== undefined) {
+      advice.push(
+        `${place} has ${space}, a space that does not separate arguments`,
+      );
+    }
+  }
   if (late !== undefined) {
     advice.push(
       `Flags must precede the arguments; "-${late}" is taken for an argument`,
@@ -142,7 +156,8 @@ export function wordAdvice(
       ? []
       : [`-${name} ${quoteText(text)} ${oddity}`];
   });
-  // All last arguments do in a script that was saved with CRLF.
+  // All last arguments do in a script that was saved with CRLF. `deno run` removes the
+  // character, so `build/run.sh` has the same advice.
   const at = args.findIndex((arg) => /[^\r\n]\r$/.test(arg));
   if (at >= 0) {
     advice.push(
@@ -161,7 +176,7 @@ function oddityOf(name: string, pair: string): string | undefined {
   }
   const quote = pastedQuote(value);
   if (quote !== undefined) {
-    return `has ${quote} in its value, a quote of a word processor that no shell takes away`;
+    return `has ${quote} in its value, ${PASTED_QUOTE}`;
   }
   // A value such as "x=1,y=2" is a list of its own.
   return /^[^=,]*[,\s]\s*[\w.-]+=/.test(value)

@@ -50,6 +50,12 @@ export function pastedMark(arg: string): string | undefined {
   return found && codeOf(found);
 }
 
+/** The first space in a word that a shell takes for a letter, as `U+00A0`. */
+export function pastedSpace(word: string): string | undefined {
+  const found = new RegExp(SPACE).exec(word)?.[0];
+  return found && codeOf(found);
+}
+
 /** The quote of a word processor with which a value begins. */
 export function pastedQuote(value: string): string | undefined {
   const found = QUOTE.exec(value)?.[0];

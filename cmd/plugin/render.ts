@@ -29,13 +29,14 @@ export async function render(call: PluginCall, name: string): Promise<number> {
   if (given !== undefined) await checkedEntry(given);
   if (path !== "") {
     const members = await savedMembers(path);
-    const entry = given ?? await configured(dir === "" ? [] : [dir], name);
+    const entry = given ??
+      await configured(call, dir === "" ? [] : [dir], name);
     return await show(call, entry, members);
   }
   let asked: [RawEntry, readonly ListedMember[]] | undefined;
   const code = await call.withClient("Error rendering", async (client) => {
     const entry = given ??
-      await configured((await reportOf(client)).configPaths, name);
+      await configured(call, (await reportOf(client)).configPaths, name);
     asked = [entry, await client.members()];
     return 0;
   }, { needs: ["read"] });
@@ -79,13 +80,16 @@ export async function savedMembers(path: string): Promise<ListedMember[]> {
   }
 }
 
+/** The configured plug-in with a name, or else the kind with that name, without options. */
 async function configured(
+  call: PluginCall,
   paths: readonly string[],
   name: string,
 ): Promise<RawEntry> {
   const found = await configuredEntry(paths, "plugins", name);
   if (found !== undefined) return found.entry;
+  if (KIND_NAMES.includes(name)) return entryOf(call, await loadKind(name));
   throw new Error(
-    `no configuration file has a plug-in '${name}'; for a kind, give its options with -set`,
+    `no configuration file has a plug-in '${name}', and no kind has that name`,
   );
 }

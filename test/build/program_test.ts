@@ -91,6 +91,17 @@ Deno.test("arguments, output and exit codes are the same as with main.ts", async
   }));
 });
 
+Deno.test("a carriage return that Deno removes from an argument gets a warning", async () => {
+  const { code, stderr } = await shop.run(["version", "-format=json\r"], {
+    env,
+  });
+  assert.equal(code, 0);
+  assert.match(
+    stderr,
+    /^Argument 2 ends with a carriage return, .*removed\.\n$/,
+  );
+});
+
 Deno.test("serf version prints the version and the commit", {
   ignore: lacks("git"),
 }, async () => {

@@ -45,6 +45,15 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
     ["event", "deploy", "v1\r"],
     "Argument 3 ends with a carriage return, as in a script saved with CRLF.\n",
   ],
+  [
+    ["event", "“deploy”", "v1"],
+    "Argument 2 begins with U+201C, a quote of a word processor that no shell takes away.\n",
+  ],
+  [
+    ["event", "-coalesce=false", "deploy\u00a0v1"],
+    "Argument 3 has U+00A0, a space that does not separate arguments.\n",
+  ],
+  [["event", "note", "10\u00a0% of “web”"], ""],
   [["rtt", "a", "-v"], "With -v, each command only prints the version.\n"],
   [["-v"], ""],
   [

@@ -34,6 +34,11 @@ Deno.test("serf plugin render tests a configuration with saved members", async (
   const render = (...args: string[]) => plugin("render", ...args, saved);
   assert.deepEqual(await render("servers-file", ...options, where), expected);
 
+  // A kind that needs no option.
+  const [code, targets] = await render("prometheus");
+  assert.equal(code, 0, targets);
+  assert.match(targets, /"10\.0\.0\.1:\d+"/);
+
   // The same from a file that `install` has written.
   const install = ["install", "servers-file", "-name=web", dir, where];
   const [, installed] = await plugin(...install, ...options);
