@@ -5,13 +5,25 @@
  * absent one: `members("web")` would list all members. So each method has a line in a table
  * of its class, which says what it takes, and throws a `TypeError` for anything else.
  *
+ * Fields that an object has besides its options are ignored, with a warning if one looks like a
+ * misspelled option (`near_misses.ts`). It is an error only if a key or a token would be lost.
+ *
  * Not for the commands of `serf`, which are compiled with their types.
  */
 
-import { nearest } from "../kit/nearest.ts";
+import { nearMissesIn, type Warn, warnOnce } from "./near_misses.ts";
 
-/** Returns what is wrong with a value, or `undefined`. @param name of the argument */
-export type Kind = (value: unknown, name: string) => string | undefined;
+/**
+ * Returns what is wrong with a value, or `undefined`.
+ *
+ * @param name of the argument
+ * @param warn gets what is doubtful, but allowed
+ */
+export type Kind = (
+  value: unknown,
+  name: string,
+  warn?: Warn,
+) => string | undefined;
 
 /** @param what in words, after "must be" */
 function kind(what: string, isRight: (value: unknown) => boolean): Kind {
@@ -82,7 +94,7 @@ export function list(item: Kind): Kind {
 export function record(item: Kind): Kind {
   return (value, name) => {
     const isMap = value instanceof Map;
-    if (!isMap && !isPlain(value)) {
+    if (!isMap && !isObject(value)) {
       return kind("an object or a Map", () => false)(value, name);
     }
     const entries = isMap ? [...value] : Object.entries(value);
@@ -94,8 +106,11 @@ export function record(item: Kind): Kind {
   };
 }
 
+/** The options that turn on encryption or authentication. */
+const GUARDS: readonly string[] = ["encryptKey", "authKey", "token", "ca"];
+
 /**
- * An object with some fields, and no others: a misspelled option counts as an absent one, too.
+ * An object with some fields, whose other fields are searched for misspelled ones.
  *
  * @param fields which may be absent
  * @param needed which may not
@@ -104,43 +119,46 @@ export function options(
   fields: Readonly<Record<string, Kind>>,
   needed: Readonly<Record<string, Kind>> = {},
 ): Kind {
-  const names = Object.keys({ ...needed, ...fields });
+  const kinds = { ...needed, ...fields };
+  const names = Object.keys(kinds).filter((key) => kinds[key] !== absent);
   const known = openOptions(fields, needed);
-  return (value, name) => {
-    const problem = known(value, name);
-    if (problem !== undefined) return problem;
-    const [unknown] = Object.entries(value as object)
-      .filter(([key, each]) => each !== undefined && !names.includes(key))
-      .map(([key]) => key);
-    if (unknown === undefined) return undefined;
-    const meant = nearest(unknown, names);
-    const advice = meant === undefined
-      ? `Known are ${names.join(", ")}`
-      : `Did you mean "${meant}"?`;
-    return `${name}.${unknown} is unknown. ${advice}`;
+  return (value, name, warn) => {
+    const problem = known(value, name, warn);
+    if (problem !== undefined || !isObject(value)) return problem;
+    for (const { field, meant } of nearMissesIn(value, names)) {
+      const advice = `${name}.${field} is unknown. Did you mean "${meant}"?`;
+      const given = value[field];
+      // A field such as `tokens: 5` cannot have been meant as the token.
+      const losesGuard = GUARDS.includes(meant) && given !== "" &&
+        kinds[meant]?.(given, name) === undefined;
+      if (losesGuard) return advice;
+      warn?.(advice);
+    }
+    return undefined;
   };
 }
 
-/** As `options`, but any other fields may follow. */
+/** As `options`, but other fields are not looked at. */
 export function openOptions(
   fields: Readonly<Record<string, Kind>>,
   needed: Readonly<Record<string, Kind>> = {},
 ): Kind {
-  return (value, name) =>
-    isPlain(value)
+  return (value, name, warn) =>
+    isObject(value)
       ? first([
         ...Object.entries(needed).map(([key, field]) =>
-          field(value[key], `${name}.${key}`)
+          field(value[key], `${name}.${key}`, warn)
         ),
         ...Object.entries(fields).map(([key, field]) =>
-          optional(field)(value[key], `${name}.${key}`)
+          optional(field)(value[key], `${name}.${key}`, warn)
         ),
       ])
       : kind("an object", () => false)(value, name);
 }
 
 export function optional(inner: Kind): Kind {
-  return (value, name) => value === undefined ? undefined : inner(value, name);
+  return (value, name, warn) =>
+    value === undefined ? undefined : inner(value, name, warn);
 }
 
 /** An object with options, which may be left out as a whole. */
@@ -150,8 +168,8 @@ export function maybe(fields: Readonly<Record<string, Kind>>): Kind {
 
 /** Any of these; the error is that of the last one. */
 export function either(...kinds: readonly Kind[]): Kind {
-  return (value, name) => {
-    const problems = kinds.map((each) => each(value, name));
+  return (value, name, warn) => {
+    const problems = kinds.map((each) => each(value, name, warn));
     return problems.includes(undefined) ? undefined : problems.at(-1);
   };
 }
@@ -160,7 +178,7 @@ function first(problems: readonly (string | undefined)[]): string | undefined {
   return problems.find((problem) => problem !== undefined);
 }
 
-function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value) &&
     !(value instanceof Map) && !isBytes(value);
 }
@@ -168,16 +186,30 @@ function isPlain(value: unknown): value is Readonly<Record<string, unknown>> {
 /** The arguments of a method, by name and in order. */
 export type Parameters = Readonly<Record<string, Kind>>;
 
-/** @throws {TypeError} for the first wrong argument */
+/**
+ * @param warn gets the warnings instead of standard error
+ * @throws {TypeError} for the first wrong argument
+ */
 export function checkArguments(
   method: string,
   given: readonly unknown[],
   parameters: Parameters,
+  warn?: Warn,
 ): void {
+  const warnHere: Warn = (text) => warnOnce(`${method}(): ${text}`, warn);
   const problem = first(
-    Object.entries(parameters).map(([name, check], i) => check(given[i], name)),
+    Object.entries(parameters).map(([name, check], i) =>
+      check(given[i], name, warnHere)
+    ),
   );
   if (problem !== undefined) throw new TypeError(`${method}(): ${problem}`);
+}
+
+const warnByObject = new WeakMap<object, Warn>();
+
+/** Sends the warnings about calls of an object's methods to a log. */
+export function sendWarnings(object: object, warn: Warn): void {
+  warnByObject.set(object, warn);
 }
 
 /**
@@ -192,9 +224,9 @@ export function checkCalls(
   for (const [name, parameters] of Object.entries(calls)) {
     const method = Reflect.get(prototype, name);
     const isAsync = method.constructor.name === "AsyncFunction";
-    const checked = function (this: unknown, ...given: unknown[]): unknown {
+    const checked = function (this: object, ...given: unknown[]): unknown {
       try {
-        checkArguments(name, given, parameters);
+        checkArguments(name, given, parameters, warnByObject.get(this));
       } catch (error) {
         if (isAsync) return Promise.reject(error);
         throw error;

@@ -222,7 +222,7 @@ const EARLIER_FIELDS = is.options({
 }, { name: is.text });
 const EARLIER_QUERY = {
   query: EARLIER_FIELDS,
-  listener: is.options({ onStart: is.callback }, { onReply: is.callback }),
+  listener: is.openOptions({ onStart: is.callback }, { onReply: is.callback }),
 };
 
 /** What each method takes; `query` decides by its first argument. */

@@ -21,6 +21,17 @@ export class ReceivedPayload {
   }
 }
 
+// `console.log` leaves out getters. Deno, Node and Bun all ask for this method.
+Object.defineProperty(
+  ReceivedPayload.prototype,
+  Symbol.for("nodejs.util.inspect.custom"),
+  {
+    value(this: ReceivedPayload): object {
+      return { ...this, text: this.text };
+    },
+  },
+);
+
 /** A user event, sent by any member, ourselves included. */
 export class ReceivedUserEvent extends ReceivedPayload implements UserEvent {
   /** Tells it from other events. */

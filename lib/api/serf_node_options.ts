@@ -23,6 +23,7 @@ import type { DriverConfig } from "../net/driver.ts";
 import { checkArguments } from "./checked_calls.ts";
 import * as is from "./checked_calls.ts";
 import { type EncryptKey, loadKeyring } from "./keyring_loader.ts";
+import type { Warn } from "./near_misses.ts";
 import { type TextMap, textMap } from "./requests.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import { schemeOf } from "../net/seed_scheme.ts";
@@ -120,8 +121,8 @@ export interface SerfNodeOptions {
   /**
    * Receives log lines. `text` begins with the component: `memberlist: ...`,
    * `serf: ...`. Without it, standard error shows what is probably a mistake of the
-   * program: errors of responders, a name that another node has, and seeds of which
-   * none answers.
+   * program: misspelled options, errors of responders, a name that another node has, and
+   * seeds of which none answers.
    */
   readonly onLog?: (level: LogLevel, text: string) => void;
   /** Lowest level that `onLog` receives; default INFO. */
@@ -150,16 +151,19 @@ function named(names: readonly string[]): is.Kind {
   );
 }
 
+const SETTING_NAMES = settingNames();
+const PROFILE_FIELDS = Object.keys(PROFILES.lan);
+
 const OPTIONS = is.options({
   name: is.text,
   bind: is.text,
   advertise: is.text,
   seeds: is.either(is.list(is.text), is.text),
   tags: is.record(is.text),
-  profile: is.either(is.text, named(Object.keys(PROFILES.lan))),
+  profile: is.either(is.text, named(PROFILE_FIELDS)),
   encryptKey: is.either(is.list(is.payload), is.payload),
   snapshot: is.options({ rejoinAfterLeave: is.flag }, { path: is.text }),
-  settings: named(settingNames()),
+  settings: named(SETTING_NAMES),
   onLog: is.callback,
   logLevel: is.text,
 });
@@ -179,7 +183,12 @@ export interface ResolvedOptions {
 export async function resolveOptions(
   options: SerfNodeOptions,
 ): Promise<ResolvedOptions> {
-  checkArguments("start", [options], { options: OPTIONS });
+  checkArguments(
+    "start",
+    [options],
+    { options: OPTIONS },
+    warningSink(options),
+  );
   try {
     checkUdp();
   } catch (cause) {
@@ -199,7 +208,7 @@ export async function resolveOptions(
   }
   const profile = profileOf(options.profile ?? "lan");
   const settings = options.settings ?? {};
-  checkNumbers("setting", settings);
+  checkNumbers("setting", settings, SETTING_NAMES);
   const logLevel = logLevelOf(options);
   // Tags and keys are copied first, because the caller may change them while we wait.
   const tags = new Map(textMap(options.tags ?? {}));
@@ -212,9 +221,11 @@ export async function resolveOptions(
   const advertise = options.advertise === undefined
     ? undefined
     : await resolveAddress("advertise", options.advertise, 0);
-  // An undefined setting would hide its default.
+  // An undefined setting would hide its default, and other fields are the program's own.
   const given = Object.entries(settings)
-    .filter(([, value]) => value !== undefined);
+    .filter(([name, value]) =>
+      value !== undefined && SETTING_NAMES.includes(name)
+    );
   const isSwim = ([name]: [string, unknown]) => SWIM_SETTINGS.includes(name);
   const config: DriverConfig = {
     ...Object.fromEntries(given.filter((entry) => !isSwim(entry))),
@@ -258,9 +269,17 @@ export function logSink(
   };
 }
 
+/** Gives warnings about arguments to `onLog`, or else to standard error. The options may be unchecked. */
+export function warningSink(options: SerfNodeOptions): Warn {
+  return (text) => {
+    if (typeof options.onLog !== "function") console.error(text);
+    else logSink(options)("WARN", `serf: ${text}`);
+  };
+}
+
 function profileOf(given: ProfileName | SwimProfile): SwimProfile {
   if (typeof given !== "string") {
-    checkNumbers("profile field", given);
+    checkNumbers("profile field", given, PROFILE_FIELDS);
     return given;
   }
   if (Object.hasOwn(PROFILES, given)) return PROFILES[given];
@@ -281,9 +300,13 @@ function logLevelOf(options: SerfNodeOptions): LogLevel {
 }
 
 /** Checks single numbers. The engine checks settings that depend on each other. */
-function checkNumbers(what: string, settings: object): void {
+function checkNumbers(
+  what: string,
+  settings: object,
+  names: readonly string[],
+): void {
   for (const [name, value] of Object.entries(settings)) {
-    if (typeof value !== "number") continue;
+    if (typeof value !== "number" || !names.includes(name)) continue;
     if (Number.isFinite(value) && value >= 0) continue;
     throw new RangeError(`The ${what} ${name} cannot be ${value}`);
   }

@@ -24,6 +24,7 @@
 
 import { EMPTY_BYTES, utf8Text } from "../kit/bytes.ts";
 import { atOnce, type Chore } from "../kit/chores.ts";
+import { jsonMap } from "../kit/json_map.ts";
 import {
   boolAt,
   contentAt,
@@ -300,7 +301,7 @@ export function* readMap<T>(
   name: string,
 ): Chore<ReadonlyMap<string, T>> {
   const kind = kindAt(bytes, offset);
-  const map = new Map<string, T>();
+  const map = jsonMap<T>();
   if (kind === "nil") return map;
   if (kind !== "map") throw wrongType(name, "map");
   let at = contentAt(bytes, offset);

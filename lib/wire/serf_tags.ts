@@ -11,6 +11,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { jsonMap } from "../kit/json_map.ts";
 import { decodeStruct, encodeStruct } from "./message_codec.ts";
 import { contentAt, kindAt, sizeAt } from "./msgpack_reader.ts";
 import { endOfValue } from "./msgpack_scanner.ts";
@@ -64,10 +65,10 @@ export function encodeTags(
 export function decodeTags(
   meta: Uint8Array,
 ): { tags: Map<string, string>; error?: WireError } {
+  const tags = jsonMap<string>();
   if (meta[0] !== TAGS_MAGIC) {
-    return { tags: new Map([[ROLE, decodeText(meta) ?? utf8Text(meta)]]) };
+    return { tags: tags.set(ROLE, decodeText(meta) ?? utf8Text(meta)) };
   }
-  const tags = new Map<string, string>();
   try {
     readTags(meta, tags);
     return { tags };

@@ -8,7 +8,9 @@
  */
 
 import assert from "node:assert/strict";
-import { HttpClient, RpcClient, SerfNode } from "../../lib/mod.ts";
+import { HttpClient, PROFILES, RpcClient, SerfNode } from "../../lib/mod.ts";
+import { ControlPort } from "../tools/command.ts";
+import { FakeTarget, member, userEvent } from "../tools/fake_agent.ts";
 
 /** Right arguments, with every option. A method without any takes none. */
 type Calls = Readonly<Record<string, readonly unknown[]>>;
@@ -99,11 +101,6 @@ function* spoiled(value: unknown): Generator<unknown> {
   yield Symbol("wrong");
   if (Array.isArray(value)) yield [...value, Symbol("wrong")];
   else if (Object.getPrototypeOf(value) === Object.prototype) {
-    // Tags have any names. A request of the control port has fields of its own.
-    const isOpen = value === tags ||
-      Object.hasOwn(value as object, "command") ||
-      Object.values(value as object).every((each) => each instanceof RegExp);
-    if (!isOpen) yield { ...value as object, wrong: 1 };
     for (const [name, part] of Object.entries(value as object)) {
       for (const wrong of spoiled(part)) {
         yield { ...value as object, [name]: wrong };
@@ -184,27 +181,96 @@ Deno.test("a wrong argument is named in the error", async () => {
   });
 });
 
-Deno.test("a misspelled option is refused, with the right name", async () => {
-  const bad: readonly [Record<string, unknown>, string][] = [
-    [{ seed: "10.0.0.2" }, 'options.seed is unknown. Did you mean "seeds"?'],
-    [
-      { port: 7946 },
-      "options.port is unknown. Known are name, bind, advertise, seeds, tags, " +
-      "profile, encryptKey, snapshot, settings, onLog, logLevel",
-    ],
-    [
-      { settings: { labl: "blue" } },
-      'options.settings.labl is unknown. Did you mean "label"?',
-    ],
-    [
-      { profile: { gossipInterval: 1 } },
-      'options.profile.gossipInterval is unknown. Did you mean "gossipIntervalMs"?',
-    ],
+/** Starts and stops a node. @returns its warnings about options */
+async function warningsOf(given: object): Promise<string[]> {
+  const warnings: string[] = [];
+  const options = Object.assign(given, {
+    bind: "127.0.0.1:0",
+    onLog: (_level: string, text: string) => warnings.push(text),
+  });
+  await (await SerfNode.start(options)).shutdown();
+  return warnings.filter((text) => text.includes("is unknown"));
+}
+
+Deno.test("a misspelled option gets one warning, with the right name", async () => {
+  const cases: readonly [object, field: string, meant: string][] = [
+    [{ seed: "127.0.0.1" }, "seed", "seeds"],
+    [{ settings: { labl: "blue" } }, "settings.labl", "label"],
+    [{ encrypt: true }, "encrypt", "encryptKey"],
   ];
-  for (const [options, message] of bad) {
-    await assert.rejects(SerfNode.start(options), {
+  for (const [options, field, meant] of cases) {
+    assert.deepEqual(await warningsOf(options), [
+      `serf: start(): options.${field} is unknown. Did you mean "${meant}"?`,
+    ]);
+    assert.deepEqual(await warningsOf(options), []);
+  }
+});
+
+Deno.test("a node's log gets the warnings about its methods", async () => {
+  const lines: string[] = [];
+  await using node = await SerfNode.start({
+    bind: "127.0.0.1:0",
+    onLog: (level, text) => lines.push(`${level} ${text}`),
+  });
+  assert.equal(node.members({ tag: { role: "web" } } as object).length, 1);
+  assert.equal(
+    lines.at(-1),
+    'WARN serf: members(): selection.tag is unknown. Did you mean "tags"?',
+  );
+});
+
+Deno.test("fields of the program's own are neither refused nor mentioned", async () => {
+  class App {
+    readonly seed = 7;
+    readonly encryptKeys = "another matter";
+  }
+  const cases: readonly object[] = [
+    new App(),
+    { httpPort: 8080 },
+    { name: "a", names: ["a", "b"] },
+    { settings: { offset: -1, snapshot: "daily" } },
+    { profile: { ...PROFILES.lan, description: "ours", rank: -1 } },
+  ];
+  for (const options of cases) assert.deepEqual(await warningsOf(options), []);
+});
+
+Deno.test("a misspelled key or token is refused", async () => {
+  const bind = "127.0.0.1:0";
+  for (const field of ["encrypt_key", "encryptionKey", "encrypt"]) {
+    await assert.rejects(SerfNode.start({ bind, [field]: "KEY" }), {
       name: "TypeError",
-      message: `start(): ${message}`,
+      message:
+        `start(): options.${field} is unknown. Did you mean "encryptKey"?`,
     });
   }
+  await using port = new ControlPort(new FakeTarget());
+  const address = port.rpcAddress;
+  for (const field of ["authkey", "auth_key", "CA"]) {
+    const connecting = RpcClient.connect({ address, [field]: "secret" });
+    await assert.rejects(connecting, /is unknown. Did you mean "(authKey|ca)"/);
+  }
+  const misspelled = { address: `http://${address}`, tokn: "secret" };
+  assert.throws(() => new HttpClient(misspelled), /Did you mean "token"/);
+});
+
+Deno.test("a client takes objects with more fields than it needs", async () => {
+  const agent = new FakeTarget({ memberList: [member("a", { tags })] });
+  await using port = new ControlPort(agent);
+  const login = { address: port.rpcAddress, token: "for HTTP", cb: "x" };
+  using client = await RpcClient.connect(login);
+  class Collector {
+    readonly replies: unknown[] = [];
+    onReply(reply: unknown): void {
+      this.replies.push(reply);
+    }
+  }
+  await client.query({ name: "load" }, new Collector());
+  const context = { signal, requestId: "r1" };
+  await (await client.query("load", context)).collect();
+  const event = userEvent();
+  await client.userEvent(event.name, event.payload, event);
+  const state = { since: "", seen: 0 };
+  assert.equal((await client.readEvents(state)).lost, 0);
+  const [first] = await client.members();
+  assert.deepEqual(await client.members(first), [first]);
 });

@@ -1,0 +1,63 @@
+/**
+ * Finds misspelled options among the fields of an object.
+ *
+ * An unknown field is no mistake: TypeScript lets a program pass any object that has the right
+ * fields, such as its own settings or a received event. But a misspelled option counts as an
+ * absent one, so a field that looks like an absent option is worth a warning.
+ */
+
+import { nearest } from "../kit/nearest.ts";
+
+/** Shorter names, such as `ca`, are one letter away from too many others. */
+const COMPARED_LENGTH_MIN = 4;
+/** Most warnings that a process gets. */
+const WARNINGS_MAX = 64;
+
+export interface NearMiss {
+  readonly field: string;
+  /** The option that was probably meant. */
+  readonly meant: string;
+}
+
+/**
+ * The own fields of a plain object that look like an option which it lacks. Instances of classes
+ * have none: their fields are their own business.
+ */
+export function nearMissesIn(
+  object: Readonly<Record<string, unknown>>,
+  options: readonly string[],
+): NearMiss[] {
+  const prototype = Object.getPrototypeOf(object);
+  if (prototype !== Object.prototype && prototype !== null) return [];
+  const unknown = Object.keys(object).filter((key) => !options.includes(key));
+  return unknown.flatMap((field) => {
+    const absent = options.filter((option) => object[option] === undefined);
+    const meant = meantOption(field, absent);
+    const isMiss = meant !== undefined && object[field] !== undefined;
+    return isMiss ? [{ field, meant }] : [];
+  });
+}
+
+/** Finds `encryptKey` for `encrypt_key`, `encryptionKey` and `encrypt`. */
+function meantOption(
+  field: string,
+  options: readonly string[],
+): string | undefined {
+  const word = field.replace(/[_-]/g, "").toLowerCase();
+  const long = options.filter(({ length }) => length >= COMPARED_LENGTH_MIN);
+  const isBegun = (option: string): boolean =>
+    word.length >= COMPARED_LENGTH_MIN && option.toLowerCase().startsWith(word);
+  return options.find((option) => option.toLowerCase() === word) ??
+    nearest(word, long) ?? long.find(isBegun);
+}
+
+export type Warn = (text: string) => void;
+
+const givenWarnings = new Set<string>();
+
+/** Gives each warning once, because a program may make the same call in a loop. */
+export function warnOnce(text: string, warn: Warn = console.error): void {
+  if (givenWarnings.has(text) || givenWarnings.size >= WARNINGS_MAX) return;
+  givenWarnings.add(text);
+  warn(text);
+}
