@@ -14,6 +14,9 @@ const IMPORT = /(?:from\s+|import\(\s*|import\s+)"(\.[^"]+\.ts)"/g;
 /** An import in a declaration; TypeScript does not rewrite those. */
 const TYPE_IMPORT = /((?:from |import\()"\.[^"]+)\.ts(")/g;
 
+/** Declares `Disposable` in projects whose target is older than that type. */
+const DISPOSABLE_TYPES = '/// <reference lib="esnext.disposable" />\n';
+
 const OPTIONS: ts.CompilerOptions = {
   // Node 20 lacks `using`.
   target: ts.ScriptTarget.ES2022,
@@ -44,6 +47,10 @@ export function writeLibrary(
     undefined,
     (path, text) => write(path, text.replaceAll(TYPE_IMPORT, "$1.js$2")),
   );
+  for (const entry of entries) {
+    const path = join(into, entry.replace(/\.ts$/, ".d.ts"));
+    write(path, DISPOSABLE_TYPES + Deno.readTextFileSync(path));
+  }
 }
 
 /**

@@ -5,6 +5,7 @@
  * processes that form a cluster, and must do what the page says of it.
  */
 
+import { checkPrograms } from "../released/releases.ts";
 import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import ts from "typescript";
@@ -61,7 +62,8 @@ async function makeProject(folder: string, packed: string): Promise<void> {
   assert.equal(code, 0, stderr);
   Deno.writeTextFileSync(join(folder, "package.json"), '{"type":"module"}');
   const programs = blocksOf(read("docs/library.md"))
-    .filter(({ kind }) => kind === "text");
+    .filter(({ kind }) => kind === "text")
+    .filter(({ text }) => text.includes("import "));
   for (const [index, { text }] of programs.entries()) {
     const [, name] = index === 0 ? ["", FIRST] : NAMED.exec(text) ?? [];
     if (name !== undefined) Deno.writeTextFileSync(join(folder, name), text);
@@ -329,6 +331,20 @@ Deno.test("the packed library works on each run-time", async (test) => {
   });
   await test.step("an editor finds no mistake in the programs", () => {
     assert.deepEqual(mistakesIn(project.path), []);
+  });
+  await test.step("programs of the releases that had a package work with it", async () => {
+    using outsider = tempFolder({
+      "deno.json": '{ "unstable": ["net"] }',
+      "package.json": JSON.stringify({
+        type: "module",
+        dependencies: { [manifest.name]: `file:${packed}` },
+      }),
+    });
+    await makeProject(outsider.path, packed);
+    const types = new URL(".", import.meta.resolve("@types/node/package.json"));
+    Deno.mkdirSync(outsider.at("node_modules/@types"));
+    Deno.symlinkSync(types, outsider.at("node_modules/@types/node"));
+    await checkPrograms(outsider.path, ["ea336f8", "276e419"]);
   });
   await test.step("the programs do what the page says", async () => {
     const names = HAS_RUN_TIMES ? RUN_TIMES : [];

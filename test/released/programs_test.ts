@@ -1,6 +1,6 @@
 /**
  * Programs as users of each release wrote them still work. Each checks what it gets. Their
- * types are checked with all other code.
+ * types are checked in `outsider_test.ts`, which also runs those that need no agent.
  */
 
 import assert from "node:assert/strict";
@@ -59,10 +59,3 @@ for (const [release, names] of Object.entries(PROGRAMS)) {
     }
   });
 }
-
-Deno.test("programs that embed nodes and engines work", async () => {
-  await run("e901f2f/programs/embed.ts");
-  await run("e901f2f/programs/engine.ts");
-  await run("ea336f8/programs/embed.ts");
-  await run("276e419/programs/embed.ts");
-});

@@ -1,5 +1,6 @@
 /** The folders of releases, and their programs. */
 
+import { run } from "../tools/run.ts";
 import assert from "node:assert/strict";
 import { lacks } from "../programs.ts";
 
@@ -17,6 +18,36 @@ export function readReleases<Content>(
       name,
       JSON.parse(Deno.readTextFileSync(`${FOLDER}/${name}/${file}`)),
     ]);
+}
+
+/** The programs that need no agent. */
+const SELF_CONTAINED = /\/(embed|engine)\.ts$/;
+
+/**
+ * Copies the programs of some releases into a project outside of this repository. Checks their
+ * types there, and runs those that need no agent. Nothing is downloaded.
+ */
+export async function checkPrograms(
+  project: string,
+  releases: readonly string[],
+): Promise<void> {
+  const programs = releases.flatMap((release) => {
+    const source = `${FOLDER}/${release}/programs`;
+    Deno.mkdirSync(`${project}/${release}`);
+    return [...Deno.readDirSync(source)].map(({ name }) => {
+      Deno.copyFileSync(`${source}/${name}`, `${project}/${release}/${name}`);
+      return `${release}/${name}`;
+    });
+  });
+  const deno = async (...args: readonly string[]): Promise<void> => {
+    const options = { cwd: project, env: { NO_COLOR: "1" } };
+    const { code, stderr } = await run([Deno.execPath(), ...args], options);
+    assert.equal(code, 0, `deno ${args.join(" ")}\n${stderr}`);
+  };
+  await deno("check", "--cached-only", ...programs);
+  for (const program of programs.filter((path) => SELF_CONTAINED.test(path))) {
+    await deno("run", "--cached-only", "-A", program);
+  }
 }
 
 /** Whether the history of the repository has a release. */

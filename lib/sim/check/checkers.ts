@@ -276,7 +276,7 @@ export class TableChecker {
     const inOrder = this.#heldInOrder[observer.index] as Held[];
     let place = 0;
     for (const row of view.members()) {
-      let known = inOrder[place];
+      let known: Held | undefined = inOrder[place];
       if (known?.row !== row) known = held.get(row.name);
       const { incarnation, state, address } = row;
       if (known?.row !== row) {
