@@ -272,5 +272,5 @@ Deno.test("a client takes objects with more fields than it needs", async () => {
   const state = { since: "", seen: 0 };
   assert.equal((await client.readEvents(state)).lost, 0);
   const [first] = await client.members();
-  assert.deepEqual(await client.members(first), [first]);
+  assert.deepEqual(await client.members(first as object), [first]);
 });
