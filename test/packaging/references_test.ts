@@ -221,6 +221,12 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "A configuration file": ["agent/config/files.ts CONFIG_BYTES_MAX"],
   "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
+  "A tokens file": ["parts/access/access_file.ts FILE_BYTES_MAX"],
+  "A snapshot,": ["net/disk/snapshot_disk.ts FILE_BYTES_MAX"],
+  "A template;": [
+    "parts/plugins/kinds/template.ts TEMPLATE_MAX",
+    "parts/plugins/target_file.ts FILE_BYTES_MAX",
+  ],
   "The reason for a drain": ["kit/drain_tags.ts DRAIN_REASON_BYTES_MAX"],
   "Pings that wait": ["swim/acks.ts AWAITED_MAX"],
   "Metrics named by": [
