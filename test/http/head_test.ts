@@ -24,6 +24,14 @@ Deno.test("parseHead() reads a request", () => {
   assert.deepEqual([...head.headers], [["host", "x:1"], ["accept", "a, b"]]);
 });
 
+Deno.test("parseHead() allows every byte above ASCII in a header", () => {
+  const bytes = Uint8Array.from({ length: 128 }, (_, i) => 128 + i);
+  const cookie = `a=${new TextDecoder("latin1").decode(bytes)}`;
+  const head = parseHead(`GET / HTTP/1.1\r\nHost: x\r\nCookie: ${cookie}`);
+  assert.equal(head.headers.get("cookie"), cookie);
+  assert.equal(read("GET / HTTP/1.1", "Host: x", "Cookie: a=\x7f"), 400);
+});
+
 Deno.test("parseHead() takes the host from an absolute target", () => {
   const head = parseHead("GET http://b:2/x HTTP/1.1\r\nHost: a:1");
   assert.equal(head.target, "/x");

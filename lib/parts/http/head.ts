@@ -22,10 +22,11 @@ export interface RequestHead {
 
 const REQUEST_LINE = /^([A-Z]{1,32}) ([^\s\p{Cc}]+) HTTP\/(\d)\.(\d)$/u;
 /**
- * A name, and a value without control characters. No character may fit two parts of the
- * expression: thousands of spaces could otherwise be divided in millions of ways.
+ * A name, and a value without the control characters of ASCII. All bytes above ASCII are
+ * allowed (RFC 9110, section 5.5), as in a cookie in UTF-8. No character may fit two parts of
+ * the expression: thousands of spaces could otherwise be divided in millions of ways.
  */
-const HEADER = /^([!#$%&'*+.^`|~\w\-]+):([\t\P{Cc}]*)$/u;
+const HEADER = /^([!#$%&'*+.^`|~\w\-]+):([\t -~\x80-\uffff]*)$/;
 /** `http://host` in front of a path, as proxies send it. */
 const ABSOLUTE = /^https?:\/\/([^/?#]*)/i;
 /** These may not be repeated. */
