@@ -369,7 +369,7 @@ function allowText(methods: readonly Method[]): string {
 /** Matches the paths of an endpoint. Its groups are the names in braces. */
 function patternOf(path: string): RegExp {
   const source = path.replaceAll(".", "\\.")
-    .replace(/\{\+(\w+)\}/, "(?<$1>.+)")
+    .replace(/\{\+(\w+)\}/, "(?<$1>.*)")
     .replaceAll(/\{(\w+)\}/g, "(?<$1>[^/]+)");
   return new RegExp(`^${source}$`);
 }

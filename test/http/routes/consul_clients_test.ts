@@ -55,6 +55,10 @@ GET /v1/catalog/service/web?consistent=                   |             | web1 w
 GET /v1/kv/fabio/config?consistent=&recurse=              |             | 404
 GET /v1/kv/fabio/config?consistent=&index=INDEX&recurse=&wait=1ms |     | 404
 
+# consul watch -type=keyprefix -prefix=/
+GET /v1/kv/?recurse=                       |            | 404
+GET /v1/kv/?index=INDEX&recurse=&wait=1ms  |            | 404
+
 # Telegraf counts the checks
 GET /v1/health/state/any?dc=dc1            |            | db1/serfHealth=passing db1/service:db=passing web1/serfHealth=passing web1/service:web=passing web2/serfHealth=passing web2/service:web=passing
 
@@ -136,7 +140,10 @@ for (const scene of TRANSCRIPT.split("\n# ").slice(1)) {
       const body = await answer.json();
       const { status, headers } = answer;
       assert.equal(status === 200 ? shown(body) : `${status}`, wanted, line);
-      indexes.set(place, headers.get("X-Consul-Index") ?? "");
+      const index = headers.get("X-Consul-Index") ?? "";
+      // Without an index, a client of keys asks again at once.
+      if (path.startsWith("/v1/kv/")) assert.notEqual(index, "", line);
+      indexes.set(place, index);
     }
   });
 }
