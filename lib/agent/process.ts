@@ -132,6 +132,10 @@ async function run(
   const { log, metrics, telemetry } = watch;
   const configured = await sources.resolve(merged);
   const settings = { ...configured, ...(nodeName && { nodeName }) };
+  if (OTEL_REGISTRY in globalThis) {
+    const { exportMetrics } = await import("../parts/telemetry/otel.ts");
+    ends.defer(exportMetrics(metrics, settings.nodeName));
+  }
   const service = duties.service ??= await openService(options, log);
   ends.use(ignoreSignals());
   ends.use(
@@ -294,10 +298,7 @@ async function openWatch(
       log: (level, text) => log.log(level, text),
     }),
   );
-  if (OTEL_REGISTRY in globalThis) {
-    const { exportMetrics } = await import("../parts/telemetry/otel.ts");
-    ends.defer(exportMetrics(metrics));
-  } else if (env(OTEL_VARIABLE) === "true") {
+  if (!(OTEL_REGISTRY in globalThis) && env(OTEL_VARIABLE) === "true") {
     const why = "the runtime of this executable cannot export metrics";
     log.log("WARN", `agent: ${OTEL_VARIABLE} has no effect: ${why}`);
   }

@@ -20,16 +20,24 @@ type Sections = ReadonlyMap<string, ReadonlyMap<string, string>>;
 
 /** A command line as this caller may see it. */
 export function shownCommand(commandLine: string, rights: Rights): string {
-  if (rights.allows("admin")) return commandLine;
+  return rights.allows("admin") ? commandLine : publicCommand(commandLine);
+}
+
+function publicCommand(commandLine: string): string {
   const [, program = "", rest] = COMMAND.exec(commandLine) ?? [];
   return rest === "" ? program : `${program} ...`.trimStart();
 }
 
 export function shownMetricName(name: string, rights: Rights): string {
+  return rights.allows("admin") ? name : publicMetricName(name);
+}
+
+/** The name of a metric as everybody may see it. */
+export function publicMetricName(name: string): string {
   const [, commandLine] = MEASURED.exec(name) ?? [];
   return commandLine === undefined
     ? name
-    : `agent.invoke.${shownCommand(commandLine, rights)}`;
+    : `agent.invoke.${publicCommand(commandLine)}`;
 }
 
 export function shownCommandSeed(seed: string, rights: Rights): string {

@@ -5,10 +5,14 @@
  * is configured by the standard variables of OpenTelemetry. Names and units are
  * those of `docs/protocol/metrics.md`; a sample is a histogram.
  *
+ * Each point has the name of the member as the attribute `node`. The runtime has fixed
+ * the resource before the agent knows its name, so all agents may have the same resource.
+ *
  * Source: OpenTelemetry specification, "Metrics API"; Deno, "OpenTelemetry".
  */
 
 import type { Metric, MetricKind, Metrics } from "../../kit/metrics.ts";
+import { publicMetricName } from "../access/command_line.ts";
 
 /** The parts of OpenTelemetry's `Meter` that we use. */
 interface Meter {
@@ -36,19 +40,68 @@ const CREATORS = {
 /** Source: The Unified Code for Units of Measure, which OpenTelemetry uses. */
 const UNITS = { "": "", "bytes": "By", "ms": "ms" } as const;
 
-/** Exports every change from now on. @returns a function that ends this */
-export function exportMetrics(metrics: Metrics): () => void {
+/** The characters that OpenTelemetry refuses in the name of an instrument. */
+const REFUSED_IN_NAMES = /[^\w./-]/gu;
+const NAME_LENGTH_MAX = 255;
+/** How often we look for metrics that have never changed, ms. */
+const UNCHANGED_EVERY_MS = 10_000;
+
+/**
+ * Exports every change from now on, and the counters and gauges that have not changed yet.
+ *
+ * @param node the name of this member
+ * @returns a function that ends the export
+ */
+export function exportMetrics(metrics: Metrics, node: string): () => void {
   const meter: Meter = Deno.telemetry.meterProvider.getMeter("serf");
-  const instruments = new WeakMap<Metric, Instrument>();
-  return metrics.subscribe((metric, value) => {
-    let instrument = instruments.get(metric);
-    if (instrument === undefined) {
-      const { kind, name, unit, meaning } = metric;
-      const options = { description: meaning, unit: UNITS[unit] };
-      instrument = meter[CREATORS[kind]](name, options);
-      instruments.set(metric, instrument);
+  const recorders = new WeakMap<Metric, Recorder>();
+  const record = (metric: Metric, value: number): void => {
+    const recorder = recorders.get(metric) ?? recorderOf(meter, metric, node);
+    recorders.set(metric, recorder);
+    recorder(value);
+  };
+  // Parts of the agent add their metrics when they open, which may be much later.
+  const recordUnchanged = (): void => {
+    for (const reading of metrics.read()) {
+      if ("value" in reading && !recorders.has(reading.metric)) {
+        record(reading.metric, reading.value);
+      }
     }
-    if (metric.kind === "counter") instrument.add?.(value, metric.labels);
-    else instrument.record?.(value, metric.labels);
-  });
+  };
+  recordUnchanged();
+  const timer = setInterval(recordUnchanged, UNCHANGED_EVERY_MS);
+  const unsubscribe = metrics.subscribe(record);
+  return () => {
+    clearInterval(timer);
+    unsubscribe();
+  };
+}
+
+/** Takes the increment of a counter, or the value of a gauge or a sample. */
+type Recorder = (value: number) => void;
+
+/**
+ * Names of events and handlers are parts of the names of metrics, and the runtime silently
+ * drops an instrument with an invalid name. So refused characters become `_`, and the
+ * attribute `metric` has the name as it was.
+ */
+function recorderOf(meter: Meter, metric: Metric, node: string): Recorder {
+  const { kind, unit, meaning, labels } = metric;
+  const shown = publicMetricName(metric.name);
+  const name = shown.replace(REFUSED_IN_NAMES, "_").slice(0, NAME_LENGTH_MAX);
+  const options = { description: meaning, unit: UNITS[unit] };
+  const instrument = meter[CREATORS[kind]](name, options);
+  const attributes = {
+    ...labels,
+    ...(name !== shown && { metric: asciiText(shown) }),
+    node: asciiText(node),
+  };
+  return kind === "counter"
+    ? (value) => instrument.add?.(value, attributes)
+    : (value) => instrument.record?.(value, attributes);
+}
+
+/** Deno 2.9.6 garbles letters such as `ö` in attributes, so we write them as in a URL. */
+function asciiText(text: string): string {
+  return text.toWellFormed().replace(/[^ -~]+/g, encodeURIComponent);
 }

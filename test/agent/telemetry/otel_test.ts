@@ -8,7 +8,8 @@ const PROGRAM = `
 import { counter, gauge, Metrics, MetricSet, sample } from "./lib/kit/metrics.ts";
 import { exportMetrics } from "./lib/parts/telemetry/otel.ts";
 const metrics = new Metrics();
-exportMetrics(metrics);
+metrics.of(new MetricSet({ failed: gauge("serf.members.failed", "Failed") }));
+const end = exportMetrics(metrics, "web1");
 const { joins, members, delay } = metrics.of(new MetricSet({
   joins: counter("serf.member.join", "Members that joined"),
   members: gauge("serf.members", "Members", { labels: { status: "alive" } }),
@@ -18,6 +19,9 @@ joins.add();
 joins.add(2);
 members.set(5);
 delay.record(40);
+metrics.counter("serf.events.deploy: größer").add();
+metrics.sample("agent.invoke.notify --token=k3y").record(1);
+end();
 `;
 
 Deno.test("an agent says that its runtime has no exporter", async () => {
@@ -62,4 +66,14 @@ Deno.test("exportMetrics() hands all kinds of metrics to the exporter of the run
   assert.match(received["serf.member.join"] ?? "", /"sum":.*"asDouble":3\b/);
   const delay = received["runtime.loop_delay"] ?? "";
   assert.match(delay, /"unit":"ms".*"histogram":.*"sum":40\b/);
+  assert.match(received["serf.members.failed"] ?? "", /"asDouble":0\b/);
+  const event = received["serf.events.deploy__gr__er"] ?? "";
+  assert.match(event, /"stringValue":"serf\.events\.deploy: gr%C3%B6%C3%9Fer"/);
+  assert.match(received["agent.invoke.notify_..."] ?? "", /"histogram":/);
+  for (const [name, metric] of Object.entries(received)) {
+    // The runtime has metrics of its own.
+    if (name.startsWith("v8js.")) continue;
+    assert.match(metric, /"key":"node","value":\{"stringValue":"web1"/);
+    assert.doesNotMatch(metric, /k3y/);
+  }
 });
