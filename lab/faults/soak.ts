@@ -7,13 +7,15 @@
  * snapshots; one in ten is HashiCorp's. Half of them run all the time and are
  * measured. They are ours and have everything on that people use: the HTTP port
  * with clients, checks, a plug-in, an event handler and the event log
- * (`soak_features.ts`). The others are killed, told to leave, or ended by a
- * signal, and started again, one every two seconds. Meanwhile there are two user
- * events and one query a second, and every 15 seconds a check changes between
- * passing and failing.
+ * (`soak_features.ts`). They also have HTTPS checks that pass, hang and are
+ * refused, and plug-ins that hang (`soak_troubles.ts`). The others are killed,
+ * told to leave, or ended by a signal, and started again, one every two seconds.
+ * Meanwhile there are two user events and one query a second, and every 15
+ * seconds a check changes between passing and failing.
  *
  * The measurements are resident memory, open descriptors and processor time from
- * /proc (Linux only), without the scripts that an agent runs, and the depth of
+ * /proc (Linux only), without the scripts that an agent runs; the number of
+ * processes that it has started and that still exist; and the depth of
  * the three Serf queues by RPC. Timers and tables cannot be seen from outside,
  * but a growing number of them would show up as memory. It prints the curve, and
  * the trend: the rise of a straight line through the second half of the samples.
@@ -30,7 +32,9 @@ import {
   randomKey,
 } from "../../test/e2e/harness.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
+import { childrenOf, markOf } from "./soak_children.ts";
 import { Features } from "./soak_features.ts";
+import { Troubles } from "./soak_troubles.ts";
 
 const EVENT_EVERY_MS = 500;
 const QUERY_EVERY_MS = 1_000;
@@ -49,6 +53,7 @@ const TICK_MS = 10;
 const MEASURES = [
   { name: "memory, MB", riseMax: 8 },
   { name: "descriptors", riseMax: 3 },
+  { name: "children", riseMax: 3 },
   { name: "processor, %", riseMax: 3 },
   { name: "queued broadcasts", riseMax: 32 },
 ] as const;
@@ -101,14 +106,14 @@ class Soak {
     this.#cluster = cluster;
   }
 
-  async start(agents: number): Promise<void> {
+  async start(agents: number, troubles: Troubles): Promise<void> {
     const encrypt = randomKey(32);
     const join: string[] = [];
     for (let i = 0; i < agents; i++) {
       const name = `soak${i}`;
       const path = this.#cluster.writeFile(`${name}.snapshot`, "");
       const features = i % 2 === 0
-        ? new Features(this.#cluster, name)
+        ? new Features(this.#cluster, name, troubles)
         : undefined;
       const agent = await this.#cluster.start({
         kind: i % 10 === 5 ? "hashicorp" : "ours",
@@ -116,6 +121,7 @@ class Soak {
         encrypt,
         logLevel: "warn",
         join: [...join],
+        env: markOf(name),
         extraArgs: [
           ...[`-snapshot=${path}`, "-rejoin"],
           ...(features ? [`-config-file=${features.configFile}`] : []),
@@ -212,6 +218,7 @@ class Soak {
       return [
         mb,
         [...Deno.readDirSync(`/proc/${pid}/fd`)].length,
+        childrenOf(agent.name, pid).length,
         100 * (used.cpuMs - before.cpuMs) / (used.atMs - before.atMs),
         queues.reduce((sum, name) => sum + Number(serf?.get(name)), 0),
       ];
@@ -276,9 +283,23 @@ class Soak {
     return [...wrong, ...(await Promise.all(faults)).flat()];
   }
 
-  close(): void {
-    for (const { features } of this.#steady) features.close();
+  /** Also ends what the agents have started: the plug-ins would hang for hours. */
+  async [Symbol.asyncDispose](): Promise<void> {
     for (const client of this.#clients.values()) client.close();
+    for (const { agent, features } of this.#steady) {
+      features.close();
+      if (agent.process.exit === undefined) agent.signal("SIGKILL");
+      await poll(() => agent.process.exit !== undefined, WORK_DEADLINE_MS);
+      childrenOf(agent.name, agent.process.pid).forEach(killIfThere);
+    }
+  }
+}
+
+function killIfThere(pid: number): void {
+  try {
+    Deno.kill(pid, "SIGKILL");
+  } catch (error) {
+    if (!(error instanceof Deno.errors.NotFound)) throw error;
   }
 }
 
@@ -341,14 +362,14 @@ function argument(name: string, standard: number): number {
 if (import.meta.main) {
   const agents = argument("agents", 20);
   const minutes = argument("minutes", 120);
+  await using troubles = new Troubles();
   await using cluster = new Cluster();
-  const soak = new Soak(cluster);
+  await using soak = new Soak(cluster);
   console.log(`${agents} agents, ${minutes} minutes`);
-  await soak.start(agents);
+  await soak.start(agents, troubles);
   console.log(`\n${tableText([CURVE]).trimEnd()}`);
   await soak.run(minutes);
   const wrong = [...soak.trends(), ...await soak.faults()];
-  soak.close();
   console.log(
     wrong.length === 0 ? "nothing grows, everything works" : wrong.join("\n"),
   );

@@ -11,6 +11,7 @@ import { HttpClient } from "../../lib/api/http_client.ts";
 import type { CheckRow } from "../../lib/parts/checks/report.ts";
 import type { HttpMemberList } from "../../lib/parts/views/member_json.ts";
 import { type Cluster, poll } from "../../test/e2e/harness.ts";
+import type { Troubles } from "./soak_troubles.ts";
 
 const METRICS_EVERY_MS = 5_000;
 const CHECK_INTERVAL = "5s";
@@ -24,13 +25,15 @@ export class Features {
   readonly #url: string;
   readonly #files: Readonly<Record<"hosts" | "handled" | "healthy", string>>;
   readonly #eventLog: string;
+  readonly #troubles: Troubles;
   readonly #closing = new AbortController();
   /** What clients of the HTTP port have complained about. */
   readonly #complaints: string[] = [];
   readonly #answers = { metrics: 0, members: 0 };
   #lastStreamed: unknown;
 
-  constructor(cluster: Cluster, agent: string) {
+  constructor(cluster: Cluster, agent: string, troubles: Troubles) {
+    this.#troubles = troubles;
     const file = (name: string) => cluster.writeFile(`${agent}/${name}`, "");
     const address = cluster.takeAddress().text;
     this.#url = `http://${address}`;
@@ -48,10 +51,14 @@ export class Features {
         "member-join,member-leave,member-failed,user=" +
         `echo "$SERF_EVENT $SERF_USER_EVENT" >> ${handled}`,
       ],
-      plugins: [{ use: "hosts", name: "hosts", file: hosts }],
+      plugins: [
+        { use: "hosts", name: "hosts", file: hosts },
+        ...troubles.plugins,
+      ],
       checks: [
         { name: "http", http: `${this.#url}/healthz` },
         { name: "app", exec: `test -e ${healthy} || exit 2` },
+        ...troubles.checks.map(({ entry }) => entry),
       ].map((check) => ({ ...check, interval: CHECK_INTERVAL })),
     };
     this.configFile = cluster.writeFile(
@@ -139,6 +146,9 @@ export class Features {
     const { checks }: { checks: CheckRow[] } = JSON.parse(answer);
     const levels = new Map(checks.map(({ name, level }) => [name, level]));
     return levels.get("http") === "passing" &&
+      this.#troubles.checks.every(({ entry, level }) =>
+        levels.get(entry.name) === level
+      ) &&
       levels.get("app") ===
         (isThere(this.#files.healthy) ? "passing" : "critical");
   }
