@@ -139,7 +139,7 @@ const MAY_IMPORT_PACKAGE: Readonly<Record<string, readonly string[]>> = {
   "node:buffer": ["lib/parts/discovery/mdns/message.ts"],
   "node:dgram": ["lib/parts/discovery/mdns/socket.ts", "lib/platform/node/"],
   "node:dns": ["lib/net/"],
-  "node:tls": ["lib/net/unverified_tls.ts", "lib/platform/node/"],
+  "node:tls": ["lib/net/unverified_tls.ts", "lib/platform/"],
   "fflate": ["build/zip.ts"],
   "htm": ["lib/parts/http/ui/"],
   "liquidjs": [
@@ -473,6 +473,42 @@ Deno.test("only one file starts processes", () => {
       .map(({ path }) => path),
     ["lib/platform/children.ts"],
   );
+});
+
+/** Code that opens TLS or asks a web server, and the files that may have it. */
+const CLIENT_CODE: readonly (readonly [RegExp, readonly string[]])[] = [
+  // The runtimes' own calls.
+  [/\bDeno\.(connectTls|startTls|createHttpClient)\b|"node:http[s2]?"/, [
+    "lib/platform/deno.ts",
+    "lib/platform/node/machine.ts",
+  ]],
+  [/\b(startTls|fetchWith)\(|\/unverified_tls\.ts"/, [
+    "lib/net/tls_client.ts",
+    "lib/platform/",
+  ]],
+  // Pushed files have a function of the same name, which takes an object.
+  [/(?<![.#\w])fetch\((?!\{|wanted\b)|globalThis\b.*\.fetch\b/, [
+    "lib/net/tls_client.ts",
+    "lib/platform/",
+  ]],
+  [/\b(fetchAlone|askDirectly)\(/, [
+    "lib/net/direct_http.ts",
+    "lib/net/http_request.ts",
+    "lib/net/tls_client.ts",
+  ]],
+];
+
+Deno.test("one place opens TLS as a client, and one asks web servers", () => {
+  const files = [...sourceFiles("lib", "cmd")];
+  for (const [pattern, places] of CLIENT_CODE) {
+    const users = files.filter(({ code }) => pattern.test(code))
+      .map(({ path }) => path);
+    assert.ok(users.length > 0, `nothing matches ${pattern}`);
+    const others = users.filter((path) =>
+      !places.some((place) => path.startsWith(place))
+    );
+    assert.deepEqual(others, [], String(pattern));
+  }
 });
 
 Deno.test("there are no leftovers and no files that are too long", () => {

@@ -15,6 +15,7 @@ import type { PayloadJson } from "../parts/journal/journal.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
 import * as is from "./checked_calls.ts";
 import { systemErrorText, withCode } from "../net/system_error.ts";
+import { fetchPooled } from "../net/tls_client.ts";
 import type { SocketFetcher } from "../platform/contract.ts";
 import type {
   HttpHeld,
@@ -197,14 +198,14 @@ export class HttpClient implements Disposable {
       ...(token !== undefined && { Authorization: `Bearer ${token}` }),
       ...init.headers as Record<string, string>,
     };
-    const answer = await (this.#fetcher ?? globalThis).fetch(url, {
-      ...init,
-      headers,
-    }).catch(async (error) => {
-      // A signal was aborted.
-      if (error instanceof DOMException) throw error;
-      throw await unreachableError(this.#address, error);
-    });
+    const send = this.#fetcher?.fetch ?? fetchPooled;
+    const answer = await send(url, { ...init, headers }).catch(
+      async (error) => {
+        // A signal was aborted.
+        if (error instanceof DOMException) throw error;
+        throw await unreachableError(this.#address, error);
+      },
+    );
     if (answer.ok) return answer;
     const text = await answer.text();
     throw new HttpClientError(answer.status, detailOf(text) ?? text);

@@ -10,14 +10,14 @@
  * Clients load this file, too, so anything slow to load is imported on demand.
  */
 
-import { connectUnix, startTls } from "../platform/mod.ts";
+import { connectUnix } from "../platform/mod.ts";
 import {
   formatEndpoint,
   type HostPort,
   parseIp,
   splitHostPort,
 } from "../kit/address.ts";
-import type { Conn } from "../platform/contract.ts";
+import type { Conn, TcpConn } from "../platform/contract.ts";
 import { connectTcp } from "./connect.ts";
 import type { Lookup } from "./resolve.ts";
 import { systemErrorText } from "./system_error.ts";
@@ -75,7 +75,7 @@ async function resolveTcp(
 
 /**
  * @param text `host:port`, `[v6]:port`, `tls://host:port` or `unix:///path`
- * @param options `ca`: certificates in PEM that may sign an agent's, besides the well-known ones
+ * @param options `ca`: certificates in PEM that may sign an agent's, besides those that the machine trusts
  * @throws {SyntaxError} when the address is malformed or the host is unknown
  * @throws {Error} when there is no connection within 10 s, in Go's words, or when the
  * agent's certificate is not valid for the host
@@ -95,18 +95,30 @@ export async function dialRpc(
     timeoutMs,
   });
   if (!isTls) return conn;
-  const hostname = splitHostPort(address).host || "localhost";
+  return await secured(conn, address, ca);
+}
+
+/** Speaks TLS over a new connection, or over further ones to the same peer. */
+async function secured(
+  conn: TcpConn,
+  address: string,
+  ca: string | undefined,
+): Promise<Conn> {
+  const { connectTls } = await import("./tls_client.ts");
+  const name = splitHostPort(address).host || "localhost";
   const { hostname: host, port } = conn.remoteAddr;
+  const timeoutMs = CONNECT_TIMEOUT_MS;
+  const unused = [conn];
+  const dial = async (): Promise<TcpConn> =>
+    unused.pop() ?? await connectTcp([{ host, port }], { timeoutMs });
+  const late = AbortSignal.timeout(timeoutMs);
   try {
-    return await startTls(conn, { hostname, ca, timeoutMs });
+    return await connectTls({ host, port, name, ca }, dial, late);
   } catch (cause) {
-    const refuse = (cause: unknown) =>
-      new Error(`dial tls ${address}: ${systemErrorText(cause)}`, { cause });
-    if (ca === undefined) throw refuse(cause);
-    const tls = await import("./unverified_tls.ts");
-    if (!tls.isSelfSigned(cause)) throw refuse(cause);
-    return await tls.connectTrusted({ host, port }, hostname, ca)
-      .catch((error) => Promise.reject(refuse(error)));
+    const why = late.aborted
+      ? "TLS handshake timed out"
+      : systemErrorText(cause);
+    throw new Error(`dial tls ${address}: ${why}`, { cause });
   }
 }
 

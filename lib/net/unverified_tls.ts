@@ -1,6 +1,6 @@
 /**
  * Connects with TLS to servers whose certificate the usual check refuses. Deno has no call for
- * that, so this loads Node's TLS.
+ * that, so this loads Node's TLS. Only `tls_client.ts` uses it.
  */
 
 import { X509Certificate } from "node:crypto";
@@ -19,14 +19,6 @@ export async function connectUnverified(
 }
 
 /**
- * Whether a server was refused because its certificate could sign others. `openssl req -x509`
- * makes it so, and curl, OpenSSL and Node accept it for its own server.
- */
-export function isSelfSigned(error: unknown): boolean {
-  return /CaUsedAsEndEntity/.test((error as Error).message);
-}
-
-/**
  * Trusts a server that has one of these certificates itself, for its name and its time.
  *
  * @param trusted certificates in PEM
@@ -40,10 +32,15 @@ export async function connectTrusted(
 ): Promise<Conn> {
   const socket = connectTo(to, name, signal);
   const conn = await opened(socket, "secureConnect", signal);
-  const mistake = mistakeIn(socket.getPeerX509Certificate(), name, trusted);
-  if (mistake === undefined) return conn;
-  conn.close();
-  throw new Error(`invalid peer certificate: ${mistake}`);
+  try {
+    const certificate = socket.getPeerX509Certificate();
+    const mistake = mistakeIn(certificate, name, trusted);
+    if (mistake === undefined) return conn;
+    throw new Error(`invalid peer certificate: ${mistake}`);
+  } catch (error) {
+    conn.close();
+    throw error;
+  }
 }
 
 function connectTo(
@@ -60,17 +57,18 @@ function connectTo(
 }
 
 const CERTIFICATES =
-  /-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/g;
+  /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g;
 
 function mistakeIn(
   certificate: X509Certificate | undefined,
   name: string,
   trusted: string,
 ): string | undefined {
+  // We compare texts, because the machine trusts too many certificates to parse each time.
   const known = [...trusted.matchAll(CERTIFICATES)]
-    .map(([pem]) => new X509Certificate(pem).fingerprint256);
-  if (!certificate || !known.includes(certificate.fingerprint256)) {
-    return "it is not one of the given certificates";
+    .map(([, base64 = ""]) => base64.replace(/\s/g, ""));
+  if (!certificate || !known.includes(certificate.raw.toString("base64"))) {
+    return "it is not one of the trusted certificates";
   }
   const { validFrom, validTo } = certificate;
   const nowMs = Date.now();

@@ -33,6 +33,7 @@ export interface Conn extends Disposable {
 }
 
 export interface TcpConn extends Conn {
+  readonly localAddr: NetAddress;
   readonly remoteAddr: NetAddress;
   setNoDelay(isOn?: boolean): void;
 }
@@ -40,9 +41,10 @@ export interface TcpConn extends Conn {
 export interface TlsOptions {
   /** The name that the peer's certificate must have. */
   readonly hostname: string;
-  /** Certificates in PEM that may sign it, besides the well-known ones. */
-  readonly ca?: string | undefined;
-  readonly timeoutMs: number;
+  /** Certificates in PEM that may sign it, besides those that the runtime knows. */
+  readonly certificates: readonly string[];
+  /** Ends the handshake. */
+  readonly signal: AbortSignal;
 }
 
 export interface TcpListener {
@@ -117,6 +119,21 @@ export interface Platform {
   connectUnix(path: string): Promise<Conn>;
   /** Speaks TLS over a connection, which it owns from now on. */
   startTls(conn: TcpConn, options: TlsOptions): Promise<Conn>;
+  /**
+   * `fetch` on connections of its own, which also trusts these certificates in PEM. Node's
+   * `fetch` has no such options, so there it is the usual one.
+   */
+  fetchWith(
+    url: string,
+    init: RequestInit,
+    certificates: readonly string[],
+  ): Promise<Response>;
+  /**
+   * The certificates in PEM that the machine trusts, or those of `SSL_CERT_FILE`.
+   *
+   * @throws {Error} if they cannot be read; always on Node, whose own options decide
+   */
+  machineCertificates(): Promise<readonly string[]>;
   fetcherOf(socketPath: string): SocketFetcher;
 
   hostName(): string;

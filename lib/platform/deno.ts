@@ -86,27 +86,49 @@ export function connectUnix(path: string): Promise<Conn> {
 
 export async function startTls(
   conn: TcpConn,
-  { hostname, ca, timeoutMs }: TlsOptions,
+  { hostname, certificates, signal }: TlsOptions,
 ): Promise<Conn> {
   let secured: Deno.TlsConn | undefined;
-  const timer = setTimeout(() => secured?.close(), timeoutMs);
-  try {
-    secured = await Deno.startTls(conn as Deno.TcpConn, {
-      hostname,
-      ...(ca !== undefined && { caCerts: [ca] }),
-    });
-    await secured.handshake();
-    return secured;
-  } catch (error) {
+  const close = (): void => {
     try {
+      // `Deno.startTls` consumes the first connection.
       (secured ?? conn).close();
     } catch {
       // Closed already.
     }
+  };
+  signal.addEventListener("abort", close);
+  try {
+    const options = { hostname, caCerts: [...certificates] };
+    secured = await Deno.startTls(conn as Deno.TcpConn, options);
+    signal.throwIfAborted();
+    await secured.handshake();
+    return secured;
+  } catch (error) {
+    close();
     throw error;
   } finally {
-    clearTimeout(timer);
+    signal.removeEventListener("abort", close);
   }
+}
+
+export async function fetchWith(
+  url: string,
+  init: RequestInit,
+  certificates: readonly string[],
+): Promise<Response> {
+  const client = Deno.createHttpClient({ caCerts: [...certificates] });
+  try {
+    return await fetch(url, { ...init, client });
+  } finally {
+    // The connection of the answer stays until its body is read.
+    client.close();
+  }
+}
+
+export async function machineCertificates(): Promise<readonly string[]> {
+  const { getCACertificates } = await import("node:tls");
+  return getCACertificates("system");
 }
 
 export function fetcherOf(path: string): SocketFetcher {

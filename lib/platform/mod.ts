@@ -19,6 +19,9 @@ export const hearsBothFamilies: Platform["hearsBothFamilies"] =
 export const connectTcp: Platform["connectTcp"] = here.connectTcp;
 export const connectUnix: Platform["connectUnix"] = here.connectUnix;
 export const startTls: Platform["startTls"] = here.startTls;
+export const fetchWith: Platform["fetchWith"] = here.fetchWith;
+export const machineCertificates: Platform["machineCertificates"] =
+  here.machineCertificates;
 export const fetcherOf: Platform["fetcherOf"] = here.fetcherOf;
 export const hostName: Platform["hostName"] = here.hostName;
 export const localAddresses: Platform["localAddresses"] = here.localAddresses;

@@ -6,12 +6,15 @@ import type { Conn, NetAddress, TcpConn, TlsOptions } from "../contract.ts";
 
 /** A stream of Node pushes; this one is asked. */
 export class NodeConn implements TcpConn {
+  readonly localAddr: NetAddress;
   readonly remoteAddr: NetAddress;
   readonly #socket: net.Socket;
   #error: Error | undefined;
 
   constructor(socket: net.Socket) {
     this.#socket = socket;
+    const { localAddress = "", localPort = 0 } = socket;
+    this.localAddr = { hostname: localAddress, port: localPort };
     const { remoteAddress = "", remotePort = 0 } = socket;
     this.remoteAddr = { hostname: remoteAddress, port: remotePort };
     // Without a listener, an error would end the process.
@@ -59,17 +62,16 @@ export class NodeConn implements TcpConn {
   }
 
   /** Speaks TLS from now on; the connection itself must not be used any more. */
-  secure({ hostname, ca, timeoutMs }: TlsOptions): Promise<Conn> {
+  secure({ hostname, certificates, signal }: TlsOptions): Promise<Conn> {
     const socket = tls.connect({
       socket: this.#socket,
       host: hostname,
       // Only names may be sent, RFC 6066, section 3.
       ...(net.isIP(hostname) === 0 && { servername: hostname }),
-      ...(ca !== undefined && { ca: [...tls.rootCertificates, ca] }),
+      ...(certificates.length > 0 &&
+        { ca: [...tls.rootCertificates, ...certificates] }),
     });
-    const end = () => socket.destroy(new Error("TLS handshake timed out"));
-    const timer = setTimeout(end, timeoutMs);
-    return opened(socket, "secureConnect").finally(() => clearTimeout(timer));
+    return opened(socket, "secureConnect", signal);
   }
 
   #untilReadable(): Promise<void> {
@@ -122,6 +124,7 @@ export async function opened(
 ): Promise<NodeConn> {
   const stop = () => socket.destroy(signal?.reason);
   signal?.addEventListener("abort", stop, { once: true });
+  if (signal?.aborted) stop();
   try {
     return await new Promise((resolve, reject) => {
       socket.once("error", reject);

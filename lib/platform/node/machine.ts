@@ -76,6 +76,14 @@ export function systemWords(error: unknown): string | undefined {
   return WORDS[code] ?? getSystemErrorMap().get(errno)?.[1];
 }
 
+export function fetchWith(url: string, init: RequestInit): Promise<Response> {
+  return fetch(url, init);
+}
+
+export function machineCertificates(): Promise<readonly string[]> {
+  return Promise.reject(new Error("The options of Node decide what it trusts"));
+}
+
 export function fetcherOf(socketPath: string): SocketFetcher {
   const agent = new http.Agent({ keepAlive: true });
   return {

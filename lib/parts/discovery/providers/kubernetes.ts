@@ -84,16 +84,15 @@ export async function askKubernetes(
   ]);
   const path = "/apis/discovery.k8s.io/v1/namespaces/" +
     `${(namespace ?? ownNamespace).trim()}/endpointslices`;
-  using client = Deno.createHttpClient({ caCerts: [caCert] });
   const api = apiUrl();
   const request = {
-    client,
+    ca: caCert,
     signal,
-    headers: {
-      accept: "application/json",
-      authorization: `Bearer ${token.trim()}`,
-    },
-  };
+    headers: [
+      ["accept", "application/json"],
+      ["authorization", `Bearer ${token.trim()}`],
+    ],
+  } as const;
   const url = `${api}${path}?limit=${SLICES_PER_PAGE}` +
     `&labelSelector=${encodeURIComponent(selector)}`;
   const readPage = async (next: string): Promise<SliceList | null> => {

@@ -4,6 +4,8 @@ import { concatBytes } from "../../../kit/bytes.ts";
 import { savedText } from "../../../kit/saved_text.ts";
 import { readSaved } from "../../../net/disk/read_saved.ts";
 import { failureText, Program, shellLine } from "../../../net/program.ts";
+import type { HttpOptions } from "../../../net/http_options.ts";
+import { httpGet } from "../../../net/http_request.ts";
 import { parseAddressList } from "./address_list.ts";
 import type { AskOptions } from "./spec.ts";
 
@@ -67,38 +69,30 @@ export async function askWeb(
 
 /**
  * @param reasonIn finds the reason in the body of a refusal, and may throw if there is none.
- * Without it the body is not read: the page of any web server is not fit for our log
+ * Without it the body is not quoted: the page of any web server is not fit for our log
  * @throws {Error} unless the server answers with 200
  */
 export async function fetchText(
   url: string,
-  options: RequestInit & { readonly client?: Deno.HttpClient },
+  options: Omit<HttpOptions, "bytesMax">,
   reasonIn?: (body: string) => string,
 ): Promise<string> {
-  let response: Response;
+  const bytesMax = ANSWER_BYTES_MAX;
+  const { status, body, end } = await httpGet(url, {
+    ...options,
+    bytesMax,
+  });
+  if (status === 200) {
+    if (end === "whole") return savedText(body);
+    throw new RangeError(`it is longer than ${bytesMax} bytes`);
+  }
+  let reason = "";
   try {
-    response = await fetch(url, options);
-  } catch (error) {
-    throw new Error(rootOf(error), { cause: error });
+    reason = reasonIn?.(savedText(body)) ?? "";
+  } catch {
+    // The status is all that we know.
   }
-  if (response.status === 200) return await limitedText(response.body);
-  const status = `HTTP status ${response.status}`;
-  if (reasonIn === undefined) {
-    await response.body?.cancel();
-    throw new Error(status);
-  }
-  const reason = await limitedText(response.body).then(reasonIn)
-    .catch(() => "");
-  throw new Error(reason === "" ? status : `${status}: ${reason}`);
-}
-
-/** The innermost reason: "Connection refused" rather than "error sending request". */
-function rootOf(error: unknown): string {
-  const { cause, message } = error as Error;
-  if (cause instanceof Error) return rootOf(cause);
-  // A redirection to an invalid URL quotes both.
-  return message.replace(/:? '\w+:\/\/.*$/s, "")
-    .replace(/^.*: (?=[^:]+$)/s, "");
+  throw new Error(`HTTP status ${status}${reason && `: ${reason}`}`);
 }
 
 /**

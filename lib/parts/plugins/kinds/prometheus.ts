@@ -14,6 +14,8 @@
 import { targetsOf } from "../../views/prometheus_targets.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
+import { utf8Text } from "../../../kit/bytes.ts";
+import { httpGet } from "../../../net/http_request.ts";
 import { path, text } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import { PORT } from "../servers.ts";
@@ -23,6 +25,8 @@ import { writeTarget } from "../target_file.ts";
 const READING = { msMax: 3_000, everyMs: 200 };
 /** Time for its metrics, ms. */
 const ANSWER_MS = 5_000;
+/** Most of its metrics that we read, bytes. */
+const METRICS_BYTES_MAX = 64 * 1_024 * 1_024;
 /** The time of each file that Prometheus has read, s. */
 const READ_TIMES =
   /^prometheus_sd_file_mtime_seconds\{filename="(.*)"\} (\S+)$/gm;
@@ -103,11 +107,12 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 async function readingOf(file: string, url: string): Promise<Verdict> {
   let metrics: string;
   try {
-    const answer = await fetch(`${url}/metrics`, {
+    const { status, body, end } = await httpGet(`${url}/metrics`, {
       signal: AbortSignal.timeout(ANSWER_MS),
+      bytesMax: METRICS_BYTES_MAX,
     });
-    metrics = await answer.text();
-    if (!answer.ok) throw new Error(`status ${answer.status}`);
+    if (status !== 200 || end !== "whole") throw new Error(`status ${status}`);
+    metrics = utf8Text(body);
   } catch {
     const text = `Prometheus does not tell at ${url} what it has ` +
       'read. If it runs elsewhere, set "url"';

@@ -1,0 +1,171 @@
+/**
+ * A small HTTP client for the direct requests of `http_request.ts`, which says why `fetch`
+ * cannot make them. It sends one GET request on a connection of its own.
+ *
+ * Not for long answers: it looks at all bytes again whenever more have come.
+ *
+ * Source: RFC 9112 for the form of answers.
+ */
+
+import { concatBytes, EMPTY_BYTES, utf8Bytes } from "../kit/bytes.ts";
+import type { Conn } from "../platform/contract.ts";
+import { connectTcp } from "../platform/mod.ts";
+import { closeQuietly, writeAll } from "./conn.ts";
+import type { HttpAnswer, HttpOptions } from "./http_options.ts";
+import { relayed } from "./relay.ts";
+import { connectTls } from "./tls_client.ts";
+
+/** The status and the headers. Informational answers come before the one that counts. */
+const HEAD =
+  /^(?:HTTP\/1\.\d 1.*\r?\n(?:.+\r?\n)*\r?\n)*HTTP\/1\.\d ([2-9]\d\d.*)\r?\n((?:.+\r?\n)*)\r?\n/;
+const LATIN_1 = new TextDecoder("latin1");
+
+/** @throws {Error} if there is no answer, and after the signal */
+export async function askDirectly(
+  url: URL,
+  options: HttpOptions,
+): Promise<HttpAnswer> {
+  const { signal } = options;
+  const headers = new Map([
+    ["host", url.host],
+    ["accept", "*/*"],
+    ...(options.headers ?? [])
+      .map(([name, value]) => [name.toLowerCase(), value] as const),
+    ["connection", "close"],
+  ]);
+  const conn = await connect(url, options);
+  const close = (): void => closeQuietly(conn);
+  signal.addEventListener("abort", close);
+  try {
+    signal.throwIfAborted();
+    await writeAll(conn, requestFor(url, headers));
+    return await readAnswer(conn, options);
+  } finally {
+    signal.removeEventListener("abort", close);
+    close();
+  }
+}
+
+function requestFor(
+  url: URL,
+  headers: ReadonlyMap<string, string>,
+): Uint8Array {
+  const lines = [...headers].map(([name, value]) => `${name}: ${value}`);
+  const path = url.pathname + url.search;
+  return utf8Bytes([`GET ${path} HTTP/1.1`, ...lines, "", ""].join("\r\n"));
+}
+
+function connect(
+  url: URL,
+  { signal, headers, ca, direct }: HttpOptions,
+): Promise<Conn> {
+  const isTls = url.protocol === "https:";
+  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
+  const port = Number(url.port) || (isTls ? 443 : 80);
+  const dial = () => connectTcp({ hostname: host, port }, signal);
+  if (!isTls) return dial();
+  // The certificate is for the name that the server is asked for.
+  const given = headers?.find(([name]) => /^host$/i.test(name))?.[1];
+  const name = given?.replace(/:\d+$/, "") ?? host;
+  return connectTls(
+    { host, port, name, ca, verifies: direct?.verifiesTls },
+    async () => await relayed(await dial(), signal),
+    signal,
+  );
+}
+
+/** Reads until the answer is whole, or no more of it counts. */
+async function readAnswer(
+  conn: Conn,
+  { signal, bytesMax }: HttpOptions,
+): Promise<HttpAnswer> {
+  const buffer = new Uint8Array(16_384);
+  let bytes = EMPTY_BYTES;
+  while (true) {
+    const count = await conn.read(buffer).catch(endWithoutNotice) ?? 0;
+    // Our own close may look like the end of the answer.
+    signal.throwIfAborted();
+    bytes = concatBytes([bytes, buffer.subarray(0, count)])
+      .subarray(0, bytesMax);
+    const input = count === 0
+      ? "closed"
+      : bytes.length === bytesMax
+      ? "full"
+      : "open";
+    const answer = answerIn(bytes, input);
+    if (answer !== undefined) return answer;
+  }
+}
+
+/**
+ * Many servers close a connection without the `close_notify` of TLS, such as Python's. As for
+ * curl, that is an ordinary end.
+ */
+function endWithoutNotice(error: Error): null {
+  if (error.name === "UnexpectedEof") return null;
+  throw error;
+}
+
+/** @returns `undefined` if more must come; at the end, what is there counts */
+function answerIn(
+  bytes: Uint8Array,
+  input: "open" | "closed" | "full",
+): HttpAnswer | undefined {
+  const isEnd = input !== "open";
+  const text = LATIN_1.decode(bytes) + (isEnd ? "\r\n\r\n" : "");
+  const [head, statusText = "", lines = ""] = HEAD.exec(text) ?? [];
+  if (head === undefined) {
+    const [line = "", next] = text.split(/\r?\n/, 2);
+    const isHttp = next === undefined || /^HTTP\/1\.\d \d{3}/.test(line);
+    if (isHttp && !isEnd) return undefined;
+    throw new Error(
+      line === ""
+        ? "The server closed the connection without an answer"
+        : `The answer is not HTTP: ${line.slice(0, 100)}`,
+    );
+  }
+  const headers = new Map(
+    Array.from(
+      lines.matchAll(/^([^:\n]+):(.*)$/gm),
+      ([, name = "", value = ""]) => [name.toLowerCase(), value.trim()],
+    ),
+  );
+  const status = Number(statusText.slice(0, 3));
+  const length = status === 204 || status === 304
+    ? 0
+    : Number(headers.get("content-length") ?? Infinity);
+  const rest = bytes.subarray(head.length, head.length + length);
+  const [body, isWhole] =
+    /chunked/i.test(headers.get("transfer-encoding") ?? "")
+      ? joinChunks(bytes, text, head.length)
+      : [
+        rest,
+        length === Infinity ? input === "closed" : rest.length === length,
+      ];
+  if (!isWhole && !isEnd) return undefined;
+  return {
+    status,
+    statusText: statusText.trim(),
+    location: headers.get("location"),
+    body,
+    end: isWhole ? "whole" : input === "full" ? "tooLong" : "brokenOff",
+  };
+}
+
+/** The chunks that are there, and whether they are all. */
+function joinChunks(
+  bytes: Uint8Array,
+  text: string,
+  start: number,
+): [body: Uint8Array, isWhole: boolean] {
+  const parts: Uint8Array[] = [];
+  const head = /(?:\r?\n)?([\da-f]+).*\r?\n/iy;
+  head.lastIndex = start;
+  while (true) {
+    const size = parseInt(head.exec(text)?.[1] ?? "", 16);
+    if (!(size > 0)) return [concatBytes(parts), size === 0];
+    const from = head.lastIndex;
+    head.lastIndex = from + size;
+    parts.push(bytes.subarray(from, head.lastIndex));
+  }
+}

@@ -1,0 +1,75 @@
+/**
+ * The one way in which checks, seeds and plug-ins ask a web server. A request ends at its
+ * signal, reads a limited number of bytes, and closes what it has opened. `tls_client.ts`
+ * decides which servers are trusted.
+ *
+ * A request for a document goes through `fetch`, which knows proxies, redirects and
+ * compression. A direct request, which tells how this very server is, cannot: Deno's `fetch`
+ * always obeys `HTTP_PROXY`, blocks ports such as 6000, cannot skip the verification, refuses a
+ * certificate that `openssl req -x509` has made, and verifies the name in the URL instead of
+ * the header Host. So `direct_http.ts` has a small client for those.
+ *
+ * Cost is no reason. Measured with Deno 2.9.6 on loopback, in private memory after the first
+ * request and processor time for each further one:
+ *
+ *                     HTTP             HTTPS
+ *     fetch           1.2 MB, 0.5 ms   1.3 MB, 1.2 ms
+ *     bare sockets    0.1 MB, 0.2 ms   0.2 MB, 1.7 ms
+ */
+
+import { concatBytes } from "../kit/bytes.ts";
+import { askDirectly } from "./direct_http.ts";
+import type { HttpAnswer, HttpOptions } from "./http_options.ts";
+import { fetchAlone } from "./tls_client.ts";
+
+/**
+ * Sends a GET request. Any status is an answer.
+ *
+ * @throws {Error} with the innermost reason, if there is no answer, and after the signal
+ */
+export async function httpGet(
+  url: string,
+  options: HttpOptions,
+): Promise<HttpAnswer> {
+  if (options.direct !== undefined) {
+    return await askDirectly(new URL(url), options);
+  }
+  try {
+    return await fetchAnswer(url, options);
+  } catch (error) {
+    throw new Error(rootOf(error), { cause: error });
+  }
+}
+
+async function fetchAnswer(
+  url: string,
+  { signal, bytesMax, ca, headers = [] }: HttpOptions,
+): Promise<HttpAnswer> {
+  const init = { signal, headers: headers.map((header) => [...header]) };
+  const response = await fetchAlone(url, init as RequestInit, ca);
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  for await (const part of response.body ?? []) {
+    parts.push(part);
+    length += part.length;
+    // Leaving the loop also cancels the stream.
+    if (length > bytesMax) break;
+  }
+  const { status, statusText } = response;
+  return {
+    status,
+    statusText: `${status} ${statusText}`.trim(),
+    location: response.headers.get("location") ?? undefined,
+    body: concatBytes(parts).subarray(0, bytesMax),
+    end: length <= bytesMax ? "whole" : "tooLong",
+  };
+}
+
+/** The innermost reason: "Connection refused" rather than "error sending request". */
+function rootOf(error: unknown): string {
+  const { cause, message } = error as Error;
+  if (cause instanceof Error) return rootOf(cause);
+  // A redirection to an invalid URL quotes both.
+  return message.replace(/:? '\w+:\/\/.*$/s, "")
+    .replace(/^.*: (?=[^:]+$)/s, "");
+}

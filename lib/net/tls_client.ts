@@ -1,0 +1,115 @@
+/**
+ * The one place that opens TLS as a client, and that decides which servers are trusted.
+ *
+ * A server is trusted if its certificate is signed by an authority that the runtime knows, that
+ * the caller names, or that the machine trusts. The machine's list takes 5 MB of memory with
+ * the code that reads it. So we read it when a certificate is refused for the first time, try
+ * again, and keep it from then on.
+ *
+ * Certificates are verified by the runtime's own TLS. Deno's `node:tls` is not fit for that:
+ * in 2.9.6 it accepts a certificate of version 1 that only has the name of a trusted authority,
+ * but not its signature.
+ */
+
+import type { HostPort } from "../kit/address.ts";
+import type { Conn, TcpConn } from "../platform/contract.ts";
+import { fetchWith, machineCertificates, startTls } from "../platform/mod.ts";
+
+/** How Deno says that it has refused a certificate. */
+const REFUSED = /invalid peer certificate/;
+/**
+ * The server's certificate could sign others. `openssl req -x509` makes it so, and curl,
+ * OpenSSL and Node accept it for its own server.
+ */
+const SELF_SIGNED = /CaUsedAsEndEntity/;
+
+export interface TlsTarget extends HostPort {
+  /** What the server is asked for, and what its certificate must be for. */
+  readonly name: string;
+  /** Further certificates in PEM: of authorities, or of the server itself. */
+  readonly ca?: string | undefined;
+  /** With `false`, any certificate is accepted. */
+  readonly verifies?: boolean | undefined;
+}
+
+/** The certificates that the machine trusts, in PEM, once they were needed. */
+let ofMachine: readonly string[] | undefined;
+
+/**
+ * @param dial connects to the target; it is called again for each attempt
+ * @param signal ends the attempts; the caller closes the result
+ * @throws {Error} if there is no connection, or the certificate is refused
+ */
+export async function connectTls(
+  target: TlsTarget,
+  dial: () => Promise<TcpConn>,
+  signal: AbortSignal,
+): Promise<Conn> {
+  const { host, port, name, ca, verifies = true } = target;
+  if (!verifies) {
+    const { connectUnverified } = await import("./unverified_tls.ts");
+    return await connectUnverified({ host, port }, name, signal);
+  }
+  try {
+    return await withTrust(ca, async (certificates) => {
+      const options = { hostname: name, certificates, signal };
+      return await startTls(await dial(), options);
+    });
+  } catch (error) {
+    if (!mentions(error, SELF_SIGNED)) throw error;
+    const { connectTrusted } = await import("./unverified_tls.ts");
+    const trusted = trustedWith(ca).join("\n");
+    return await connectTrusted({ host, port }, name, trusted, signal);
+  }
+}
+
+/**
+ * `fetch` on connections of its own, which close when the answer is read or cancelled.
+ *
+ * @param ca further certificates of authorities, in PEM
+ */
+export function fetchAlone(
+  url: string,
+  init: RequestInit,
+  ca?: string,
+): Promise<Response> {
+  return withTrust(ca, (certificates) => fetchWith(url, init, certificates));
+}
+
+/** `fetch` that keeps its connections for further requests, where the runtime's trust is enough. */
+export function fetchPooled(url: string, init: RequestInit): Promise<Response> {
+  return withTrust(
+    undefined,
+    (certificates) =>
+      certificates.length > 0 && /^https:/i.test(url)
+        ? fetchWith(url, init, certificates)
+        : fetch(url, init),
+  );
+}
+
+/** A second attempt is safe, because a server whose certificate is refused gets no request. */
+async function withTrust<Result>(
+  ca: string | undefined,
+  attempt: (certificates: readonly string[]) => Promise<Result>,
+): Promise<Result> {
+  const knowsMachine = ofMachine !== undefined;
+  try {
+    return await attempt(trustedWith(ca));
+  } catch (error) {
+    if (knowsMachine || !mentions(error, REFUSED)) throw error;
+    // If the list cannot be read, the refusal stands, and the next one tries again.
+    ofMachine ??= await machineCertificates().catch(() => undefined);
+    if (ofMachine === undefined) throw error;
+    return await attempt(trustedWith(ca));
+  }
+}
+
+function trustedWith(ca: string | undefined): readonly string[] {
+  return [...(ca ? [ca] : []), ...ofMachine ?? []];
+}
+
+/** Whether the message of an error or of one of its causes matches. */
+function mentions(error: unknown, pattern: RegExp): boolean {
+  return error instanceof Error &&
+    (pattern.test(error.message) || mentions(error.cause, pattern));
+}
