@@ -5,6 +5,7 @@ import { type Machine, until } from "../web_farm.ts";
 import { type Haproxy, startHaproxy, stateOf } from "./server.ts";
 
 const SCRIPT = `${import.meta.dirname}/handler.sh`;
+const RELOAD_AGAIN_MS = 10_000;
 
 export class HashicorpFarm {
   readonly haproxy: Haproxy;
@@ -26,10 +27,19 @@ export class HashicorpFarm {
   async add({ name, port }: Machine): Promise<void> {
     const tags = ["-tag", "role=web", "-tag", `port=${port}`];
     this.#start(name, [...tags, `-retry-join=${this.#seed}`]);
-    await until(
-      `${name} in the other HAProxy`,
-      async () => await stateOf(this.haproxy, name) === "UP",
+    // HAProxy ignores the script's signal while it reloads for another member.
+    const again = setInterval(
+      () => this.haproxy.process.kill("SIGUSR2"),
+      RELOAD_AGAIN_MS,
     );
+    try {
+      await until(
+        `${name} in the other HAProxy`,
+        async () => await stateOf(this.haproxy, name) === "UP",
+      );
+    } finally {
+      clearInterval(again);
+    }
   }
 
   kill(name: string): void {

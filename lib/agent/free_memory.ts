@@ -11,12 +11,29 @@ const SYMBOLS = {
   malloc_trim: { parameters: ["usize"], result: "i32", nonblocking: true },
 } as const;
 
-/** @returns does nothing with other C libraries than glibc, or if it cannot be called */
-export function memoryFreer(): () => void {
+export interface MemoryFreer {
+  /** Begins to give memory back, in the background. */
+  free(): void;
+  /** Closes the library as soon as the last call has returned. */
+  close(): Promise<void>;
+}
+
+/** @returns `undefined` with other C libraries than glibc, or if it cannot be called */
+export function openMemoryFreer(): MemoryFreer | undefined {
+  let libc: Deno.DynamicLibrary<typeof SYMBOLS>;
   try {
-    const { malloc_trim } = openLibc(SYMBOLS).symbols;
-    return () => void malloc_trim(0n);
+    libc = openLibc(SYMBOLS);
   } catch {
-    return () => {};
+    return undefined;
   }
+  let lastCall: Promise<number> | undefined;
+  return {
+    free() {
+      lastCall = libc.symbols.malloc_trim(0n);
+    },
+    async close() {
+      await lastCall;
+      libc.close();
+    },
+  };
 }

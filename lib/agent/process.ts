@@ -22,7 +22,7 @@ import { AgentProcess } from "./agent_process.ts";
 import { prepareReload } from "./reloaded_agent.ts";
 import { ConfigError, SettingError } from "../parts/start_error.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
-import { memoryFreer } from "./free_memory.ts";
+import { type MemoryFreer, openMemoryFreer } from "./free_memory.ts";
 import {
   readLogLevel,
   type SettingsSources,
@@ -83,7 +83,7 @@ interface ProcessDuties {
   init?: InitProcess | undefined;
   service?: ServiceNotifier | undefined;
   descriptors?: OwnDescriptors | undefined;
-  freeMemory?: () => void;
+  memory?: MemoryFreer | undefined;
   /** Set once an agent follows another one. */
   ignoredReloads?: Disposable;
 }
@@ -109,6 +109,7 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     await duties.init?.endOthers();
     duties.service?.[Symbol.dispose]();
     duties.descriptors?.close();
+    await duties.memory?.close();
     duties.ignoredReloads?.[Symbol.dispose]();
   }
 }
@@ -147,7 +148,8 @@ async function run(
   // Before any peer can reach us.
   duties.descriptors ??= OwnDescriptors.open();
   const hooks = new AgentProcess(duties.descriptors, sources.given.paths);
-  hooks.freeMemory = duties.freeMemory ??= memoryFreer();
+  const memory = duties.memory ??= openMemoryFreer();
+  hooks.freeMemory = () => memory?.free();
   hooks.recentMetrics = (rights = ALL_RIGHTS) =>
     telemetry.report((name) => shownMetricName(name, rights));
   const agent = await Agent.start(settings, log, metrics, hooks, parts);

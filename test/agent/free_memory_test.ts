@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 
-Deno.test("memoryFreer() returns memory that lies below memory in use", {
+Deno.test("MemoryFreer.free() returns memory that lies below memory in use", {
   ignore: Deno.build.os !== "linux",
 }, async () => {
   const module = new URL("../../lib/agent/free_memory.ts", import.meta.url);
   const program = `
-    import { memoryFreer } from "${module}";
+    import { openMemoryFreer } from "${module}";
     const used = () => Deno.memoryUsage().rss;
-    const free = memoryFreer();
+    const { free } = openMemoryFreer();
     // Each is small enough for the heap of the C library.
     let buffers = Array.from(
       { length: 1_000 },

@@ -14,7 +14,11 @@ const tests: [name: string, run: () => unknown][] = [];
 
 Object.assign(globalThis, {
   Deno: {
-    test: (name: string, run: () => unknown) => tests.push([name, run]),
+    test: Object.assign(
+      (name: string, run: () => unknown) => tests.push([name, run]),
+      // Nothing here looks for leaks, so ports need not be locked ahead.
+      { beforeAll() {} },
+    ),
     hostname,
     inspect,
     makeTempDirSync: () => fs.mkdtempSync(`${tmpdir()}/serf_`),

@@ -75,12 +75,12 @@ export async function openHttpPort(
 ): Promise<OpenPart<Settings>> {
   const certificate = await openCertificate(settings);
   const at = await resolveEndpoint(addressOf(settings));
+  const hosts = new Set(hostsOf(settings));
   const parts = await Promise.all(
     Object.values<Part>(PARTS).flatMap((part) => part.endpoints?.() ?? []),
   );
   if ("path" in at) await removeDeadSocket(at.path);
   const listener = RpcListener.open(at, certificate);
-  const hosts = new Set(hostsOf(settings));
   const admission = new Admission(limits, agent.metrics.of(HTTP_METRICS));
   const api = makeApi(agent, admission, hosts, parts);
   let isClosed = false;

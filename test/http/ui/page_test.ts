@@ -65,6 +65,7 @@ Deno.test("/ui/ has the dashboard, with a policy for browsers", async () => {
   // A proxy may have the port below a path of its own.
   const moved = await fetch(`${port.url}/ui`, { redirect: "manual" });
   assert.equal(moved.headers.get("Location"), "ui/");
+  await moved.body?.cancel();
   const root = await fetch(port.url);
   assert.equal(root.url, `${port.url}/ui/`);
   await root.body?.cancel();
