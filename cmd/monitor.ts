@@ -44,35 +44,46 @@ export const command: Command = agentCommand({
     call.withClient("Error starting stream", async (client) => {
       const { terminal, values: { format, "log-level": level } } = call;
       const isJson = format === "json";
-      const stream = await client.stream("*", (event) => {
-        terminal.out(isJson ? eventLine(event) : eventText(event));
-      }).catch((error: Error) => {
-        // The log needs more than the events, so tell the right that is enough.
-        const message = error.message.replace(/'stream'$/, "'admin'");
-        throw new Error(message, { cause: error });
-      });
-      let monitor: bigint;
-      try {
-        monitor = await client.monitor(level, (line) => {
+      const streams: bigint[] = [];
+      /** @returns the error if the agent refuses its log */
+      const follow = async (): Promise<Error | "closed"> => {
+        const events = await client.stream("*", (event) => {
+          terminal.out(isJson ? eventLine(event) : eventText(event));
+        }).catch((error: Error) => {
+          // The log needs more than the events, so tell the right that is enough.
+          const message = error.message.replace(/'stream'$/, "'admin'");
+          throw new Error(message, { cause: error });
+        });
+        streams.push(events);
+        const log = await client.monitor(level, (line) => {
           const shown = terminal.isTerminal ? visibleEntry(line) : line;
           terminal.out(isJson ? jsonLine({ log: line }) : `${shown}\n`);
-        });
-      } catch (error) {
-        const reason = (error as Error).message;
-        call.fail(`Error starting monitor: ${reason}`);
-        if (/log level/.test(reason)) {
+        }).catch((error: Error) => error);
+        if (log instanceof Error) return log;
+        streams.push(log);
+        await client.closed;
+        return "closed";
+      };
+      // We listen before the first line is printed: a script may send the signal then.
+      const end = await untilInterrupted(terminal, follow);
+      if (end instanceof Error) {
+        call.fail(`Error starting monitor: ${end.message}`);
+        if (/log level/.test(end.message)) {
           terminal.err(
             "    -log-level takes trace, debug, info, warn or err\n",
           );
         }
         return 1;
       }
-      const end = await untilInterrupted(terminal, () => client.closed);
       if (end === "interrupted") {
         // If the agent does not confirm it, the connection is simply closed.
-        const stops = [monitor, stream]
-          .map((seq) => client.stop(seq).catch(() => {}));
-        await Promise.race([Promise.all(stops), pause(STOP_WAIT_MS)]);
+        const stops = streams.map((seq) => client.stop(seq).catch(() => {}));
+        const wait = new AbortController();
+        await Promise.race([
+          Promise.all(stops),
+          pause(STOP_WAIT_MS, wait.signal),
+        ]);
+        wait.abort();
         return 0;
       }
       if (isJson) return call.fail("Remote side ended the monitor!");

@@ -33,11 +33,27 @@ Deno.test("an interrupt ends serf monitor even if the agent has frozen", async (
   assert.equal((await ended).code, 0);
 });
 
+Deno.test("serf monitor survives an interrupt from its first line on", async () => {
+  const agent = new FakeTarget({ backlog: ["[INFO] first"] });
+  const listenings: boolean[] = [];
+  const terminal = new class extends FakeTerminal {
+    override out(text: string): void {
+      listenings.push(this.isListening);
+      super.out(text);
+    }
+  }();
+  const ended = serf(["monitor"], { agent, terminal });
+  await until("the line", () => listenings.length > 0 && terminal.isListening);
+  terminal.interrupt();
+  assert.equal((await ended).code, 0);
+  assert.equal(listenings[0], true);
+});
+
 Deno.test("serf monitor shows a query with all its fields", async () => {
   const agent = new FakeTarget();
   const terminal = new FakeTerminal();
   const ended = serf(["monitor"], { agent, terminal });
-  await until("the monitor listens", () => terminal.isListening);
+  await until("the monitor listens", () => agent.monitorCount > 0);
   agent.emit(queryEvent({ ltime: 200n, payload: Uint8Array.of(0x76) }));
   await until("the event", () => terminal.stdout.includes("Payload"));
   terminal.interrupt();
