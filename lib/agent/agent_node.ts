@@ -1,13 +1,14 @@
 /** The node of an agent: it gossips with the settings, keys and files of the agent. */
 
 import { FactKind } from "../facts/kinds.ts";
+import { BindError } from "../net/bind.ts";
 import { monotonicMs } from "../net/clock.ts";
 import { NodeDriver } from "../net/driver.ts";
 import type { DriverOptions } from "../net/driver_options.ts";
 import { interfaceAddresses } from "../net/interfaces.ts";
 import { keyringSaver } from "../parts/keys/keyring.ts";
 import type { AgentLog } from "../parts/log/log.ts";
-import { AgentStartError, startText } from "../parts/start_error.ts";
+import { AgentStartError, bindText, startText } from "../parts/start_error.ts";
 import { RuntimeWatch } from "../parts/telemetry/runtime_metrics.ts";
 import type { AgentFiles } from "./agent_files.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
@@ -65,6 +66,11 @@ export function startNode(
       ...listeners,
     });
   } catch (cause) {
+    if (cause instanceof BindError) {
+      // The sockets are bound, but the machine has no address to announce.
+      const text = bindText(cause.message);
+      throw new AgentStartError(text, { cause, setting: "bind" });
+    }
     if (!(cause instanceof RangeError)) throw cause;
     throw new AgentStartError(startText(cause.message), { cause });
   }

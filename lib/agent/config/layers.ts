@@ -111,6 +111,10 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
     /address already in use$/,
     "must name another address; this one is taken, perhaps by another agent",
   ],
+  [
+    /listen (tcp|udp) \S+: bind: permission denied$/,
+    "must name another port; those below 1024 need root or CAP_NET_BIND_SERVICE",
+  ],
   [/cannot assign requested address$/, "must name an address of this machine"],
   [
     /explicit IP not provided$/,

@@ -413,7 +413,26 @@ async function readAddress(
       }
       return resolveBindAddress(text, DEFAULT_BIND_PORT, world.lookup);
     },
-  );
+  ).catch((error: ConfigError) => {
+    const [name = ""] = text.split(":");
+    if (setting !== "bind" || !isInterface(name, world)) throw error;
+    const remedy =
+      `takes an address; for the interface ${name}, use -iface or "interface"`;
+    throw new ConfigError(error.message, {
+      cause: error.cause,
+      setting,
+      remedy,
+    });
+  });
+}
+
+function isInterface(name: string, world: ConfigWorld): boolean {
+  try {
+    return addressesOf(name, world) !== undefined;
+  } catch {
+    // The system does not list its interfaces.
+    return false;
+  }
 }
 
 /** Turns any error of a step into a mistake in the setting. */
