@@ -9,11 +9,13 @@
  * help on standard output and succeed. Source: `docs/protocol/cli.md` 1.2.
  */
 
+import { errorDetails } from "../lib/kit/error_details.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import { cutText } from "../lib/kit/short_text.ts";
 import type { Commands } from "./command.ts";
 import { NotTextError, ProcessTerminal, type Terminal } from "./terminal.ts";
 import { useCoreTimers } from "../lib/platform/timers.ts";
+import { firstUncaught } from "../lib/platform/uncaught.ts";
 
 /** Exit code for a command that is unknown or missing. */
 const UNKNOWN_COMMAND_EXIT_CODE = 127;
@@ -142,23 +144,19 @@ function placeOf(args: readonly string[], at: number): string {
     : quoteText(cutText(arg, SHOWN_MAX));
 }
 
-/** An error that no command expects. Its stack helps only if it is a bug of ours. */
-function troubleText(error: unknown): string {
-  const { message, stack, cause } = Object(error) as Partial<Error>;
-  const isOfSystem = [error, cause].some((each) =>
-    typeof Object(each).code === "string"
-  );
-  return (isOfSystem ? message : stack) ?? String(error);
-}
-
 /** Runs the command that the arguments name, and ends the process with its exit code. */
 export async function runProgram(): Promise<never> {
   useCoreTimers();
   const terminal = new ProcessTerminal();
+  // An agent listens too, and has logged the error by the time that it is printed here.
+  const uncaught = firstUncaught();
   try {
-    Deno.exitCode = await dispatch(Deno.args, terminal);
+    Deno.exitCode = await Promise.race([
+      dispatch(Deno.args, terminal),
+      uncaught,
+    ]);
   } catch (error) {
-    terminal.err(`Error executing CLI: ${troubleText(error)}\n`);
+    terminal.err(`Error executing CLI: ${errorDetails(error)}\n`);
     Deno.exitCode = 1;
   }
   await terminal.flush();

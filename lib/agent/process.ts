@@ -10,6 +10,7 @@
  * Source: serf `command.go` (Run).
  */
 
+import { errorDetails } from "../kit/error_details.ts";
 import { shownMetricName } from "../parts/access/command_line.ts";
 import { expectChildren } from "../platform/children.ts";
 import { pause, wallMs } from "../net/clock.ts";
@@ -48,6 +49,8 @@ import {
 } from "./signals.ts";
 import { metricsText } from "../parts/telemetry/metrics_text.ts";
 import { Telemetry } from "../parts/telemetry/telemetry.ts";
+import { reportError } from "../platform/mod.ts";
+import { onUncaught } from "../platform/uncaught.ts";
 import { troubleAhead } from "./trouble_ahead.ts";
 
 /** If it is `true`, the runtime has an exporter, unless `deno compile` has built it. */
@@ -131,6 +134,13 @@ async function run(
   const parts = new OpenParts();
   const watch = await openWatch(options, merged, ends, parts);
   const { log, metrics, telemetry } = watch;
+  ends.use(onUncaught((error) => {
+    log.open();
+    log.log(
+      "ERR",
+      `agent: Ending after an unexpected error: ${errorDetails(error)}`,
+    );
+  }));
   const configured = await sources.resolve(merged);
   const settings = { ...configured, ...(nodeName && { nodeName }) };
   if (OTEL_REGISTRY in globalThis) {
@@ -223,7 +233,9 @@ async function run(
   if (settings.eventHandlers.length > 0) ends.use(expectChildren());
   service?.ready(() => agent.overdueMs);
   let hasLostName = false;
-  agent.down.then((reason) => hasLostName = reason === "nameLost");
+  agent.down.then((reason) => hasLostName = reason === "nameLost").catch(
+    reportError,
+  );
   const code = await awaitEnd(agent, signals, {
     say: (message) => console.say(message),
     leavesOn: (signal) =>
@@ -235,7 +247,8 @@ async function run(
         await hooks.reload();
       } catch (error) {
         // The reloader has printed it.
-        if (!(error instanceof ConfigError)) throw error;
+        if (error instanceof ConfigError) return;
+        log.log("ERR", `agent: Failed to reload: ${errorDetails(error)}`);
       }
     },
     gaveUp: joining.keep(),
