@@ -16,6 +16,7 @@
 import { Budget, type BudgetRate } from "../lib/kit/budget.ts";
 import { monotonicMs, pause } from "../lib/net/clock.ts";
 import { systemErrorText } from "../lib/net/system_error.ts";
+import { reportError } from "../lib/platform/mod.ts";
 
 /**
  * Most characters that wait. An agent that joins 10,000 members writes half as much at once
@@ -140,7 +141,9 @@ export class OutputQueue {
     this.#drop(new TextDecoder().decode(rest) + this.#waiting);
     this.#waiting = "";
     this.#startTrouble("failed", reason);
-    this.#options.pause(AWAY_MS).then(() => this.#state = "idle");
+    this.#options.pause(AWAY_MS).then(() => this.#state = "idle").catch(
+      reportError,
+    );
   }
 
   #drop(text: string): void {

@@ -38,14 +38,18 @@ export async function countDown<Result>(
     await pause(PATIENCE_MS);
     let knownMs = UNKNOWN_LIMIT_MS;
     if (typeof limitMs === "number") knownMs = limitMs;
-    else if (!isOver) limitMs().then((ms) => knownMs = ms);
+    else if (!isOver) {
+      // If the agent does not tell the limit, the work fails too, and says why.
+      limitMs().then((ms) => knownMs = ms).catch(() => {});
+    }
     while (!isOver) {
       terminal.showTimeLeft(what, startMs + knownMs - monotonicMs());
       await pause(STEP_MS);
     }
   };
-  // Nothing waits for its end; the process may end first.
-  show();
+  // Nothing waits for its end; the process may end first. A terminal that is gone does not
+  // stop the work.
+  show().catch(() => {});
   try {
     return await work();
   } finally {

@@ -31,7 +31,7 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a second Ctrl-C does not end an agent whose leave hangs",
   file: SIGNALS,
-  right: "signals.next().then(() => end());",
+  right: "signals.next().then(() => end()).catch(reportError);",
   wrong: "",
   tests: ["test/agent/signals_test.ts"],
 }, {

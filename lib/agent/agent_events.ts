@@ -11,8 +11,10 @@
  * it needs once for all that wait.
  */
 
+import { errorDetails } from "../kit/error_details.ts";
 import type { Counter } from "../kit/metrics.ts";
 import { monotonicMs } from "../net/clock.ts";
+import { TroubleLog } from "../net/trouble_log.ts";
 import type { EventHandlers } from "../parts/handlers/event_handlers.ts";
 import type { AgentLog } from "../parts/log/log.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
@@ -21,6 +23,7 @@ import { isQuiet } from "../serf/query/member_queries.ts";
 import type { AgentFiles } from "./agent_files.ts";
 import type { AnswererSource, OpenParts } from "./open_parts.ts";
 import { SharedAddresses } from "../parts/why/shared_addresses.ts";
+import { reportError } from "../platform/mod.ts";
 
 /** Most queries of one name that wait. */
 export const WAITING_MAX = 64;
@@ -36,6 +39,9 @@ export class AgentEvents {
   readonly #waiting = new Map<string, QueryEvent[]>();
   /** Notices members that tell the same address. */
   readonly #addresses = new SharedAddresses();
+  readonly #failures = new TroubleLog((text) =>
+    this.#log.log("ERR", `agent: ${text}`)
+  );
   readonly #listeners = new Set<(event: SerfEvent) => void>();
 
   constructor(
@@ -82,7 +88,7 @@ export class AgentEvents {
     const waiting = this.#waiting.get(name);
     if (waiting === undefined) {
       this.#waiting.set(name, [query]);
-      this.#answerAll(name, source);
+      this.#answerAll(name, source).catch(reportError);
     } else if (waiting.length < WAITING_MAX) waiting.push(query);
     else this.#dropped.add();
     return true;
@@ -92,13 +98,30 @@ export class AgentEvents {
     while (true) {
       const queries = this.#waiting.get(name)?.splice(0) ?? [];
       if (queries.length === 0) break;
-      const answer = await source();
+      let answer: Awaited<ReturnType<AnswererSource>> | undefined;
+      try {
+        answer = await source();
+      } catch (error) {
+        this.#failed(name, error);
+      }
       for (const query of queries) {
-        if (monotonicMs() > query.deadlineMs) this.#dropped.add();
-        else await answer(query);
+        if (answer === undefined || monotonicMs() > query.deadlineMs) {
+          this.#dropped.add();
+          continue;
+        }
+        try {
+          await answer(query);
+        } catch (error) {
+          this.#failed(name, error);
+        }
       }
     }
     this.#waiting.delete(name);
+  }
+
+  #failed(name: string, error: unknown): void {
+    const text = `Failed to answer query '${name}': ${errorDetails(error)}`;
+    this.#failures.log(name, text);
   }
 }
 

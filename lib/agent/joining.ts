@@ -27,6 +27,7 @@ import { SeedBook } from "../net/seed_book.ts";
 import { shownSeed } from "../net/seed_scheme.ts";
 import { isSystemError } from "../net/system_error.ts";
 import type { RpcSeedsReport } from "../parts/control/protocol.ts";
+import { reportError } from "../platform/mod.ts";
 import type { Member } from "../serf/member/member.ts";
 import type { Agent } from "./agent.ts";
 import { DEFAULT_BIND_PORT } from "./config/settings.ts";
@@ -95,7 +96,9 @@ export class Joining {
     const agent = this.#agent;
     const settings = this.#settings;
     const signal = AbortSignal.any([this.#signal, this.#replaced.signal]);
-    if (settings.expect > 0) watchExpected(agent, settings.expect, signal);
+    if (settings.expect > 0) {
+      watchExpected(agent, settings.expect, signal).catch(reportError);
+    }
     return new SeedBook({
       seeds: [...settings.startJoin, ...settings.retryJoin],
       intervalMs: settings.retryIntervalMs,
@@ -156,7 +159,9 @@ export class Joining {
     this.#isKeeping = true;
     this.#lookForSeeds();
     const { promise: gaveUp, resolve: giveUp } = Promise.withResolvers<void>();
-    this.retryJoin().then((outcome) => outcome === "gaveUp" && giveUp());
+    this.retryJoin().then((outcome) => outcome === "gaveUp" && giveUp()).catch(
+      reportError,
+    );
     return gaveUp;
   }
 

@@ -20,6 +20,7 @@ import { pause } from "../net/clock.ts";
 import { type AgentOfParts, type PartAnswers, PARTS } from "../parts/list.ts";
 import type { Asker } from "../parts/control/port/answers.ts";
 import type { Answerer, OpenPart, Part, ServiceHealth } from "../parts/part.ts";
+import { reportError } from "../platform/mod.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";
 import {
   isOn,
@@ -233,7 +234,7 @@ export class OpenParts {
     );
     for (const [, slot] of changed) {
       // Not awaited: one of its clients may wait for the result of this reload.
-      slot.part?.[Symbol.asyncDispose]?.();
+      Promise.resolve(slot.part?.[Symbol.asyncDispose]?.()).catch(reportError);
       slot.part = undefined;
     }
     return () =>

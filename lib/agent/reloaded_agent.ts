@@ -1,5 +1,6 @@
 /** What a reload changes in an agent itself; its optional parts follow in `open_parts.ts`. */
 
+import { errorDetails } from "../kit/error_details.ts";
 import { parseHandler } from "../parts/handlers/spec.ts";
 import type { Agent } from "./agent.ts";
 import { engineProblems, liveSettings } from "./config/engine_config.ts";
@@ -24,7 +25,9 @@ export async function prepareReload(
     // Takes effect with the next event. Running scripts continue.
     handlers.replace(eventHandlers);
     // Not awaited: a plug-in that is in progress may take long.
-    plugins.replace(entries);
+    plugins.replace(entries).catch((error) =>
+      agent.log("ERR", `agent: Cannot replace plug-ins: ${errorDetails(error)}`)
+    );
     agent.replaysOnJoin = next.replayOnJoin;
     views.setRules(settings);
     node.tell((engine, nowMs) => engine.reconfigure(liveSettings(next), nowMs));

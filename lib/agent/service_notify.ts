@@ -19,6 +19,7 @@ import { openLibc } from "../platform/libc.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import type { LogLevel } from "../kit/log.ts";
 import { pause } from "../net/clock.ts";
+import { reportError } from "../platform/mod.ts";
 
 /** Variables in which systemd asks for notifications. */
 export const SERVICE_VARIABLES = [
@@ -107,7 +108,7 @@ export class ServiceNotifier implements Disposable {
    */
   ready(overdueMs: () => number): void {
     this.#overdueMs = overdueMs;
-    this.#tell("READY=1");
+    this.#tell("READY=1").catch(reportError);
     if (this.#limitMs === undefined) return;
     const limitMs = this.#limitMs;
     const beat = () => {
@@ -129,17 +130,19 @@ export class ServiceNotifier implements Disposable {
     this.#libc.symbols.clock_gettime(CLOCK_MONOTONIC, time);
     const [seconds = 0n, nanos = 0n] = time;
     const micros = seconds * 1_000_000n + nanos / 1_000n;
-    this.#tell(`RELOADING=1\nMONOTONIC_USEC=${micros}`);
+    this.#tell(`RELOADING=1\nMONOTONIC_USEC=${micros}`).catch(reportError);
   }
 
   /** @param trouble shown by `systemctl status` until the next reload; may be empty */
   reloaded(trouble: string): void {
-    this.#tell(`READY=1\nSTATUS=${trouble.replaceAll("\n", " ")}`);
+    this.#tell(`READY=1\nSTATUS=${trouble.replaceAll("\n", " ")}`).catch(
+      reportError,
+    );
   }
 
   /** Reports that the process is about to end. */
   stopping(): void {
-    this.#tell("STOPPING=1");
+    this.#tell("STOPPING=1").catch(reportError);
   }
 
   [Symbol.dispose](): void {

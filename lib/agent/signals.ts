@@ -19,6 +19,7 @@
  */
 
 import { limitPeers, monotonicMs, pause } from "../net/clock.ts";
+import { reportError } from "../platform/mod.ts";
 import type { Agent } from "./agent.ts";
 
 /** Longest graceful leave, with the handlers that finish after it, ms. */
@@ -209,7 +210,7 @@ export async function awaitEnd(
     await reloads.settle(RELOAD_GRACE_MS);
     if (options.leavesOn(signal)) break;
     // Before anything else is closed: whoever ends us may be telling others that we leave.
-    agent.shutdown();
+    agent.shutdown().catch(reportError);
     return 1;
   }
   options.say("Gracefully shutting down agent...");
@@ -268,11 +269,11 @@ async function leaveGracefully(
   let cancelLimit = () => {};
   await new Promise<void>((end) => {
     cancelLimit = limitPeers(gracefulLimitMs, end);
-    signals.next().then(() => end());
+    signals.next().then(() => end()).catch(reportError);
     agent.leaveCluster().then(() => {
       code = 0;
-      agent.handlers.finishSoon().then(end);
-    }, (error) => {
+      agent.handlers.finishSoon().then(end).catch(reportError);
+    }).catch((error) => {
       // Wait for the time limit: members may still hear of the leave.
       if (!isOver) say(`Error: ${(error as Error).message}`);
     });

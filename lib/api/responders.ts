@@ -10,6 +10,7 @@
  */
 
 import { TroubleLog } from "../net/trouble_log.ts";
+import { reportError } from "../platform/mod.ts";
 import { StateError } from "../serf/engine.ts";
 import type { ReceivedQuery } from "./node_event.ts";
 import type { Payload } from "./requests.ts";
@@ -65,7 +66,7 @@ export class Responders {
       );
       return;
     }
-    this.#answer(query, entry.responder);
+    this.#answer(query, entry.responder).catch(reportError);
   }
 
   async #answer(query: ReceivedQuery, responder: Responder): Promise<void> {

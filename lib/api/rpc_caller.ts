@@ -9,6 +9,7 @@ import {
 } from "../parts/control/client_session.ts";
 import { RpcErrorText } from "../parts/control/protocol.ts";
 import { decodeBody, type Request } from "../parts/control/request.ts";
+import { reportError } from "../platform/mod.ts";
 
 const READ_BYTES = 65_536;
 
@@ -51,7 +52,7 @@ export class RpcCaller {
 
   constructor(conn: Conn) {
     this.#conn = conn;
-    this.#readAll();
+    this.#readAll().catch(reportError);
   }
 
   /** Resolves when either side has ended the connection; never rejects. */

@@ -37,6 +37,7 @@ import { decodeValue, type MsgpackValue } from "../wire/msgpack_value.ts";
 import type { DoctorReport } from "../parts/why/check.ts";
 import type { WhyReport } from "../parts/why/report.ts";
 import { doctor, why } from "../parts/why/requests.ts";
+import { reportError } from "../platform/mod.ts";
 import { QueryReplies } from "./query_replies.ts";
 import {
   EVENTS_WAITING_MAX,
@@ -106,7 +107,7 @@ export class RpcClient {
     // One reaction for all: each one would be kept until the connection ends.
     caller.closed.then(() => {
       for (const subscription of this.#subscriptions) subscription.end();
-    });
+    }).catch(reportError);
   }
 
   /**

@@ -5,6 +5,7 @@
 
 import { type HostPort, parseIp } from "../kit/address.ts";
 import { unreachable } from "../kit/assert.ts";
+import { errorDetails } from "../kit/error_details.ts";
 import type { SerfEngine, SerfView } from "../serf/engine.ts";
 import { AddressWatch, type Move } from "../serf/member/address_watch.ts";
 import type { OperationResult } from "../serf/output.ts";
@@ -60,7 +61,9 @@ export class AddressFollower {
             "so no member reaches it. Bring the address back, or restart the node with another one",
         );
       case "try":
-        this.#try(step.hosts);
+        this.#try(step.hosts).catch((error) =>
+          this.#node.warn(`Failed to try a new address: ${errorDetails(error)}`)
+        );
         return;
       case "move":
         return this.#move(step);

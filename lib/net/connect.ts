@@ -58,7 +58,8 @@ export async function connectTcp(
   } finally {
     stop.abort();
     for (const each of [first, second]) {
-      each.then((conn) => conn === winner || conn.close(), () => {});
+      // An attempt that has failed has nothing to close.
+      each.then((conn) => conn === winner || conn.close()).catch(() => {});
     }
   }
 }

@@ -12,6 +12,7 @@ import {
   encodeQuestion,
 } from "../wire/dns/response.ts";
 import { formatEndpoint, type HostPort } from "../kit/address.ts";
+import { reportError } from "../platform/mod.ts";
 import { pause } from "./clock.ts";
 import { closeQuietly } from "./conn.ts";
 import { readPacket, writePacket } from "./dns_stream.ts";
@@ -58,7 +59,7 @@ async function askOverUdp(
     },
     onTrouble() {},
   });
-  socket.receive();
+  socket.receive().catch(reportError);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     if (answers.size >= questions.length) break;
     const areHere = new AbortController();

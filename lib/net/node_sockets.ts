@@ -1,6 +1,6 @@
 /** The sockets of a node: UDP for packets, TCP for streams. They can move to another address. */
 
-import { listenUdp } from "../platform/mod.ts";
+import { listenUdp, reportError } from "../platform/mod.ts";
 import type { HostPort } from "../kit/address.ts";
 import { bindSockets, type SocketPair } from "./bind.ts";
 import { type StreamHandlers, StreamTable } from "./tcp.ts";
@@ -110,7 +110,7 @@ export class NodeSockets {
     if (!this.#isClosed) {
       this.#isClosed = true;
       this.#closePair();
-      this.closeExtra();
+      this.closeExtra().catch(reportError);
       this.streams.shutdown();
     }
     return this.#ended;

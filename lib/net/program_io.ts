@@ -12,6 +12,7 @@
  */
 
 import { OutputTail } from "../kit/output_tail.ts";
+import { reportError } from "../platform/mod.ts";
 import { pause } from "./clock.ts";
 
 /** How much of the end of the output is kept, unless given. */
@@ -85,7 +86,7 @@ export class ProgramOutput {
   /** Waits until the pipe is closed or quiet, for about a second at most. */
   async settled(): Promise<void> {
     const end = new AbortController();
-    this.closed.then(() => end.abort());
+    this.closed.then(() => end.abort()).catch(reportError);
     let bytesBefore = this.#bytesTotal;
     let quietSteps = 0;
     for (
@@ -188,7 +189,7 @@ export class Leftovers {
       output.cancel();
     };
     this.#held.set(leftover, release);
-    output.closed.then(release);
+    output.closed.then(release).catch(reportError);
     for (const [oldest, releaseOldest] of this.#held) {
       if (this.#held.size <= LEFTOVERS_MAX) break;
       releaseOldest();

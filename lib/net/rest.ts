@@ -12,6 +12,7 @@
  * work before it.
  */
 
+import { reportError } from "../platform/mod.ts";
 import { monotonicMs, pause } from "./clock.ts";
 
 const TURN_MS = 5;
@@ -49,7 +50,7 @@ export function takeTurn(source: string): Promise<void> {
     const others = waiting.get(source);
     if (others !== undefined) others.push(begin);
     else waiting.set(source, [begin]);
-    if (!isWorking) work();
+    if (!isWorking) work().catch(reportError);
   });
 }
 

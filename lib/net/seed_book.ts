@@ -17,6 +17,7 @@
  */
 
 import type { LogLevel } from "../kit/log.ts";
+import { reportError } from "../platform/mod.ts";
 import { spread } from "../serf/member/finder.ts";
 import { seededRandom } from "./entropy.ts";
 import { type Pause, pause } from "./clock.ts";
@@ -143,7 +144,7 @@ export class SeedBook {
     const retryMs = RETRY_MS_MIN * 2 ** Math.min(seed.misses, 30);
     seed.misses = isEnough ? 0 : seed.misses + 1;
     const waitMs = isEnough ? intervalMs : Math.min(retryMs, longestMs);
-    this.#askAgain(seed, waitMs);
+    this.#askAgain(seed, waitMs).catch(reportError);
   }
 
   /** Looks a seed up after a wait, or after several of them while the cluster is healthy. */

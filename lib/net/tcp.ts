@@ -27,7 +27,7 @@
  *   waiting bytes are dropped, the one without progress for longest first.
  */
 
-import { connectTcp } from "../platform/mod.ts";
+import { connectTcp, reportError } from "../platform/mod.ts";
 import { parseIp, splitHostPort } from "../kit/address.ts";
 import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
 import type { TcpConn, TcpListener } from "../platform/contract.ts";
@@ -140,7 +140,7 @@ export class StreamTable {
     const dial = new AbortController();
     const stream = new Stream(id, "", dial);
     this.#streams.set(id, stream);
-    this.#connect(stream, to, dial.signal);
+    this.#connect(stream, to, dial.signal).catch(reportError);
   }
 
   /** Queues data. The caller must not change `bytes` afterwards. */
@@ -152,7 +152,7 @@ export class StreamTable {
     if (stream.isInbound) this.#limitWaitingBytes();
     // The limit may have dropped this very stream.
     if (stream.isGone || stream.conn === undefined || stream.isWriting) return;
-    this.#writeAll(stream, stream.conn);
+    this.#writeAll(stream, stream.conn).catch(reportError);
   }
 
   /** Ends a stream when all its data is written, and a dial immediately. */
@@ -221,9 +221,9 @@ export class StreamTable {
   #begin(stream: Stream, conn: TcpConn): void {
     disableDelay(conn);
     if (stream.writes.length > 0 && !stream.isWriting) {
-      this.#writeAll(stream, conn);
+      this.#writeAll(stream, conn).catch(reportError);
     }
-    this.#readAll(stream, conn);
+    this.#readAll(stream, conn).catch(reportError);
   }
 
   async #readAll(stream: Stream, conn: TcpConn): Promise<void> {

@@ -97,7 +97,7 @@ export class UdpSocket {
       return;
     }
     this.#sendsPending++;
-    this.#conn.send(bytes, address).then(this.#onSent, (error) => {
+    this.#conn.send(bytes, address).then(this.#onSent).catch((error) => {
       this.#sendsPending--;
       if (!this.#isClosed) this.#handlers.onTrouble("send", to, error);
     });

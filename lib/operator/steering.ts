@@ -119,7 +119,7 @@ export class Steering {
     const traffic = new RolloutTraffic(this.cluster, rollout, isForced, warn);
     this.unconfirmed = traffic.unconfirmed;
     try {
-      this.#hold();
+      this.#hold().catch(reportError);
       this.screen?.begun(rollout);
       await this.#runWaves(rollout, traffic);
       await conclude?.(rollout.plan);

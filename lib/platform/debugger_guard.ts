@@ -53,11 +53,11 @@ export function keepDebuggerShut(): void {
     Deno.addSignalListener("SIGUSR1", () => {});
     signal(SIGUSR1, abs);
     const wasDefault = replaced <= SIG_IGN;
-    if (!wasDefault) closeDebugger();
+    if (!wasDefault) closeDebugger().catch(reportError);
   } catch (error) {
     debuggerTrouble = (error as Error).message;
     Deno.addSignalListener("SIGUSR1", () => {
-      closeDebugger();
+      closeDebugger().catch(reportError);
     });
   }
 }

@@ -22,6 +22,7 @@ import {
 } from "../../net/disk/stored_format.ts";
 import { fileErrorText, isSystemError } from "../../net/system_error.ts";
 import type { AgentLog } from "../../parts/log/log.ts";
+import { reportError } from "../../platform/mod.ts";
 
 /** What lasts of a drain. It is empty if the member is not drained. */
 export interface StoredDrain {
@@ -157,7 +158,10 @@ export class DrainFile {
       this.#failure = fileErrorText("write", this.#path, error);
       if (isNews) this.#log.log("ERR", `agent: Cannot store: ${this.warning}`);
       if (this.#isClosed) return;
-      this.#retry = setTimeout(() => this.#writeInTurn(), RETRY_MS);
+      this.#retry = setTimeout(
+        () => this.#writeInTurn().catch(reportError),
+        RETRY_MS,
+      );
       Deno.unrefTimer(this.#retry);
     }
   }

@@ -11,6 +11,7 @@ import { pause } from "../../net/clock.ts";
 import { answerMdns, type MdnsOptions, pollMdns } from "./mdns/socket.ts";
 import type { DiscoveredService } from "./mdns/message.ts";
 import { MDNS_METRICS } from "../../net/metrics.ts";
+import { reportError } from "../../platform/mod.ts";
 import type { LoadedPart, OpenPart, PartAgent } from "../part.ts";
 import type { DiscoverySettings } from "./part.ts";
 
@@ -99,7 +100,7 @@ export async function discover(
     log(level, `agent.mdns: ${text}`);
   }
   const closing = new AbortController();
-  poll(options, closing.signal);
+  poll(options, closing.signal).catch(reportError);
   return {
     [Symbol.asyncDispose]() {
       closing.abort();

@@ -15,6 +15,7 @@ import {
   parseIp,
   splitHostPort,
 } from "../../kit/address.ts";
+import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { InstrumentsOf } from "../../kit/metrics.ts";
 import { ipOfEndpoint, sourceOfIp } from "../../kit/source.ts";
@@ -37,6 +38,7 @@ import { TroubleLog } from "../../net/trouble_log.ts";
 import { UdpSocket } from "../../net/udp.ts";
 import { WakeUp } from "../../net/wake_up.ts";
 import { bindUdp, localAddresses } from "../../platform/deno.ts";
+import { reportError } from "../../platform/mod.ts";
 import {
   decodeQuery,
   type DnsQuery,
@@ -154,6 +156,7 @@ export class DnsPort implements OpenPart {
   readonly #metrics: InstrumentsOf<typeof DNS_METRICS>;
   readonly #log = (level: LogLevel, text: string) =>
     this.#agent.log(level, `agent.dns: ${text}`);
+  readonly #failures = new TroubleLog((text) => this.#log("ERR", text));
   readonly #troubles = new TroubleLog((text) => this.#log("DEBUG", text));
   readonly #budget = new DnsBudget();
   readonly #random = seededRandom();
@@ -232,7 +235,7 @@ export class DnsPort implements OpenPart {
         from,
         (from, bytes) => this.#notifier.handlePacket(from, bytes),
       );
-      this.#toSecondaries.receive();
+      this.#toSecondaries.receive().catch(reportError);
     }
     // It has shown that the port is free at every address.
     udp.close();
@@ -241,9 +244,13 @@ export class DnsPort implements OpenPart {
     acceptClients({
       accept: () => this.#listener.accept(),
       isClosed: () => this.#isClosed,
-      admit: (conn) => this.#serve(conn),
+      admit: (conn) =>
+        this.#serve(conn).catch((error) => {
+          closeQuietly(conn);
+          this.#failed(error);
+        }),
       log: this.#log,
-    });
+    }).catch(reportError);
     view.subscribe(() => this.#zoneChanged());
     this.#zoneChanged();
   }
@@ -325,7 +332,7 @@ export class DnsPort implements OpenPart {
         (from, bytes, socket) => this.#onPacket(from, bytes, socket),
       );
       this.#sockets.set(host, socket);
-      socket.receive(QUESTION_BYTES_MAX);
+      socket.receive(QUESTION_BYTES_MAX).catch(reportError);
     } catch (error) {
       // An IPv6 address cannot be used in its first second.
       this.#sockets.set(host, undefined);
@@ -340,7 +347,13 @@ export class DnsPort implements OpenPart {
     onPacket: (from: string, bytes: Uint8Array, socket: UdpSocket) => void,
   ): UdpSocket {
     const socket: UdpSocket = new UdpSocket(conn, {
-      onPacket: (from, bytes) => onPacket(from, bytes, socket),
+      onPacket: (from, bytes) => {
+        try {
+          onPacket(from, bytes, socket);
+        } catch (error) {
+          this.#failed(error);
+        }
+      },
       onTrouble: (kind, to, error) => {
         if (kind === "drop") return this.#metrics.refusals.add();
         const what = kind === "send" ? `Answer to ${to}` : "Read";
@@ -397,6 +410,11 @@ export class DnsPort implements OpenPart {
   // --- TCP ----------------------------------------------------------------------
 
   /** Answers the questions of a connection in their order, until it ends. */
+  /** An error in the answer to one client ends nothing else. */
+  #failed(error: unknown): void {
+    this.#failures.log("answer", `Failed to answer: ${errorDetails(error)}`);
+  }
+
   async #serve(conn: Deno.TcpConn): Promise<void> {
     const ip = plainHost(conn.remoteAddr.hostname);
     const client: Client = { conn, ip, deadlineMs: Infinity, isClosed: false };

@@ -16,6 +16,8 @@
  * Losses are logged, at most one line a second for each lane.
  */
 
+import { errorDetails } from "../../kit/error_details.ts";
+import { reportError } from "../../platform/mod.ts";
 import type { OnFull } from "./spec.ts";
 
 /** Events that may wait with `drop` and `drop-oldest`. */
@@ -53,8 +55,9 @@ export class HandlerLane<T> {
 
   push(event: T): void {
     if (this.#isClosed) return;
-    if (this.#running < this.#options.concurrency) this.#work(event);
-    else if (this.#makeRoom()) this.#waiting.push(event);
+    if (this.#running < this.#options.concurrency) {
+      this.#work(event).catch(reportError);
+    } else if (this.#makeRoom()) this.#waiting.push(event);
   }
 
   /** Ignores new events. @returns fulfilled when the others are handled, or dropped by `close` */
@@ -77,7 +80,11 @@ export class HandlerLane<T> {
     this.#running++;
     let event: T | undefined = first;
     while (event !== undefined) {
-      await this.#options.run(event);
+      try {
+        await this.#options.run(event);
+      } catch (error) {
+        this.#options.warn(`Cannot handle an event: ${errorDetails(error)}`);
+      }
       event = this.#waiting.shift();
     }
     this.#running--;

@@ -144,7 +144,7 @@ export class HttpConnection implements Client {
       },
       onGone: (listener) => {
         this.#onGone.push(listener);
-        this.#watch();
+        this.#watch().catch(() => this.drop());
       },
     });
     // The rest of a body would be taken for the next request.
@@ -211,7 +211,7 @@ export class HttpConnection implements Client {
       );
       if (method === "HEAD") return isReusable;
       this.#onGone.push(() => stream.close());
-      this.#watch();
+      this.#watch().catch(() => this.drop());
       while (true) {
         const read = await stream.read();
         if (read === undefined) break;

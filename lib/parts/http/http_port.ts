@@ -9,6 +9,7 @@ import {
   resolveEndpoint,
   RpcListener,
 } from "../../net/listener.ts";
+import { reportError } from "../../platform/mod.ts";
 import {
   AgentCertificate,
   type CertificateFiles,
@@ -91,10 +92,12 @@ export async function openHttpPort(
       const from = peerOf(conn, at);
       const peer = { from, source: sourceOf(from) };
       const client = new HttpConnection(conn, { peer, admission, api });
-      if (admission.admit(client, peer.source)) client.serve();
+      if (admission.admit(client, peer.source)) {
+        client.serve().catch(reportError);
+      }
     },
     log: (level, text) => agent.log(level, `agent.http: ${text}`),
-  });
+  }).catch(reportError);
   const value = (isTls(settings) ? HTTPS_SCHEME : "") +
     formatRpcEndpoint(listener.endpoint);
   agent.describe("http_addr", value);

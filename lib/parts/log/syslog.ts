@@ -75,7 +75,7 @@ export async function copyToSyslog(
   const { syslogDropped } = metrics.of(LOG_METRICS);
   const onDropped = () => syslogDropped.add(1);
   const syslog = await openSyslog({ facility, onDropped });
-  log.copyTo((level, text) => syslog.write(level, text));
+  log.copyTo((level, text) => syslog.write(level, text).catch(onDropped));
   return {
     [Symbol.asyncDispose]() {
       log.copyTo(undefined);

@@ -26,6 +26,7 @@ import { isNewer, type PushedVersion } from "./pushed_table.ts";
 import { COPIES_AHEAD } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { utf8Text } from "../../kit/bytes.ts";
+import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { quoteText } from "../../kit/quote.ts";
@@ -43,6 +44,7 @@ import { nonceSource, seededRandom } from "../../net/entropy.ts";
 import { checkUsable } from "../../net/disk/usable.ts";
 import { listenErrorText } from "../../net/system_error.ts";
 import { TroubleLog } from "../../net/trouble_log.ts";
+import { reportError } from "../../platform/mod.ts";
 import type { ArgsOf } from "../control/request.ts";
 import type {
   configContent,
@@ -205,7 +207,7 @@ export class FileExchange implements OpenPart {
   /** Begins to work for an agent. */
   attach(host: FileHost): void {
     this.#host = host;
-    this.pushedFiles.start();
+    this.pushedFiles.start().catch(reportError);
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -220,7 +222,12 @@ export class FileExchange implements OpenPart {
   takes(event: SerfEvent): boolean {
     const claim = claimOf(event);
     if (claim === undefined) return false;
-    this.#fetchFor(event as UserEvent, claim);
+    this.#fetchFor(event as UserEvent, claim).catch((error) =>
+      this.#log(
+        "ERR",
+        `Cannot fetch the payload of an event: ${errorDetails(error)}`,
+      )
+    );
     return true;
   }
 

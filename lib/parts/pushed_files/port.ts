@@ -22,6 +22,7 @@ import {
 import { Supply } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { SourceBudgets } from "../../kit/budget.ts";
+import { errorDetails } from "../../kit/error_details.ts";
 import { ipOfEndpoint, sourceOfIp } from "../../kit/source.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import { acceptAll } from "../../net/accept_loop.ts";
@@ -29,6 +30,7 @@ import { monotonicMs } from "../../net/clock.ts";
 import { closeQuietly } from "../../net/conn.ts";
 import { endpointOf, listenHostOf } from "../../net/system_address.ts";
 import { systemErrorText } from "../../net/system_error.ts";
+import { reportError } from "../../platform/mod.ts";
 import { FrameConn } from "./frame_conn.ts";
 import type { FileTools } from "./fetcher.ts";
 import { partsOf } from "./store.ts";
@@ -65,14 +67,21 @@ export class FilePort {
     acceptAll({
       accept: () => listener.accept(),
       isClosed: () => this.#isClosed,
-      onConnection: (conn) => this.#admit(conn),
+      onConnection: (conn) =>
+        this.#admit(conn).catch((error) => {
+          closeQuietly(conn);
+          this.#options.troubles.log(
+            "admit",
+            `Cannot serve a connection: ${errorDetails(error)}`,
+          );
+        }),
       onAborted: () => {},
       onFailed: (error) =>
         this.#options.troubles.log(
           "accept",
           `Cannot accept a connection: ${systemErrorText(error)}`,
         ),
-    });
+    }).catch(reportError);
   }
 
   /** The port number, also if the system has chosen it. */

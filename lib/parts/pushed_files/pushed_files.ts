@@ -15,6 +15,7 @@
  * is back at what the others have.
  */
 
+import { errorDetails } from "../../kit/error_details.ts";
 import {
   encodeKeptTable,
   encodePushedTable,
@@ -404,7 +405,16 @@ export class PushedFileKeeper implements PushedFiles {
         this.#missing.delete(version.name);
         // It may know earlier versions that we do not.
         this.#here.put(version);
-      } else this.learn(version, [table?.from ?? ""]);
+      } else {
+        this.learn(version, [table?.from ?? ""]).catch((error) =>
+          this.#options.log(
+            "WARN",
+            `agent: Cannot fetch config ${version.name}: ${
+              errorDetails(error)
+            }`,
+          )
+        );
+      }
     }
     return table !== undefined;
   }

@@ -2,6 +2,7 @@
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
+import { reportError } from "../../platform/mod.ts";
 import type { HandlerResult } from "../handlers/event_handlers.ts";
 import { decodeClaim, pushedNameOf } from "../pushed_files/claim.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
@@ -45,7 +46,7 @@ export async function tryConfig(
     }
   };
   const failure = await files.tryOut(version, holders, stopSignal);
-  if (failure === undefined) followCommand();
+  if (failure === undefined) followCommand().catch(reportError);
   else files.endTrial(version);
   const text = files.hasPlugin(version.name) ? "in use" : "has it";
   return { output: utf8Bytes(text), ...(failure && { failure }) };

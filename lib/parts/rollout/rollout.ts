@@ -46,6 +46,7 @@ import {
 } from "./messages.ts";
 import type { QueryEvent } from "../../serf/event.ts";
 import { checkDrainReason } from "../../kit/drain_tags.ts";
+import { errorDetails } from "../../kit/error_details.ts";
 import type {
   Answerer,
   LoadedPart,
@@ -57,6 +58,7 @@ import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
 import { cutText } from "../../kit/short_text.ts";
+import { reportError } from "../../platform/mod.ts";
 import { leftLately } from "../away.ts";
 import { DRAIN, DRAIN_NOTE } from "../questions.ts";
 import {
@@ -163,7 +165,12 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       return;
     }
     if (request.do === "check") {
-      this.#checkPlugins(query, request);
+      this.#checkPlugins(query, request).catch((error) =>
+        this.#agent.log(
+          "ERR",
+          `agent: Cannot answer a rollout: ${errorDetails(error)}`,
+        )
+      );
       return;
     }
     const decide = () => this.#ledger.handle(request, monotonicMs(), wallMs());
@@ -172,6 +179,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (task?.do === "kill") {
       this.#work?.end.then(() =>
         this.#agent.answer(query, encodeAnswer(decide().answer))
+      ).catch((error) =>
+        this.#agent.log(
+          "ERR",
+          `agent: Cannot answer a rollout: ${errorDetails(error)}`,
+        )
       );
       return;
     }
@@ -206,7 +218,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     switch (what) {
       case "drain":
         log("drains this member");
-        this.#drain(rollout);
+        this.#drain(rollout).catch(reportError);
         break;
       case "endDrain":
         this.#work?.stop.abort();
@@ -350,7 +362,12 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   #giveBack({ plan }: MemberRollout, reason: string): void {
     this.#agent.log("INFO", `agent: ${reason}, so its drain ends here`);
     this.#ledger.drainEnded(monotonicMs());
-    this.#agent.tags.stepRollout("giveBack", plan.name);
+    this.#agent.tags.stepRollout("giveBack", plan.name).catch((error) =>
+      this.#agent.log(
+        "ERR",
+        `agent: Cannot end the drain: ${errorDetails(error)}`,
+      )
+    );
   }
 
   /** Runs the handlers and then the checks, and keeps the member drained unless all succeed. */

@@ -20,6 +20,7 @@
 
 import { concatBytes, utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
+import { reportError } from "../../platform/mod.ts";
 
 /** Longest time in which lines are collected for one packet, ms. */
 const FLUSH_INTERVAL_MS = 100;
@@ -135,7 +136,7 @@ export class LineSink {
     }
     connection.ended?.then(() => {
       if (this.#connection === connection) this.#fail("connection closed");
-    });
+    }).catch(reportError);
     if (this.#lastError !== undefined) {
       log("INFO", `agent: Sending metrics to ${target} again`);
       this.#lastError = undefined;

@@ -19,6 +19,7 @@ import {
   type Metrics,
   MetricSet,
 } from "../../kit/metrics.ts";
+import { reportError } from "../../platform/mod.ts";
 import type { RpcMetricsReport } from "../control/protocol.ts";
 import { openDatagrams, openStream } from "./line_connections.ts";
 import { LineSink } from "./line_sink.ts";
@@ -80,7 +81,7 @@ export class Telemetry implements AsyncDisposable {
     const isSame = statsdAddr === this.#receivers.statsdAddr &&
       statsiteAddr === this.#receivers.statsiteAddr;
     if (isSame) return;
-    for (const sink of this.#sinks) sink.close();
+    for (const sink of this.#sinks) sink.close().catch(reportError);
     this.#receivers = { statsdAddr, statsiteAddr };
     const { log, metrics } = this.#options;
     const { dropped } = metrics.of(TELEMETRY_METRICS);

@@ -5,6 +5,7 @@
  * first view is opened.
  */
 
+import { errorDetails } from "../../kit/error_details.ts";
 import type { Journal } from "../journal/journal.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { RestoredSnapshot } from "../../serf/snapshot/file.ts";
@@ -80,7 +81,12 @@ export class AgentViews implements ViewSource {
   /** Stabilises all views by the rules of these settings from now on. */
   setRules(settings: RuleSettings): void {
     Object.assign(this.#rules, viewRules(settings, this.#known));
-    this.#loading?.then((driver) => driver.rulesChanged());
+    this.#loading?.then((driver) => driver.rulesChanged()).catch((error) =>
+      this.#host.log(
+        "ERR",
+        `agent: Cannot change the rules of views: ${errorDetails(error)}`,
+      )
+    );
   }
 
   /** Ends all views. Their readers are not told. */

@@ -6,6 +6,7 @@
 import { groupsOf } from "../../kit/name_groups.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
+import { reportError } from "../../platform/mod.ts";
 import { decodeFailed, type FailedCheck } from "../views/failed_check.ts";
 import { isCheckTag } from "../views/member.ts";
 
@@ -67,7 +68,9 @@ export class FailedChecks {
       .catch((): FailedByMember => new Map());
     this.#lines[line] = answer;
     const asked: Asked = { answer, againMs: Infinity };
-    answer.then(() => asked.againMs = monotonicMs() + KNOWN_MS);
+    answer.then(() => asked.againMs = monotonicMs() + KNOWN_MS).catch(
+      reportError,
+    );
     for (const name of names) this.#asked.set(name, asked);
   }
 

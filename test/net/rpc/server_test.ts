@@ -224,3 +224,30 @@ Deno.test("RpcServer.shutdown() closes clients that connect at the same moment",
     assert.equal(server.connectionCount, 0);
   }
 });
+
+Deno.test("an answer that cannot be encoded fails only its request", () =>
+  serving(async ({ target, address }) => {
+    using client = await RpcClient.connect({ address });
+    // The answer comes by a promise, and lacks all its fields.
+    target.onReload = () => Promise.resolve(undefined as never);
+    await assert.rejects(client.reload());
+    target.onJoin = () => Promise.reject(new Error());
+    await assert.rejects(client.join(["10.0.0.1"]));
+    assert.deepEqual(await client.members(), []);
+  }));
+
+Deno.test("an error that no answer can report ends only its connection", () =>
+  serving(async ({ target, address }) => {
+    using first = await RpcClient.connect({ address });
+    using second = await RpcClient.connect({ address });
+    target.access.audit = () => {
+      throw new TypeError("a bug");
+    };
+    await assert.rejects(first.forceLeave("n2"));
+    await first.closed;
+    assert.match(
+      target.logged.join("\n"),
+      /\[ERR\] agent.ipc: Failed to serve \S+ TypeError: a bug\n +at /,
+    );
+    assert.deepEqual(await second.members(), []);
+  }));

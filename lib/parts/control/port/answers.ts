@@ -83,7 +83,7 @@ export interface RpcTarget {
 export class UnanswerableError extends Error {}
 
 /**
- * Carries out a request. Its errors become part of the answer.
+ * Carries out a request. Its errors become part of the answer, also those of encoding it.
  *
  * @returns the answer itself unless it must be waited for, so that the answers to
  * several requests can be sent together
@@ -101,7 +101,8 @@ export function answerTo(
   };
   const fail = (cause: Error): Answer => {
     if (cause instanceof UnanswerableError) throw cause;
-    const error = cause.message;
+    // An empty text would report success.
+    const error = cause.message || String(cause);
     if (form !== "always") return { error };
     return cause instanceof KeyError && answer
       ? { error, body: encode(answer, cause.report) }
@@ -114,7 +115,7 @@ export function answerTo(
     ) => unknown;
     const value = run(args, asker);
     return value instanceof Promise
-      ? value.then(succeed, fail)
+      ? value.then(succeed).catch(fail)
       : succeed(value);
   } catch (cause) {
     return fail(cause as Error);

@@ -11,6 +11,7 @@
 
 import type { Author } from "../../access/rights.ts";
 import { unreachable } from "../../../kit/assert.ts";
+import { errorDetails } from "../../../kit/error_details.ts";
 import type { LogLevel } from "../../../kit/log.ts";
 import { NO_TOKEN } from "../auth.ts";
 import { type ClientPlaces, sourceOf } from "../client_places.ts";
@@ -128,7 +129,7 @@ export class Connection {
       counts.lateIntroductions.add();
       this.#end("Client did not introduce itself in time");
     });
-    this.#readAll();
+    this.#readAll().catch(this.#fail);
   }
 
   /** Tells a client that there is no room, unless too many are being told. */
@@ -141,8 +142,15 @@ export class Connection {
     refused.add(this);
     this.#session.turnAway(RpcErrorText.tooManyClients);
     this.#setLimit(REFUSAL_LIMIT_MS);
-    this.#readAll();
+    this.#readAll().catch(this.#fail);
   }
+
+  /** An error that no answer can report ends this connection, and nothing else. */
+  readonly #fail = (error: unknown): void => {
+    const what = `Failed to serve ${this.#peer}: ${errorDetails(error)}`;
+    this.#complain("ERR", `agent.ipc: ${what}`);
+    this.#drop();
+  };
 
   #end(why: string): void {
     this.#complain("WARN", `agent.ipc: ${why}, closed: ${this.#peer}`);
@@ -213,7 +221,7 @@ export class Connection {
       for (const output of outputs) this.#onOutput(output);
     }
     this.#isSettling = false;
-    if (!this.#isWriteLoopRunning) this.#writeAll();
+    if (!this.#isWriteLoopRunning) this.#writeAll().catch(this.#fail);
     this.#announceChange();
   }
 
@@ -239,7 +247,7 @@ export class Connection {
         this.port.places.admit(this);
         return;
       case "request":
-        this.#perform(output.asked);
+        this.#perform(output.asked).catch(this.#fail);
         return;
       case "openMonitor":
         this.#openMonitor(output.level);

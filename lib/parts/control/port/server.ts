@@ -15,6 +15,7 @@ import { type ClientPort, Connection } from "./connection.ts";
 import type { RpcTarget } from "./answers.ts";
 import type { RpcEndpoint } from "../../../net/endpoint.ts";
 import { RpcListener } from "../../../net/listener.ts";
+import { reportError } from "../../../platform/mod.ts";
 
 /** Time between two looks at the file of a Unix socket, ms. */
 const LOOK_INTERVAL_MS = 30_000;
@@ -66,7 +67,7 @@ export class RpcServer {
       admit: (conn) => new Connection(conn, this.#port).start(),
       onAborted: () => counts.aborts.add(),
       log: (level, text) => target.log(level, `agent.ipc: ${text}`),
-    });
+    }).catch(reportError);
   }
 
   /** The TCP port; 0 for a Unix socket. */
