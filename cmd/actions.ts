@@ -12,6 +12,8 @@ export interface Action<Table extends FlagTable> {
   readonly mayBeEmpty?: true;
   /** The flags of the command that it uses. */
   readonly flags?: readonly string[];
+  /** Whether it changes nothing, so that it may ignore other flags, with a warning. */
+  readonly onlyReads?: true;
   /** The exit code after a mistake in the words or flags; 1 unless given. */
   readonly refusalCode?: number;
   run(call: AgentCall<Table>, ...words: string[]): Promise<number>;
@@ -54,7 +56,10 @@ export async function runAction<Table extends FlagTable>(
     (min > 0 && words[0] === "" && !mayBeEmpty);
   const isTooMuch = words.length > max;
   const [other] = call.flagsBeside(flags);
-  if (!isTooMuch && !isMissing && other === undefined) {
+  if (!isTooMuch && !isMissing && (other === undefined || action.onlyReads)) {
+    if (other !== undefined) {
+      call.terminal.err(`Ignoring -${other}: it is not for ${shown}.\n`);
+    }
     return await action.run(call, ...words);
   }
   const refused = call.failUsage(

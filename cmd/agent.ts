@@ -11,11 +11,12 @@ import {
 } from "../lib/agent/config/settings.ts";
 import {
   DEFAULT_SETTINGS,
-  isGuard,
   isSecretOrFile,
   type Setting,
   SETTINGS,
+  type UnreadSettings,
 } from "../lib/agent/config/table.ts";
+import { isLock } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
 import type { AgentLog } from "../lib/parts/log/log.ts";
 import { LOG_METRICS } from "../lib/parts/log/metrics.ts";
@@ -213,26 +214,49 @@ function sourcesOf(
     }
   }
   const ignored = ignoredPart(AGENT_FLAGS, args, parsed);
+  const unread: UnreadSettings[] = [];
   if (ignored !== undefined) {
     const { place, text, flags: lost, remedy } = ignored;
     const advice = remedy || "only flags belong here";
-    const guard = lost.find(mustNotBeLost);
-    if (guard === undefined) warnings.push(`Ignoring ${text}: ${advice}`);
+    const refusalOf = (flag: string) =>
+      `Error: ${place} ends the flags, so -${flag} is lost\n    ${advice}`;
+    const warning = `Ignoring ${text}: ${advice}`;
+    const sure = lost.find(mustNotBeLost);
+    const locks = lost.flatMap((flag) => {
+      const setting = settingOfFlag(flag);
+      return setting && isLock(setting.name)
+        ? { flag, name: setting.name }
+        : [];
+    });
+    if (sure !== undefined) flagMistakes.push(new ConfigError(refusalOf(sure)));
+    else if (locks.length === 0) warnings.push(warning);
     else {
-      const complaint = `${place} ends the flags, so -${guard} is lost`;
-      flagMistakes.push(new ConfigError(`Error: ${complaint}\n    ${advice}`));
+      for (const { flag, name } of locks) {
+        unread.push({ guards: [name], refusal: refusalOf(flag), warning });
+      }
     }
   }
-  return { paths, flags: { ...flags, warnings }, flagMistakes };
+  return { paths, flags: { ...flags, warnings, unread }, flagMistakes };
 }
 
-/** Whether an agent must not start without a flag that was given, perhaps misspelled. */
-function mustNotBeLost(given: string): boolean {
+/** The flag that a word names, perhaps misspelled. */
+function flagMeantBy(given: string): string | undefined {
   const names = Object.keys(AGENT_FLAGS);
-  const name = names.includes(given) ? given : nearest(given, names);
-  const setting = SETTINGS.find(({ flagName }) => flagName === name);
+  return names.includes(given) ? given : nearest(given, names);
+}
+
+function settingOfFlag(given: string): Setting | undefined {
+  const name = flagMeantBy(given);
+  return SETTINGS.find(({ flagName }) => name && flagName === name);
+}
+
+/** Whether an agent must not start without a flag that was given, whatever its files say. */
+function mustNotBeLost(given: string): boolean {
+  const setting = settingOfFlag(given);
   // The others name files of settings, or only check them.
-  return setting === undefined ? name !== undefined : isGuard(setting);
+  return setting === undefined
+    ? flagMeantBy(given) !== undefined
+    : setting.kind === "handlers";
 }
 
 /** Milliseconds; 0 when nothing is given. */

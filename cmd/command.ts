@@ -284,7 +284,7 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
       wait,
       doWithout,
       lackText =
-        "HashiCorp's agents lack it. Choose another agent with -rpc-addr",
+        "HashiCorp's agents and earlier releases lack it. Choose another agent with -rpc-addr",
     } = options;
     const { values, terminal } = this;
     let client: RpcClient;

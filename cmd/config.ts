@@ -25,7 +25,9 @@ const PUSH: Command = agentCommand({
     $ serf config push -canary=web1 -batch=1/3 app ./app.conf`,
   flags: {
     ...PUSH_FLAGS,
-    "allow-empty": booleanFlag("Push the file although it is empty."),
+    "allow-empty": booleanFlag(`
+      Push the file although it is empty. Without this, a
+      terminal gets an error, and a script a warning.`),
   },
   takesFlagsAnywhere: true,
 
@@ -37,10 +39,15 @@ const PUSH: Command = agentCommand({
     const content = await readPayloadFile(path, call);
     if (content === undefined) return 1;
     if (content.length === 0 && !call.values["allow-empty"]) {
-      // Mostly, a copy has failed. All programs would lose their settings.
-      return call.fail(
-        `Error: ${path} is empty. If all members shall have an empty file, push ` +
-          "it with -allow-empty",
+      // Mostly, a copy has failed. But a script may push a list that is empty on some days.
+      if (call.terminal.isTerminal) {
+        return call.fail(
+          `Error: ${path} is empty. If all members shall have an empty file, push ` +
+            "it with -allow-empty",
+        );
+      }
+      call.terminal.err(
+        `Warning: ${path} is empty. If that is a mistake: serf config rollback ${name}\n`,
       );
     }
     const { pushFile } = await import("./config/push.ts");

@@ -19,7 +19,8 @@ export const command: Command = agentCommand({
     checks that have passed, too.
 
     The exit code is 0 if all is well, 1 for warnings and 2 if something does
-    not work or the agent does not answer.
+    not work or the agent does not answer. Notes about the log and the
+    configuration do not change it.
     $ serf doctor`,
   flags: {
     "all": booleanFlag(`
@@ -43,15 +44,18 @@ export const command: Command = agentCommand({
   },
 });
 
-/** The problems, the worst first, with their numbers in the whole list. */
+/** The problems, the worst first, and then the notes, with their numbers in the whole list. */
 export function doctorText({ checks }: DoctorReport): string {
   const numbered = checks.map((check, i) => ({ ...check, number: i + 1 }));
-  const problems = (["fail", "warn"] as const).flatMap((worst) =>
-    numbered.filter(({ level }) => level === worst)
+  const problems = (["fail", "warn", "ok"] as const).flatMap((worst) =>
+    numbered.filter(({ level, advice }) =>
+      level === worst && (level !== "ok" || advice !== "")
+    )
   );
   const lines = problems.flatMap(({ number, name, level, text, advice }) => {
     const [first, ...more] = text.split("\n");
-    const mark = `${String(number).padStart(2)}  ${level.toUpperCase()}`;
+    const word = level === "ok" ? "NOTE" : level.toUpperCase();
+    const mark = `${String(number).padStart(2)}  ${word}`;
     return [
       `${mark}  ${name.padEnd(11)}  ${first}`,
       ...[...more, advice].map((line) => `${" ".repeat(23)}${line}`),

@@ -50,5 +50,5 @@ async function checkPlugins(
   const { checkEntries } = await import("../lib/parts/plugins/entry.ts");
   const settings = Object.assign({}, DEFAULT_SETTINGS, ...layers);
   const plugins = await checkEntries(entries);
-  checkFilesApart({ ...settings, plugins }, configPaths);
+  checkFilesApart({ ...settings, plugins }, configPaths, layers);
 }

@@ -43,6 +43,8 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       new Map(members.map(({ name, stage }) => [name, stage])),
     );
     const { stage, next = null, behind, apart } = progress;
+    // HashiCorp's agents do not tell their stage, so with a key they count as at the last one.
+    const guessed = apart.filter((name) => !habits.has(name));
     const rotation = record?.isDone === false ? record : undefined;
     const sets = new Set(members.map(({ keys }) => keys.join()));
     const rows = members.map(({ name, keys, kept, stage }) => [
@@ -67,7 +69,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
         : []),
       silent.length > 0
         ? `No answer from: ${shortList(silent)}`
-        : progressText(progress, members.length),
+        : progressText(progress, members.length, guessed),
       ...(sets.size > 1 && stage === "encrypted" && rotation === undefined
         ? ["Their keys differ: `serf keys -rotate` gives all the same one"]
         : []),
@@ -109,7 +111,13 @@ function isKept(habits: KeyHabits | undefined): boolean | null {
 function progressText(
   { stage, next, behind, apart }: Progress,
   count: number,
+  guessed: readonly string[],
 ): string {
+  if (apart.length > 0 && guessed.length === apart.length) {
+    return "These members have a key, and do not tell whether they still send " +
+      `plaintext: ${guessed.map(oneLine).join(" ")}\n` +
+      "`serf reachability` shows whether all members can read each other";
+  }
   if (apart.length > 0) {
     return `These members are too far ahead of the others, who cannot read ` +
       `them: ${apart.map(oneLine).join(" ")}`;

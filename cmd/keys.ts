@@ -92,9 +92,14 @@ const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
   },
   status: {
     flags: ["status"],
+    onlyReads: true,
     run: async (call) => (await import("./key_status.ts")).showKeyStatus(call),
   },
-  list: { flags: ["list"], run: (call) => takeStep(call, "list") },
+  list: {
+    flags: ["list"],
+    onlyReads: true,
+    run: (call) => takeStep(call, "list"),
+  },
   install: { flags: ["install"], run: (call) => takeStep(call, "install") },
   use: { flags: ["use"], run: (call) => takeStep(call, "use") },
   remove: { flags: ["remove"], run: (call) => takeStep(call, "remove") },

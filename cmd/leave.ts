@@ -10,17 +10,22 @@ export const command: Command = agentCommand({
     Makes the agent leave the cluster gracefully and stop. The other
     members then list it as left, not as failed.
     $ serf leave`,
-  // Only to refuse them. `serf leave web2` would otherwise stop the wrong agent.
+  // To check them. `serf leave web2` would otherwise stop the wrong agent.
   takesArguments: true,
 
   async run(call) {
-    if (call.positionals.length > 0) {
-      return call.failUsage(
-        "It is this agent that leaves, so the command takes no name. " +
+    const [name, ...others] = call.positionals.filter((word) => word !== "");
+    const refuse = () =>
+      call.failUsage(
+        "It is this agent that leaves, so the command takes no other name. " +
           "For a dead one: serf force-leave NAME",
       );
-    }
+    if (others.length > 0) return refuse();
     return await call.withClient("Error leaving", async (client) => {
+      if (name !== undefined) {
+        const stats = await client.stats();
+        if (stats.get("agent")?.get("name") !== name) return refuse();
+      }
       await client.leave();
       const text = "Graceful leave complete\n";
       return call.print({ text, json: { left: true } });

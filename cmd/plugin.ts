@@ -12,8 +12,12 @@ const files = () => import("./plugin/install.ts");
 const status = () => import("./plugin/status.ts");
 
 const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
-  list: { run: async (call) => (await kinds()).listKinds(call) },
+  list: {
+    onlyReads: true,
+    run: async (call) => (await kinds()).listKinds(call),
+  },
   show: {
+    onlyReads: true,
     words: [1, 1],
     run: async (call, name) => (await kinds()).showKind(call, name),
   },
@@ -35,11 +39,13 @@ const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
   status: {
     words: [0, 1],
     flags: ["watch"],
+    onlyReads: true,
     run: async (call, name = "") => (await status()).showStatus(call, name),
   },
   render: {
     words: [1, 1],
     flags: ["where", "set", "name", "dir", "members"],
+    onlyReads: true,
     run: async (call, name) =>
       (await import("./plugin/render.ts")).render(call, name),
   },

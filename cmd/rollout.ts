@@ -35,6 +35,7 @@ import {
   statusText,
   steer,
 } from "./rollout_output.ts";
+import { triers } from "../lib/operator/pushed_files.ts";
 import { missedMembers, takeCensus } from "../lib/operator/rollout_away.ts";
 import { abortRollouts, readRollout } from "../lib/operator/rollout_memory.ts";
 import {
@@ -197,9 +198,14 @@ async function deploy(
   task: Task,
 ): Promise<number> {
   let push: PushEnd | undefined;
+  // As in `serf config push`, members that cannot try a file have no part in its waves.
+  const pushedName = task.kind === "resume" ? pushedNameOf(name) : undefined;
+  const able = pushedName === undefined
+    ? undefined
+    : await call.askMembers(client, () => triers(client, pushedName));
   const { steering, error: reason } = await steer(
     call,
-    new ClientCluster(client, name),
+    new ClientCluster(client, name, able),
     task,
     // The waves of `serf config push` only try the file.
     async (plan) => {

@@ -34,7 +34,7 @@ export const command: Command = agentCommand({
   async run(call) {
     const { format, since } = call.values;
     if (/^\+?0\D*$/.test(since)) {
-      return call.failUsage("-since takes a time that has passed, such as 1h");
+      call.terminal.err(`-since=${since} reaches back no time; try 1h.\n`);
     }
     return await call.withClient("Error reading events", async (client) => {
       const records: TimelineRecord[] = [];

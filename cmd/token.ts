@@ -69,6 +69,7 @@ export const command: Command = agentCommand({
     },
     list: {
       takes: "no name",
+      onlyReads: true,
       flags: ["tokens-file"],
       run: async (call) => call.print(await list(call.values)),
     },

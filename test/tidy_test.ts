@@ -144,6 +144,7 @@ const MAY_IMPORT_PACKAGE: Readonly<Record<string, readonly string[]>> = {
   "htm": ["lib/parts/http/ui/"],
   "liquidjs": [
     "lib/parts/plugins/kinds/template.ts",
+    "lib/parts/plugins/template_join.ts",
     "lib/parts/plugins/template_names.ts",
   ],
   "preact": ["lib/parts/http/ui/"],

@@ -113,10 +113,10 @@ function findingText({ isGood, text, advice }: Finding): string {
   return advice === undefined ? line : `${line}\n    ${advice}`;
 }
 
-/** @throws {SyntaxError} if the plug-in could not write anything */
+/** @throws {SyntaxError} if the plug-in could not write anything, or an agent would warn of it */
 export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   const [checked] = await checkEntries([entry]) as [CheckedEntry];
-  const { trouble } = checked.plugin;
+  const trouble = checked.plugin.trouble ?? checked.doubts[0];
   if (trouble === undefined) return checked;
   throw new SyntaxError(`${checked.name}: ${trouble}`);
 }

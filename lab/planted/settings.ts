@@ -13,8 +13,8 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "an empty variable takes the token of a file away",
   file: "lib/agent/config/layers.ts",
-  right: 'if (value === "") return !isSecretOrFile(settingOf(name));',
-  wrong: "",
+  right: "return replacesFile || CLOSED_BY_EMPTY_TEXT.includes(name);",
+  wrong: "return true;",
   tests: ["test/agent/config"],
 }, {
   effect: "a reload lets everybody in while the new token waits for a restart",

@@ -15,6 +15,8 @@ export class AgentProcess {
   reportSeeds: (() => Promise<RpcSeedsReport>) | undefined;
   /** Reads the settings again, and changes nothing. */
   readSettings: (() => Promise<AgentSettings>) | undefined;
+  /** The warnings about the settings in force, as of the last start or reload. */
+  doubts: readonly string[] = [];
 
   /**
    * @param descriptors absent where the system does not tell

@@ -30,7 +30,8 @@ import {
   warningsOf,
 } from "./config/settings.ts";
 import { engineProblems } from "./config/engine_config.ts";
-import { explainError, originsOf, takenBack } from "./config/layers.ts";
+import { explainError, originsOf } from "./config/layers.ts";
+import { lostGuards } from "./config/lost_guards.ts";
 import {
   isSocket,
   type MergedSettings,
@@ -44,11 +45,7 @@ import { mistakesIn, partsOf } from "./config/parts.ts";
 import { openKeyring } from "../parts/keys/keyring.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { AgentLog } from "../parts/log/log.ts";
-import {
-  type SecuritySummary,
-  securityWarnings,
-  summarizeSecurity,
-} from "./security.ts";
+import { type SecuritySummary, summarizeSecurity } from "./security.ts";
 import {
   AgentStartError,
   bindText,
@@ -57,7 +54,10 @@ import {
   starting,
   startText,
 } from "../parts/start_error.ts";
-import { troubleAhead } from "./trouble_ahead.ts";
+import { doubtsAbout } from "./doubts.ts";
+
+/** Most mistakes that are listed. The wrong file may have thousands. */
+const PROBLEMS_MAX = 40;
 
 export interface CheckReport {
   /** Errors that a start would fail with, as it would print them. */
@@ -83,6 +83,7 @@ export async function checkConfiguration(
     isUnreadable ||= file.isUnreadable;
   }
   layers.push(flags);
+  mistakes.push(...lostGuards(layers));
   const noted = { ...world, say: (message: string) => notes.push(message) };
   const found: SettingError[] = [];
   const add = (error: SettingError) => void found.push(error);
@@ -90,7 +91,7 @@ export async function checkConfiguration(
   const settled = await resolveSettings(merged, noted, add);
   if (settled !== undefined) {
     try {
-      checkFilesApart(settled, paths);
+      checkFilesApart(settled, paths, layers);
     } catch (error) {
       add(error as ConfigError);
     }
@@ -107,19 +108,21 @@ export async function checkConfiguration(
       ? found.filter((error) => isCertain(error, merged, layers))
       : found),
   );
-  const problems = mistakes.map((error) => explainError(error, layers));
+  const problems = mistakes.slice(0, PROBLEMS_MAX)
+    .map((error) => explainError(error, layers));
+  if (mistakes.length > PROBLEMS_MAX) {
+    problems.push(`There are ${mistakes.length - PROBLEMS_MAX} more mistakes`);
+  }
   const warn = (warnings: readonly string[]) =>
     warnings.map((warning) => `Warning: ${warning}`);
-  const ignored = warn([...warningsOf(layers), ...lost]);
-  if (isUnreadable) return { problems, notes: ignored, layers };
+  if (isUnreadable) {
+    return { problems, notes: warn([...warningsOf(layers), ...lost]), layers };
+  }
   const settings = { merged, layers };
   notes.push(
-    ...ignored,
-    ...warn(await missingFolders(merged)),
-    ...warn(await troubleAhead(merged)),
-    ...warn(await securityWarnings(settings)),
+    ...warn([...lost, ...await missingFolders(merged)]),
+    ...warn(await doubtsAbout(merged, layers)),
   );
-  notes.push(...takenBack(layers).map((text) => `Note: ${text}`));
   for (const { name, key, isIgnored, effect } of SETTINGS) {
     if (!isIgnored) continue;
     for (const { origin, [name]: value } of layers) {

@@ -38,7 +38,7 @@ import { Joining } from "./joining.ts";
 import { AgentLog } from "../parts/log/log.ts";
 import { OwnDescriptors } from "./own_descriptors.ts";
 import { Reloader } from "./reload.ts";
-import { openPortsOf, securityWarnings } from "./security.ts";
+import { openPortsOf } from "./security.ts";
 import type { ServiceNotifier } from "./service_notify.ts";
 import {
   awaitEnd,
@@ -51,7 +51,7 @@ import { metricsText } from "../parts/telemetry/metrics_text.ts";
 import { Telemetry } from "../parts/telemetry/telemetry.ts";
 import { reportError } from "../platform/mod.ts";
 import { onUncaught } from "../platform/uncaught.ts";
-import { troubleAhead } from "./trouble_ahead.ts";
+import { doubtsAbout } from "./doubts.ts";
 
 /** If it is `true`, the runtime has an exporter, unless `deno compile` has built it. */
 const OTEL_VARIABLE = "OTEL_DENO";
@@ -154,12 +154,13 @@ async function run(
   );
   if (Deno.pid === 1) duties.init ??= InitProcess.start(log);
   console.say("Starting Serf agent...");
-  await logWarnings(merged, sources, log);
+  const doubts = await logWarnings(merged, sources, log);
   // Before any peer can reach us.
   duties.descriptors ??= OwnDescriptors.open();
   const hooks = new AgentProcess(duties.descriptors, sources.given.paths);
   const memory = duties.memory ??= openMemoryFreer();
   hooks.freeMemory = () => memory?.free();
+  hooks.doubts = doubts;
   hooks.recentMetrics = (rights = ALL_RIGHTS) =>
     telemetry.report((name) => shownMetricName(name, rights));
   const agent = await Agent.start(settings, log, metrics, hooks, parts);
@@ -215,7 +216,11 @@ async function run(
     setTags: (tags) => agent.tags.reload(tags),
     say: (message) => console.say(message),
   }, parts);
-  hooks.reload = () => reload(reloader, sources, log, service);
+  hooks.reload = async () => {
+    const report = await reload(reloader, sources, log, service);
+    hooks.doubts = report.warnings ?? [];
+    return report;
+  };
   let { keyringFile, encryptKey } = merged;
   hooks.readSettings = async () => {
     const next = await sources.merge({ isReload: true });
@@ -342,9 +347,7 @@ async function logWarnings(
   { layers }: SettingsSources,
   log: AgentLog,
 ): Promise<readonly string[]> {
-  const openDoors = await securityWarnings({ merged, layers });
-  const later = await troubleAhead(merged);
-  const all = [...warningsOf(layers), ...openDoors, ...later];
+  const all = await doubtsAbout(merged, layers);
   for (const warning of all) log.log("WARN", `agent: ${warning}`);
   return all;
 }

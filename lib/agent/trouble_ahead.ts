@@ -1,10 +1,13 @@
 /**
  * What an agent will meet although it can start: a script that is missing, a file that it
- * could not write. The start logs it, and `serf agent -check` notes it.
+ * could not write. `doubts.ts` brings it to the operator.
  */
 
 import { checkReplaceable, isMadeByService } from "../net/disk/usable.ts";
 import { resolveDialAddress } from "../net/resolve.ts";
+import { addressDoubt, addressMistake } from "../net/seed_address.ts";
+import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
+import { hasUsableSeed } from "./config/settings.ts";
 import { systemErrorText } from "../net/system_error.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import { serviceTagDoubts } from "../kit/service_tags.ts";
@@ -16,6 +19,10 @@ const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };
 
 /** An address to listen on, which is no place to go to. */
 const EVERYWHERE = /^(0\.0\.0\.0|\[?::\]?)(:\d*)?$/;
+
+/** What templates and tools for secrets leave behind when they fail. */
+const PLACEHOLDER =
+  /^(<no value>|<nil>|\$\{.*\}|\$\(.*\)|\$[A-Z_]+|\{\{.*\}\}|<%.*%>|ENC\[.*\])$/s;
 
 /** The second must not be shorter than the first. */
 const RANGES = [
@@ -32,6 +39,7 @@ export async function troubleAhead(
 ): Promise<readonly string[]> {
   const warnings = [
     ...valueDoubts(settings),
+    ...seedDoubts(settings),
     ...await handlerWarnings(settings.eventHandlers),
   ];
   for (const [name, command] of Object.entries(CHANGED_FILES)) {
@@ -82,6 +90,12 @@ function valueDoubts(settings: MergedSettings): string[] {
       );
     }
   }
+  if (PLACEHOLDER.test(settings.rpcAuth.trim())) {
+    doubts.push(
+      "'rpc_auth' looks like a placeholder that was not replaced. It counts as " +
+        "the token all the same, and others may be able to guess it",
+    );
+  }
   for (const [min, max] of RANGES) {
     if (settings[min] <= settings[max]) continue;
     doubts.push(`'${keyOf(min)}' is longer than '${keyOf(max)}'`);
@@ -97,6 +111,24 @@ function valueDoubts(settings: MergedSettings): string[] {
   return doubts;
 }
 
+/** Names the addresses to join that are probably wrong. */
+function seedDoubts(settings: MergedSettings): string[] {
+  // Without a usable seed, resolving the settings refuses the wrong ones.
+  const canJoin = hasUsableSeed(settings);
+  return (["startJoin", "retryJoin"] as const).flatMap((name) => {
+    const key = settingOf(name)?.key;
+    return [...new Set(settings[name])].flatMap((seed) => {
+      if (seed === "") return `'${key}' has an empty address`;
+      if (schemeOf(seed) !== undefined) return [];
+      const mistake = canJoin ? addressMistake(seed) : undefined;
+      const doubt = mistake === undefined
+        ? addressDoubt(seed)
+        : `'${shownSeed(seed)}' ${mistake.what}; ${mistake.remedy}`;
+      return doubt === undefined ? [] : `'${key}': ${doubt}`;
+    });
+  });
+}
+
 /** Names what keeps plug-ins from writing their files. */
 async function pluginWarnings(
   { plugins }: Pick<MergedSettings, "plugins">,
@@ -106,13 +138,13 @@ async function pluginWarnings(
   // Resolving the settings reports a mistake.
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
-  for (const { name, plugin } of entries) {
-    const { file, trouble, warnings: doubts = [] } = plugin;
+  for (const { name, plugin, doubts } of entries) {
+    const { file, trouble, warnings: others = [] } = plugin;
     if (trouble !== undefined) {
       warnings.push(`The plug-in ${name} changes nothing: ${trouble}`);
     }
     warnings.push(
-      ...doubts.map((text) => `The plug-in ${name}: ${text}`),
+      ...[...doubts, ...others].map((text) => `The plug-in ${name}: ${text}`),
     );
     if (file === undefined) continue;
     const reason = await writeTrouble(file, { isPlugin: true });

@@ -141,6 +141,19 @@ export function readOptions(
   return options;
 }
 
+/** Names the values that are valid, but probably not what their author meant. */
+export function optionDoubts(
+  table: OptionTable,
+  options: Readonly<Record<string, OptionValue | undefined>>,
+): string[] {
+  return Object.entries(table).flatMap(([key, { type }]) => {
+    const value = options[key];
+    if (type !== "port" || /^[\w.-]*$/.test(`${value ?? ""}`)) return [];
+    return `"${key}" is no number from 1 to 65535, so it names the tag ` +
+      JSON.stringify(`port.${value}`);
+  });
+}
+
 /** @throws {SyntaxError} if the value is of the wrong type */
 function readOption(
   key: string,
@@ -173,7 +186,7 @@ function isDuration(value: JsonRead): boolean {
 
 /** Whether it is the number of a port, or a text that is no number. */
 function isPort(value: JsonRead): boolean {
-  if (isText(value) && !/^\d+$/.test(value)) return /^[\w.-]*$/.test(value);
+  if (isText(value) && !/^\d+$/.test(value)) return true;
   const port = isText(value) ? Number(value) : value;
   return typeof port === "number" && Number.isInteger(port) && port >= 1 &&
     port <= 65_535;
@@ -182,8 +195,7 @@ function isPort(value: JsonRead): boolean {
 const RANGES = /^\d{1,9}(-\d{1,9})?(,\d{1,9}(-\d{1,9})?)*$/;
 
 function isRange(value: JsonRead): boolean {
-  const text = `${value}`;
-  return RANGES.test(text) && rangesIn(text).every(([from, to]) => from <= to);
+  return RANGES.test(`${value}`);
 }
 
 /** The parts of a `range`, with both ends. */

@@ -80,18 +80,24 @@ export function needsCompiler({ name, status, tags }: Selection): boolean {
  * For a selection that is kept, since members change.
  *
  * @param compile may be `undefined` unless `needsCompiler`
- * @throws {SyntaxError} for a bad expression, or a status that no member can have
+ * @throws {SyntaxError} for a bad expression
  */
 export function compileSelection(
   selection: Selection,
   compile: CompileExpression | undefined,
 ): Selector {
   const matcherOf = matcherMaker(compile, KEPT_SIZE_MAX, true);
-  const selector = selectorOf(selection, matcherOf);
-  if (STATUSES.some(selector.hasStatus)) return selector;
-  throw new SyntaxError(
-    `no member has the status "${selection.status}", only alive, leaving, left or failed`,
-  );
+  return selectorOf(selection, matcherOf);
+}
+
+/** Says so if a selection asks for a status that no member can have. */
+export function statusDoubt(
+  { status }: Selection,
+  selector: Selector,
+): string | undefined {
+  return STATUSES.some(selector.hasStatus)
+    ? undefined
+    : `no member has the status "${status}", only alive, leaving, left or failed`;
 }
 
 /**

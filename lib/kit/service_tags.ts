@@ -19,6 +19,14 @@ export function isYes(text: string | undefined): boolean {
   return text !== undefined && YES.includes(text.trim().toLowerCase());
 }
 
+/** The tags `backup` and `drain` that say yes in other words, for a log line; empty if none does. */
+export function looseYesTags(tags: ReadonlyMap<string, string>): string {
+  return ["backup", "drain"].flatMap((tag) => {
+    const value = tags.get(tag);
+    return value !== "yes" && isYes(value) ? quoteText(`${tag}=${value}`) : [];
+  }).join(" and ");
+}
+
 /** Whether readers take it for the address of a service. */
 export function isAddress(text: string): boolean {
   return HOST.test(text) || parseIp(text) !== undefined;

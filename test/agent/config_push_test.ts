@@ -220,12 +220,8 @@ Deno.test("a push does not claim what is not so any more", async () => {
   assert.equal(code, 1, stdout);
   assert.match(stdout, /\n {2}b {2}has no version, fetches a newer one\n$/);
   await hasStatus(fleet.cluster.at(0), 0, /^app/);
-  // An empty file is pushed only if that is wanted.
-  const empty = await fleet.push("");
-  assert.equal(empty.code, 1);
-  assert.match(empty.stdout, /new is empty\. .* push it with -allow-empty\n$/);
-  assert.ok(await hasContent(fleet.fileOf("a"), "one\n"));
-  assert.equal((await fleet.push("", "-allow-empty")).code, 0);
+  // A script may push an empty file.
+  assert.equal((await fleet.push("")).code, 0);
   assert.ok(await hasContent(fleet.fileOf("a"), ""));
   await fleet.push("one\n");
   // Of two pushes to all, the earlier one says that there is a later one. The program of b

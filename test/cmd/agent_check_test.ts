@@ -291,23 +291,19 @@ Deno.test("-check notes ignored settings, for JSON on standard error", async () 
   });
 });
 
-Deno.test("-check refuses seeds that can be no address, each at its place", async () => {
+Deno.test("-check refuses seeds if none can be an address, each at its place", async () => {
   const outcome = await check([
     "-config-file=DIR/a.json",
     "-join=10.0.0.1:http",
-    "-retry-join=File:DIR/seeds",
   ], {
     "a.json": {
-      start_join: ["web1", "10.0.0.1,10.0.0.2"],
-      retry_join: ["consul://me:k3y@10.0.0.1", "fd00::1:7946", ""],
+      start_join: ["", "10.0.0.1,10.0.0.2"],
+      retry_join: ["consul://me:k3y@10.0.0.1"],
     },
-    "seeds": "10.0.0.1\n",
   });
   const takes = 'takes a list of addresses, such as ["10.0.0.1:7946"]';
   assert.deepEqual(messages(outcome), [
-    "Warning: 'retry_join': 'fd00::1:7946' is an IPv6 address without a port. " +
-    "If 7946 is the port, write [fd00::1]:7946",
-    "Warning: 'retry_join' has an empty address",
+    "Warning: 'start_join' has an empty address",
     "Invalid address to join '10.0.0.1,10.0.0.2': it has several addresses\n" +
     "    write each by itself\n" +
     `    DIR/a.json, line 4: "start_join" ${takes}`,
@@ -317,5 +313,17 @@ Deno.test("-check refuses seeds that can be no address, each at its place", asyn
     "    write HOST, HOST:PORT or [IPV6]:PORT\n" +
     `    DIR/a.json, line 7: "retry_join" ${takes}`,
     "The configuration is not valid",
+  ]);
+  const usable = await check([
+    "-retry-join=File:DIR/seeds",
+    "-retry-join=consul://me:k3y@10.0.0.1",
+    "-retry-join=fd00::1:7946",
+  ], { "seeds": "10.0.0.1\n" });
+  assert.equal(usable.code, 0);
+  assert.deepEqual(messages(usable).slice(0, 2), [
+    "Warning: 'retry_join': 'consul://***@10.0.0.1' is a URL; " +
+    "write HOST, HOST:PORT or [IPV6]:PORT",
+    "Warning: 'retry_join': 'fd00::1:7946' is an IPv6 address without a port. " +
+    "If 7946 is the port, write [fd00::1]:7946",
   ]);
 });

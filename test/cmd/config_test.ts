@@ -10,6 +10,8 @@ import { statusText } from "../../cmd/config/status.ts";
 import { statusOf } from "../../lib/operator/pushed_files.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import { FakeTerminal } from "../tools/fake_terminal.ts";
+import { tempFolder } from "../tools/folder.ts";
 import { NOBODY, serf } from "../tools/command.ts";
 
 const NEW = "a".repeat(64);
@@ -114,4 +116,16 @@ Deno.test("each action of serf config has a help of its own", async () => {
     assert.equal(code, 0);
     assert.match(stderr, new RegExp(`^Usage: serf config ${action} `));
   }
+});
+
+Deno.test("an empty file is an error at a terminal, and a warning in a script", async () => {
+  using folder = tempFolder({ empty: "" });
+  const terminal = new FakeTerminal();
+  terminal.isTerminal = true;
+  const args = ["config", "push", "app", folder.at("empty")];
+  const { code, stdout } = await serf(args, { terminal });
+  assert.equal(code, 1);
+  assert.match(stdout, /empty is empty\. .* push it with -allow-empty\n$/);
+  const { stderr } = await serf(args);
+  assert.match(stderr, /empty is empty\. .* serf config rollback app\n/);
 });

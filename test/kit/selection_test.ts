@@ -7,6 +7,7 @@ import {
   filterMembers,
   needsCompiler,
   type Selection,
+  statusDoubt,
 } from "../../lib/kit/selection.ts";
 import { member } from "../tools/fake_agent.ts";
 
@@ -41,13 +42,16 @@ Deno.test("compileSelection() refuses malformed and large expressions", () => {
   assert.throws(open({ tags }), large);
 });
 
-Deno.test("compileSelection() refuses a status that no member can have", () => {
+Deno.test("statusDoubt() names a status that no member can have", () => {
+  const doubtOf = (status: string) =>
+    statusDoubt({ status }, compileSelection({ status }, compileExpression));
   for (const status of ["up", "alive,failed", "^a$"]) {
-    assert.throws(() => compileSelection({ status }, compileExpression), {
-      name: "SyntaxError",
-      message: /^no member has the status ".*", only alive, leaving, left or /,
-    });
+    assert.match(
+      doubtOf(status) ?? "",
+      /^no member has the status ".*", only alive, leaving, left or /,
+    );
   }
+  assert.equal(doubtOf("alive|failed"), undefined);
 });
 
 Deno.test("filterMembers() sets expressions between ^ and $ without a group", () => {

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { ESCAPES, safeWord } from "../../lib/parts/plugins/escape.ts";
-import { type EntryJson, PluginBench } from "./harness.ts";
+import { checkEntries } from "../../lib/parts/plugins/entry.ts";
+import { type EntryJson, PluginBench, rawEntry } from "./harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 
@@ -212,7 +213,7 @@ Deno.test("a changed template takes effect, and a broken one keeps the file", as
   await until("a warning", () => plugin.status.warnings?.length === 1);
 });
 
-Deno.test("words that have no effect are mistakes", async () => {
+Deno.test("words that have no effect are named, and the file is written", async () => {
   const mistakes: Readonly<Record<string, RegExp>> = {
     '{% for s in members if s.status == "alive" %}{% endfor %}':
       /"if s\.status == "alive"" has no effect behind the list of a loop/,
@@ -223,7 +224,9 @@ Deno.test("words that have no effect are mistakes", async () => {
   for (const [template, reason] of Object.entries(mistakes)) {
     const { options } = await folderWith(template);
     await using plugin = await PluginBench.start(options, [viewMember("a")]);
-    assert.match(await plugin.failure(), reason);
+    await plugin.inStep();
+    const [entry] = await checkEntries([rawEntry(options)]);
+    assert.match(entry?.doubts.join() ?? "", reason);
   }
   const { options } = await folderWith(
     "{% for s in members limit: 3 offset:1 reversed %}{{ s.name }}{% endfor %}" +
@@ -232,4 +235,26 @@ Deno.test("words that have no effect are mistakes", async () => {
   );
   await using plugin = await PluginBench.start(options, [viewMember("a")]);
   await plugin.inStep();
+});
+
+Deno.test("the tag size is a tag, and join writes its own separator", async () => {
+  const { folder, options, text } = await folderWith(
+    '{% for s in servers %}{{ s.tags.size | default: "small" }} ' +
+      "{% for tag in s.tags %}{{ tag[0] }};{% endfor %}\n{% endfor %}" +
+      '{% if true %}{{ servers | map: "name" | join: ", " }}{% endif %}\n' +
+      '{{ servers | map: "port" | join: servers[0].tags.size }}\n',
+  );
+  await using plugin = await PluginBench.start(options, [
+    viewMember("a", { ...WEB, size: "x;l" }),
+    viewMember("b, c", WEB),
+  ]);
+  await plugin.inStep();
+  assert.equal(
+    await text(),
+    "x_x3b_l port;size;\nsmall port;\na, b_x2c__x20_c\n8080x_x3b_l8080\n",
+  );
+  // The file has never had the content of somebody else, so no copy of it is kept.
+  plugin.set([viewMember("d", WEB)]);
+  await until("the next file", async () => (await text()).includes("\nd\n"));
+  assert.throws(() => Deno.statSync(`${folder}/.out.serf.old`));
 });

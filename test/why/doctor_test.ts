@@ -125,13 +125,6 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     "fail",
   ],
   [
-    {
-      logged: { errors: ["[ERR] a"], warnings: ["[WARN] c"], isSecret: false },
-    },
-    "log: The agent has logged errors in the last ten minutes:\n[ERR] a\n[WARN] c",
-    "warn",
-  ],
-  [
     { services: [{ name: "web", level: "critical", output: "503\nsorry" }] },
     "services: web: 503",
     "fail",
@@ -252,12 +245,21 @@ Deno.test("a member that failed is explained as `serf why` does, and nobody else
   assert.equal(found({ healthScore: 2 })[0]?.text, "b has failed");
 });
 
-Deno.test("what was logged is for those who may read the log", () => {
-  const logged = { errors: ["[ERR] s3cret"], warnings: [], isSecret: true };
-  const { checks } = examine({ ...WELL, logged });
-  const log = checks.find(({ name }) => name === "log");
-  assert.equal(log?.level, "warn");
-  assert.doesNotMatch(JSON.stringify(checks), /s3cret/);
+Deno.test("the log and the configuration give notes, for those who may read the log", () => {
+  const notesOf = (isSecret: boolean) => {
+    const logged = { errors: ["[ERR] a"], warnings: ["[WARN] c"], isSecret };
+    const { level, checks } = examine({ ...WELL, logged, doubts: ["Odd"] });
+    assert.equal(level, "ok");
+    return checks.filter(({ advice }) => advice !== "").map(({ text }) => text);
+  };
+  assert.deepEqual(notesOf(false), [
+    "The agent has logged errors in the last ten minutes:\n[ERR] a\n[WARN] c",
+    "The agent has warned of its configuration:\nOdd",
+  ]);
+  assert.deepEqual(notesOf(true), [
+    "The agent has logged errors in the last ten minutes",
+    "The agent has warned of its configuration",
+  ]);
 });
 
 Deno.test("a member that answers now has the right keys", () => {

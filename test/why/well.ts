@@ -31,6 +31,7 @@ export const WELL: Observations = {
   work: "it gets work",
   plugins: [{ name: "haproxy" }],
   otherPlugins: [],
+  doubts: [],
   losses: [],
   testimonies: new Map(),
   verdicts: new Map(),

@@ -32,7 +32,8 @@ import { compareText } from "../../kit/json_writer.ts";
 import { nearest } from "../../kit/nearest.ts";
 import { savedText, TextMistake } from "../../kit/saved_text.ts";
 import type { HandlerObject } from "../../parts/handlers/spec.ts";
-import { isKnown, mayBeIgnored, settingsIn } from "./ignored.ts";
+import { isKnown, settingsIn } from "./ignored.ts";
+import { guardsIn } from "./lost_guards.ts";
 import { settingMeantBy } from "./unknown_keys.ts";
 import {
   FILE_SETTINGS,
@@ -41,6 +42,7 @@ import {
   OUTER_KEYS,
   type SettingName,
   type SettingsLayer,
+  type UnreadSettings,
 } from "./table.ts";
 
 export interface DecodedConfig {
@@ -52,6 +54,8 @@ export interface DecodedConfig {
 }
 
 const HINT_INDENT = "    ";
+/** Most unknown or repeated keys that are named. The wrong file may have thousands. */
+const KEYS_SHOWN = 40;
 const OBJECT_HINT = "the file must be an object: { ... }";
 const KEYRING_HINT = "this is a keyring; keep it outside of a -config-dir, " +
   'and name it in "keyring_file"';
@@ -92,6 +96,7 @@ class Decoder {
   readonly #lines = new Map<SettingName, number>();
   readonly #itemLines = new Map<unknown, number>();
   readonly #warnings = new Set<string>();
+  readonly #unread: UnreadSettings[] = [];
   readonly #problems: Problem[] = [];
   /** Invalid durations by key. */
   readonly #badDurations = new Map<string, Problem>();
@@ -130,54 +135,70 @@ class Decoder {
       lines: this.#lines,
       ...(this.#itemLines.size > 0 && { itemLines: this.#itemLines }),
       ...(this.#warnings.size > 0 && { warnings: [...this.#warnings] }),
+      ...(this.#unread.length > 0 && { unread: this.#unread }),
     };
     return { layer, isUnreadable: isCut, ...this.#summary() };
   }
 
-  /** @returns whether settings would be lost that must not be lost */
+  /** @returns whether the file is refused for that text, whatever other files say */
   #reportRest(): boolean {
     const { rest, end } = this.#document;
     if (rest === "") return false;
-    const keys = settingsIn(rest);
+    const written = settingsIn(rest);
+    const names = [...written.keys()].map((key) => `"${key}"`).join(", ");
     // Before the first key of a further object stands its bracket.
-    const isWholeFile = /^[^"]*\{/.test(rest) && keys.length > 0;
-    const names = keys.map((key) => `"${key}"`).join(", ");
-    if (!isWholeFile && keys.every(mayBeIgnored)) {
-      this.#warnings.add(
-        `${this.#path}, line ${end.line}: the settings end in column ${end.column}, ` +
-          `and the text after them is ignored${names && `: ${names}`}`,
-      );
-      return false;
+    const remedy = /^[^"]*\{/.test(rest)
+      ? "put the two objects into one, or into two files"
+      : /^[,"}]/.test(rest)
+      ? "it is one too many"
+      : "write all settings before it, in JSON";
+    const text = `${names} after the end of the settings would be ignored`;
+    const hint =
+      `line ${end.line}: they end with the } in column ${end.column}; ${remedy}`;
+    if (
+      [...written].some(([key, value]) =>
+        isJobList(key) && value.startsWith("[")
+      )
+    ) {
+      this.#complain(text, hint);
+      return true;
     }
-    this.#complain(
-      `${names} after the end of the settings would be ignored`,
-      `line ${end.line}: they end with the } in column ${end.column}; ` +
-        (isWholeFile
-          ? "put the two objects into one, or into two files"
-          : /^[,"}]/.test(rest)
-          ? "it is one too many"
-          : "write all settings before it, in JSON"),
-    );
-    return true;
+    this.#unread.push({
+      guards: guardsIn(written),
+      refusal: this.#refusalOf(text, hint),
+      warning:
+        `${this.#path}, line ${end.line}: the settings end in column ${end.column}, ` +
+        `and the text after them is ignored${names && `: ${names}`}`,
+    });
+    return false;
   }
 
   #reportRepeats(): void {
-    for (const { outer, key, ignored, last } of this.#document.repeats) {
-      if (!isKnown(outer)) continue;
+    const repeats = this.#document.repeats.filter(({ outer }) =>
+      isKnown(outer)
+    );
+    for (const [i, { outer, key, ignored, last }] of repeats.entries()) {
       const text = `"${key}" stands twice`;
-      const hint = `line ${last.line}: `;
-      if (mayBeIgnored(outer)) {
-        this.#warnings.add(
-          `${this.#path}, ${hint}${text}; the first one, in line ${ignored.line}, is ignored`,
-        );
-      } else {
-        this.#complain(
-          text,
-          `${hint}the first one, in line ${ignored.line}, would be ignored; ` +
-            "put both into one, or remove one",
-        );
+      const first = `the first one, in line ${ignored.line}`;
+      const hint =
+        `line ${last.line}: ${first}, would be ignored; put both into one, or remove one`;
+      const guards = key === outer ? guardsIn(new Map([[key, "set"]])) : [];
+      if (key === outer && isJobList(key)) this.#complain(text, hint);
+      else if (i < KEYS_SHOWN || guards.length > 0) {
+        this.#unread.push({
+          guards,
+          refusal: this.#refusalOf(text, hint),
+          warning:
+            `${this.#path}, line ${last.line}: ${text}; ${first}, is ignored`,
+        });
       }
     }
+  }
+
+  /** The whole message of a file that has only this problem. */
+  #refusalOf(text: string, hint: string): string {
+    return `Error decoding '${this.#path}': 1 error(s) decoding:\n\n` +
+      `* ${text}\n${HINT_INDENT}${hint}`;
   }
 
   /** Moves the keys of inner objects up, as `OUTER.INNER`. */
@@ -200,9 +221,8 @@ class Decoder {
         else if (twin === undefined) root.set(key, value);
         else {
           const { line } = this.#document.places.of([twin]);
-          this.#complain(
-            `"${twin}" stands twice`,
-            `line ${line}: "${written}" has it, too, and one would be ignored; remove one`,
+          this.#warnings.add(
+            `${this.#path}, line ${line}: "${twin}" stands twice; the one in "${written}" is ignored`,
           );
         }
       }
@@ -257,8 +277,6 @@ class Decoder {
         if (number === undefined) return undefined;
         const whole = Math.trunc(number);
         if (whole !== number) {
-          const text = `'${key}' is no whole number, value: '${number}'`;
-          if (!mayBeIgnored(key)) return this.#refuse(text);
           this.#warn(key, `"${key}" is ${number} and counts as ${whole}`);
         }
         return this.#ranged(key, whole, value, min);
@@ -447,8 +465,11 @@ class Decoder {
     hintsOf: (key: string) => string[],
   ): void {
     if (keys.length === 0) return;
-    const text = `'${name}' has invalid keys: ${keys.sort().join(", ")}`;
-    this.#complain(text, ...keys.flatMap(hintsOf));
+    const shown = keys.sort().slice(0, KEYS_SHOWN);
+    const more = keys.length - shown.length;
+    const text = `'${name}' has invalid keys: ${shown.join(", ")}` +
+      (more > 0 ? ` and ${more} more` : "");
+    this.#complain(text, ...shown.flatMap(hintsOf));
   }
 
   #hintOfUnknown(name: string): string[] {
@@ -522,6 +543,12 @@ const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
   ["on_full", "string"],
   ["resume", "string"],
 ]);
+
+/** Whether it lists handlers, plug-ins or checks. No other list replaces those that are lost. */
+function isJobList(written: string): boolean {
+  const kind = FILE_SETTINGS.get(written.toLowerCase())?.kind;
+  return kind === "handlers" || kind === "objects";
+}
 
 /** How an object spells a key: exactly so, or else in another case. */
 function findKey(

@@ -17,6 +17,7 @@ import { fileErrorText } from "../../net/system_error.ts";
 import { ConfigError } from "../../parts/start_error.ts";
 import { decodeConfig, type DecodedConfig } from "./decode.ts";
 import type { SettingsLayer } from "./table.ts";
+import type { FolderNames } from "./unread_files.ts";
 
 /** What Emacs and macOS leave beside a file. */
 const LEFT = /^\.[#_]/;
@@ -72,27 +73,15 @@ async function* lostIn(
   path: string,
   { read, others }: FolderNames,
 ): AsyncGenerator<ConfigFile> {
-  const isEmpty = read.length === 0;
   if (others.length > 0) {
-    const { filesWithSettings, readableName } = await import(
-      "./unread_files.ts"
-    );
-    const lost = await filesWithSettings(path, others, isEmpty);
-    if (lost.length > 0) {
-      const lines = lost.map((name) =>
-        `    ${name} has settings; rename it to ${readableName(name)}`
-      );
-      const text =
-        `Error reading '${path}': only files ending in .json are read`;
-      yield {
-        layer: { origin: path },
-        isUnreadable: true,
-        error: new ConfigError([text, ...lines].join("\n")),
-      };
+    const { unreadFiles } = await import("./unread_files.ts");
+    const unread = await unreadFiles(path, { read, others });
+    if (unread.length > 0) {
+      yield { layer: { origin: path, unread }, isUnreadable: false };
       return;
     }
   }
-  if (!isEmpty) return;
+  if (read.length > 0) return;
   const warning = `No file in ${path} ends in .json, so it gives no settings`;
   yield { layer: { origin: path, warnings: [warning] }, isUnreadable: false };
 }
@@ -108,12 +97,6 @@ export async function readConfigPaths(
     layers.push(layer);
   }
   return layers;
-}
-
-/** The names of the files in a directory. */
-interface FolderNames {
-  readonly read: readonly string[];
-  readonly others: readonly string[];
 }
 
 /** @returns `undefined` for a path that is no directory */

@@ -1,15 +1,14 @@
 /**
- * Decides what a file may say in vain.
+ * Finds settings that somebody has written and that the agent does not read.
  *
  * HashiCorp's agent reads the first object of a file and ignores the text after it. Of a
  * key that stands twice, the last one counts. Working installations may have such files, so
- * they are accepted with a warning. They are refused if a guard would be lost, such as a key
- * or a token, or a setting that HashiCorp's agent does not have.
+ * they are accepted with a warning. `lost_guards.ts` decides when they are refused.
  */
 
-import { FILE_SETTINGS, isGuard, OUTER_KEYS } from "./table.ts";
+import { FILE_SETTINGS, OUTER_KEYS } from "./table.ts";
 
-/** The keys of HashiCorp's agent, as far as they may be ignored or rounded. */
+/** The keys of HashiCorp's agent. */
 export const ORIGINAL_KEYS: ReadonlySet<string> = new Set([
   ...[
     "node_name",
@@ -33,44 +32,62 @@ export const ORIGINAL_KEYS: ReadonlySet<string> = new Set([
 ]);
 
 /** @param written the outermost key, in any case */
-export function mayBeIgnored(written: string): boolean {
-  const key = written.toLowerCase();
-  const setting = FILE_SETTINGS.get(key);
-  return ORIGINAL_KEYS.has(key) && !(setting && isGuard(setting));
-}
-
-/** @param written the outermost key, in any case */
 export function isKnown(written: string): boolean {
   const key = written.toLowerCase();
   return FILE_SETTINGS.has(key) || Object.hasOwn(OUTER_KEYS, key);
 }
 
+/** Keys in the spelling of their file, each with the first word of its value. */
+export type WrittenSettings = ReadonlyMap<string, string>;
+
 /**
- * A bracket, a text between quotation marks, or a word. The last two may be keys, and a
- * bracket may follow them. `http://` is no key.
+ * A comment, a bracket, a text between quotation marks, or a word. The last two may be keys,
+ * and a bracket may follow them. `http://` is no key.
  */
 const WORDS =
-  /[{}[\]]|(?:"((?:[^"\\\n]|\\.)*)"|'([\w.]+)'|([a-z][\w.]*))(?:(\s*[:=](?!\/\/))\s*([{[]?))?/gi;
+  /(?<![^\s,{}])(?:(?:#|\/\/).*|\/\*[^]*?(?:\*\/|$))|([{}[\]])|(?:"((?:[^"\\\n]|\\.)*)"|'([\w.]+)'|([a-z][\w.]*))(?:(\s*[:=](?!\/\/))\s*([{[]?))?/gi;
+/** A key at the beginning of a line. */
+const LINE_KEY = /^["']?([a-z][\w.]*)["']?[ \t]*[:=][ \t]*/gim;
+/** The first word of a value is not longer than this, characters. */
+const WORD_MAX = 64;
 
 /**
  * The settings in the text after the end of a file: the rest of an object that was closed
  * too early, or further objects, whatever stands between them. Keys without quotes count,
- * too, as in YAML.
+ * too, as in YAML. Comments do not count.
  */
-export function settingsIn(rest: string): string[] {
-  const found = new Set<string>();
+export function settingsIn(rest: string): WrittenSettings {
+  const found = new Map<string, string>();
   /** How many brackets are open in the value of a key. */
   let depth = 0;
-  for (
-    const [word, quoted, single, bare, colon, bracket] of rest.matchAll(WORDS)
-  ) {
-    const key = quoted ?? single ?? bare;
-    if (key === undefined) {
-      if (depth > 0) depth += /[{[]/.test(word) ? 1 : -1;
-      continue;
+  for (const match of rest.matchAll(WORDS)) {
+    const [word, bracket, quoted, single, bare, colon, opening] = match;
+    if (bracket !== undefined && depth > 0) {
+      depth += /[{[]/.test(bracket) ? 1 : -1;
     }
-    if (colon && depth === 0 && isKnown(key)) found.add(key);
-    if (bracket) depth++;
+    const key = quoted ?? single ?? bare;
+    if (key === undefined) continue;
+    if (colon && depth === 0 && isKnown(key)) {
+      const start = match.index + word.length - (opening?.length ?? 0);
+      found.set(key, found.get(key) || firstWord(rest, start));
+    }
+    if (opening) depth++;
   }
-  return [...found];
+  return found;
+}
+
+/** The settings of a file in YAML, TOML or HCL. Indented keys belong to something else. */
+export function settingsInLines(text: string): WrittenSettings {
+  return new Map(
+    [...text.matchAll(LINE_KEY)].flatMap(({ 0: start, 1: key = "", index }) =>
+      isKnown(key) ? [[key, firstWord(text, index + start.length)]] : []
+    ),
+  );
+}
+
+/** @returns an empty text for an empty value, an empty list or `null` */
+function firstWord(text: string, start: number): string {
+  const value = text.slice(start, start + WORD_MAX);
+  if (/^(null\b|\[\s*\]|#)/.test(value)) return "";
+  return /^["']?([^"'\s,}]*)/.exec(value)?.[1] ?? "";
 }

@@ -21,6 +21,18 @@ import {
   type SettingsLayer,
 } from "./table.ts";
 
+/**
+ * An empty text in a later layer closes these ports. For other settings it has no effect:
+ * generated files have empty texts for variables that are not set, and those must not take away
+ * a key, a name or a snapshot.
+ */
+const CLOSED_BY_EMPTY_TEXT: readonly SettingName[] = [
+  "httpAddr",
+  "dnsAddr",
+  "rpcTlsAddr",
+  "bodiesDir",
+];
+
 export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   const merged: Record<string, unknown> = { ...DEFAULT_SETTINGS };
   for (const layer of layers) {
@@ -42,32 +54,38 @@ function says(layer: SettingsLayer, name: SettingName): boolean {
   const value = layer[name];
   if (value === undefined) return false;
   if (name === "protocolVersion") return (layer.protocolVersion ?? 0) > 0;
-  // A variable that is not set must not take a key or a token away.
-  if (value === "") return !isSecretOrFile(settingOf(name));
+  if (value === "") {
+    // Tags beside a file of tags are refused, so a layer with tags can mean only this.
+    const replacesFile = name === "tagsFile" && says(layer, "tags");
+    return replacesFile || CLOSED_BY_EMPTY_TEXT.includes(name);
+  }
   if (Array.isArray(value)) return value.length > 0;
   return !(value instanceof Map) || value.size > 0;
 }
 
 /**
- * What HashiCorp's agent ignores, and ours does not: values that are empty, zero or false, and
- * take back what an earlier source says.
+ * Names the values that are empty, zero or false and follow another value. Programs and releases
+ * differ in which of the two counts.
  *
  * @returns a sentence for each, without its period
  */
-export function takenBack(layers: readonly SettingsLayer[]): string[] {
-  return SETTINGS.flatMap(({ name, kind, label }) => {
-    const said = layersWith(name, layers, { areAll: true });
-    const last = said.at(-1);
-    const isEmpty = (layer: SettingsLayer) =>
-      layer[name] === "" || layer[name] === 0 || layer[name] === false;
-    const before = said.findLast((layer) => !isEmpty(layer));
-    if (isCollected(kind) || before === undefined) return [];
-    if (last === undefined || !isEmpty(last)) return [];
-    const place = last.origin ?? "the command line";
-    return [
-      `'${label}' in ${place} takes back what ${before.origin} says, which ` +
-      "HashiCorp's agent would go by",
-    ];
+export function emptyValueWarnings(layers: readonly SettingsLayer[]): string[] {
+  return SETTINGS.flatMap((setting) => {
+    const { name, kind, label } = setting;
+    // An empty secret has a warning of its own.
+    if (isCollected(kind) || isSecretOrFile(setting)) return [];
+    const given = layers.filter((layer) =>
+      layer[name] === "" || says(layer, name)
+    );
+    const last = given.at(-1);
+    const before = given.findLast((layer) => Boolean(layer[name]));
+    if (last === undefined || before === undefined || before === last) {
+      return [];
+    }
+    const place = `'${label}' in ${last.origin ?? "the command line"}`;
+    return says(last, name)
+      ? `${place} takes back what ${before.origin} says, which HashiCorp's agent would go by`
+      : `${place} is empty and has no effect, so the value in ${before.origin} counts`;
   });
 }
 

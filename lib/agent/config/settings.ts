@@ -20,7 +20,7 @@ import { decodeBase64 } from "../../kit/base64.ts";
 import { LOG_LEVELS, type LogLevel, parseLogLevel } from "../../kit/log.ts";
 import { interfaceAddresses, isWildcard } from "../../net/interfaces.ts";
 import { type Lookup, resolveBindAddress } from "../../net/resolve.ts";
-import { addressDoubt, addressMistake } from "../../net/seed_address.ts";
+import { addressMistake } from "../../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../../net/seed_scheme.ts";
 import type { CheckedEntry, RawEntry } from "../../parts/plugins/entry.ts";
 import { CLUSTER_TAG } from "../../serf/member/cluster_name.ts";
@@ -37,12 +37,12 @@ import { readConfigPaths, type ReadOptions } from "./files.ts";
 import { addressOnInterface } from "./interface_address.ts";
 import { mistakesIn, partsOf } from "./parts.ts";
 import type { AgentSettings } from "./agent_settings.ts";
-import { explainError, mergeLayers } from "./layers.ts";
+import { emptyValueWarnings, explainError, mergeLayers } from "./layers.ts";
+import { lostGuards, unreadWarnings } from "./lost_guards.ts";
 import { checkFilesApart } from "./shared_files.ts";
 import {
   type MergedSettings,
   type SettingName,
-  settingOf,
   type SettingsLayer,
 } from "./table.ts";
 
@@ -92,6 +92,8 @@ export class SettingsSources {
     const { paths, flags, flagMistakes: [mistake], world } = this.given;
     if (mistake !== undefined) throw mistake;
     this.layers = [...await readConfigPaths(paths, options), flags];
+    const [lost] = lostGuards(this.layers);
+    if (lost !== undefined) throw lost;
     this.#merged = mergeSettings(this.layers, world);
     return this.#merged;
   }
@@ -102,7 +104,7 @@ export class SettingsSources {
     world = this.given.world,
   ): Promise<AgentSettings> {
     const settings = await resolveSettings(merged, world) as AgentSettings;
-    checkFilesApart(settings, this.given.paths);
+    checkFilesApart(settings, this.given.paths, this.layers);
     return settings;
   }
 
@@ -133,7 +135,11 @@ export class SettingsSources {
 
 /** What they say in vain, each a sentence without its period. */
 export function warningsOf(layers: readonly SettingsLayer[]): string[] {
-  return layers.flatMap(({ warnings = [] }) => warnings);
+  return [
+    ...layers.flatMap(({ warnings = [] }) => warnings),
+    ...unreadWarnings(layers),
+    ...emptyValueWarnings(layers),
+  ];
 }
 
 /** Called with each mistake. If it returns, the search for mistakes goes on. */
@@ -258,9 +264,10 @@ export async function resolveSettings(
     )
   );
   const profile = await attempt(() => readProfile(merged.profile));
+  const canJoin = hasUsableSeed(merged);
   for (const setting of ["startJoin", "retryJoin"] as const) {
     for (const seed of new Set(merged[setting])) {
-      await attempt(() => checkSeed(setting, seed, world));
+      await attempt(() => checkSeed(setting, seed, canJoin));
     }
   }
   for (const part of await partsOf(merged, { areReadFirst: true })) {
@@ -344,15 +351,27 @@ function checkDiscovery(
   }
 }
 
+/** Whether an agent has a way to find its cluster. */
+export function hasUsableSeed(
+  { startJoin, retryJoin, discover }: MergedSettings,
+): boolean {
+  return discover !== "" ||
+    [...startJoin, ...retryJoin].some((seed) =>
+      schemeOf(seed) !== undefined || addressMistake(seed) === undefined
+    );
+}
+
 /**
  * Checks the form of a seed. Nothing is looked up: a name may be unknown now and known later.
  *
+ * @param canJoin whether another way leads to the cluster. A wrong address is then only a
+ * warning; see `trouble_ahead.ts`
  * @throws {ConfigError} if it can never name a member
  */
 async function checkSeed(
   setting: "startJoin" | "retryJoin",
   seed: string,
-  world: ConfigWorld,
+  canJoin: boolean,
 ): Promise<void> {
   if (schemeOf(seed) !== undefined) {
     const { parseProvider } = await import(
@@ -363,11 +382,8 @@ async function checkSeed(
       item: seed,
     });
   }
-  const key = settingOf(setting)?.key;
   // Scripts give an empty variable to the first agent of a cluster.
-  if (seed === "") return world.say?.(`Warning: '${key}' has an empty address`);
-  const doubt = addressDoubt(seed);
-  if (doubt !== undefined) world.say?.(`Warning: '${key}': ${doubt}`);
+  if (seed === "" || canJoin) return;
   const mistake = addressMistake(seed);
   if (mistake === undefined) return;
   const text = `Invalid address to join '${

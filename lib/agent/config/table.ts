@@ -46,7 +46,7 @@ export type MergedSettings = ValuesOf<typeof ROWS, KindValues>;
 
 /**
  * What one source of settings says. An absent setting leaves earlier layers as they are, and
- * so do an empty list, an empty secret, and a `protocolVersion` that is not positive.
+ * so do an empty list, most empty texts, and a `protocolVersion` that is not positive.
  */
 export type SettingsLayer = Partial<MergedSettings> & {
   /** Path of the file that says this; absent for the command line. */
@@ -57,7 +57,17 @@ export type SettingsLayer = Partial<MergedSettings> & {
   readonly itemLines?: ReadonlyMap<unknown, number>;
   /** What it says in vain, each a sentence without its period. */
   readonly warnings?: readonly string[];
+  readonly unread?: readonly UnreadSettings[];
 };
+
+/** Settings that a source has and the agent does not read; see `lost_guards.ts`. */
+export interface UnreadSettings {
+  readonly guards: readonly SettingName[];
+  /** The message if no other source gives one of the guards. */
+  readonly refusal: string;
+  /** The message otherwise, a sentence without its period. */
+  readonly warning: string;
+}
 
 export type Setting = Row & {
   readonly name: SettingName;
@@ -97,10 +107,7 @@ export const FILE_SETTINGS: ReadonlyMap<string, FileSetting> = new Map(
   ).map((setting) => [setting.key, setting]),
 );
 
-/**
- * Whether an agent must rather not start than ignore a value that somebody has written: it
- * encrypts, keeps strangers out, or says which commands run.
- */
+/** Whether a setting encrypts, concerns the access of strangers, or says which commands run. */
 export function isGuard(
   { holds, isSecret, kind, limitsAccess }: Setting,
 ): boolean {

@@ -2,16 +2,29 @@
  * Looks for settings in the files of a directory that are not read, because their names do
  * not end in `.json`: `serf.json.txt`, `SERF.JSON`, `serf.conf`.
  *
- * Beside files that are read, most of them are meant so, and only a lost guard counts: a key,
- * a token, an address that keeps strangers out.
+ * Beside files that are read, most of them are meant so, and only those with a guard count: a
+ * key, a token, an address that keeps strangers out.
  *
  * Not for: copies, and files that agents keep beside their settings.
  */
 
 import { isMap, readFirstJson } from "../../kit/json_reader.ts";
 import { readSaved } from "../../net/disk/read_saved.ts";
-import { isKnown, settingsIn } from "./ignored.ts";
-import { FILE_SETTINGS, isGuard } from "./table.ts";
+import {
+  isKnown,
+  settingsIn,
+  settingsInLines,
+  type WrittenSettings,
+} from "./ignored.ts";
+import { guardsIn, isLock } from "./lost_guards.ts";
+import {
+  FILE_SETTINGS,
+  isGuard,
+  isSecretOrFile,
+  type SettingName,
+  settingOf,
+  type UnreadSettings,
+} from "./table.ts";
 
 /** Most files that are looked at. */
 const FILES_MAX = 100;
@@ -24,50 +37,79 @@ const KEPT = /tag|key|token|snap/i;
 const MEANT = /\.json(\.txt)?\s*$/i;
 /** How settings begin, perhaps after comments. A script that writes some does not. */
 const BEGINNING = /^\s*(\{|\/[/*])/;
+/** Formats with a setting on each line. Scripts have such lines, too, but other endings. */
+const OTHER_FORMAT = /\.(ya?ml|toml|hcl|ini|conf|cfg)$/i;
 
 /**
- * @param names of the files that are not read
- * @param isOnly whether no other file of the directory is read
- * @returns those that have settings
+ * @param names of the files in the directory that are read, and of the others
+ * @returns an entry for each of the others that has settings
  */
-export async function filesWithSettings(
+export async function unreadFiles(
   directory: string,
-  names: readonly string[],
-  isOnly: boolean,
-): Promise<string[]> {
-  const found: string[] = [];
-  const candidates = names.filter((name) =>
+  { read, others }: FolderNames,
+): Promise<UnreadSettings[]> {
+  const found: UnreadSettings[] = [];
+  const candidates = others.filter((name) =>
     !COPY.test(name) && (MEANT.test(name) || !ASIDE.test(name))
   );
   for (const name of candidates.sort().slice(0, FILES_MAX)) {
-    const keys = await keysIn(`${directory}/${name}`);
-    const settings = keys.flatMap((key) =>
+    const text = await readSaved(`${directory}/${name}`).catch(() => "");
+    const json = settingsInJson(text);
+    const written = json ??
+      settingsInLines(OTHER_FORMAT.test(name) ? text : "");
+    const settings = [...written.keys()].flatMap((key) =>
       FILE_SETTINGS.get(key.toLowerCase()) ?? []
     );
-    const isLost = KEPT.test(name)
+    const isMeant = read.length === 0 || MEANT.test(name);
+    const counts = KEPT.test(name)
       ? settings.some(({ isSecret }) => isSecret)
-      : isOnly || MEANT.test(name)
-      ? keys.length > 0
+      : isMeant
+      ? written.size > 0
       : settings.some(isGuard);
-    if (isLost) found.push(name);
+    if (!counts) continue;
+    // A file in another format may belong to another program, with an address of its own.
+    const mustStay = (guard: SettingName) =>
+      json === undefined
+        ? isSecretOrFile(settingOf(guard))
+        : isMeant || isLock(guard);
+    const better = readableName(name);
+    const remedy = json === undefined
+      ? "write them in JSON"
+      : read.includes(better)
+      ? `move them into ${better}`
+      : `rename it to ${better}`;
+    const keys = [...written.keys()].map((key) => `"${key}"`).join(", ");
+    found.push({
+      guards: guardsIn(written).filter(mustStay),
+      refusal:
+        `Error reading '${directory}': only files ending in .json are read\n` +
+        `    ${name} has settings; ${remedy}`,
+      warning: `${name} in ${directory} has ${keys}, but only files ending ` +
+        `in .json are read; if it is meant so, rename it to ${name}.off`,
+    });
   }
   return found;
 }
 
-/** The keys of settings in a file; none if it also has others, or cannot be read. */
-async function keysIn(path: string): Promise<string[]> {
-  const text = await readSaved(path).catch(() => "");
+/** The names of the files in a directory. */
+export interface FolderNames {
+  readonly read: readonly string[];
+  readonly others: readonly string[];
+}
+
+/** @returns none if the text also has other keys; `undefined` if it is not JSON */
+function settingsInJson(text: string): WrittenSettings | undefined {
   try {
     const { value } = readFirstJson(text);
-    const keys = isMap(value) ? [...value.keys()] : [];
-    return keys.every(isKnown) ? keys : [];
+    const isOurs = isMap(value) && [...value.keys()].every(isKnown);
+    return isOurs ? settingsIn(text) : new Map();
   } catch {
     // JSON may have comments.
-    return BEGINNING.test(text) ? settingsIn(text) : [];
+    return BEGINNING.test(text) ? settingsIn(text) : undefined;
   }
 }
 
 /** The name under which it would be read. */
-export function readableName(name: string): string {
+function readableName(name: string): string {
   return `${name.trim().replace(/(\.json)?(\.\w+)?$/i, "")}.json`;
 }

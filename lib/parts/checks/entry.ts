@@ -282,8 +282,13 @@ function httpTarget(options: OptionsOf<typeof HTTP>): HttpTarget {
       '"http" takes no password; write "headers": {"Authorization": "Basic ..."}',
     );
   }
-  if (!rangesIn(status).every(([from, to]) => from >= 100 && to <= 599)) {
-    throw new SyntaxError('"status" must be codes from 100 to 599');
+  const canPass = rangesIn(status).some(([from, to]) =>
+    Math.max(from, 100) <= Math.min(to, 599)
+  );
+  if (!canPass) {
+    throw new SyntaxError(
+      '"status" must be codes from 100 to 599, such as "200-299,404"',
+    );
   }
   for (const [name, value] of headers) {
     // Anything else could begin another header, or another request.

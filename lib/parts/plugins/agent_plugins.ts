@@ -180,7 +180,7 @@ export class AgentPlugins {
     const onStatus = () => this.#count();
     try {
       const { RunningPlugin } = await import("./running.ts");
-      const view = await views.open(entry.where);
+      const view = await views.open(entry.where, { takesAnyStatus: true });
       const host = { view, metrics, pushedFiles, log, onStatus };
       return new RunningPlugin(entry, host);
     } catch (error) {

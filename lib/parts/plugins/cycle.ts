@@ -103,6 +103,8 @@ export class Cycle {
    */
   #phase: "unknown" | "changed" | "applied" = "unknown";
   #failure: WriteFailure | undefined;
+  /** Whether the file has had this plug-in's content, so that no copy of it needs to be kept. */
+  #isOwnFile = false;
   /** Absent unless the plug-in is live. */
   readonly #liveFile: LiveFile | undefined;
   readonly #onWriteEnd: () => void;
@@ -257,7 +259,10 @@ export class Cycle {
       text = await plugin.content();
       before = await readTargetBytes(file);
     }
-    if (isSame(text, before)) return { text, before };
+    if (isSame(text, before)) {
+      this.#isOwnFile = true;
+      return { text, before };
+    }
     const failure = this.#failureOf(text);
     if (failure !== undefined && monotonicMs() < failure.untilMs) {
       throw failure.error;
@@ -284,6 +289,7 @@ export class Cycle {
   async #replaceChecked(file: string, text: FileContent): Promise<void> {
     await this.#replace(file, text, this.#plugin.check?.bind(this.#plugin));
     this.#failure = undefined;
+    this.#isOwnFile = true;
   }
 
   /**
@@ -300,7 +306,7 @@ export class Cycle {
     try {
       await writeTarget(file, content, {
         mode: plugin.fileMode,
-        keepsOld: plugin.part === undefined,
+        keepsOld: plugin.part === undefined && !this.#isOwnFile,
         check,
       });
     } catch (error) {

@@ -11,8 +11,9 @@ import {
   needsCompiler,
   type Selection,
   type Selector,
+  statusDoubt,
 } from "../../kit/selection.ts";
-import { readOptions } from "../../kit/options.ts";
+import { optionDoubts, readOptions } from "../../kit/options.ts";
 import type { Plugin, PluginKind, PluginOptions } from "./plugin.ts";
 import { loadKind } from "./registry.ts";
 
@@ -36,6 +37,8 @@ export interface CheckedEntry {
   readonly selector: Selector;
   /** As it is before its first cycle. It does not run. */
   readonly plugin: Plugin;
+  /** Those of the plug-in, and those about `where` and the form of its options. */
+  readonly doubts: readonly string[];
 }
 
 /**
@@ -103,7 +106,12 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
   const selector = compileSelection(where, compile);
   const options = checkOptions(kind, raw);
   const plugin = kind.open(options, { log() {}, wake() {} });
-  return { kind, name, where, options, selector, plugin };
+  const doubts = [
+    statusDoubt(where, selector) ?? [],
+    optionDoubts(kind.options, options),
+    plugin.doubts ?? [],
+  ].flat();
+  return { kind, name, where, options, selector, plugin, doubts };
 }
 
 /**

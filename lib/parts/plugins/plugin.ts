@@ -120,6 +120,11 @@ export interface Plugin {
   /** Why `render` will fail, if that is known. The agent starts all the same. */
   readonly trouble?: string | undefined;
   /**
+   * What is probably a mistake in its options or its template. An agent warns and runs the
+   * plug-in; `serf plugin install` and `render` refuse it.
+   */
+  readonly doubts?: readonly string[];
+  /**
    * The whole content. The same members give the same text. Strangers write names and tags,
    * and must not be able to write configuration.
    *

@@ -4,7 +4,8 @@
  *
  * Liquid ignores them, and a proxy would get a file without servers, or with failed ones. So a
  * template is checked as a whole before it is used, with the parts that no present member
- * reaches.
+ * reaches. A name that does not exist spoils the file. The other findings are only doubts,
+ * because such a template may well give the right file.
  *
  * What exists is read from an example of the values that a template gets. Members choose
  * their tags, so there any name is right.
@@ -43,17 +44,24 @@ const FILTERS_OF_LISTS = (
 type Names = Readonly<Record<string, unknown>>;
 type Expression = Pick<Value, "initial" | "filters">;
 
+/** Gets what has no effect, but may do no harm. */
+type Report = (doubt: TextMistake) => void;
+
 /**
  * @param example has all that a template may get, and an item in each list
- * @throws {TextMistake} for the first name that does not exist
+ * @returns the doubts
+ * @throws {TextMistake} for the first mistake that spoils the file
  */
 export function checkNames(
   templates: readonly Template[],
   example: Names,
-): void {
+): TextMistake[] {
   const own = Map.groupBy(namesGivenIn(templates), (name) => name);
   const names = { ...example, ...anyOf([...own.keys()]) };
-  checkAll(templates, names, (name) => own.get(name)?.length === 1);
+  const doubts: TextMistake[] = [];
+  const isOnce = (name: string) => own.get(name)?.length === 1;
+  checkAll(templates, names, isOnce, (doubt) => doubts.push(doubt));
+  return doubts;
 }
 
 function anyOf(names: readonly string[]): Names {
@@ -72,12 +80,13 @@ function checkAll(
   templates: readonly Template[],
   given: Names,
   isOnce: (name: string) => boolean,
+  report: Report,
 ): void {
   let names = given;
   for (const template of templates) {
-    checkLoop(template);
+    checkLoop(template, report);
     const [first = ANY] = [...template.arguments?.() ?? []]
-      .map((value) => exampleOf(value, names));
+      .map((value) => exampleOf(value, names, report));
     for (const { content: name } of template.localScope?.() ?? []) {
       if (isOnce(name)) names = { ...names, [name]: first };
     }
@@ -85,7 +94,7 @@ function checkAll(
     const inner = item === undefined || loop === undefined
       ? names
       : { ...names, [item]: itemOf(first), [loop]: LOOP };
-    checkAll(childrenOf(template), inner, isOnce);
+    checkAll(childrenOf(template), inner, isOnce, report);
   }
 }
 
@@ -94,7 +103,7 @@ const MODIFIERS =
   /^(?:[\s,]*(?:reversed\b|(?:limit|offset|cols)\s*:\s*(?:"[^"]*"|'[^']*'|[^\s,]+)))*[\s,]*/;
 
 /** Other languages have conditions and filters there. */
-function checkLoop(template: Template): void {
+function checkLoop(template: Template, report: Report): void {
   const { collection, token } = template as {
     readonly collection?: ValueToken;
     readonly token: Token & { readonly contentRange?: [number, number] };
@@ -103,16 +112,16 @@ function checkLoop(template: Template): void {
   if (collection === undefined || end === undefined) return;
   const rest = token.input.slice(collection.end, end).replace(MODIFIERS, "");
   if (rest === "") return;
-  throw mistakeAt(
+  report(mistakeAt(
     collection,
     `"${rest.trim()}" has no effect behind the list of a loop`,
     rest.startsWith("reverse")
       ? 'did you mean "reversed"?'
       : 'filter it before: {% assign up = members | where: "status", "alive" %}',
-  );
+  ));
 }
 
-function childrenOf(template: Template): readonly Template[] {
+export function childrenOf(template: Template): readonly Template[] {
   // Templates cannot include others, so nothing has to be loaded.
   const { value } = template.children?.(false, true).next() ?? {};
   return (value ?? []) as readonly Template[];
@@ -122,13 +131,17 @@ function childrenOf(template: Template): readonly Template[] {
  * @returns an example of the value
  * @throws {TextMistake} if it has a name that does not exist
  */
-function exampleOf(value: Value | ValueToken, names: Names): unknown {
+function exampleOf(
+  value: Value | ValueToken,
+  names: Names,
+  report: Report,
+): unknown {
   if (value instanceof Value || TypeGuards.isFilteredValueToken(value)) {
-    return exampleOfExpression(value, names);
+    return exampleOfExpression(value, names, report);
   }
   if (TypeGuards.isRangeToken(value)) {
-    exampleOf(value.lhs, names);
-    exampleOf(value.rhs, names);
+    exampleOf(value.lhs, names, report);
+    exampleOf(value.rhs, names, report);
   }
   if (!TypeGuards.isPropertyAccessToken(value) || value.variable) return ANY;
   // Only loops know it: `offset: continue`.
@@ -136,7 +149,7 @@ function exampleOf(value: Value | ValueToken, names: Names): unknown {
   let example: unknown = names;
   for (const part of value.props) {
     const isNested = TypeGuards.isPropertyAccessToken(part);
-    if (isNested) exampleOf(part, names);
+    if (isNested) exampleOf(part, names, report);
     const name = "content" in part ? `${part.content}` : undefined;
     if (name === "") {
       throw mistakeAt(part, "a name is missing", 'write it as in tags["a b"]');
@@ -149,19 +162,30 @@ function exampleOf(value: Value | ValueToken, names: Names): unknown {
 function exampleOfExpression(
   { initial, filters }: Expression,
   names: Names,
+  report: Report,
 ): unknown {
   const values: ValueToken[] = initial.postfix.filter(TypeGuards.isValueToken);
-  const examples = values.map((value) => exampleOf(value, names));
+  const examples = values.map((value) => {
+    try {
+      return exampleOf(value, names, report);
+    } catch (error) {
+      // With a default, the author has provided for a name that does not exist.
+      const hasDefault = filters[0]?.name === "default";
+      if (!hasDefault || !(error instanceof TextMistake)) throw error;
+      report(error);
+      return ANY;
+    }
+  });
   const operators = initial.postfix.filter((token: Token) =>
     TypeGuards.isOperatorToken(token) && token.operator !== "not"
   );
   checkNumber(values, operators);
-  checkTypes(values, examples, operators);
+  checkTypes(values, examples, operators, report);
   let example = initial.postfix.length === 1 ? examples[0] ?? ANY : ANY;
   for (const { name, args } of filters) {
     for (const arg of args) {
       const value = Array.isArray(arg) ? arg[1] : arg;
-      if (value !== undefined) exampleOf(value, names);
+      if (value !== undefined) exampleOf(value, names, report);
     }
     const [first] = args;
     if (
@@ -205,17 +229,18 @@ function checkTypes(
   values: readonly ValueToken[],
   examples: readonly unknown[],
   operators: readonly Token[],
+  report: Report,
 ): void {
   const text = values.find(TypeGuards.isQuotedToken);
   const isEquation = operators.length === 1 &&
     operators.every((each) => /^[=!]=$/.test(each.getText().trim()));
   if (!isEquation || text === undefined || values.length !== 2) return;
   if (!examples.some((each) => typeof each === "number")) return;
-  throw mistakeAt(
+  report(mistakeAt(
     text,
     `a number never equals the text ${text.getText()}`,
     "write the number without quotes",
-  );
+  ));
 }
 
 /** @param name `undefined` if only the members decide it */

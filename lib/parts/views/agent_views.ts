@@ -11,7 +11,7 @@ import { monotonicMs } from "../../net/clock.ts";
 import type { RestoredSnapshot } from "../../serf/snapshot/file.ts";
 import type { Selection } from "../../kit/selection.ts";
 import type { PartAgent } from "../part.ts";
-import type { LiveView, ViewSource, Work } from "./published.ts";
+import type { LiveView, OpenOptions, ViewSource, Work } from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
 import type { ViewDriver } from "./view_driver.ts";
 
@@ -56,11 +56,11 @@ export class AgentViews implements ViewSource {
   }
 
   /** @throws {Error} also after `close` */
-  async open(selection: Selection): Promise<LiveView> {
+  async open(selection: Selection, options?: OpenOptions): Promise<LiveView> {
     this.#loading ??= this.#load();
     const driver = await this.#loading;
     if (this.#isClosed) throw new Error("The agent has shut down");
-    return await driver.open(selection);
+    return await driver.open(selection, options);
   }
 
   /**

@@ -119,6 +119,11 @@ export interface LiveView {
   close(): void;
 }
 
+export interface OpenOptions {
+  /** Whether a status that no member can have gives an empty list, instead of an error. */
+  readonly takesAnyStatus?: boolean;
+}
+
 /** Where readers get their views. The agent has it as `agent.views`. */
 export interface ViewSource {
   /**
@@ -126,5 +131,5 @@ export interface ViewSource {
    *
    * @throws {SyntaxError} when an expression is malformed or too large
    */
-  open(selection: Selection): Promise<LiveView>;
+  open(selection: Selection, options?: OpenOptions): Promise<LiveView>;
 }

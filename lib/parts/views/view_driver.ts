@@ -14,6 +14,7 @@ import { Budget } from "../../kit/budget.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { quoteText } from "../../kit/quote.ts";
+import { looseYesTags } from "../../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { rest } from "../../net/rest.ts";
 import { newRunId } from "../../net/entropy.ts";
@@ -30,8 +31,15 @@ import {
   needsCompiler,
   type Selection,
   selectionKey,
+  statusDoubt,
 } from "../../kit/selection.ts";
-import type { Held, LiveView, Published, ViewSource } from "./published.ts";
+import type {
+  Held,
+  LiveView,
+  OpenOptions,
+  Published,
+  ViewSource,
+} from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
 import { ServersMemory } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
@@ -102,6 +110,9 @@ export class ViewDriver implements ViewSource {
   /** By the key of their selection, the last one opened at the end. */
   readonly #views = new Map<string, SharedView>();
   readonly #openedLines = new Budget(OPENED_LINES);
+  /** By member, the tags such as `backup=true` that the log has named. */
+  readonly #looseTags = new Map<string, string>();
+  readonly #looseTagLines = new Budget(OPENED_LINES);
   readonly #wakeUp = new WakeUp(() => this.#look());
   #lookedMs = -Infinity;
   /** When the first of the changed members has changed. */
@@ -166,7 +177,10 @@ export class ViewDriver implements ViewSource {
     this.#look();
   }
 
-  async open(selection: Selection): Promise<LiveView> {
+  async open(
+    selection: Selection,
+    { takesAnyStatus = false }: OpenOptions = {},
+  ): Promise<LiveView> {
     const compile = needsCompiler(selection)
       ? (await import("../../kit/re2.ts")).compileExpression
       : undefined;
@@ -177,6 +191,8 @@ export class ViewDriver implements ViewSource {
     if (this.#followClock()) this.#look();
     if (view === undefined) {
       const selector = compileSelection(selection, compile);
+      const doubt = statusDoubt(selection, selector);
+      if (doubt !== undefined && !takesAnyStatus) throw new SyntaxError(doubt);
       this.#look();
       const nowMs = monotonicMs();
       const list = this.#engine.open(selector, newRunId(), nowMs);
@@ -282,6 +298,7 @@ export class ViewDriver implements ViewSource {
         read ?? this.#changeOf(name)
       );
       this.#changed.clear();
+      for (const change of changes) this.#noteLooseTags(change, nowMs);
       if (this.#lookedMs === -Infinity) {
         recall(this.#engine, changes, this.#pastEvents(nowMs));
       }
@@ -293,6 +310,22 @@ export class ViewDriver implements ViewSource {
     }
     this.#engine.handleTimeout(nowMs);
     this.#publish();
+  }
+
+  /** Logs tags that take traffic away here, and that agents before 0.2.0 ignore. */
+  #noteLooseTags([name, member]: MemberChange, nowMs: number): void {
+    const tags = member === undefined ? "" : looseYesTags(member.tags);
+    if (tags === "") return void this.#looseTags.delete(name);
+    if (this.#looseTags.get(name) === tags) return;
+    this.#looseTags.set(name, tags);
+    if (!this.#looseTagLines.take(1, nowMs)) return;
+    this.#options.log(
+      "WARN",
+      `agent: ${
+        quoteText(name)
+      } has the tag ${tags}, which counts as yes and ` +
+        'takes traffic away from it. Agents before 0.2.0 take only "yes"',
+    );
   }
 
   #pastEvents(nowMs: number): readonly PastEvent[] {

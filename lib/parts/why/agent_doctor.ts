@@ -37,6 +37,12 @@ const WALL_CLOCK_SECONDS = 5;
 /** Causes of which a member knows best itself. */
 const OWN_TROUBLE: readonly Cause[] = ["paused", "clockJumped", "slow"];
 
+/** Scripts look for this name. The checks about other members cover what it has looked for. */
+const ACCUSERS = check(
+  "accusers",
+  "Members that suspect others wrongly are named under 'reachable' and 'others'",
+);
+
 export async function examineAgent(
   ...given: Parameters<typeof observe>
 ): Promise<DoctorReport> {
@@ -65,6 +71,8 @@ export function examine(seen: Observations): DoctorReport {
     wallClocksOf(seen),
     namesOf(seen),
     tagsOf(seen),
+    configOf(seen),
+    ACCUSERS,
   ];
   const level =
     (["fail", "warn"] as const).find((each) =>
@@ -371,17 +379,34 @@ function filesOf({ files }: Observations): Check {
   return check("files", "The agent can write its files", problem);
 }
 
+/** Only a note, because a healthy agent logs errors, too: a handler may decline a query by failing. */
 function logOf({ logged }: Observations): Check {
   const { errors, warnings, isSecret } = logged;
   const lines = [...errors, ...warnings].slice(0, NAMES_SHOWN);
   const text = `The agent has logged errors in the last ten minutes`;
   return check("log", "No errors were logged in the last ten minutes", [
     errors.length > 0,
-    "warn",
+    "ok",
     isSecret ? text : [`${text}:`, ...lines].join("\n"),
     isSecret
       ? "A token with the right admin shows them."
       : "`serf monitor` shows what follows.",
+  ]);
+}
+
+/** Only a note, because the agent works as it did before a release had these doubts. */
+function configOf({ doubts, logged: { isSecret } }: Observations): Check {
+  const text = "The agent has warned of its configuration";
+  const lines = doubts.slice(0, NAMES_SHOWN);
+  const more = doubts.length - lines.length;
+  if (more > 0) lines.push(`and ${more} more`);
+  return check("config", "The agent has no doubts about its configuration", [
+    doubts.length > 0,
+    "ok",
+    isSecret ? text : [`${text}:`, ...lines].join("\n"),
+    isSecret
+      ? "A token with the right admin shows the warnings."
+      : "After a correction, `serf reload` shows what is left.",
   ]);
 }
 

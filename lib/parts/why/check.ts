@@ -9,7 +9,10 @@ export interface Check {
   readonly level: Level;
   /** One line, or more for what the agent has logged. */
   readonly text: string;
-  /** What to do; empty if it is well. */
+  /**
+   * What to do; empty if it is well. A check with the level "ok" and advice is a note: people
+   * should read it, but it is no reason for an alarm.
+   */
   readonly advice: string;
 }
 

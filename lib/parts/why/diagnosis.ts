@@ -42,6 +42,7 @@ export interface ExaminedAgent extends PartAgent {
   readonly answers: Answers & Partial<ServiceAnswers>;
   readonly process: {
     readonly descriptors: OwnDescriptors | undefined;
+    readonly doubts: readonly string[];
     recentMetrics(): RpcMetricsReport;
   };
   readonly journal: Pick<Journal, "recent">;

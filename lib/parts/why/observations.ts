@@ -165,6 +165,7 @@ async function observeAll(
       // As for `serf monitor`.
       isSecret: !asker.rights.allows("admin"),
     },
+    doubts: process.doubts,
     losses: lossesOf(recent, agent.metrics),
     descriptors: process.descriptors?.count(),
     receiveBuffer: buffer && {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { readConfigPaths } from "../../../lib/agent/config/files.ts";
+import { lostGuards } from "../../../lib/agent/config/lost_guards.ts";
 import { run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
@@ -8,6 +9,8 @@ const named = (name: string) => JSON.stringify({ start_join: [name] });
 
 async function order(paths: readonly string[]): Promise<string[]> {
   const layers = await readConfigPaths(paths);
+  const [lost] = lostGuards(layers);
+  if (lost !== undefined) throw lost;
   return layers.flatMap(({ startJoin }) => startJoin ?? []);
 }
 
@@ -39,7 +42,7 @@ Deno.test("readConfigPaths() follows links to files, but not what editors and sy
   assert.deepEqual(await order([directory.path]), ["linked"]);
 });
 
-Deno.test("readConfigPaths() refuses settings in files that are not read", async () => {
+Deno.test("a guard that is only in a file that is not read is refused", async () => {
   const settings = '{"node_name": "a", "rpc_auth": "secret"}';
   for (
     const [name, better] of [
@@ -50,7 +53,7 @@ Deno.test("readConfigPaths() refuses settings in files that are not read", async
     ] as const
   ) {
     using directory = tempFolder({ [name]: settings });
-    await assert.rejects(readConfigPaths([directory.path]), {
+    await assert.rejects(order([directory.path]), {
       message:
         `Error reading '${directory.path}': only files ending in .json ` +
         `are read\n    ${name} has settings; rename it to ${better}`,
@@ -67,7 +70,16 @@ Deno.test("readConfigPaths() refuses settings in files that are not read", async
     );
   };
   const harmless = '{"node_name": "a"}';
-  assert.match(await beside("c.json.txt", harmless), /c\.json\.txt has/);
+  const handlers = '{"event_handlers": ["a.sh"]}';
+  assert.match(await beside("c.json.txt", handlers), /c\.json\.txt has/);
+  assert.match(await beside("a.tmpl", settings), /move them into a\.json$/);
+  for (
+    const [name, text] of [
+      ["serf.yaml", "---\nnode_name: a\nencrypt_key: AAEC\n"],
+      ["serf.toml", '[serf]\nrpc_auth = "x"\n'],
+      ["serf.hcl", 'datacenter = "a"\nkeyring_file = "/k"\n'],
+    ] as const
+  ) assert.match(await beside(name, text), /has settings; write them in JSON$/);
   for (
     const [name, better] of [
       ["auth.conf", "auth.json"],
@@ -87,6 +99,8 @@ Deno.test("readConfigPaths() refuses settings in files that are not read", async
   for (
     const [name, text] of [
       ["b.conf", harmless],
+      ["c.json.txt", harmless],
+      ["other.yaml", 'bind: 10.0.0.1\nencrypt_key: ""\nrpc_auth:\n'],
       ["auth.json.bak", settings],
       ["auth.json.removed", settings],
       ["tags", '{"bind": "a"}'],

@@ -4,6 +4,8 @@ import assert from "node:assert/strict";
 import { checkConfiguration } from "../../../lib/agent/check.ts";
 import { decodeConfig } from "../../../lib/agent/config/decode.ts";
 import { settingsIn } from "../../../lib/agent/config/ignored.ts";
+import { lostGuards } from "../../../lib/agent/config/lost_guards.ts";
+import { warningsOf } from "../../../lib/agent/config/settings.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
@@ -14,7 +16,10 @@ function decode(text: string) {
     utf8Bytes(text),
     "FILE",
   );
-  return { layer, problem, isUnreadable, warnings: layer.warnings ?? [] };
+  const lost = lostGuards([layer])[0]?.message
+    .replace("Error decoding 'FILE': ", "");
+  const warnings = warningsOf([layer]);
+  return { problem: problem ?? lost, isUnreadable, warnings };
 }
 
 Deno.test("decodeConfig() warns of what the original ignores, too", () => {
@@ -32,6 +37,12 @@ Deno.test("decodeConfig() warns of what the original ignores, too", () => {
     ],
     '{"query_size_limit": 1000.5}': [
       'FILE, line 1: "query_size_limit" is 1000.5 and counts as 1000',
+    ],
+    '{"http": {"max_streams": 5},\n"http.max_streams": 6}': [
+      'FILE, line 2: "http.max_streams" stands twice; the one in "http" is ignored',
+    ],
+    '{"plugins": [{"use": "hosts", "where": {"role": "a",\n"role": "b"}}]}': [
+      'FILE, line 2: "role" stands twice; the first one, in line 1, is ignored',
     ],
     // JSON takes \t and \n for a tab and a line break.
     '{"snapshot_path": "C:\\temp\\new",\n"start_join": ["a",\n"file:C:\\new"]}':
@@ -55,14 +66,14 @@ Deno.test("decodeConfig() warns of what the original ignores, too", () => {
   }
 });
 
-Deno.test("decodeConfig() refuses to lose a guard, or what only we have", () => {
+Deno.test("a file that would lose a guard is refused", () => {
   const cases: Readonly<Record<string, string>> = {
     [`{"tags": {"role": "web"}},\n"profile": "wan", "encrypt_key": "${SECRET}"}`]:
       '1 error(s) decoding:\n\n* "profile", "encrypt_key" after the end of the ' +
       "settings would be ignored\n    line 1: they end with the } in column 25; " +
       "it is one too many",
-    '{"profile": "wan"}\n{"profile": "lan"}':
-      '1 error(s) decoding:\n\n* "profile" after the end of the settings would be ' +
+    '{"profile": "wan"}\n{"label": "lan"}':
+      '1 error(s) decoding:\n\n* "label" after the end of the settings would be ' +
       "ignored\n    line 1: they end with the } in column 18; put the two objects " +
       "into one, or into two files",
     ...Object.fromEntries([
@@ -80,25 +91,23 @@ Deno.test("decodeConfig() refuses to lose a guard, or what only we have", () => 
       '1 error(s) decoding:\n\n* "encrypt_key" after the end of the settings would be ' +
       "ignored\n    line 1: they end with the } in column 18; write all settings before " +
       "it, in JSON",
-    '{"http": {"max_streams": 5},\n"http.max_streams": 6}':
-      '1 error(s) decoding:\n\n* "http.max_streams" stands twice\n    line 2: "http" has ' +
-      "it, too, and one would be ignored; remove one",
     '{"event_handlers": ["a.sh"],\n"event_handlers": ["b.sh"]}':
       '1 error(s) decoding:\n\n* "event_handlers" stands twice\n    line 2: the ' +
       "first one, in line 1, would be ignored; put both into one, or remove one",
-    '{"plugins": [{"use": "hosts", "where": {"role": "a",\n"role": "b"}}]}':
-      '1 error(s) decoding:\n\n* "role" stands twice\n    line 2: the first one, ' +
-      "in line 1, would be ignored; put both into one, or remove one",
-    '{"expect": 4.9}':
-      "1 error(s) decoding:\n\n* 'expect' is no whole number, value: '4.9'\n" +
-      '    line 1: "expect" takes a whole number, such as 5',
   };
   for (const [text, expected] of Object.entries(cases)) {
     const { problem } = decode(text);
     assert.equal(problem, expected);
     assert.ok(!problem.includes(SECRET));
   }
-  assert.equal(decode('{} {"rpc_auth": "x"}').isUnreadable, true);
+  assert.equal(decode('{} {"plugins": [{}]}').isUnreadable, true);
+});
+
+Deno.test("decodeConfig() names only the first of many unknown keys", () => {
+  const keys = Array.from({ length: 50_000 }, (_, i) => `"key${i}": 1`);
+  const { problem = "" } = decode(`{${keys.join(",\n")}}`);
+  assert.match(problem, / and 49960 more\n/);
+  assert.ok(problem.split("\n").length < 50);
 });
 
 Deno.test("decodeConfig() names the line of an inner mistake", () => {
@@ -155,5 +164,5 @@ Deno.test("settingsIn() names settings, but no inner keys and no values", () => 
       [',[{"bind": {"role": 1}, "role": 2}]', ["bind", "role"]],
       ["# see http://10.0.0.1/ and 'role'\nlabel = x", ["label"]],
     ] as const
-  ) assert.deepEqual(settingsIn(rest), names, rest);
+  ) assert.deepEqual([...settingsIn(rest).keys()], names, rest);
 });

@@ -17,10 +17,10 @@ Deno.test("mergeLayers() returns the defaults for empty layers", () => {
 
 /** The rule for each kind, layers, and the merged result. */
 const RULES: readonly (readonly [string, SettingsLayer[], SettingsLayer])[] = [
-  ["texts: the last, and an empty one is the default", [
-    { nodeName: "a", bind: "x" },
-    { nodeName: "b", bind: "" },
-  ], { nodeName: "b" }],
+  ["texts: the last that is not empty, but an empty one closes a port", [
+    { nodeName: "a", bind: "x", httpAddr: "y" },
+    { nodeName: "b", bind: "", httpAddr: "" },
+  ], { nodeName: "b", bind: "x" }],
   ["secrets: the last that is not empty", [
     { encryptKey: "a", keyringFile: "x" },
     { encryptKey: "b", keyringFile: "" },

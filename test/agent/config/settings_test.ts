@@ -1,5 +1,8 @@
 import assert from "node:assert/strict";
-import { mergeLayers, takenBack } from "../../../lib/agent/config/layers.ts";
+import {
+  emptyValueWarnings,
+  mergeLayers,
+} from "../../../lib/agent/config/layers.ts";
 import {
   mergeSettings,
   parseTags,
@@ -95,18 +98,18 @@ Deno.test("mergeLayers() lets later layers take back what earlier ones say", () 
     },
   ];
   const merged = mergeLayers(layers);
-  assert.equal(merged.nodeName, "");
+  assert.equal(merged.nodeName, "a");
   assert.equal(merged.leaveOnTerminate, false);
   assert.equal(merged.reconnectIntervalMs, 30_000, "0 means the default");
   assert.equal(merged.viewFlapFailures, 0);
   assert.equal(merged.rpcAuth, "secret", "no variable takes a token away");
-  const notes = takenBack(layers);
+  const notes = emptyValueWarnings(layers);
   assert.equal(notes.length, 4);
-  assert.equal(
-    notes[0],
-    "'node_name' in b.json takes back what a.json says, which HashiCorp's agent " +
-      "would go by",
-  );
+  assert.deepEqual(notes.slice(0, 2), [
+    "'node_name' in b.json is empty and has no effect, so the value in a.json counts",
+    "'leave_on_terminate' in b.json takes back what a.json says, which " +
+    "HashiCorp's agent would go by",
+  ]);
 });
 
 Deno.test("readSettings() ignores a mistake that a later layer replaces", async () => {

@@ -56,11 +56,6 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     if (!MODE.test(mode)) {
       throw new SyntaxError('"mode" must be octal digits, such as "0640"');
     }
-    if (!isPushedName(config)) {
-      throw new SyntaxError(
-        '"config" must be a name of 1 to 64 letters, digits, "_", "." and "-"',
-      );
-    }
     /** The digest of the version in this cycle. */
     let sha256: string | undefined;
     /** Whether this cycle writes it. If not, the other program may just not run yet. */
@@ -86,6 +81,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     };
     return {
       file,
+      doubts: isPushedName(config) ? [] : [
+        '"config" must be a name of 1 to 64 letters, digits, "_", "." and "-"',
+      ],
       fileMode: parseInt(mode, 8),
       warnings: checkDoubts(check),
       rootCheck: rootCheckOf(check, file),

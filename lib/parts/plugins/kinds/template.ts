@@ -11,7 +11,7 @@
  *
  * The template is read again in each cycle, so a change of it takes effect by itself. One
  * that cannot be meant, such as an empty one or one with a name that does not exist, changes
- * nothing.
+ * nothing. One that only has something without effect is used, with a warning.
  */
 
 import { Liquid, type LiquidError, type Template } from "liquidjs";
@@ -33,6 +33,7 @@ import { type EscapeFormat, ESCAPES } from "../escape.ts";
 import { duration, path, text } from "../../../kit/options.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";
 import { PORT, serversOf } from "../servers.ts";
+import { escapeJoinedItems } from "../template_join.ts";
 import { checkNames } from "../template_names.ts";
 
 /** Longest template, characters. */
@@ -94,7 +95,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let source: string | undefined;
     let parsed: Template[] = [];
     /** Why nobody can have meant the template. */
-    let doubt: PluginError | undefined;
+    let trouble: PluginError | undefined;
+    let doubts: readonly string[] = [];
     const errorOf = (cause: unknown) =>
       new PluginError(mistakeOf(cause).textIn(template), { cause });
 
@@ -116,8 +118,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         throw errorOf(explained(mistakeOf(cause), text));
       }
       source = text;
-      const mistake = mistakeIn(text, parsed);
-      doubt = mistake && errorOf(mistake);
+      const found = findingsIn(text, parsed);
+      trouble = found.mistake && errorOf(found.mistake);
+      doubts = found.doubts.map((doubt) => doubt.textIn(template));
+      if (format === "words") escapeJoinedItems(parsed, liquid);
     };
     try {
       parse();
@@ -130,20 +134,26 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       rootCheck: rootCheckOf(check, file),
       applyEveryMs: options.reload_every,
       get trouble() {
-        return doubt?.message;
+        return trouble?.message;
+      },
+      get doubts() {
+        return doubts;
       },
       get warnings() {
-        const doubts = checkDoubts(check);
-        if (source === undefined || /\{[{%]/.test(source)) return doubts;
+        const ofCheck = checkDoubts(check);
+        if (source === undefined || /\{[{%]/.test(source)) return ofCheck;
         return [
-          ...doubts,
+          ...ofCheck,
           `${template} has neither {{ nor {%, so the file is the same for all members`,
         ];
       },
       render(members, current = "") {
-        const values = valuesOf(members, port);
         parse();
-        if (doubt !== undefined) throw doubt;
+        if (trouble !== undefined) throw trouble;
+        const values = valuesOf(members, port);
+        if (!COUNTS_TAGS.test(source ?? "")) {
+          for (const { tags } of values.members) hideSize(tags);
+        }
         let text: string;
         try {
           text = liquid.renderSync(parsed, values, {
@@ -177,21 +187,35 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** Finds what nobody can have meant in a template that Liquid accepts. */
-function mistakeIn(
+/** Most doubts that are named. */
+const DOUBTS_MAX = 5;
+
+/** Finds a mistake that spoils the file, or else doubts, in a template that Liquid accepts. */
+function findingsIn(
   text: string,
   parsed: readonly Template[],
-): TextMistake | undefined {
+): { readonly mistake?: TextMistake; readonly doubts: readonly TextMistake[] } {
   if (text.trim() === "") {
     const remedy = "if it was copied here, copy it again; `serf plugin new` " +
       "writes an example";
-    return new TextMistake("the template is empty", 1, 1, remedy);
+    const mistake = new TextMistake("the template is empty", 1, 1, remedy);
+    return { mistake, doubts: [] };
   }
   try {
-    checkNames(parsed, EXAMPLE);
-    return undefined;
+    return { doubts: checkNames(parsed, EXAMPLE).slice(0, DOUBTS_MAX) };
   } catch (cause) {
-    return explained(mistakeOf(cause), text);
+    return { mistake: explained(mistakeOf(cause), text), doubts: [] };
+  }
+}
+
+/** A template that compares `tags.size` with a number means Liquid's count of the tags. */
+const COUNTS_TAGS = /\btags\.size\s*(?:[<>]=?|[=!]=)\s*\d/;
+
+/** Keeps Liquid from giving the number of tags for a member that lacks the tag `size`. */
+function hideSize(tags: object): void {
+  // It is not enumerable, so loops and JSON do not show it.
+  if (!Object.hasOwn(tags, "size")) {
+    Object.defineProperty(tags, "size", { value: undefined });
   }
 }
 

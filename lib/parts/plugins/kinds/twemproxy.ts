@@ -107,9 +107,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 
   open(options) {
     const { file, pool, port, restart, stats_port: statsPort } = options;
-    if (!Number.isInteger(statsPort) || statsPort < 1 || statsPort > 65_534) {
-      throw new SyntaxError('"stats_port" must be a port from 1 to 65534');
-    }
+    const isPort = Number.isInteger(statsPort) && statsPort >= 1 &&
+      statsPort <= 65_534;
     if (!/^[\w.-]+$/.test(pool)) {
       throw new SyntaxError('"pool" must be the name of a pool');
     }
@@ -130,6 +129,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     return {
       file,
       part: `pool ${pool}`,
+      doubts: isPort ? [] : ['"stats_port" must be a port from 1 to 65534'],
       applyEveryMs: options.restart_every,
       pollMs: restart === undefined ? 1_000 : 10_000,
       get warnings() {
