@@ -27,6 +27,8 @@ const PROGRAM_FOLDERS = [
   "test/packaging",
   "test/released",
 ];
+/** Files in these folders that start no process. */
+const UNIT_FILES = ["test/released/inputs_test.ts"];
 /** Rooms whose tests touch nothing outside of themselves. */
 const PURE_ROOMS = [
   "test/coordinate",
@@ -75,7 +77,8 @@ export function planOf(paths: readonly string[], isQuick = false): Plan {
     .flatMap(testFilesIn)
     .sort((a, b) => timeOf(b) - timeOf(a));
   const isProgram = (file: string) =>
-    PROGRAM_FOLDERS.some((folder) => isWithin(file, folder));
+    PROGRAM_FOLDERS.some((folder) => isWithin(file, folder)) &&
+    !UNIT_FILES.some((unit) => isWithin(file, unit));
   const units = files.filter((file) => !isProgram(file));
   if (isQuick) {
     const short = units.filter((file) => timeOf(file) === 0);
