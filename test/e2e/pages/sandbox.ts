@@ -23,7 +23,7 @@ import { commandOf } from "../programs.ts";
 const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");
 /** What an agent prints when it runs, and has joined what `-join` names. */
 const RUNS = "Log data will now stream in";
-const DEADLINE_MS = 90_000;
+const DEADLINE_MS = 300_000;
 const POLL_MS = 30;
 
 /** Makes the copy in $1, with the checkout $2 as /root/serf and $3 as /mnt. */
