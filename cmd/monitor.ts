@@ -4,7 +4,7 @@ import { formatIp } from "../lib/kit/address.ts";
 import { utf8Text } from "../lib/kit/bytes.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
 import { oneLine, visibleEntry } from "../lib/kit/visible.ts";
-import { pause } from "../lib/net/clock.ts";
+import { waitAtMost } from "../lib/net/clock.ts";
 import { RecordText, type RecordValue } from "../lib/parts/control/records.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { textFlag } from "./flags.ts";
@@ -78,12 +78,7 @@ export const command: Command = agentCommand({
       if (end === "interrupted") {
         // If the agent does not confirm it, the connection is simply closed.
         const stops = streams.map((seq) => client.stop(seq).catch(() => {}));
-        const wait = new AbortController();
-        await Promise.race([
-          Promise.all(stops),
-          pause(STOP_WAIT_MS, wait.signal),
-        ]);
-        wait.abort();
+        await waitAtMost(STOP_WAIT_MS, Promise.all(stops));
         return 0;
       }
       if (isJson) return call.fail("Remote side ended the monitor!");

@@ -48,7 +48,7 @@ export interface OutputQueueOptions {
   /** Writes some of the bytes and returns how many. Never blocks the caller. */
   write(bytes: Uint8Array): Promise<number>;
   readonly watcher: OutputWatcher;
-  pause?(ms: number): Promise<unknown>;
+  pause?(ms: number, signal?: AbortSignal): Promise<unknown>;
   now?(): number;
 }
 
@@ -86,7 +86,12 @@ export class OutputQueue {
 
   async flush(limitMs: number): Promise<void> {
     if (this.#state !== "writing") return;
-    await Promise.race([this.#writing, this.#options.pause(limitMs)]);
+    const isOver = new AbortController();
+    await Promise.race([
+      this.#writing,
+      this.#options.pause(limitMs, isOver.signal),
+    ]);
+    isOver.abort();
   }
 
   // --- Inside ---------------------------------------------------------------

@@ -33,27 +33,26 @@ export async function countDown<Result>(
 ): Promise<Result> {
   if (!terminal.isTerminal) return await work();
   const startMs = monotonicMs();
-  let isOver = false;
+  const over = new AbortController();
   const show = async () => {
-    await pause(PATIENCE_MS);
+    if (!await pause(PATIENCE_MS, over.signal)) return;
     let knownMs = UNKNOWN_LIMIT_MS;
     if (typeof limitMs === "number") knownMs = limitMs;
-    else if (!isOver) {
+    else {
       // If the agent does not tell the limit, the work fails too, and says why.
       limitMs().then((ms) => knownMs = ms).catch(() => {});
     }
-    while (!isOver) {
+    while (!over.signal.aborted) {
       terminal.showTimeLeft(what, startMs + knownMs - monotonicMs());
-      await pause(STEP_MS);
+      await pause(STEP_MS, over.signal);
     }
   };
-  // Nothing waits for its end; the process may end first. A terminal that is gone does not
-  // stop the work.
+  // A terminal that is gone does not stop the work.
   show().catch(() => {});
   try {
     return await work();
   } finally {
-    isOver = true;
+    over.abort();
     terminal.hideTimeLeft();
   }
 }

@@ -41,15 +41,15 @@ export async function lookUntilInterrupted<Result>(
   look: () => Promise<Result>,
   show: (result: Result) => void,
 ): Promise<number> {
-  let isOver = false;
+  const over = new AbortController();
   await untilInterrupted(terminal, async () => {
-    while (!isOver) {
+    while (!over.signal.aborted) {
       const result = await look();
-      if (!isOver) show(result);
-      await pause(pauseMs);
+      if (!over.signal.aborted) show(result);
+      await pause(pauseMs, over.signal);
     }
   });
-  isOver = true;
+  over.abort();
   return 0;
 }
 

@@ -71,7 +71,7 @@ export class ServiceNotifier implements Disposable {
   readonly #waiting: string[] = [];
   #beats: ReturnType<typeof setInterval> | undefined;
   #overdueMs: () => number = () => 0;
-  #isClosed = false;
+  readonly #closing = new AbortController();
 
   /** Hides the variables from handler scripts. Warns if systemd cannot be reached. */
   static start(
@@ -147,7 +147,7 @@ export class ServiceNotifier implements Disposable {
 
   [Symbol.dispose](): void {
     clearInterval(this.#beats);
-    this.#isClosed = true;
+    this.#closing.abort();
     this.#libc.symbols.close(this.#socket);
     this.#libc.close();
   }
@@ -162,13 +162,13 @@ export class ServiceNotifier implements Disposable {
     waiting.push(state);
     // The call that sends the first one also sends the others.
     if (waiting.length > 1) return;
-    for (let attempt = 1; !this.#isClosed; attempt++) {
+    for (let attempt = 1; !this.#closing.signal.aborted; attempt++) {
       const [next] = waiting;
       if (next === undefined) return;
       if (this.#send(next) || attempt === ATTEMPTS) {
         waiting.shift();
         attempt = 0;
-      } else await pause(RETRY_MS);
+      } else await pause(RETRY_MS, this.#closing.signal);
     }
   }
 

@@ -31,7 +31,8 @@ export class ClientCluster {
   readonly #longGone = new Set<string>();
   #tellsLeaves = true;
   readonly now = monotonicMs;
-  readonly pause: (ms: number) => Promise<unknown> = pause;
+  readonly pause: (ms: number, signal?: AbortSignal) => Promise<unknown> =
+    pause;
 
   /**
    * @param name of the rollout, for which the agent checks our rights; empty for any

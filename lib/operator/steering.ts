@@ -88,7 +88,8 @@ export class Steering {
   /** Members that remember rollouts, live ones outside of this one included. */
   #keepers: readonly string[] = [];
   #id = "";
-  #isOver = false;
+  /** Aborted when this command has stopped steering. */
+  readonly #over = new AbortController();
   /** Absent until it has begun. */
   rollout: Rollout | undefined;
   /** Members whose handlers still run after their time. */
@@ -135,8 +136,8 @@ export class Steering {
 
   /** Lets other commands begin or resume. */
   async end(isCancelled = false): Promise<void> {
-    if (this.#isOver || this.#id === "") return;
-    this.#isOver = true;
+    if (this.#over.signal.aborted || this.#id === "") return;
+    this.#over.abort();
     const { answers } = await this.#askKeepers({
       do: "end",
       ...this.#sender,
@@ -480,14 +481,15 @@ export class Steering {
 
   /** Renews the lease until the end. */
   async #hold(): Promise<void> {
-    while (!this.#isOver) {
+    const { signal } = this.#over;
+    while (!signal.aborted) {
       try {
         await this.cluster.tell({ do: "hold", ...this.#sender });
       } catch {
         // The connection has ended, which also ends the rollout.
         return;
       }
-      await this.cluster.pause(LEASE_MS / 3);
+      await this.cluster.pause(LEASE_MS / 3, signal);
     }
   }
 }

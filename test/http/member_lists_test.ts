@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
 import { concatBytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { Random } from "../../lib/kit/random.ts";
-import { Metrics } from "../../lib/kit/metrics.ts";
-import { Admission, type Client } from "../../lib/parts/http/admission.ts";
+import type { Client } from "../../lib/parts/http/admission.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
 import { MemberLists } from "../../lib/parts/http/member_lists.ts";
-import { HTTP_METRICS } from "../../lib/parts/http/metrics.ts";
 import type { ViewMember } from "../../lib/parts/views/member.ts";
 import { FakeTarget, viewMember } from "../tools/fake_agent.ts";
 import { FakeViews } from "../tools/fake_views.ts";
 import { servePort } from "../tools/http_port.ts";
+import { openAdmission } from "./open_admission.ts";
 
 function manyMembers(count: number): ViewMember[] {
   return Array.from({ length: count }, (_, i) => viewMember(`member-${i}`));
@@ -70,8 +69,8 @@ Deno.test("a change encodes few members again, and lists share the rest", async 
   }
 });
 
-Deno.test("what several answers share takes memory once", () => {
-  const admission = new Admission(HTTP_LIMITS, new Metrics().of(HTTP_METRICS));
+Deno.test("what several answers share takes memory once", async () => {
+  await using admission = openAdmission();
   const [first, second] = [{}, {}] as Client[];
   assert.ok(first !== undefined && second !== undefined);
   const [a, b, c] = [new Uint8Array(1), new Uint8Array(2), new Uint8Array(4)];

@@ -1,21 +1,20 @@
 /** Limits of the HTTP port, against clients on real sockets that misbehave. */
 
 import assert from "node:assert/strict";
-import { Metrics } from "../../lib/kit/metrics.ts";
-import { Admission } from "../../lib/parts/http/admission.ts";
+import type { Admission } from "../../lib/parts/http/admission.ts";
 import {
   type HttpConn,
   HttpConnection,
   type HttpConnectionOptions,
 } from "../../lib/parts/http/connection.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
-import { HTTP_METRICS } from "../../lib/parts/http/metrics.ts";
 import { freeAddress } from "../e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
 import { HeldClock } from "../net/held_clock.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { servePort, type TestPort } from "../tools/http_port.ts";
+import { openAdmission } from "./open_admission.ts";
 
 const GET = "GET /v1/agent HTTP/1.1\r\nHost: localhost\r\n";
 const POST = "POST /v1/events HTTP/1.1\r\nHost: localhost\r\n" +
@@ -228,9 +227,9 @@ Deno.test("the slowest reader gives way when answers take too much memory", asyn
 
 /** A connection without a network. */
 function connectionOf(
+  admission: Admission,
   conn: Pick<HttpConn, "read"> & Partial<HttpConn>,
   answer: HttpConnectionOptions["api"]["answer"],
-  admission = new Admission(HTTP_LIMITS, new Metrics().of(HTTP_METRICS)),
 ): HttpConnection {
   return new HttpConnection({
     write: (bytes) => Promise.resolve(bytes.length),
@@ -259,19 +258,20 @@ function reading(
 }
 
 Deno.test("an answer for a connection that was closed meanwhile takes no place", async () => {
-  const admission = new Admission(HTTP_LIMITS, new Metrics().of(HTTP_METRICS));
+  await using admission = openAdmission();
   const read = reading(`${GET}\r\n`, () => Promise.resolve(null));
-  const connection = connectionOf({ read }, () => {
+  const connection = connectionOf(admission, { read }, () => {
     connection.drop();
     return Promise.resolve({ status: 200, headers: {}, body: "x" });
-  }, admission);
+  });
   await connection.serve();
   assert.equal(admission.answerBytes, 0);
 });
 
 Deno.test("a connection whose stream outlasts the port does not wait for another request", async () => {
   const { promise: clientEnds, resolve: end } = Promise.withResolvers<null>();
-  const connection = connectionOf({
+  await using admission = openAdmission();
+  const connection = connectionOf(admission, {
     read: reading(`${GET}\r\n`, () => clientEnds),
     closeWrite: () => Promise.resolve(end(null)),
   }, () =>
@@ -298,7 +298,8 @@ Deno.test("a client that sends on has time to take the answer that refuses its b
     `${POST}Content-Length: 99999\r\n\r\n`,
     () => Promise.resolve(seconds < 20 ? 1 : null),
   );
-  const connection = connectionOf({
+  await using admission = openAdmission();
+  const connection = connectionOf(admission, {
     read(into) {
       if (performance.now() > connection.deadlineMs) overdue.push(seconds);
       clock.pass(1_000);

@@ -1,20 +1,14 @@
 /** Streams without a network. */
 
 import assert from "node:assert/strict";
-import { Admission } from "../../lib/parts/http/admission.ts";
+import type { Admission } from "../../lib/parts/http/admission.ts";
 import type { LastingCall } from "../../lib/parts/http/endpoint.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
-import { HTTP_METRICS } from "../../lib/parts/http/metrics.ts";
 import { isByteStream } from "../../lib/parts/http/message.ts";
 import { type RecordSource, streamOf } from "../../lib/parts/http/streams.ts";
-import { Metrics } from "../../lib/kit/metrics.ts";
+import { openAdmission } from "./open_admission.ts";
 
-/** @param streamsMax places for streams */
-function callOf(streamsMax: number): LastingCall {
-  const admission = new Admission(
-    { ...HTTP_LIMITS, streamsMax },
-    new Metrics().of(HTTP_METRICS),
-  );
+function callOf(admission: Admission): LastingCall {
   const request = {
     method: "GET",
     target: "/",
@@ -35,7 +29,8 @@ function callOf(streamsMax: number): LastingCall {
   };
 }
 
-Deno.test("a stream that gets no place leaves nothing behind", () => {
+Deno.test("a stream that gets no place leaves nothing behind", async () => {
+  await using admission = openAdmission({ ...HTTP_LIMITS, streamsMax: 0 });
   let subscriptions = 0;
   const source: RecordSource = {
     take: () => [],
@@ -45,11 +40,12 @@ Deno.test("a stream that gets no place leaves nothing behind", () => {
       return () => subscriptions--;
     },
   };
-  assert.throws(() => streamOf(callOf(0), source), { status: 503 });
+  assert.throws(() => streamOf(callOf(admission), source), { status: 503 });
   assert.equal(subscriptions, 0);
 });
 
 Deno.test("a quiet stream tells its position every 15 s", async () => {
+  await using admission = openAdmission();
   let ticks = 0;
   let tick = () => {};
   let intervalMs = 0;
@@ -61,7 +57,7 @@ Deno.test("a quiet stream tells its position every 15 s", async () => {
   using _ends = {
     [Symbol.dispose]: () => globalThis.setInterval = setInterval,
   };
-  const { body } = streamOf(callOf(1), {
+  const { body } = streamOf(callOf(admission), {
     take: () => [],
     progress: () => ({ event: "progress", id: "1", json: "{}" }),
     subscribe: () => () => {},

@@ -93,6 +93,7 @@ function settle(): Promise<void> {
   const { port1, port2 } = new MessageChannel();
   port2.onmessage = () => {
     port1.close();
+    port2.close();
     resolve();
   };
   port1.postMessage(0);
