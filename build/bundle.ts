@@ -11,7 +11,7 @@
  *                      └──▶ agent ──▶ later   doctor, views, checks: when asked for
  *
  * The bundler does so only if the entry point awaits nothing at its top level. The code is
- * minified, which saves each agent 2 MB of memory and 4 ms of its start.
+ * minified, which saves each agent about 2 MB of memory and 4 ms of its start.
  */
 
 import { createRequire, isBuiltin } from "node:module";
@@ -81,6 +81,12 @@ function joinedFiles(): CodeSplittingGroup[] {
 const READ_EARLY = ["later", "re2", "files"];
 const READERS = ["agent", "later", "http_port"];
 
+/**
+ * The names of functions and classes make the stack of an unexpected error readable, for 6 %
+ * more code. Private methods still lose theirs.
+ */
+const KEPT_NAMES = { function: true, class: true };
+
 export interface BundleOptions {
   readonly entry: string;
   readonly into: string;
@@ -124,7 +130,10 @@ export async function bundle(options: BundleOptions): Promise<string> {
   });
   const { output: [start] } = await build.write({
     dir: into,
-    minify: true,
+    minify: {
+      compress: { keepNames: KEPT_NAMES },
+      mangle: { keepNames: KEPT_NAMES },
+    },
     comments: false,
     charset: "ascii",
     hashCharacters: "hex",

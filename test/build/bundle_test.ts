@@ -60,6 +60,23 @@ function loadedWith(
   return loaded;
 }
 
+Deno.test("a stack in the bundle names functions and classes", async () => {
+  using into = tempFolder();
+  const entry = into.write(
+    "entry.ts",
+    `class Journal { read() { return decodeRecord(); } }
+     function decodeRecord() { throw new Error("a bug"); }
+     Object.assign(globalThis, { made: [Journal, decodeRecord] });
+     new Journal().read();`,
+  );
+  const program = await bundle({ entry, into: into.path });
+  const { stderr } = await run(
+    [Deno.execPath(), "run", "--no-config", program],
+    { env: { NO_COLOR: "1" } },
+  );
+  assert.match(stderr, /at decodeRecord .*\n +at Journal\.read /);
+});
+
 // Another minifier forgot it: https://github.com/evanw/esbuild/issues/4482.
 Deno.test("the bundle disposes of a variable that is used once, by the next statement", async () => {
   using into = tempFolder();
