@@ -191,9 +191,10 @@ export class SeedBook {
       if (signal.aborted) return;
       seed.isDown = true;
       seed.error = (error as Error).message;
+      const reasons = [seed.error, ...doubts].join("; ");
       log(
         wasDown ? "DEBUG" : "WARN",
-        `agent: No seeds from '${shown}': ${seed.error}; ` +
+        `agent: No seeds from '${shown}': ${reasons}; ` +
           `keeping ${seed.addresses.length} addresses and asking again`,
       );
     }

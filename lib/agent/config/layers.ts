@@ -133,6 +133,10 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
     /listen (tcp|udp) \S+: bind: permission denied$/,
     "must name another port; those below 1024 need root or CAP_NET_BIND_SERVICE",
   ],
+  [
+    /bind: too many open files$/,
+    "cannot be opened until the limit of open files is raised (ulimit -n)",
+  ],
   [/cannot assign requested address$/, "must name an address of this machine"],
   [
     /explicit IP not provided$/,
