@@ -85,3 +85,32 @@ Deno.test("AgentEvents leaves other queries to the handlers", () => {
     ["load"],
   );
 });
+
+Deno.test("a part that fails to answer a query loses only that query", async () => {
+  const errors: string[] = [];
+  const answered = Promise.withResolvers<number>();
+  const answer: Answerer = ({ id }) => {
+    if (id === 1) throw new Error("a bug");
+    answered.resolve(id);
+  };
+  const events = new AgentEvents(
+    { log: (level, text) => void (level === "ERR" && errors.push(text)) },
+    {
+      exchange: undefined,
+      journal: new Journal({ now: Date.now }),
+      metrics: new Metrics(),
+    },
+    { handle() {} },
+    { sourceOf: () => () => answer },
+  );
+  for (const id of [1, 2]) {
+    events.handle(
+      queryEvent({ name: "serf-encrypt", id, deadlineMs: Infinity }),
+    );
+  }
+  assert.equal(await answered.promise, 2);
+  assert.match(
+    errors.join(),
+    /^agent: Failed to answer query 'serf-encrypt': Error: a bug/,
+  );
+});

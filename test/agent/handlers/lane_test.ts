@@ -156,3 +156,23 @@ Deno.test("HandlerLane.finish() waits for what it has, and ignores the rest", as
 function numbers(from: number, to: number): number[] {
   return Array.from({ length: to - from + 1 }, (_, index) => from + index);
 }
+
+Deno.test("HandlerLane continues after a run that throws", async () => {
+  const lines: string[] = [];
+  const second = Promise.withResolvers<void>();
+  const lane = new HandlerLane<number>({
+    concurrency: 1,
+    onFull: "wait",
+    label: "x",
+    run: (event) =>
+      event === 1
+        ? Promise.reject(new Error("a bug"))
+        : Promise.resolve(second.resolve()),
+    warn: (text) => lines.push(text),
+    now: () => 0,
+  });
+  lane.push(1);
+  lane.push(2);
+  await second.promise;
+  assert.match(lines.join(), /^Cannot handle an event: Error: a bug\n/);
+});
