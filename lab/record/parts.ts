@@ -271,6 +271,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
     quick: ["deno task fuzz:work 1 1 multicast"],
     minutes: 20,
   },
+  situations: {
+    commands: ["deno task faults:compare"],
+    quick: ["deno task faults:compare --only pause"],
+    minutes: 10,
+    isTimed: true,
+  },
   faults: {
     commands: ["deno task faults:compare --links"],
     quick: ["deno task faults:compare --links --seconds 2 --only none"],
