@@ -24,7 +24,7 @@
  * - A refusal counts only if a ping before it had time to be answered.
  * - Only a witness whose line has closed begins a suspicion or declares a death. It first asks
  *   the other neighbours whether their lines are open. A witness without a line only confirms.
- * - A member that cannot hold lines, such as HashiCorp's agent, is judged by refusals alone.
+ * - A member that holds no lines, such as HashiCorp's agent, is left to the suspicion.
  * - Our own evidence is not enough, because the firewall may be ours. When only two members are
  *   left, time takes the place of the others. Accusations never replace our own evidence.
  * - A member is only declared dead right after a refusal, so one that was restarted stays alive.
@@ -288,14 +288,13 @@ export class CrashEvidence {
     if (inquiry.refusals++ === 0) inquiry.firstMs = nowMs;
     inquiry.latestMs = nowMs;
     const { refusals, hasLostLine } = inquiry;
-    const mayJudge = hasLostLine || !this.#canHoldLines(member);
-    const mayAccuse = mayJudge || member.state === "suspect";
+    const mayAccuse = hasLostLine || member.state === "suspect";
     if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(inquiry);
     if (hasLostLine && REFUSALS_TO_ASK.includes(refusals)) {
       this.#askWatchers(inquiry);
     }
     if (refusals >= REFUSALS_TO_DECLARE && inquiry.hasAccused) {
-      if (mayJudge && this.#isConfirmed(inquiry)) {
+      if (hasLostLine && this.#isConfirmed(inquiry)) {
         return this.#declareDead(inquiry);
       }
       this.#askNeighbour(inquiry);
@@ -307,13 +306,9 @@ export class CrashEvidence {
     inquiry.timer.set(nowMs + waitMs);
   }
 
-  #canHoldLines(member: KnownMember): boolean {
-    return this.#core.members.ring.echoes(member);
-  }
-
   /** Whether an open line shows that the process has not ended, whoever refuses our dials. */
   #isWatched(member: KnownMember): boolean {
-    return this.#canHoldLines(member) && this.#watch.isOpenTo(member);
+    return this.#watch.isOpenTo(member);
   }
 
   /** A neighbour whose line is open answers with an ack, which ends the inquiry. */

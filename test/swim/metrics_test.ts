@@ -156,12 +156,11 @@ const SITUATIONS: readonly Situation[] = [
   ],
   [
     "a suspicion of a member whose machine refuses dials",
-    `${IN} ${MANY_OUT} msg.suspect+ msg.dead verification.started
-      verification.confirmed crash.evidence+ crash.declared`,
+    `${IN} ${MANY_OUT} msg.suspect verification.started
+      verification.confirmed crash.evidence`,
     (s) => {
-      // Refusals are enough for members that cannot hold lines.
-      s.a.echoes = () => false;
-      s.know(2).accuse("suspect", "m0", "m1").awaitState("m0", "dead");
+      // Without a line that has closed, refusals confirm the suspicion, and no more.
+      s.know(2).accuse("suspect", "m0", "m1").arena.advance(6_000);
     },
     // No probe and no suspicion ends before that.
     { profile: { ...PROFILES.lan, probeIntervalMs: 60_000 } },

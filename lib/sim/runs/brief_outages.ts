@@ -13,7 +13,6 @@ import type { Action } from "../actions.ts";
 import type { Report } from "../check/violation.ts";
 import type { Cluster } from "../cluster.ts";
 import { deriveSeed } from "../fingerprint.ts";
-import type { SimNode } from "../node.ts";
 
 /** Length of an outage, as a share of the shortest suspicion. */
 const OUTAGE_SHARE = 0.75;
@@ -22,21 +21,11 @@ const SETTLING_SUSPICIONS = 3;
 /** Nodes that are cut off one after the other. A suspicion may outlast one cut and meet the next. */
 const CUTS = 3;
 
-/**
- * Runs the outages on a cluster without other faults, and reports each false failure.
- *
- * @param options.isForeign whether a node runs another program. It holds no lines, so its
- * firewall cannot be told from a crash (`swim/crash_evidence.ts`), and it gets no firewall here
- */
+/** Runs the outages on a cluster without other faults, and reports each false failure. */
 export function runBriefOutages(
   cluster: Cluster,
-  options: {
-    readonly seed: number;
-    readonly report: Report;
-    readonly isForeign: ((node: SimNode) => boolean) | undefined;
-  },
+  { seed, report }: { readonly seed: number; readonly report: Report },
 ): void {
-  const { seed, report, isForeign } = options;
   const { profile } = cluster.configOf(cluster.node(0)).swim;
   const suspicionMs = profile.suspicionMult * profile.probeIntervalMs;
   const wait = (ms: number) => cluster.runUntil(cluster.nowMs + ms);
@@ -64,7 +53,7 @@ export function runBriefOutages(
   };
 
   rule = "survives a firewall";
-  const guarded = serving.findLast((node) => !isForeign?.(node));
+  const guarded = serving.at(-1);
   if (guarded !== undefined) {
     const firewall = { kind: "firewall", node: guarded.index } as const;
     outage({ ...firewall, isOn: true }, { ...firewall, isOn: false });

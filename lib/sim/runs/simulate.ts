@@ -96,7 +96,7 @@ export function simulate(options: SimulationOptions): SimulationReport {
     : undefined;
   if (options.endsWithOutages && agreedAfterMs !== undefined) {
     const report = checkers.report.bind(checkers);
-    runBriefOutages(cluster, { seed, report, isForeign });
+    runBriefOutages(cluster, { seed, report });
   }
   // Nodes of another program have their own rules for events.
   if (options.endsWithLateJoins && agreedAfterMs !== undefined && !isForeign) {

@@ -93,6 +93,16 @@ export const FIREWALLS: readonly Situation[] = [
     },
   },
   {
+    name: "reject-mixed",
+    title: "the firewall of a member with HashiCorp's agent refuses for 2 s",
+    async play(site) {
+      const machines = await site.machines("a1", "a2", "a3", "a4");
+      machines[3].program = site.programs.hashicorp;
+      await site.start(machines);
+      await refuseTwice([machines[3]], "input", ...RESET);
+    },
+  },
+  {
     name: "sidecar",
     title: "a sidecar closes idle connections, and restarts",
     async play(site) {
