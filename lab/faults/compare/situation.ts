@@ -15,6 +15,11 @@ export interface Situation {
   readonly isQuick?: boolean;
   /** Where we promise that there is no mistake, even if HashiCorp's agent makes some. */
   readonly promises?: readonly Measure[];
+  /**
+   * Where ours is known to be worse, which "Look at these points first" in COMPATIBILITY.md
+   * must say. The table marks these cells, but the comparison does not fail because of them.
+   */
+  readonly knownWorse?: readonly Measure[];
   /** How long the members have to recover after `play`; less where one program never does. */
   readonly patienceSeconds?: number;
   /** The same steps for both programs. */

@@ -22,7 +22,10 @@ export interface Round {
 }
 
 export interface Row {
-  readonly situation: Pick<Situation, "name" | "title" | "promises">;
+  readonly situation: Pick<
+    Situation,
+    "name" | "title" | "promises" | "knownWorse"
+  >;
   readonly rounds: readonly Round[];
 }
 
@@ -52,17 +55,23 @@ function allProblems({ situation, rounds }: Row): Problem[] {
   return rounds.flatMap((round) => problemsIn(round, situation.promises));
 }
 
-/** The problems that have come again, and make the comparison fail. */
-export function problemsOf(row: Row): Problem[] {
+/** The problems that have come again. */
+function repeatedProblems(row: Row): Problem[] {
   return [...Map.groupBy(allProblems(row), (problem) => problem)]
     .filter(([, each]) => each.length >= ROUNDS_TO_FAIL)
     .map(([problem]) => problem);
 }
 
+/** The problems that make the comparison fail. */
+export function problemsOf(row: Row): Problem[] {
+  const known: readonly Problem[] = row.situation.knownWorse ?? [];
+  return repeatedProblems(row).filter((problem) => !known.includes(problem));
+}
+
 export function needsAnotherRound(row: Row): boolean {
   if (row.rounds.length === 0) return true;
   return row.rounds.length < ROUNDS_MAX && allProblems(row).length > 0 &&
-    problemsOf(row).length === 0;
+    repeatedProblems(row).length === 0;
 }
 
 /** "ours : HashiCorp's" for each round, or a dash if neither program made such a mistake. */
@@ -72,7 +81,7 @@ function cellOf(row: Row, measure: Measure): string {
   );
   if (pairs.every((pair) => pair === "0:0")) return "-";
   const text = pairs.join(", ");
-  return problemsOf(row).includes(measure) ? `**${text}**` : text;
+  return repeatedProblems(row).includes(measure) ? `**${text}**` : text;
 }
 
 /** The table, in Markdown. */

@@ -57,6 +57,18 @@ Deno.test("a worse cell is played again, and two of three rounds decide", () => 
   assert.equal(verdict([[1, 5], [1, 5]], ["failed"]), "failed");
 });
 
+Deno.test("a cell that is known to be worse is marked, but does not fail", () => {
+  const { situation, rounds } = rowOf([[2, 0], [3, 1]]);
+  const knownWorse = (measure: Measure): Row => ({
+    situation: { ...situation, knownWorse: [measure] },
+    rounds,
+  });
+  assert.deepEqual(problemsOf(knownWorse("failed")), []);
+  assert.deepEqual(problemsOf(knownWorse("lost")), ["failed"]);
+  assert.equal(needsAnotherRound(knownWorse("failed")), false);
+  assert.match(tableOf([knownWorse("failed")]), /\*\*2:0, 3:1\*\*/);
+});
+
 Deno.test("a situation that cannot be played does not pass", () => {
   const round = {
     ours: failed(0),

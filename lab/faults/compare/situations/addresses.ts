@@ -92,6 +92,8 @@ export const ADDRESSES: readonly Situation[] = [
     name: "address-all-new",
     title: "all get new addresses, the seed is a name",
     promises: ["lost"],
+    // An agent waits for 30 to 50 s before it takes an address at which nobody answers it.
+    patienceSeconds: 100,
     async play(site) {
       const [a1, a2, a3] = await site.machines("a1", "a2", "a3");
       site.name("seed.test", a1);

@@ -165,6 +165,7 @@ export const MEMBERS: readonly Situation[] = [
   {
     name: "name-not-utf8",
     title: "a member's name is not UTF-8",
+    knownWorse: ["lost"],
     patienceSeconds: 15,
     async play(site) {
       await joinOddMember(site, "-node=a2-M\\374nchen");

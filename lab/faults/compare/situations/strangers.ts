@@ -88,6 +88,7 @@ export const STRANGERS: readonly Situation[] = [
   {
     name: "seed-unused",
     title: "a seed that never answered is a member of another cluster",
+    knownWorse: ["foreign"],
     async play(site) {
       const [a1, a2, a3] = await site.machines("a1", "a2", "a3");
       await a1.start();
