@@ -29,7 +29,7 @@ export type Action =
    * Starts a node that is down again, under the same name and address. It
    * remembers its keys and its disk. `wipes` empties the disk first; with
    * `alone` the node joins no other node by itself; with `ifSought` only if the others look for
-   * it, because it never left.
+   * it, because it never left and still has its first address.
    */
   | {
     readonly kind: "restart";

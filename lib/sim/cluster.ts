@@ -309,6 +309,7 @@ export class Cluster {
     this.#byAddress.delete(node.address);
     const [net = 0, ...host] = node.addr;
     node.moveTo(Uint8Array.of(net + 1, ...host));
+    node.hasMoved = true;
     this.#byAddress.set(node.address, node);
   }
 
@@ -413,7 +414,9 @@ export class Cluster {
       case "restart": {
         const node = this.node(action.node);
         const { alone } = action;
-        const isAlone = alone === "ifSought" ? !node.hasLeft : alone;
+        const isAlone = alone === "ifSought"
+          ? !node.hasLeft && !node.hasMoved
+          : alone;
         return this.restart(node, isAlone ? [] : undefined, action);
       }
       case "relocate":

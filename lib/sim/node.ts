@@ -116,6 +116,8 @@ export class SimNode {
   isLeaving = false;
   /** Whether it has begun to leave in any life. */
   hasLeft = false;
+  /** Whether its machine has ever got another address. */
+  hasMoved = false;
   /** Contents of its snapshot file, which survive a crash. */
   disk = "";
   /** Its keyring file, the primary first. Operators may write it while the node is down. */
