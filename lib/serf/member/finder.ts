@@ -368,7 +368,6 @@ export class Finder {
     this.#places.delete(keyOf(place));
     this.#waiting = this.#waiting.filter((other) => other !== place);
     place.next.close();
-    this.#waiting = this.#waiting.filter((other) => other !== place);
   }
 
   /** The members in a table of the snapshot that can be dialed, without ourselves. */
