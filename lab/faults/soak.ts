@@ -40,6 +40,12 @@ const EVENT_EVERY_MS = 500;
 const QUERY_EVERY_MS = 1_000;
 const CHURN_EVERY_MS = 2_000;
 const CHECK_CHANGES_EVERY_MS = 15_000;
+/**
+ * An agent's descriptors are the lowest of its last counts, which span 10 s. Checks that are
+ * running hold dozens, and a single count would show their rhythm instead of a leak.
+ */
+const COUNT_EVERY_MS = 400;
+const COUNTS_KEPT = 25;
 const SAMPLES = 120;
 /** The curve has the first sample and each tenth. */
 const SAMPLES_PER_ROW = 10;
@@ -72,6 +78,8 @@ interface Sample {
 interface Steady {
   readonly agent: Agent;
   readonly features: Features;
+  /** The last counts of its descriptors. */
+  readonly descriptors: number[];
   /** Processor time that it had used at the last sample, and when that was. */
   used: { readonly cpuMs: number; readonly atMs: number };
 }
@@ -129,7 +137,12 @@ class Soak {
       });
       if (join.length < 2) join.push(agent.gossip.text);
       if (features === undefined) this.#churning.push(agent);
-      else this.#steady.push({ agent, features, used: usedBy(agent) });
+      else {this.#steady.push({
+          agent,
+          features,
+          descriptors: [],
+          used: usedBy(agent),
+        });}
     }
   }
 
@@ -164,6 +177,11 @@ class Soak {
         "a change of a check",
         CHECK_CHANGES_EVERY_MS,
         () => pick(this.#steady).features.turnCheck(),
+      ),
+      repeat(
+        "a count of descriptors",
+        COUNT_EVERY_MS,
+        () => Promise.resolve(this.#steady.forEach(countDescriptors)),
       ),
       repeat("a sample", sampleEveryMs, () => this.#sample(startMs)),
     ]);
@@ -213,11 +231,12 @@ class Soak {
       const serf = stats.get("serf");
       const queues = ["intent_queue", "event_queue", "query_queue"];
       const used = steady.used = usedBy(agent);
+      countDescriptors(steady);
       const mb = memoryMb(pid);
       this.#mostMb = Math.max(this.#mostMb, mb);
       return [
         mb,
-        [...Deno.readDirSync(`/proc/${pid}/fd`)].length,
+        Math.min(...steady.descriptors),
         childrenOf(agent.name, pid).length,
         100 * (used.cpuMs - before.cpuMs) / (used.atMs - before.atMs),
         queues.reduce((sum, name) => sum + Number(serf?.get(name)), 0),
@@ -318,6 +337,12 @@ async function seesAll(agent: Agent, count: number): Promise<boolean> {
     const members = [...(await agent.members()).values()];
     return members.filter(({ Status }) => Status === "alive").length === count;
   }, CONVERGED_DEADLINE_MS) === true;
+}
+
+function countDescriptors({ agent, descriptors }: Steady): void {
+  const open = [...Deno.readDirSync(`/proc/${agent.process.pid}/fd`)];
+  descriptors.push(open.length);
+  if (descriptors.length > COUNTS_KEPT) descriptors.shift();
 }
 
 function memoryMb(pid: number): number {
