@@ -1,9 +1,10 @@
 /** DNS over TCP: each packet follows its length. Source: RFC 7766. */
 
+import type { Conn } from "../platform/contract.ts";
 import { writeAll } from "./conn.ts";
 
 export async function writePacket(
-  conn: Deno.TcpConn,
+  conn: Conn,
   packet: Uint8Array,
 ): Promise<void> {
   const framed = new Uint8Array(2 + packet.length);
@@ -14,7 +15,7 @@ export async function writePacket(
 
 /** @throws {Error} if the connection ends before, or the packet is too long */
 export async function readPacket(
-  conn: Deno.TcpConn,
+  conn: Conn,
   bytesMax = 65_535,
 ): Promise<Uint8Array> {
   const [high = 0, low = 0] = await read(conn, 2);
@@ -23,7 +24,7 @@ export async function readPacket(
   return await read(conn, length);
 }
 
-async function read(conn: Deno.TcpConn, count: number): Promise<Uint8Array> {
+async function read(conn: Conn, count: number): Promise<Uint8Array> {
   const bytes = new Uint8Array(count);
   for (let filled = 0; filled < count;) {
     const length = await conn.read(bytes.subarray(filled));

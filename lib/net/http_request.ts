@@ -15,6 +15,8 @@
  *                     HTTP             HTTPS
  *     fetch           1.2 MB, 0.5 ms   1.3 MB, 1.2 ms
  *     bare sockets    0.1 MB, 0.2 ms   0.2 MB, 1.7 ms
+ *
+ * With its relay (`relay.ts`), a whole direct request over HTTPS takes about 3 ms.
  */
 
 import { concatBytes } from "../kit/bytes.ts";

@@ -12,7 +12,7 @@ import {
   encodeQuestion,
 } from "../wire/dns/response.ts";
 import { formatEndpoint, type HostPort } from "../kit/address.ts";
-import { reportError } from "../platform/mod.ts";
+import { connectTcp, reportError } from "../platform/mod.ts";
 import { pause } from "./clock.ts";
 import { closeQuietly } from "./conn.ts";
 import { readPacket, writePacket } from "./dns_stream.ts";
@@ -79,7 +79,7 @@ async function askOverTcp(
 ): Promise<DnsResponse | undefined> {
   const signal = AbortSignal.timeout(TCP_MS);
   try {
-    const conn = await Deno.connect({ hostname: host, port, signal });
+    const conn = await connectTcp({ hostname: host, port }, signal);
     signal.addEventListener("abort", () => closeQuietly(conn));
     try {
       await writePacket(conn, encodeQuestion(0, question));

@@ -73,11 +73,30 @@ function takesBothFamilies(): boolean {
   }
 }
 
-export function connectTcp(
+/**
+ * If its signal comes just as the connection is made, `Deno.connect` of 2.9.6 calls
+ * `throwIfAborted` and forgets the socket. So it gets a signal that never throws, and we look
+ * at the real one ourselves.
+ */
+export async function connectTcp(
   { hostname, port }: NetAddress,
   signal: AbortSignal,
 ): Promise<TcpConn> {
-  return Deno.connect({ hostname, port, signal });
+  signal.throwIfAborted();
+  const quiet = new AbortController();
+  quiet.signal.throwIfAborted = () => {};
+  const abort = (): void => quiet.abort();
+  signal.addEventListener("abort", abort);
+  try {
+    const conn = await Deno.connect({ hostname, port, signal: quiet.signal });
+    if (!signal.aborted) return conn;
+    conn.close();
+    throw signal.reason;
+  } catch (error) {
+    throw signal.aborted ? signal.reason : error;
+  } finally {
+    signal.removeEventListener("abort", abort);
+  }
 }
 
 export function connectUnix(path: string): Promise<Conn> {

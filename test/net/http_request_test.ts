@@ -103,6 +103,21 @@ Deno.test({
   },
 });
 
+Deno.test({
+  name: "a request keeps no socket, whenever its signal comes",
+  ignore: !isLinux,
+  async fn() {
+    await using server = serve("one");
+    const before = sockets();
+    // Some of these signals come just as a connection is made.
+    for (let i = 0; i < 300; i++) {
+      const signal = AbortSignal.timeout(i % 4);
+      await Promise.allSettled([get(server.addr.port, VERIFIED, signal)]);
+    }
+    await untilNew(0, before);
+  },
+});
+
 /** A server that answers without a length, and closes without `close_notify`. */
 async function serveCarelessly(name: string) {
   const pair = { cert: pem(`${name}.pem`), key: pem("one.key") };

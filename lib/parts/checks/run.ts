@@ -12,6 +12,7 @@ import { limitPeers } from "../../net/clock.ts";
 import { commandLine, failureText, runProgram } from "../../net/program.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { runScript } from "../handlers/invoke.ts";
+import { connectTcp } from "../../platform/mod.ts";
 import { checkHttp } from "./http.ts";
 
 /** Longest output that is kept, characters. */
@@ -39,7 +40,7 @@ export async function runCheck(
         return printable(await checkHttp(target, stop));
       case "tcp": {
         const { host: hostname, port } = target;
-        (await Deno.connect({ hostname, port, signal: stop })).close();
+        (await connectTcp({ hostname, port }, stop)).close();
         const output = `Connected to ${formatEndpoint(hostname, port)}`;
         return { level: "passing", output };
       }
