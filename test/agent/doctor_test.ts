@@ -1,10 +1,12 @@
 /** What the agent observes for `serf doctor`. */
 
 import assert from "node:assert/strict";
+import { ALL_RIGHTS } from "../../lib/parts/access/rights.ts";
 import {
   comparedWithMost,
   senderAt,
 } from "../../lib/parts/why/observations.ts";
+import { TestAgent } from "./test_agent.ts";
 import { member } from "../tools/fake_agent.ts";
 
 Deno.test("comparedWithMost() finds the clock that is wrong, also if it is ours", () => {
@@ -14,6 +16,23 @@ Deno.test("comparedWithMost() finds the clock that is wrong, also if it is ours"
   assert.deepEqual(compared({ self: 0, b: 9, c: 9 }), { self: -9, b: 0, c: 0 });
   assert.deepEqual(compared({ self: 0, b: 9 }), { self: 0, b: 9 });
   assert.deepEqual(compared({}), {});
+});
+
+Deno.test("clients that ask all members the same at once cause one query", async () => {
+  await using a = await TestAgent.start("a");
+  const { answers, node } = a.agent;
+  const asker = {
+    rights: ALL_RIGHTS,
+    pendingQuery: () => undefined,
+    openQuery: () => {},
+  };
+  const why = () => answers.why({ node: "a", all: true }, asker);
+  // The first question loads the part.
+  await why();
+  const before = node.engine.nextQueryTime;
+  const reports = await Promise.all(Array.from({ length: 50 }, why));
+  assert.ok(reports.every((report) => report.node === "a"));
+  assert.equal(node.engine.nextQueryTime - before, 1n);
 });
 
 Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {

@@ -320,6 +320,7 @@ Deno.test(
     const { code, output } = await writeAsRoot(check, text);
     assert.equal(code, undefined);
     assert.ok(output.includes(`chown -h root: ${file} `), output);
+    assert.equal((await runAsRoot(check)).output, output);
     const line = "server-args ssl ca-file /etc/ca.pem";
     assert.equal(
       await review(),

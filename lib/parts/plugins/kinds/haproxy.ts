@@ -317,10 +317,14 @@ class Haproxy implements Plugin {
   }
 
   reasonIn(output: string): string {
-    // Root gives its own reasons.
-    const errors = output.matchAll(
-      /^(?:\[ALERT\]\s+\(\d+\) : (?:config : )?|(?=Root ))(.*)/gm,
-    ).map(([, text = ""]) => text).toArray();
+    // Root gives its own reasons. They come first, because they say what to do, and a long
+    // warning is cut short.
+    const errors = [
+      /^(Root .*)/gm,
+      /^\[ALERT\]\s+\(\d+\) : (?:config : )?(.*)/gm,
+    ]
+      .flatMap((pattern) => [...output.matchAll(pattern)])
+      .map(([, text = ""]) => text);
     return `HAProxy refuses the file: ${errors.join("; ") || output}`;
   }
 
