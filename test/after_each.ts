@@ -1,17 +1,23 @@
 /**
  * The test command loads this file before each file of tests.
  *
- * The product yields to the event loop with two timers of 0 ms in a row (`lib/net/rest.ts`,
- * `lib/net/accept_loop.ts`), and a test may end between them. They are no leak, so they get
- * their turns before Deno looks. Timers fire in order, so this does not depend on speed.
+ * The product does long work in pieces, and yields to the event loop between them with timers
+ * of 0 ms (`lib/net/rest.ts`, `lib/net/accept_loop.ts`). A test may end in between. Work that
+ * ends by itself is no leak, so it may finish before Deno looks.
  */
 
-const TURNS = 3;
+import { isTurnOpen } from "../lib/net/rest.ts";
+
+/** The product yields with two timers in a row, and timers fire in order. */
+const YIELDS_MIN = 3;
+/** Work that goes on for longer is left for Deno to report. */
+const YIELDS_MAX = 1_000;
 /** A test may replace the global function. */
 const startTimer = setTimeout;
 
 Deno.test.afterEach(async () => {
-  for (let turn = 0; turn < TURNS; turn++) {
+  for (let yields = 0; yields < YIELDS_MAX; yields++) {
+    if (yields >= YIELDS_MIN && !isTurnOpen()) return;
     await new Promise((done) => startTimer(done, 0));
   }
 });

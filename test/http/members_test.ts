@@ -254,12 +254,14 @@ Deno.test("POST /v1/members/NAME/force-leave knows names with any characters", a
     },
   });
   await using port = await servePort(target);
-  const leave = (name: string) =>
-    fetch(`${port.url}/v1/members/${name}/force-leave?prune=true`, {
-      method: "POST",
-    });
-  assert.equal((await leave(encodeURIComponent("a/b ü"))).status, 204);
-  assert.equal((await leave("x")).status, 404);
+  const leave = async (name: string): Promise<number> => {
+    const url = `${port.url}/v1/members/${name}/force-leave?prune=true`;
+    const answer = await fetch(url, { method: "POST" });
+    await answer.body?.cancel();
+    return answer.status;
+  };
+  assert.equal(await leave(encodeURIComponent("a/b ü")), 204);
+  assert.equal(await leave("x"), 404);
   assert.deepEqual(calls, ["a/b ü true"]);
   assert.deepEqual(access.lines, [
     "force-leave -prune a/b ü: ok",

@@ -166,6 +166,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
 
   close(): void {
     clearTimeout(this.#expiry);
+    this.turns.clear();
     this.#lines.close();
   }
 

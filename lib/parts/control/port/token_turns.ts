@@ -68,7 +68,12 @@ export class TokenTurns {
 
   forget(client: object): void {
     this.#waiting.delete(client);
-    if (this.#waiting.size > 0) return;
+    if (this.#waiting.size === 0) this.clear();
+  }
+
+  /** Drops all waiting tokens without comparing them, for the end of the agent. */
+  clear(): void {
+    this.#waiting.clear();
     clearTimeout(this.#timer);
     this.#timer = undefined;
   }
