@@ -98,6 +98,7 @@ export async function runAsRoot(
   clearTimeout(timer);
   closeQuietly(conn);
   const [end = "", code = KILLED] = END.exec(text) ?? [];
-  const output = text.slice(0, text.length - end.length).trim();
+  // The beginning may have been cut in the middle of a character.
+  const output = text.slice(0, text.length - end.length).trim().toWellFormed();
   return { code: code === "refused" ? undefined : Number(code), output };
 }

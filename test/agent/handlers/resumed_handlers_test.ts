@@ -15,8 +15,9 @@ import { Journal } from "../../../lib/parts/journal/journal.ts";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 import { TEMPORARY_SUFFIX } from "../../../lib/net/disk/atomic_file.ts";
 import type { SerfEvent } from "../../../lib/serf/event.ts";
+import fc, { ANY_BYTES, VALID_TEXT } from "../../properties.ts";
 import { until } from "../../tools/until.ts";
-import { member } from "../../tools/fake_agent.ts";
+import { member, userEvent } from "../../tools/fake_agent.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
 function event(name: string, payload = name): SerfEvent {
@@ -220,4 +221,28 @@ Deno.test("ResumedHandlers.finish() waits for what is in the log", async () => {
   assert.equal(isFinished, false);
   await story.finish("a 2");
   await finished;
+});
+
+Deno.test("a handler continues at its place after a restart, whatever the event holds", async () => {
+  const property = fc.asyncProperty(
+    fc.nat(3),
+    VALID_TEXT,
+    ANY_BYTES,
+    async (doneCount, name, payload) => {
+      await using story = new Story();
+      await story.start([handler("h")]);
+      for (let i = 0; i < doneCount; i++) {
+        story.log.addEvent(event("done"));
+        await story.finish("h done");
+      }
+      const waiting = userEvent({ name, payload });
+      story.log.addEvent(waiting);
+      await story.running(`h ${name}`);
+      await story.start([handler("h")]);
+      assert.deepEqual((await story.finish(`h ${name}`)).event, waiting);
+      assert.equal(story.lost, 0);
+    },
+  );
+  const separator: [number, string, Uint8Array] = [1, "a", utf8Bytes("\u2028")];
+  await fc.assert(property, { numRuns: 10, examples: [separator] });
 });
