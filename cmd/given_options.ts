@@ -3,7 +3,7 @@
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import type { OptionSpec, OptionTable } from "../lib/kit/options.ts";
-import { parseJson } from "../lib/kit/parse_json.ts";
+import { parseJson } from "../lib/kit/schema.ts";
 import {
   quoteForShell,
   type ShellWords,

@@ -10,7 +10,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
-import { parseJson } from "../kit/parse_json.ts";
+import { parseJson } from "../kit/schema.ts";
 import { type FactKind, FactKind as Kind, factName } from "./kinds.ts";
 import type { Fact, FactRing } from "./ring.ts";
 

@@ -64,3 +64,17 @@ function jsonText(text: string): string {
     (char) => `\\u${char.charCodeAt(0).toString(16).padStart(4, "0")}`,
   );
 }
+
+function toJSON(this: ReadonlyMap<string, unknown>): Record<string, unknown> {
+  return Object.fromEntries(this);
+}
+
+/**
+ * An empty map that `JSON.stringify` writes as an object with its entries, instead of `{}`.
+ * It is for maps that programs receive, such as the tags of a member.
+ * It is no subclass, so that tests of programs still find it equal to a plain `Map`.
+ */
+export function jsonMap<Value>(): Map<string, Value> {
+  const map = new Map<string, Value>();
+  return Object.defineProperty(map, "toJSON", { value: toJSON });
+}

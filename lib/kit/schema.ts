@@ -15,7 +15,6 @@
 
 import { utf8Text } from "./bytes.ts";
 import { nearest } from "./nearest.ts";
-import { parseJson } from "./parse_json.ts";
 
 type JsonType =
   | "string"
@@ -162,6 +161,25 @@ export function nullable<T>(schema: Schema<T>): Schema<T | null> {
 
 export function optional<T>(schema: Schema<T>): OptionalSchema<T> {
   return { json: schema.json, isOptional: true };
+}
+
+/** A surrogate pair, a lone surrogate, which is captured, or any other escape. */
+const ESCAPE =
+  /\\u[dD][89abAB][\da-fA-F]{2}\\u[dD][c-fC-F][\da-fA-F]{2}|(\\u[dD][89a-fA-F][\da-fA-F]{2})|\\./g;
+const SURROGATE = /\\ud[89a-f]/i;
+
+/**
+ * As `JSON.parse`, but each escaped lone surrogate becomes U+FFFD, also in keys. Gossip and
+ * files replace such a half of a character too, so a text that kept it would differ from its own
+ * copy there.
+ *
+ * @throws {SyntaxError} if the text is no JSON
+ */
+export function parseJson(text: string): ReturnType<typeof JSON.parse> {
+  if (!SURROGATE.test(text)) return JSON.parse(text);
+  return JSON.parse(
+    text.replace(ESCAPE, (whole, lone) => lone ? "\\ufffd" : whole),
+  );
 }
 
 /** Reads the JSON of another program. @returns `undefined` for anything invalid */

@@ -24,7 +24,7 @@
 
 import { EMPTY_BYTES, utf8Text } from "../kit/bytes.ts";
 import { atOnce, type Chore } from "../kit/chores.ts";
-import { jsonMap } from "../kit/json_map.ts";
+import { jsonMap } from "../kit/json_writer.ts";
 import {
   boolAt,
   contentAt,

@@ -11,7 +11,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
-import { jsonMap } from "../kit/json_map.ts";
+import { jsonMap } from "../kit/json_writer.ts";
 import { decodeStruct, encodeStruct } from "./message_codec.ts";
 import { contentAt, kindAt, sizeAt } from "./msgpack_reader.ts";
 import { endOfValue } from "./msgpack_scanner.ts";

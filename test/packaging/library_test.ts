@@ -343,7 +343,13 @@ Deno.test("the packed library works on each run-time", async (test) => {
     await makeProject(outsider.path, packed);
     const types = new URL(".", import.meta.resolve("@types/node/package.json"));
     Deno.mkdirSync(outsider.at("node_modules/@types"));
-    Deno.symlinkSync(types, outsider.at("node_modules/@types/node"));
+    // Deno does not follow a link out of the project here.
+    await run([
+      "cp",
+      "-r",
+      types.pathname,
+      outsider.at("node_modules/@types/node"),
+    ]);
     await checkPrograms(outsider.path, ["ea336f8", "276e419"]);
   });
   await test.step("the programs do what the page says", async () => {

@@ -1,7 +1,7 @@
 /** The agent makes no lone surrogate when it cuts a text, and takes none from JSON. */
 
 import assert from "node:assert/strict";
-import { parseJson } from "../../lib/kit/parse_json.ts";
+import { parseJson } from "../../lib/kit/schema.ts";
 import { cutText, shortText } from "../../lib/kit/short_text.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import {

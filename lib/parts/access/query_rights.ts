@@ -6,7 +6,6 @@
  */
 
 import { utf8Text } from "../../kit/bytes.ts";
-import { parseJson } from "../../kit/parse_json.ts";
 import type { AgentQueryName } from "../../serf/query/member_queries.ts";
 import type { Scope } from "./rights.ts";
 
@@ -54,7 +53,7 @@ function steeringIn(
   payload: Uint8Array,
 ): { readonly action?: string; readonly rollout?: string } {
   try {
-    const { do: action, name, plan } = parseJson(utf8Text(payload));
+    const { do: action, name, plan } = JSON.parse(utf8Text(payload));
     const rollout = action === "begin" ? plan.name : name;
     return {
       ...(typeof action === "string" && { action }),

@@ -16,7 +16,6 @@ import {
   type Scope,
 } from "../access/rights.ts";
 import { readJson, refuseRepeats } from "../../kit/json_reader.ts";
-import { parseJson } from "../../kit/parse_json.ts";
 import { StateError } from "../../serf/core.ts";
 import { decodeText } from "../../wire/text.ts";
 import { monotonicMs } from "../../net/clock.ts";
@@ -48,6 +47,7 @@ import {
   type JsonSchema,
   mistakeIn,
   object,
+  parseJson,
   suggestion,
 } from "../../kit/schema.ts";
 

@@ -5,7 +5,7 @@
 
 import { parseIp } from "../../kit/address.ts";
 import { readJson } from "../../kit/json_reader.ts";
-import { parseJson } from "../../kit/parse_json.ts";
+import { parseJson } from "../../kit/schema.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { contentFor } from "./plugin.ts";
 import { type ListedMember, viewMemberOf } from "../views/member.ts";

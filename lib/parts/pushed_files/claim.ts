@@ -13,7 +13,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
-import { parseJson } from "../../kit/parse_json.ts";
+import { parseJson } from "../../kit/schema.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
 export interface Claim {

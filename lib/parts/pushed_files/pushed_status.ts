@@ -7,7 +7,7 @@
 
 import { isPushTime, isSha256 } from "./claim.ts";
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
-import { parseJson } from "../../kit/parse_json.ts";
+import { parseJson } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
 
 /** The tag of members that take files: the number of their port. */

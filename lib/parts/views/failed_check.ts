@@ -4,7 +4,7 @@
  */
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
-import { parseJson } from "../../kit/parse_json.ts";
+import { parseJson } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
 
 /** A check that does not pass, or that keeps failing. Times are as in RFC 3339. */

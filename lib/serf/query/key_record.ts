@@ -10,7 +10,6 @@
  * Not for: deciding what to do next (`rotation.ts`).
  */
 
-import { parseJson } from "../../kit/parse_json.ts";
 import {
   flag,
   integer,
@@ -18,6 +17,7 @@ import {
   mistakeIn,
   openObject,
   optional,
+  parseJson,
   type Schema,
   text,
   type ValueOf,

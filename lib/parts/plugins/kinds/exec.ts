@@ -25,7 +25,7 @@ import type { ViewMember } from "../../views/member.ts";
 import { offerAt, trafficOf } from "../../views/traffic.ts";
 import { runCommand, startProgram } from "../command.ts";
 import { command, duration, flag } from "../../../kit/options.ts";
-import { parseJson } from "../../../kit/parse_json.ts";
+import { parseJson } from "../../../kit/schema.ts";
 import { cutText } from "../../../kit/short_text.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
 
