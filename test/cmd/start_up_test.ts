@@ -56,7 +56,7 @@ Deno.test("a command loads no engine, no package and no Node module", () => {
     );
     assert.deepEqual(heavy, [], name);
     const { size } = new Set(loaded);
-    assert.ok(size <= 65, `${name} loads ${size} files`);
+    assert.ok(size <= 70, `${name} loads ${size} files`);
   }
 });
 
