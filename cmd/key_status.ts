@@ -39,12 +39,18 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       kept: isKept(habits.get(name)),
       trouble: habits.get(name)?.file?.trouble ?? "",
     }));
-    const progress = progressOf(
+    const byStage = progressOf(
       new Map(members.map(({ name, stage }) => [name, stage])),
     );
+    // A member that `-encrypt` has brought to this stage still sends plaintext to members without
+    // the key. Unlike one that was configured so, it does not list its keys.
+    const adapts = (name: string) =>
+      survey.members.get(name)?.stage === "sending" && !rings.has(name);
+    const progress = {
+      ...byStage,
+      apart: byStage.apart.filter((name) => !adapts(name)),
+    };
     const { stage, next = null, behind, apart } = progress;
-    // HashiCorp's agents do not tell their stage, so with a key they count as at the last one.
-    const guessed = apart.filter((name) => !habits.has(name));
     const rotation = record?.isDone === false ? record : undefined;
     const sets = new Set(members.map(({ keys }) => keys.join()));
     const rows = members.map(({ name, keys, kept, stage }) => [
@@ -69,7 +75,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
         : []),
       silent.length > 0
         ? `No answer from: ${shortList(silent)}`
-        : progressText(progress, members.length, guessed),
+        : progressText(progress, members.length),
       ...(sets.size > 1 && stage === "encrypted" && rotation === undefined
         ? ["Their keys differ: `serf keys -rotate` gives all the same one"]
         : []),
@@ -111,13 +117,7 @@ function isKept(habits: KeyHabits | undefined): boolean | null {
 function progressText(
   { stage, next, behind, apart }: Progress,
   count: number,
-  guessed: readonly string[],
 ): string {
-  if (apart.length > 0 && guessed.length === apart.length) {
-    return "These members have a key, and do not tell whether they still send " +
-      `plaintext: ${guessed.map(oneLine).join(" ")}\n` +
-      "`serf reachability` shows whether all members can read each other";
-  }
   if (apart.length > 0) {
     return `These members are too far ahead of the others, who cannot read ` +
       `them: ${apart.map(oneLine).join(" ")}`;

@@ -35,7 +35,6 @@ import {
   statusText,
   steer,
 } from "./rollout_output.ts";
-import { triers } from "../lib/operator/pushed_files.ts";
 import { missedMembers, takeCensus } from "../lib/operator/rollout_away.ts";
 import { abortRollouts, readRollout } from "../lib/operator/rollout_memory.ts";
 import {
@@ -202,7 +201,10 @@ async function deploy(
   const pushedName = task.kind === "resume" ? pushedNameOf(name) : undefined;
   const able = pushedName === undefined
     ? undefined
-    : await call.askMembers(client, () => triers(client, pushedName));
+    : await call.askMembers(client, async () => {
+      const { triers } = await import("../lib/operator/pushed_files.ts");
+      return await triers(client, pushedName);
+    });
   const { steering, error: reason } = await steer(
     call,
     new ClientCluster(client, name, able),

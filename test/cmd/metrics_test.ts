@@ -105,7 +105,7 @@ Deno.test("commands say that HashiCorp's agents lack them", async () => {
   });
   assert.equal(
     await said("why", "n1"),
-    "Error explaining: Unsupported command: HashiCorp's agents lack it. " +
+    "Error explaining: Unsupported command: HashiCorp's agents and earlier releases lack it. " +
       "Choose another agent with -rpc-addr\n",
   );
 });

@@ -72,6 +72,8 @@ testCluster(
         /to do: {2}hashicorp {2}runs HashiCorp's agent: restart/,
       );
       assert.match(stdout, /to do: {2}n3 {9}is away: wait until it is back/);
+      const status = await ours(0).command("ours", "keys", ["-status"]);
+      assert.doesNotMatch(status.stdout, /too far ahead/);
       ours(2).signal("SIGCONT");
       agreement.expect(ours(2), { status: "alive" });
       await agreement.reach();
