@@ -32,6 +32,7 @@ import {
   issuerAdvice,
 } from "./connection.ts";
 import { type HelpText, renderHelp, usageText } from "./help_text.ts";
+import { lateFlagError, withoutSeparator } from "./late_flags.ts";
 import { countDown, queryLimitMs, type Wait } from "./progress.ts";
 import type { Environment, Permission, Terminal } from "./terminal.ts";
 
@@ -67,14 +68,21 @@ export function readFlags<Table extends FlagTable>(
     return parseFlags(table, args, isAnywhere);
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
-    const { message, remedy } = error;
-    const help = command.help(terminal);
-    if (message !== "") {
-      terminal.err(`${message}\n${remedy && `    ${remedy}\n`}`);
-    }
-    terminal.out(message === "" ? `${renderHelp(help)}\n` : usageText(help));
+    explainFlagError(command, error, terminal);
     return undefined;
   }
+}
+
+function explainFlagError(
+  command: Command,
+  { message, remedy }: FlagError,
+  terminal: Pick<Terminal, "env" | "err" | "out">,
+): void {
+  const help = command.help(terminal);
+  if (message !== "") {
+    terminal.err(`${message}\n${remedy && `    ${remedy}\n`}`);
+  }
+  terminal.out(message === "" ? `${renderHelp(help)}\n` : usageText(help));
 }
 
 /**
@@ -104,6 +112,11 @@ export interface AgentCommand<Table extends FlagTable> extends HelpText {
   readonly takesArguments?: boolean;
   /** Whether flags may also follow them. The original's commands refuse that. */
   readonly takesFlagsAnywhere?: boolean;
+  /**
+   * The flags that are refused after an argument; others get a warning there. A command that
+   * sends or changes something names those that choose its targets, or takes flags anywhere.
+   */
+  readonly refusesLate?: readonly string[];
   /**
    * Whether a local agent may just be starting, as in a script that starts it and gives it an
    * order. Other commands fail at once if there is none: scripts ask with them whether it runs.
@@ -139,9 +152,15 @@ export function agentCommand<Table extends FlagTable>(
       const flags = readFlags(command, table, args, terminal, isAnywhere);
       const failed = parts.failureCode?.(args) ?? 1;
       if (flags === undefined) return failed;
+      const { refusesLate = [], takesArguments = false } = parts;
+      const late = lateFlagError(refusesLate, args, flags, takesArguments);
+      if (late !== undefined) {
+        explainFlagError(command, late, terminal);
+        return failed;
+      }
       const values = flags.values as FlagValues<Table> & CommonValues;
       const advice = [
-        ...parts.takesArguments || isAnywhere
+        ...takesArguments || isAnywhere
           ? oddArguments(table, args, flags)
           : ignoredAdvice(table, args, flags, parts.advice),
         ...wordAdvice(table, args, flags.given),
@@ -157,7 +176,7 @@ export function agentCommand<Table extends FlagTable>(
         command,
         terminal,
         values,
-        flags.positionals,
+        takesArguments ? withoutSeparator(args, flags) : flags.positionals,
         ownGiven,
         parts.waitsForStart,
       );

@@ -5,6 +5,7 @@ import { oneLine } from "../lib/kit/visible.ts";
 import { drain, DRAIN_MS_MAX } from "../lib/operator/drain.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 
 export const command: Command = agentCommand({
   help: `drain [options] [node]
@@ -24,6 +25,7 @@ export const command: Command = agentCommand({
       also ends the drain after a failed rollout.`),
   },
   takesArguments: true,
+  refusesLate: AGENT_CHOICE,
 
   async run(call) {
     const [node, ...others] = call.positionals;

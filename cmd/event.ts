@@ -3,6 +3,7 @@
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 
 export const ALONE_WARNING =
   "Warning: the agent knows no other live member, so only it has got the event so far.\n";
@@ -40,6 +41,7 @@ export const command: Command = agentCommand({
       configuration; HashiCorp's get its digest instead.`),
   },
   takesArguments: true,
+  refusesLate: AGENT_CHOICE,
 
   async run(call) {
     const [name, payload] = call.positionals;

@@ -7,6 +7,7 @@ import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** Longest wait for the news to spread, ms, and how many go together. */
@@ -39,6 +40,7 @@ export const command: Command = agentCommand({
   waitsForStart: true,
   flags: FLAGS,
   takesArguments: true,
+  refusesLate: [...AGENT_CHOICE, "match", "older-than", "dry-run"],
 
   async run(call) {
     const { terminal, values } = call;

@@ -12,6 +12,7 @@ import { quoteText } from "../lib/kit/quote.ts";
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 import { liveCount, ownMember } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -41,6 +42,7 @@ export const command: Command = agentCommand({
       the cluster still remembers.`),
   },
   takesArguments: true,
+  refusesLate: AGENT_CHOICE,
 
   async run(call) {
     const { positionals, values: { replay } } = call;

@@ -8,6 +8,7 @@ import { type Action, runAction } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 import { queryLimitMs } from "./progress.ts";
 
 const DAY_MS = 86_400_000;
@@ -118,6 +119,7 @@ export const command: Command = agentCommand({
     $ serf keys -rotate`,
   waitsForStart: true,
   flags: FLAGS,
+  refusesLate: AGENT_CHOICE,
 
   async run(call) {
     const values = new Map<string, unknown>(Object.entries(call.values));

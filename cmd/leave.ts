@@ -1,6 +1,7 @@
 /** `serf leave`: the agent leaves the cluster and stops. */
 
 import { agentCommand, type Command } from "./command.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 
 /** The agent waits up to 5 s for each of two announcements, and then 1 s. */
 const LEAVE_MS_MAX = 11_000;
@@ -12,6 +13,7 @@ export const command: Command = agentCommand({
     $ serf leave`,
   // To check them. `serf leave web2` would otherwise stop the wrong agent.
   takesArguments: true,
+  refusesLate: AGENT_CHOICE,
 
   async run(call) {
     const [name, ...others] = call.positionals.filter((word) => word !== "");

@@ -15,6 +15,8 @@ import {
   parsePairs,
 } from "./flags.ts";
 import { formatFlag } from "./format.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
+import { notePartialMatches } from "./partial_matches.ts";
 import { queryLimitMs } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
@@ -55,6 +57,7 @@ export const command: Command = agentCommand({
   },
   checksFormatLate: true,
   takesArguments: true,
+  refusesLate: [...AGENT_CHOICE, "node", "tag", "results"],
 
   async run(call) {
     const { terminal, values } = call;
@@ -85,6 +88,7 @@ export const command: Command = agentCommand({
         terminal.err("    -format takes text or json\n");
         return 1;
       }
+      await notePartialMatches(call, client, values.node, tags);
       const answers = new Answers(terminal, values.format === "json");
       const ask = async () => {
         const replies = await client.query(name, {

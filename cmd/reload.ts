@@ -9,6 +9,7 @@ import {
 import { agentCommand, type Command } from "./command.ts";
 import { integerFlag } from "./flags.ts";
 import type { Rendering } from "./format.ts";
+import { AGENT_CHOICE } from "./late_flags.ts";
 
 const COMPLAINT = "Error reloading";
 /** The agent reads its files for at most 10 s, and tells others its tags for 5 s. */
@@ -29,6 +30,7 @@ export const command: Command = agentCommand({
       gets a SIGHUP, and its log says what has changed.
       No other program gets one.`),
   },
+  refusesLate: AGENT_CHOICE,
 
   async run(call) {
     const { pid } = call.values;

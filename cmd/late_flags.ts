@@ -1,0 +1,66 @@
+/**
+ * Finds flags that stand after the first argument, where they are not read as flags.
+ *
+ * For most flags that is worth a warning (`advice.ts`), because a payload may look like a
+ * flag. But `serf query restart -tag=role=web` would restart every member. So a command that
+ * sends or changes something refuses the flags that choose its targets, unless `--` precedes
+ * them.
+ */
+
+import { FlagError, type FlagTable, type ParsedFlags } from "./flags.ts";
+import { meantFlag } from "./pasted.ts";
+
+type Arguments = Pick<ParsedFlags<FlagTable>, "positionals" | "at">;
+
+/** The flags that choose the agent. As a payload, the token would go to all members. */
+export const AGENT_CHOICE: readonly string[] = ["rpc-addr", "rpc-auth"];
+
+/** What follows the name of a flag: nothing, or a value. A sentence is a payload. */
+const AFTER_NAME = /^(=|\s*$|\s+\S+$)/;
+
+/**
+ * The mistake, if one of the given flags follows an argument. Its message has no value of a
+ * flag, which may be a secret.
+ */
+export function lateFlagError(
+  refused: readonly string[],
+  args: readonly string[],
+  parsed: Arguments,
+  takesArguments: boolean,
+): FlagError | undefined {
+  const { positionals, at } = parsed;
+  if (args[at - 1] === "--") return undefined;
+  const end = positionals.indexOf("--");
+  const late = positionals.slice(0, end < 0 ? undefined : end).map(flagNameOf)
+    .find((name) => name !== undefined && refused.includes(name));
+  if (late === undefined) return undefined;
+  // The name of the command is the first argument.
+  const place = `argument ${at + 2}`;
+  return new FlagError(
+    `-${late} comes too late: the flags end at ${place}. Nothing was done`,
+    takesArguments
+      ? `Put -${late} before ${place}; if it is no flag, put -- before it`
+      : `Remove ${place}; this command takes only flags`,
+  );
+}
+
+/**
+ * The arguments without a `--` between them, so that `NAME -- PAYLOAD` means the same as
+ * `-- NAME PAYLOAD`. As the last argument, or after another `--`, it is an argument itself.
+ */
+export function withoutSeparator(
+  args: readonly string[],
+  { positionals, at }: Arguments,
+): readonly string[] {
+  const end = positionals.slice(0, -1).indexOf("--");
+  return end < 0 || args[at - 1] === "--"
+    ? positionals
+    : positionals.toSpliced(end, 1);
+}
+
+function flagNameOf(word: string): string | undefined {
+  const name = meantFlag(word);
+  if (name === undefined) return undefined;
+  const rest = word.slice(word.indexOf(name) + name.length);
+  return AFTER_NAME.test(rest) ? name : undefined;
+}
