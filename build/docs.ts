@@ -15,7 +15,12 @@ import {
 import { queryScopes } from "../lib/parts/access/query_rights.ts";
 import type { Scope } from "../lib/parts/access/rights.ts";
 import { COMMANDS } from "../lib/agent/answers.ts";
-import { FILE_SETTINGS } from "../lib/agent/config/table.ts";
+import {
+  DEFAULT_SETTINGS,
+  FILE_SETTINGS,
+  type Setting,
+} from "../lib/agent/config/table.ts";
+import { formatDuration } from "../lib/kit/duration.ts";
 import { decodeBody, scopesOf } from "../lib/parts/control/request.ts";
 import { SWIM_LIMITS } from "../lib/swim/limits.ts";
 import { manPages, NO_ENVIRONMENT } from "./man.ts";
@@ -42,13 +47,27 @@ export async function documents(): Promise<Map<string, string>> {
 
 /** For docs/configuration.md, from the rows of the settings. */
 export function settingsTable(): string {
-  const rows = [...FILE_SETTINGS].map(([key, { flagName, takes, effect }]) => [
+  const rows = [...FILE_SETTINGS].map(([key, setting]) => [
     `\`${key}\``,
-    flagName === undefined ? "" : `\`-${flagName}\``,
-    takes,
-    effect,
+    setting.flagName === undefined ? "" : `\`-${setting.flagName}\``,
+    defaultText(setting),
+    // The example that error messages give would be read as the default.
+    setting.kind === "duration" ? "a duration" : setting.takes,
+    setting.effect,
   ]);
-  return tableText([["Key", "Flag", "Takes", "Effect"], ...rows]);
+  return tableText([["Key", "Flag", "Default", "Takes", "Effect"], ...rows]);
+}
+
+/** The default of a setting, as a file would give it; empty if there is none. */
+function defaultText({ name, kind }: Setting): string {
+  if (name === "nodeName") return "the host name";
+  const value = DEFAULT_SETTINGS[name];
+  if (value === "" || typeof value === "object") return "";
+  const written = kind === "duration"
+    // "24h0m0s" becomes "24h".
+    ? formatDuration(value as number).replace(/(?<=[hm])(0m)?0s$/, "")
+    : value;
+  return `\`${JSON.stringify(written)}\``;
 }
 
 /** What each right allows, and the commands that need it only sometimes. */
