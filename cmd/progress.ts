@@ -21,7 +21,8 @@ const UNKNOWN_LIMIT_MS = 5_000;
 
 /** What a person waits for. */
 export interface Wait {
-  readonly what: string;
+  /** A function is called each time that it is shown. */
+  readonly what: string | (() => string);
   /** How long it takes at most, ms; a function is called only when that is shown. */
   readonly limitMs: number | (() => Promise<number>);
 }
@@ -43,7 +44,8 @@ export async function countDown<Result>(
       limitMs().then((ms) => knownMs = ms).catch(() => {});
     }
     while (!over.signal.aborted) {
-      terminal.showTimeLeft(what, startMs + knownMs - monotonicMs());
+      const text = typeof what === "string" ? what : what();
+      terminal.showTimeLeft(text, startMs + knownMs - monotonicMs());
       await pause(STEP_MS, over.signal);
     }
   };

@@ -22,14 +22,22 @@ import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
 
 const RELAY_FACTOR_MAX = 255;
+const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
+  "HashiCorp's. No query was sent. Choose another agent with -rpc-addr";
 
 export const command: Command = agentCommand({
   help: `query [options] name payload
     Asks all members of the cluster, or some of them, a question that their
     event handlers answer, such as their load. Shows who received the query
     and what they answered. Ends when the time is up, or as soon as no more
-    answers can come.
+    answers can come. An answer may have about 950 bytes, and a handler that
+    fails or prints nothing sends none.
+
+    For scripts, use -results: it tells how the handlers of each member have
+    ended, takes 64 KiB of output from each, and exits with 1 unless all have
+    succeeded. All members run at the same time; 'serf rollout' goes in waves.
     $ serf query load
+    $ serf query -results -tag 'role=^web$' restart
     $ serf query -tag role=web -timeout=5s uptime`,
   waitsForStart: true,
   flags: {
@@ -43,10 +51,13 @@ export const command: Command = agentCommand({
     "timeout": durationFlag(
       `timeout=15s
       How long to wait for answers. Without it, the agent
-      chooses a time that suits the size of the cluster.`,
+      chooses a time that suits the size of the cluster. With
+      -results, handlers that still run then get a minute.`,
       0,
       -Infinity,
     ),
+    "results": booleanFlag(`Show one result for each member that is asked: ok,
+      failed, no-handler, timeout, no-answer or unknown.`),
     "no-ack": booleanFlag("Do not ask members to acknowledge the query."),
     "relay-factor": integerFlag(`relay-factor=0
       Through how many other members each answer is sent as
@@ -82,6 +93,16 @@ export const command: Command = agentCommand({
       );
     }
     const acks = !values["no-ack"];
+    if (values.results && !acks) {
+      return call.fail("Error: -results needs the acks that -no-ack turns off");
+    }
+    const options = {
+      payload,
+      nodes: values.node,
+      tags,
+      relayFactor,
+      timeoutMs: values.timeout,
+    };
     return await call.withClient("Error sending query", async (client) => {
       if (values.format !== "json" && values.format !== "text") {
         terminal.out(`Invalid format: ${values.format}\n`);
@@ -89,16 +110,13 @@ export const command: Command = agentCommand({
         return 1;
       }
       await notePartialMatches(call, client, values.node, tags);
+      if (values.results) {
+        const { askForResults } = await import("./query_results.ts");
+        return await askForResults(call, client, name, options);
+      }
       const answers = new Answers(terminal, values.format === "json");
       const ask = async () => {
-        const replies = await client.query(name, {
-          payload,
-          nodes: values.node,
-          tags,
-          acks,
-          relayFactor,
-          timeoutMs: values.timeout,
-        });
+        const replies = await client.query(name, { ...options, acks });
         answers.tell(`Query '${name}' dispatched\n`);
         for await (const reply of replies) answers.add(reply);
       };
@@ -110,7 +128,7 @@ export const command: Command = agentCommand({
       if (end === "interrupted") return 1;
       answers.end(acks);
       return 0;
-    });
+    }, { lackText: NO_RESULTS });
   },
 });
 

@@ -50,10 +50,15 @@ export type {
   EventStreamOptions,
   Payload,
   QueryOptions,
+  QueryResultsOptions,
   TagChanges,
   TextMap,
 } from "./api/requests.ts";
 export * from "./api/received.ts";
+export type {
+  MemberResult,
+  ResultState,
+} from "./parts/control/member_results.ts";
 export type { NodeEventType } from "./api/node_event.ts";
 export { QueryReplies, type QueryResult } from "./api/query_replies.ts";
 export { Subscription, type SubscriptionOptions } from "./api/subscription.ts";

@@ -67,6 +67,7 @@ export type {
   HttpMemberList,
   HttpService,
 } from "./parts/views/member_json.ts";
+export type { MemberResultJson } from "./parts/control/member_results.ts";
 export type { HttpStreamOptions } from "./api/http_records.ts";
 
 // --- A client of an agent, and what both have in common -------------------------

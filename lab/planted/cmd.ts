@@ -81,7 +81,7 @@ export const CMD_MISTAKES: readonly Mistake[] = [
   {
     effect: "a client that stops a stream also stops its query",
     file: "lib/parts/control/record_streams.ts",
-    right: "turn.seq !== seq || turn.content === REPLIES",
+    right: "turn.seq !== seq || isOfQuery(turn)",
     wrong: "turn.seq !== seq",
     tests: ["test/rpc"],
   },

@@ -61,8 +61,8 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a script that fails answers a query",
   file: HANDLERS,
-  right: "result !== undefined && result.failure === undefined &&",
-  wrong: "result !== undefined &&",
+  right: "run.failure === undefined && run.output.length > 0",
+  wrong: "run.output.length > 0",
   tests: ["test/agent/handlers/event_handlers_test.ts"],
 }, {
   effect: "a leaving agent drops the events that wait for its handlers",
@@ -79,8 +79,8 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a slow script with drop-oldest gets the oldest events",
   file: "lib/parts/handlers/lane.ts",
-  right: 'if (onFull !== "drop") this.#waiting.shift();',
-  wrong: "",
+  right: "const oldest = this.#waiting.shift() as T;",
+  wrong: "const oldest = this.#waiting.pop() as T;",
   tests: ["test/agent/handlers/lane_test.ts"],
 }, {
   effect: "a script that was killed after its timeout leaves its children",

@@ -43,6 +43,7 @@ export class AgentEvents {
     this.#log.log("ERR", `agent: ${text}`)
   );
   readonly #listeners = new Set<(event: SerfEvent) => void>();
+  readonly #responders = new Set<(query: QueryEvent) => boolean>();
 
   constructor(
     log: Pick<AgentLog, "log">,
@@ -61,6 +62,17 @@ export class AgentEvents {
   subscribe(listener: (event: SerfEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
+  }
+
+  /** See `RpcTarget.addResponder`. */
+  addResponder(mayAnswer: (query: QueryEvent) => boolean): () => void {
+    this.#responders.add(mayAnswer);
+    return () => this.#responders.delete(mayAnswer);
+  }
+
+  /** Whether a program at one of our ports may answer the query. */
+  hasResponder(query: QueryEvent): boolean {
+    return [...this.#responders].some((mayAnswer) => mayAnswer(query));
   }
 
   handle(event: SerfEvent): void {

@@ -252,10 +252,17 @@ export const QUERY_OPTIONS = {
   signal,
 };
 
+/** Those of a query for results, in which members always ack. */
+export const RESULTS_OPTIONS = { ...QUERY_OPTIONS, acks: absent };
+
 const KEY = { key: text };
 
 /** The methods that a node and a client have in common. */
 export const COMMON_CALLS = {
+  queryResults: {
+    name: text,
+    options: maybe({ ...RESULTS_OPTIONS, onProgress: callback }),
+  },
   installKey: KEY,
   useKey: KEY,
   removeKey: KEY,

@@ -12,6 +12,8 @@
 import { base64Text } from "../kit/bytes.ts";
 import { fetcherOf } from "../platform/mod.ts";
 import type { PayloadJson } from "../parts/journal/journal.ts";
+import type { MemberResultJson } from "../parts/control/member_results.ts";
+import { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
 import * as is from "./checked_calls.ts";
 import { systemErrorText, withCode } from "../net/system_error.ts";
@@ -26,6 +28,7 @@ import { httpRecords, type HttpStreamOptions } from "./http_records.ts";
 import {
   type Payload,
   payloadBytes,
+  type QueryResultsOptions,
   type TextMap,
   textMap,
 } from "./requests.ts";
@@ -63,6 +66,13 @@ export interface HttpEventsOptions extends HttpStreamOptions {
   readonly types?: string;
 }
 
+/** How to ask for results, and whom. */
+export interface HttpQueryOptions
+  extends Omit<QueryResultsOptions, "signal" | "onProgress"> {
+  /** Makes the call fail when it is aborted. Handlers run on. */
+  readonly signal?: AbortSignal;
+}
+
 /** A request was refused. The message says what would be right. */
 export class HttpClientError extends Error {
   override name = "HttpClientError";
@@ -72,6 +82,8 @@ export class HttpClientError extends Error {
 }
 
 const PATIENCE_MS = 60_000;
+/** A longer timer would fire at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A client of the HTTP port of one agent. */
 export class HttpClient implements Disposable {
@@ -149,6 +161,36 @@ export class HttpClient implements Disposable {
     await this.request("POST", "/v1/events", body);
   }
 
+  /**
+   * Sends a query, and waits for one result from each member that it is for. That includes
+   * members that have failed. Lost packets are asked for again, and no handler runs twice.
+   *
+   * @returns sorted by name; empty if no member matches, and then nothing was sent
+   * @throws {HttpClientError} if it is refused; with status 404 by an agent older than 0.2.1
+   */
+  async queryResults(
+    name: string,
+    options: HttpQueryOptions = {},
+  ): Promise<MemberResultJson[]> {
+    const { payload = "", nodes, tags, relayFactor, timeoutMs = 0 } = options;
+    const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + PATIENCE_MS;
+    const limit = AbortSignal.timeout(Math.min(limitMs, TIMER_MS_MAX));
+    const { signal = limit } = options;
+    const body = {
+      name,
+      ...payloadJson(payload),
+      nodes,
+      tags: Object.fromEntries(textMap(tags)),
+      relay: relayFactor,
+      timeout: `${timeoutMs}ms`,
+    };
+    const { results } = await this.#request<{ results: MemberResultJson[] }>(
+      { method: "POST", path: "/v1/queries/results", body },
+      AbortSignal.any([signal, limit]),
+    );
+    return results;
+  }
+
   /** Answers a query of `events`, once. @param id the one of the event */
   async respond(id: string, payload: Payload): Promise<void> {
     const path = `/v1/queries/${encodeURIComponent(id)}/response`;
@@ -164,9 +206,17 @@ export class HttpClient implements Disposable {
    * as `ECONNREFUSED`
    */
   async request<T>(method: string, path: string, body?: unknown): Promise<T> {
+    const signal = AbortSignal.timeout(PATIENCE_MS);
+    return await this.#request({ method, path, body }, signal);
+  }
+
+  async #request<T>(
+    { method, path, body }: { method: string; path: string; body: unknown },
+    signal: AbortSignal,
+  ): Promise<T> {
     const answer = await this.#fetch(path, {
       method,
-      signal: AbortSignal.timeout(PATIENCE_MS),
+      signal,
       ...(body !== undefined && {
         body: JSON.stringify(body),
         headers: { "Content-Type": "application/json" },
@@ -271,6 +321,7 @@ checkCalls(HttpClient, {
     options: is.maybe({ types: is.text, signal: is.signal, lastId: is.text }),
   },
   userEvent: { name: is.text, payload: is.optional(is.payload) },
+  queryResults: { name: is.text, options: is.maybe(is.RESULTS_OPTIONS) },
   respond: { id: is.text, payload: is.payload },
   request: { method: is.text, path: is.text },
 });

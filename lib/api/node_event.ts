@@ -54,7 +54,8 @@ export class ReceivedQuery extends ReceivedPayload {
    * Answers the query. Only one answer per node is sent, so other listeners in this
    * process can no longer answer.
    *
-   * @param payload at most about 950 bytes, the rest of a packet, by default
+   * @param payload at most about 950 bytes, the rest of a packet, by default. If the asker
+   * wants results, it gets the last 64 KiB of any length
    * @throws {RangeError} when it is too long; a shorter answer may follow
    * @throws {StateError} when it was already answered or timed out, or after a
    * shutdown

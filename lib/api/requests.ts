@@ -50,13 +50,35 @@ export interface QueryOptions {
   readonly timeoutMs?: number;
   /** Gives the query up when it is aborted. */
   readonly signal?: AbortSignal;
+  /**
+   * Lets our agents ask again for lost packets, as they do for results.
+   *
+   * @internal for the questions of `lib/parts/questions.ts`
+   */
+  readonly isReliable?: true;
+}
+
+/** How to ask for results, and whom. */
+export interface QueryResultsOptions
+  extends Pick<QueryOptions, "payload" | "nodes" | "tags" | "relayFactor"> {
+  /**
+   * How long to wait at most, ms. By default, handlers may run for a minute, and members that
+   * don't say that a handler runs get the time of an ordinary query.
+   */
+  readonly timeoutMs?: number;
+  /** Ends the wait when it is aborted. The missing results are `unknown`; handlers run on. */
+  readonly signal?: AbortSignal;
+  /** Called whenever the members change whose results are missing. Do not keep the set. */
+  readonly onProgress?: (waiting: ReadonlySet<string>) => void;
 }
 
 /** A query in the terms of the engine, which are also those of the RPC protocol. */
 export function queryParams(
   name: string,
   options: QueryOptions,
-): QueryParams & Required<Omit<QueryParams, "payload" | "filterTags">> {
+):
+  & QueryParams
+  & Required<Omit<QueryParams, "payload" | "filterTags" | "wantsResults">> {
   const { payload, tags } = options;
   return {
     name,

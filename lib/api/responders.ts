@@ -2,8 +2,8 @@
  * Functions that answer queries, one for each query name.
  *
  * A responder may be slow, and it may fail; neither harms the node. A failure is
- * reported here and the asker gets no answer: a bug in this program is not its
- * concern.
+ * reported here and the asker gets no answer. Only an asker that wants results is told
+ * of it.
  *
  * At most `RUNNING_MAX` responders run at a time. A cluster can ask faster than a
  * program can answer; queries beyond the limit stay unanswered.
@@ -11,7 +11,7 @@
 
 import { TroubleLog } from "../net/trouble_log.ts";
 import { reportError } from "../platform/mod.ts";
-import { StateError } from "../serf/engine.ts";
+import { type Outcome, StateError } from "../serf/engine.ts";
 import type { ReceivedQuery } from "./node_event.ts";
 import type { Payload } from "./requests.ts";
 
@@ -22,6 +22,11 @@ import type { Payload } from "./requests.ts";
 export type Responder = (
   query: ReceivedQuery,
 ) => Payload | undefined | Promise<Payload | undefined>;
+
+/** Tells an asker that wants results how its query goes; see `SerfEngine.report`. */
+export type Report = (news: "running" | Outcome) => void;
+
+export const NO_RESPONDER: Outcome = { state: "no-handler" };
 
 const RUNNING_MAX = 1_024;
 
@@ -55,31 +60,38 @@ export class Responders {
   }
 
   /** Starts the responder for a query, if there is one. Never throws. */
-  handle(query: ReceivedQuery): void {
+  handle(query: ReceivedQuery, report: Report = () => {}): void {
     const entry = this.#byName.get(query.name);
-    if (entry === undefined) return;
+    if (entry === undefined) return report(NO_RESPONDER);
     if (this.#running >= RUNNING_MAX) {
+      const error = `${RUNNING_MAX} responders are running`;
       this.#troubles.log(
         "respond",
-        `Query "${query.name}" from ${query.from} was not answered: ` +
-          `${RUNNING_MAX} responders are running`,
+        `Query "${query.name}" from ${query.from} was not answered: ${error}`,
       );
-      return;
+      return report({ state: "failed", error });
     }
-    this.#answer(query, entry.responder).catch(reportError);
+    report("running");
+    this.#answer(query, entry.responder, report).catch(reportError);
   }
 
-  async #answer(query: ReceivedQuery, responder: Responder): Promise<void> {
+  async #answer(
+    query: ReceivedQuery,
+    responder: Responder,
+    report: Report,
+  ): Promise<void> {
     this.#running++;
     try {
       // Awaited only if needed, so that a synchronous answer leaves immediately.
       const given = responder(query);
       const payload = given instanceof Promise ? await given : given;
-      if (payload !== undefined) query.respond(payload);
+      if (payload === undefined) report({ state: "ok" });
+      else query.respond(payload);
     } catch (error) {
+      const reason = error instanceof Error ? error.message : String(error);
+      report({ state: "failed", error: reason });
       this.#report(
-        `Query "${query.name}" from ${query.from} was not answered: ` +
-          (error instanceof Error ? error.message : String(error)),
+        `Query "${query.name}" from ${query.from} was not answered: ${reason}`,
         error,
       );
     } finally {

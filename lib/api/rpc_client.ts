@@ -30,6 +30,7 @@ import {
   decodeLine,
   decodeReply,
 } from "../parts/control/records.ts";
+import type { MemberResult } from "../parts/control/member_results.ts";
 import { decodeBody, type Request } from "../parts/control/request.ts";
 import type { RpcEventPart } from "../parts/control/requests.ts";
 import * as requests from "../parts/control/requests.ts";
@@ -45,6 +46,7 @@ import {
   payloadBytes,
   type QueryOptions,
   queryParams,
+  type QueryResultsOptions,
   type TagChanges,
   type TextMap,
   textMap,
@@ -369,6 +371,33 @@ export class RpcClient {
     name: string,
     options: QueryOptions = {},
   ): Promise<QueryReplies> {
+    return await this.#ask(requests.query, name, options);
+  }
+
+  /**
+   * Sends a query, and waits for one result from each member that it is for. That includes
+   * members that have failed. Lost packets are asked for again, and no handler runs twice.
+   *
+   * @returns sorted by name; empty if no member matches, and then nothing was sent
+   * @throws {UnsupportedCommandError} if the agent is HashiCorp's or older than 0.2.1. It has
+   * sent no query, and closes the connection
+   * @throws {Error} with the agent's text when it refuses the query
+   */
+  async queryResults(
+    name: string,
+    options: QueryResultsOptions = {},
+  ): Promise<MemberResult[]> {
+    const replies = await this.#ask(requests.queryResults, name, options);
+    // Loaded here, because few clients ask for results.
+    const { collectResults } = await import("./query_results.ts");
+    return await collectResults(replies, options);
+  }
+
+  async #ask(
+    request: typeof requests.queryResults,
+    name: string,
+    options: QueryOptions,
+  ): Promise<QueryReplies> {
     const replies = new QueryReplies(
       options.signal,
       () => this.#subscriptions.delete(replies),
@@ -376,9 +405,10 @@ export class RpcClient {
     if (replies.isEnded) return replies;
     this.#subscriptions.add(replies);
     const { payload, filterTags, ...query } = queryParams(name, options);
-    const args = { ...query, payload, filterTags };
+    const { isReliable } = options;
+    const args = { ...query, payload, filterTags, isReliable };
     try {
-      await this.#caller.openStream(requests.query, args, (body, seq) => {
+      await this.#caller.openStream(request, args, (body, seq) => {
         const record = decodeReply(body);
         // HashiCorp's agents send replies without a sender at the end of a query.
         if (record?.kind === "done") {

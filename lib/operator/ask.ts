@@ -47,6 +47,7 @@ export async function ask<Asked, Answer>(
     const replies = await client.query(name, {
       ...{ payload, timeoutMs },
       ...(question.acks && { acks: true }),
+      ...(question.isReliable && { isReliable: true }),
       ...(question.relays && { relayFactor: question.relays }),
       ...(isForAll ? tags && { tags } : { nodes: names }),
     });

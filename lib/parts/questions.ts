@@ -36,6 +36,8 @@ export interface Question<Asked, Answer> {
   decode(payload: Uint8Array): Answer | undefined;
   /** Whether members confirm that they have it. Some then do not know it: HashiCorp's. */
   readonly acks?: boolean;
+  /** Whether it is sent as a query for results, so that lost packets are asked for again. */
+  readonly isReliable?: boolean;
   /** Members that pass on a copy of each answer; none by default. */
   readonly relays?: number;
   /** If it goes to all: only members with these tags get it, others have scripts for it. */
@@ -90,4 +92,5 @@ export const ROLLOUT: AgentQuestion<RolloutRequest, RolloutAnswer> = {
   encode: encodeMessage,
   decode: decodeAnswer,
   acks: true,
+  isReliable: true,
 };

@@ -28,6 +28,7 @@ import type { EncryptionRules } from "../wire/codec_config.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { LiveSettings, SerfConfig } from "./config.ts";
 import {
+  refusalOf,
   type SerfCore,
   type SerfSeeds,
   type SerfState,
@@ -38,12 +39,14 @@ import { Node } from "./node.ts";
 import type { Output } from "./output.ts";
 import type { Obstacles, SeedOptions } from "./member/finder.ts";
 import { type Member, unknownSelf } from "./member/member.ts";
+import type { Outcome } from "./query/kept_results.ts";
 import type { KeyRequestParams } from "./query/key_manager.ts";
 import type { QueryParams } from "./query/running_query.ts";
 import { testimonyOf } from "./query/why_query.ts";
 
 export { type SerfSeeds, type SerfState, StateError } from "./core.ts";
 export type { Obstacles, SeedOptions } from "./member/finder.ts";
+export type { Outcome } from "./query/kept_results.ts";
 export type { KeyRequestParams } from "./query/key_manager.ts";
 export type { QueryParams } from "./query/running_query.ts";
 export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";
@@ -370,8 +373,17 @@ export class SerfEngine implements Engine<Output> {
    * after a shutdown
    */
   respond(query: QueryEvent, payload: Uint8Array, nowMs: number): void {
-    const { answers } = this.#node.queries;
-    this.#request("respond", nowMs, () => answers.respond(query, payload));
+    const { queries } = this.#node;
+    this.#request("respond", nowMs, () => queries.respond(query, payload));
+  }
+
+  /**
+   * Tells an asker that `wantsResult` that a handler runs, or how it has ended. `respond`
+   * reports a success. Does nothing for other queries, after a result, or too late.
+   */
+  report(query: QueryEvent, news: "running" | Outcome, nowMs: number): void {
+    const { kept } = this.#node.queries;
+    this.#at(nowMs, () => refusalOf(() => kept.report(query, news)));
   }
 
   /**

@@ -50,6 +50,8 @@ export interface QueryEvent {
   readonly relayFactor: number;
   /** When the query ends, ms on the clock of the engine. Later answers are refused. */
   readonly deadlineMs: number;
+  /** Present if the asker also wants to hear of failures; see `SerfEngine.report`. */
+  readonly wantsResult?: true;
 }
 
 /** Everything that reaches the application. */

@@ -11,7 +11,9 @@ import type { Sample } from "../kit/metrics.ts";
 import { Memo } from "../wire/message_codec.ts";
 import {
   decodeSerfMessage,
+  encodeSerfMessage,
   type LeaveIntent,
+  QueryFlag,
   type QueryMessage,
   type Relay,
   type SerfMessage,
@@ -116,6 +118,9 @@ export class Inbox {
         return this.#passOn("Event", isNew, message, received, from);
       }
       case "query":
+        if ((message.flags & QueryFlag.reminder) !== 0) {
+          return this.#onReminder(message, from);
+        }
         this.#packetQueries.push({ query: message, received, from });
         return;
       case "queryResponse":
@@ -157,6 +162,12 @@ export class Inbox {
     if (!core.refusesTime(clock, message.ltime, kind)) return false;
     core.swim.exchangeWith(from);
     return true;
+  }
+
+  /** A query that we have missed is handled and passed on as if gossip had brought it. */
+  #onReminder(reminder: QueryMessage, from: string): void {
+    const missed = this.#queries.kept.handleReminder(reminder);
+    if (missed !== undefined) this.handle(encodeSerfMessage(missed), from);
   }
 
   #onLeave(intent: LeaveIntent, received: Received): void {

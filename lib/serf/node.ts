@@ -87,6 +87,7 @@ export class Node {
     const hasMemory = (config.snapshot?.restored.clock ?? 0n) > 0n;
     swim.facts?.add(FactKind.started, nowMs, name, "", Number(hasMemory));
     this.core.past.started();
+    this.queries.kept.start();
     swim.start();
     if (config.reapIntervalMs > 0) {
       this.#repeat(config.reapIntervalMs, () => roster.reap());

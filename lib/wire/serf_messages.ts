@@ -76,12 +76,18 @@ export const QueryFlag = {
   ack: 1,
   /** Do not gossip the query. */
   noBroadcast: 2,
+  /** Our own: members report how their handlers have ended; see `query_results.ts`. */
+  results: 0x100,
+  /** Our own: the payload is a reminder of such a query. */
+  reminder: 0x200,
 } as const;
 
 /** Bits of a response's flags; others are ignored. */
 export const ResponseFlag = {
   /** The response is an ack, not an answer. */
   ack: 1,
+  /** Our own: the payload is a report. In an ack: reports will follow. */
+  report: 0x100,
 } as const;
 
 const writer = new MsgpackWriter();

@@ -48,6 +48,8 @@ POST   /v1/queries                       | {"name": "serf-config"}         | que
 POST   /v1/queries                       | {"name": "serf-encrypt"}        | keys
 POST   /v1/queries                       | {"name": "serf-rollout"}        | rollout
 POST   /v1/queries                       | {"name": "serf-rollout", "payload": "{\\"do\\":\\"look\\",\\"name\\":\\"deploy\\"}"} | rollout rollout:deploy
+POST   /v1/queries/results               | {"name": "load"}                | query:load query:*
+POST   /v1/queries/results               | {"name": "serf-encrypt"}        | keys
 PATCH  /v1/tags                          | {"port": null}                  | tags:port tags:*
 PATCH  /v1/tags                          | {"port": null, "role": null}    | tags:*
 POST   /v1/drain                         | {}                              | tags:*
@@ -115,6 +117,8 @@ RPC    config-content                    | {"Name": "app"}                 | eve
 RPC    query                             | {"Name": "load"}                | query:load query:*
 RPC    query                             | {"Name": "serf-rollout"}        | rollout
 RPC    query                             | {"Name": "serf-rollout", "Payload": "{\\"do\\": \\"run\\", \\"name\\": \\"config:app\\"}"} |
+RPC    query-results                     | {"Name": "load"}                | query:load query:*
+RPC    query-results                     | {"Name": "serf-rollout"}        | rollout
 RPC    tags                              | {"DeleteTags": ["port"]}        | tags:port tags:*
 RPC    tags                              | {"DeleteTags": ["port", "role"]} | tags:*
 RPC    join                              | {"Existing": ["10.0.0.1"]}      | join

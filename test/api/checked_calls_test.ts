@@ -21,6 +21,7 @@ const tags = { role: "web" };
 const stream = { bufferMax: 9, signal };
 const query = { payload: "x", nodes: ["a"], tags, acks: true };
 const limits = { relayFactor: 1, timeoutMs: 9 };
+const results = { payload: "x", nodes: ["a"], tags, ...limits, signal };
 const earlierQuery = {
   ...{ name: "load", payload: "x", filterNodes: ["a"], filterTags: tags },
   ...{ requestAck: true, ...limits },
@@ -46,6 +47,7 @@ const NODE: Calls = {
   events: [{ types: ["user"], ...stream }],
   userEvent: ["deploy", "v42", { coalesce: true }],
   query: ["load", { ...query, ...limits, signal }],
+  queryResults: ["load", { ...results, onProgress: listen }],
   respondTo: ["load", listen],
 };
 
@@ -66,6 +68,7 @@ const CLIENT: Calls = {
   stream: ["*", listen],
   monitor: ["info", listen],
   query: ["load", { ...query, ...limits, signal }],
+  queryResults: ["load", { ...results, onProgress: listen }],
   queryAll: [earlierQuery],
   respond: [1n, "x"],
   stop: [1n],
@@ -92,6 +95,7 @@ const HTTP: Calls = {
   events: [{ types: "user", signal, lastId: "x" }],
   userEvent: ["deploy", "v42"],
   respond: ["x", "y"],
+  queryResults: ["load", results],
   request: ["GET", "/v1/members"],
   close: [],
 };

@@ -206,6 +206,19 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Events that wait for handlers": ["parts/handlers/lane.ts WAITING_HARD_MAX"],
   "Events that wait for a handler": ["parts/handlers/lane.ts WAITING_MAX"],
   "Output of a handler": ["net/program_io.ts OUTPUT_BYTES_MAX"],
+  "Of these, queries for": ["parts/control/protocol.ts RESULT_QUERIES_MAX"],
+  "Output of one member": [
+    "wire/query_results.ts RESULT_OUTPUT_BYTES_MAX",
+    "wire/query_results.ts RESULT_STDERR_BYTES_MAX",
+  ],
+  "Output of one such query;": [
+    "serf/query/result_collector.ts QUERY_BYTES_MAX",
+    "serf/query/result_collector.ts HELD_BYTES_MAX",
+  ],
+  "Results that a member keeps": [
+    "serf/query/kept_results.ts QUERIES_MAX",
+    "serf/query/kept_results.ts BYTES_MAX",
+  ],
   "A payload sent with": ["parts/pushed_files/limits.ts FILE_BYTES_MAX"],
   "Such payloads that an agent": [
     "parts/pushed_files/limits.ts KEPT_BYTES_MAX",
@@ -256,6 +269,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
 const OTHER_LIMITS = [
   "Decompressed bytes of one packet",
   "An answer of an agent",
+  "An answer without",
   "Work for the filters",
 ];
 

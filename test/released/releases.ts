@@ -2,6 +2,7 @@
 
 import { run } from "../tools/run.ts";
 import assert from "node:assert/strict";
+import { pathToFileURL } from "node:url";
 import { lacks } from "../programs.ts";
 
 const FOLDER = import.meta.dirname ?? "";
@@ -67,6 +68,11 @@ export class ReleasedProgram implements AsyncDisposable {
     const source = Deno.makeTempDirSync({ prefix: "serf_release_" });
     assert.ok(await git("worktree", "add", "--detach", source, release));
     return new ReleasedProgram(source);
+  }
+
+  /** The address of one of its modules, for `import`. @param path such as `lib/engine.ts` */
+  moduleUrl(path: string): string {
+    return pathToFileURL(`${this.#source}/${path}`).href;
   }
 
   get program(): Program {

@@ -201,6 +201,11 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
         const { payload = EMPTY_BYTES, filterTags = new Map() } = args;
         return agent.query({ ...args, payload, filterTags }, listener);
       }),
+    queryResults: (args, asker) =>
+      asker.openQuery((listener) => {
+        const { payload = EMPTY_BYTES, filterTags = new Map() } = args;
+        return agent.query({ ...args, payload, filterTags }, listener);
+      }),
     installKey: ({ key }) => agent.changeKeys({ kind: "install", key }),
     useKey: ({ key }) => agent.changeKeys({ kind: "use", key }),
     removeKey: ({ key }) => agent.changeKeys({ kind: "remove", key }),
@@ -417,6 +422,10 @@ export class FakeTarget implements RpcTarget, HttpTarget {
 
   readEvents(query: RpcEventQuery): Promise<RpcEventPage> {
     return this.journal.read(query);
+  }
+
+  addResponder(): () => void {
+    return () => {};
   }
 
   subscribeEvents(listener: (event: SerfEvent) => void): () => void {

@@ -43,6 +43,8 @@ export const WAITING_RECORDS_MAX = 512;
 
 /** Most queries of one connection that run, or have records that wait. */
 export const QUERIES_MAX = 256;
+/** Of these, queries for results. Each may hold 16 MiB for a client that does not read. */
+export const RESULT_QUERIES_MAX = 16;
 
 export const STREAMS_MAX = 256;
 
@@ -146,7 +148,7 @@ export interface RpcEventPage {
 }
 
 /** A query as a client asks it. The agent chooses the default timeout. */
-export type RpcQuery = Required<QueryParams>;
+export type RpcQuery = Required<Omit<QueryParams, "wantsResults">>;
 
 /** A change of the keys of the cluster, or a request to list them. */
 export type RpcKeyRequest =

@@ -32,6 +32,8 @@ export interface RecordWrite {
 interface Content<Item> {
   /** For the log. */
   readonly name: string;
+  /** Whether no record is dropped, because their source limits them. */
+  readonly isLossless?: true;
   wordOf(item: Item): RecordWord;
   encode(seq: bigint, item: Item): Uint8Array;
 }
@@ -57,6 +59,11 @@ const REPLIES: Content<QueryRecord> = {
   wordOf: ({ kind }) => kind === "done" ? "query end" : kind,
   encode: encodeReply,
 };
+const RESULTS: Content<QueryRecord> = { ...REPLIES, isLossless: true };
+
+function isOfQuery({ content }: { readonly content: unknown }): boolean {
+  return content === REPLIES || content === RESULTS;
+}
 
 /**
  * Records that wait for one reader, which may be slow: `WAITING_RECORDS_MAX` at most, and new
@@ -87,7 +94,8 @@ export class RecordStream<Item> {
 
   /** Adds a record, or drops it. @returns whether it was added */
   offer(item: Item): boolean {
-    if (this.#items.length - this.#uncounted < WAITING_RECORDS_MAX) {
+    const hasRoom = this.#items.length - this.#uncounted < WAITING_RECORDS_MAX;
+    if (hasRoom || this.content.isLossless) {
       this.#items.push(item);
       return true;
     }
@@ -163,7 +171,12 @@ export class RecordStreams {
 
   /** Queries that run, or whose replies have yet to be written. */
   get queryCount(): number {
-    return this.#turns.filter(({ content }) => content === REPLIES).length;
+    return this.#turns.filter(isOfQuery).length;
+  }
+
+  /** Those of them that are for results. */
+  get resultQueryCount(): number {
+    return this.#turns.filter(({ content }) => content === RESULTS).length;
   }
 
   /** The rights that those queries need. */
@@ -183,8 +196,12 @@ export class RecordStreams {
     this.#monitor = this.#open(seq, LOG);
   }
 
-  openQuery(seq: bigint, scopes: readonly Scope[] = []): QueryStream {
-    const stream = this.#open(seq, REPLIES);
+  openQuery(
+    seq: bigint,
+    scopes: readonly Scope[] = [],
+    { hasResults = false } = {},
+  ): QueryStream {
+    const stream = this.#open(seq, hasResults ? RESULTS : REPLIES);
     this.#scopes.set(stream, scopes);
     return stream;
   }
@@ -201,7 +218,7 @@ export class RecordStreams {
     this.#events.delete(seq);
     if (this.#monitor?.seq === seq) this.#monitor = undefined;
     this.#turns = this.#turns.filter((turn) =>
-      turn.seq !== seq || turn.content === REPLIES
+      turn.seq !== seq || isOfQuery(turn)
     );
   }
 
@@ -214,6 +231,12 @@ export class RecordStreams {
 
   pendingQuery(id: bigint): QueryEvent | undefined {
     return this.#pending.get(id);
+  }
+
+  /** Whether an event stream gets this event. */
+  wants(event: SerfEvent): boolean {
+    return [...this.#events.values()]
+      .some(({ filters }) => isEventWanted(filters, event));
   }
 
   /** Gives the monitor the lines that were logged before it, oldest first. */

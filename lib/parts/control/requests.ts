@@ -273,16 +273,35 @@ export const readEvents = request("read-events", {
 });
 
 /** The agent chooses the timeout if it is 0. */
+const queryFields = {
+  filterNodes: ["FilterNodes", listOrNil(text)],
+  filterTags: ["FilterTags", nullable(map(text, text))],
+  requestAck: ["RequestAck", bool],
+  relayFactor: ["RelayFactor", u8],
+  timeoutMs: ["Timeout", duration],
+  name: ["Name", text],
+  payload: ["Payload", payload],
+} as const;
+
 export const query = request("query", {
-  args: record({
-    filterNodes: ["FilterNodes", listOrNil(text)],
-    filterTags: ["FilterTags", nullable(map(text, text))],
-    requestAck: ["RequestAck", bool],
-    relayFactor: ["RelayFactor", u8],
-    timeoutMs: ["Timeout", duration],
-    name: ["Name", text],
-    payload: ["Payload", payload],
+  args: record(queryFields, {
+    /**
+     * Sends it as a query for results, so that lost packets are asked for again. The records
+     * stay those of an ordinary query, which is what agents send that don't know this field.
+     */
+    isReliable: ["Reliable", bool],
   }),
+  form: "records",
+  scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
+  change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
+});
+
+/**
+ * A command of its own, so that an agent which does not know it sends no query. For its
+ * records, see `QueryParams.wantsResults`.
+ */
+export const queryResults = request("query-results", {
+  args: record(queryFields),
   form: "records",
   scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
   change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),

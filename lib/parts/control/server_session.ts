@@ -51,6 +51,7 @@ import { RPC_LIMITS, type RpcLimits } from "./limits.ts";
 import {
   QUERIES_MAX,
   REQUEST_LIMITS,
+  RESULT_QUERIES_MAX,
   RPC_VERSION,
   RpcErrorText,
   STRANGER_LIMITS,
@@ -188,6 +189,8 @@ export class ServerSession {
   #header = { command: "", seq: 0n };
   #strangerRequests = 0;
   #wrongTokens = 0;
+  /** Whether a query has begun, and its request is not answered yet. Records must wait for that. */
+  #isOpeningQuery = false;
   readonly #outputs: SessionOutput[] = [];
   /** Headers and bodies that wait, in order; one write sends them all. */
   readonly #responses: Uint8Array[] = [];
@@ -271,6 +274,7 @@ export class ServerSession {
       : missingScope(request, args, this.holder.rights);
     if (scope === undefined) this.#queue(answer);
     else this.#queueRefusal(request, scope);
+    this.#isOpeningQuery = false;
     this.#reading = { kind: "header" };
     this.#advance();
   }
@@ -295,7 +299,9 @@ export class ServerSession {
       ? this.#reading.asked
       : undefined;
     const scopes = asked ? scopesOf(asked.request, asked.args) : [];
-    return this.streams.openQuery(this.#header.seq, scopes);
+    this.#isOpeningQuery = asked !== undefined;
+    const hasResults = asked?.request === requests.queryResults;
+    return this.streams.openQuery(this.#header.seq, scopes, { hasResults });
   }
 
   /** Compares the held token, answers, and continues with the next request. */
@@ -355,6 +361,7 @@ export class ServerSession {
       this.responseBytes -= bytes.length;
       return { of: "answer", bytes };
     }
+    if (this.#isOpeningQuery) return undefined;
     const write = this.streams.take();
     return write && { of: write.word, bytes: joined(write.records) };
   }
@@ -431,12 +438,19 @@ export class ServerSession {
     if (this.#refuseUnlessAllowed(asked)) return;
     const answer = this.#answers[asked.name as keyof OwnAnswers];
     if (answer !== undefined) return answer(asked.args as never);
-    if (
-      asked.request === requests.query &&
-      this.streams.queryCount >= QUERIES_MAX
-    ) return this.#respond(RpcErrorText.tooManyQueries);
+    if (this.#lacksRoomFor(asked.request)) {
+      return this.#respond(RpcErrorText.tooManyQueries);
+    }
     this.#reading = { kind: "performing", asked };
     this.#outputs.push({ kind: "request", asked });
+  }
+
+  #lacksRoomFor(request: AnyRequest): boolean {
+    const isForResults = request === requests.queryResults;
+    if (request !== requests.query && !isForResults) return false;
+    const { queryCount, resultQueryCount } = this.streams;
+    return queryCount >= QUERIES_MAX ||
+      isForResults && resultQueryCount >= RESULT_QUERIES_MAX;
   }
 
   #shakeHands(version: number): string {

@@ -11,6 +11,9 @@
  * how many events may wait, and which are lost. A handler with the option `resume` gets its
  * events from the journal instead (`resumed_handlers.ts`).
  *
+ * If the asker of a query wants results, it is also told of failures, with standard error apart
+ * (`pending_result.ts`).
+ *
  * `handle` never waits and never fails, so scripts cannot delay gossip or the control port.
  *
  * Source: serf, `cmd/serf/command/agent/event_handler.go` (HandleEvent) and
@@ -28,6 +31,8 @@ import {
 import { cutText } from "../../kit/short_text.ts";
 import { limitPeers, monotonicMs } from "../../net/clock.ts";
 import { isEventWanted } from "../control/event_filter.ts";
+import { RESULT_OUTPUT_BYTES_MAX } from "../../wire/query_results.ts";
+import type { Outcome } from "../../serf/engine.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import {
   handlerEnvironment,
@@ -36,10 +41,11 @@ import {
   type SelfFacts,
 } from "./input.ts";
 import { HandlerLane } from "./lane.ts";
+import { PendingResult } from "./pending_result.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
 import { scriptTrouble } from "./script_trouble.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
-import { failureText } from "../../net/program.ts";
+import { failureText, type ProgramEnd } from "../../net/program.ts";
 import { Leftovers } from "../../net/program_io.ts";
 import { runScript } from "./invoke.ts";
 
@@ -71,6 +77,10 @@ export interface EventHandlersOptions {
   self(): SelfFacts;
   /** @throws {Error} with the reason if that is impossible */
   respond(query: QueryEvent, payload: Uint8Array): void;
+  /** Tells an asker that wants results how its query goes. */
+  report?(query: QueryEvent, news: "running" | Outcome): void;
+  /** Whether a program at one of the agent's ports may answer the query. */
+  hasResponder?(query: QueryEvent): boolean;
   readonly metrics: Metrics;
   /**
    * The standard input of a script, `handlerInput` unless given.
@@ -94,6 +104,21 @@ export interface HandlerResult {
   readonly failure?: string;
 }
 
+/** One run of a script. */
+interface Run extends HandlerResult {
+  readonly end: ProgramEnd;
+  /** Only if it was kept apart from the output. */
+  readonly stderr: Uint8Array | undefined;
+}
+
+interface RunOptions {
+  /** The cursor of an event from the journal. */
+  readonly id?: string;
+  readonly killSignal?: AbortSignal | undefined;
+  /** Whether the output is for a result: longer, and with standard error apart. */
+  readonly isForResult?: boolean;
+}
+
 /** Handlers whose events wait together. */
 interface Lane {
   handlers: readonly EventHandler[];
@@ -106,6 +131,7 @@ export class EventHandlers {
   readonly #stopping = new AbortController();
   readonly #leftovers = new Leftovers();
   readonly #loggedJobs = new Set<string>();
+  readonly #pending = new WeakMap<SerfEvent, PendingResult>();
   readonly #shared = this.#newLane([], "the event handlers");
   /** Each has one handler. */
   #own: readonly Lane[] = [];
@@ -131,9 +157,12 @@ export class EventHandlers {
 
   /** Runs the handlers whose filters match the event, now or later. */
   handle(event: SerfEvent): void {
-    for (const { handlers, queue } of [this.#shared, ...this.#own]) {
-      if (isWantedByAny(handlers, event)) queue.push(event);
+    const lanes = [this.#shared, ...this.#own]
+      .filter(({ handlers }) => isWantedByAny(handlers, event));
+    if (event.type === "query" && event.wantsResult) {
+      this.#beginResult(event, lanes.length);
     }
+    for (const { queue } of lanes) queue.push(event);
   }
 
   hasHandlerFor(event: Pick<QueryEvent, "type" | "name">): boolean {
@@ -154,8 +183,10 @@ export class EventHandlers {
     let result: HandlerResult = { output: EMPTY_BYTES };
     for (const handler of this.#handlers) {
       if (!isEventWanted(handler.filters, event)) continue;
-      result = await this.#run(handler, event, { killSignal }) ??
-        { output: EMPTY_BYTES, failure: "the agent has ended" };
+      const { output, failure } =
+        await this.#run(handler, event, { killSignal }) ??
+          { output: EMPTY_BYTES, failure: "the agent has ended" };
+      result = { output, ...(failure !== undefined && { failure }) };
       if (result.failure !== undefined) break;
     }
     return result;
@@ -227,6 +258,21 @@ export class EventHandlers {
 
   // --- Inside ---------------------------------------------------------------
 
+  /** @param lanes how many lanes get the query */
+  #beginResult(query: QueryEvent, lanes: number): void {
+    const { report, hasResponder } = this.#options;
+    if (lanes === 0) {
+      if (!hasResponder?.(query)) report?.(query, { state: "no-handler" });
+      return;
+    }
+    const end = (outcome: Outcome) => {
+      // Scripts that the agent has abandoned may still succeed, or fail.
+      if (!this.#stopping.signal.aborted) report?.(query, outcome);
+    };
+    this.#pending.set(query, new PendingResult(lanes, end));
+    report?.(query, "running");
+  }
+
   /** @param label what the events wait for, as a log line says it */
   #newLane(handlers: readonly EventHandler[], label: string): Lane {
     const { concurrency = 1, onFull = "wait" } = handlers[0]?.own ?? {};
@@ -234,7 +280,15 @@ export class EventHandlers {
       handlers,
       queue: new HandlerLane({
         ...{ concurrency, onFull, label },
-        run: (event) => this.#invokeAll(lane.handlers, event),
+        run: async (event) => {
+          await this.#invokeAll(lane.handlers, event);
+          this.#pending.get(event)?.endLane();
+        },
+        onSkipped: (event) => {
+          const error = `it did not get its turn with ${label}`;
+          this.#pending.get(event)?.add({ state: "failed", error });
+          this.#pending.get(event)?.endLane();
+        },
         warn: (text) => this.#warn(text),
         onLost: () => this.#counts.lost.add(),
         now: monotonicMs,
@@ -252,26 +306,24 @@ export class EventHandlers {
       for (const filter of handler.filters) {
         if (this.#stopping.signal.aborted) return;
         if (!isEventWanted([filter], event)) continue;
-        const result = await this.#run(handler, event);
-        const isAnswer = result !== undefined && result.failure === undefined &&
-          result.output.length > 0;
-        if (isAnswer && event.type === "query") {
-          this.#respond(event, result.output);
+        const pending = this.#pending.get(event);
+        const isForResult = pending !== undefined;
+        const run = await this.#run(handler, event, { isForResult });
+        if (run === undefined || event.type !== "query") continue;
+        if (pending !== undefined) pending.add(outcomeOf(run));
+        else if (run.failure === undefined && run.output.length > 0) {
+          this.#respond(event, run.output);
         }
       }
     }
   }
 
-  /**
-   * @param options.id the cursor of an event from the journal
-   * @returns `undefined` if the agent ends before the script
-   */
+  /** @returns `undefined` if the agent ends before the script */
   async #run(
     { script, own }: EventHandler,
     event: ScriptEvent,
-    { id, killSignal }: { id?: string; killSignal?: AbortSignal | undefined } =
-      {},
-  ): Promise<HandlerResult | undefined> {
+    { id, killSignal, isForResult }: RunOptions,
+  ): Promise<Run | undefined> {
     const { log, self, metrics, run = runScript, inputOf } = this.#options;
     const input = inputOf === undefined
       ? handlerInput(event)
@@ -279,7 +331,7 @@ export class EventHandlers {
     if (input === undefined) return undefined;
     const timeoutMs = own?.timeoutMs;
     const startMs = monotonicMs();
-    const { end, output, isHeld } = await run({
+    const { end, output, errorOutput: stderr, isHeld } = await run({
       script,
       env: {
         ...handlerEnvironment(event, self()),
@@ -287,6 +339,11 @@ export class EventHandlers {
       },
       input,
       ...(timeoutMs !== undefined && { timeoutMs }),
+      ...(isForResult && {
+        isErrorApart: true,
+        // The additional byte shows that the output is too long, so it is marked as cut.
+        outputBytesMax: RESULT_OUTPUT_BYTES_MAX + 1,
+      }),
       signal: this.#stopping.signal,
       killSignal,
       onSlow: () =>
@@ -308,14 +365,15 @@ export class EventHandlers {
       log("DEBUG", `agent: Event '${event.type}' script output: ${text}`);
     }
     const status = failureText(end);
-    if (status === undefined) return { output };
+    if (status === undefined) return { end, output, stderr };
     this.#counts.failed.add();
     const isNotRun = end.kind === "exited" && NOT_RUN_CODES.includes(end.code);
     const trouble = isNotRun ? await scriptTrouble(script) : undefined;
-    const reason = trouble ?? lastLineOf(output);
+    const reason = trouble ??
+      (lastLineOf(stderr ?? EMPTY_BYTES) || lastLineOf(output));
     const failure = reason === "" ? status : `${status}: ${reason}`;
     log("ERR", `agent: Error invoking script '${script}': ${failure}`);
-    return { output, failure };
+    return { end, output, stderr, failure };
   }
 
   #respond(query: QueryEvent, output: Uint8Array): void {
@@ -349,6 +407,17 @@ export function lastLineOf(output: Uint8Array): string {
   const text = utf8Text(output).replace(TERMINAL_CONTROLS, "").trimEnd();
   // Programs that show their progress write over their line.
   return cutText(text.split(/[\r\n]/).at(-1) ?? "", LINE_MAX);
+}
+
+function outcomeOf({ end, output, stderr, failure }: Run): Outcome {
+  const failed = end.kind === "timedOut" ? "timeout" : "failed";
+  return {
+    state: failure === undefined ? "ok" : failed,
+    error: failure ?? "",
+    output,
+    stderr: stderr ?? EMPTY_BYTES,
+    ...(end.kind === "exited" && { exitCode: end.code }),
+  };
 }
 
 function isWantedByAny(

@@ -36,12 +36,14 @@ export interface LaneOptions<T> {
   run(event: T): Promise<void>;
   warn(text: string): void;
   onLost?(): void;
+  /** Called for each event that will not be handled: a lost one, or one of a closed lane. */
+  onSkipped?(event: T): void;
   now(): number;
 }
 
 export class HandlerLane<T> {
   readonly #options: LaneOptions<T>;
-  #waiting: T[] = [];
+  readonly #waiting: T[] = [];
   #running = 0;
   #isClosed = false;
   #onIdle: (() => void) | undefined;
@@ -54,10 +56,12 @@ export class HandlerLane<T> {
   }
 
   push(event: T): void {
-    if (this.#isClosed) return;
-    if (this.#running < this.#options.concurrency) {
+    const { concurrency, onSkipped } = this.#options;
+    if (this.#isClosed) onSkipped?.(event);
+    else if (this.#running < concurrency) {
       this.#work(event).catch(reportError);
     } else if (this.#makeRoom()) this.#waiting.push(event);
+    else onSkipped?.(event);
   }
 
   /** Ignores new events. @returns fulfilled when the others are handled, or dropped by `close` */
@@ -72,7 +76,9 @@ export class HandlerLane<T> {
   /** Drops waiting events and ignores new ones. Current runs continue. */
   close(): void {
     this.#isClosed = true;
-    this.#waiting = [];
+    for (const event of this.#waiting.splice(0)) {
+      this.#options.onSkipped?.(event);
+    }
   }
 
   /** One of the concurrent loops, which ends when no event waits. */
@@ -93,10 +99,13 @@ export class HandlerLane<T> {
   }
 
   #makeRoom(): boolean {
-    const { onFull, onLost, now } = this.#options;
+    const { onFull, onLost, onSkipped, now } = this.#options;
     const roomFor = onFull === "wait" ? WAITING_HARD_MAX : WAITING_MAX;
     if (this.#waiting.length < roomFor) return true;
-    if (onFull !== "drop") this.#waiting.shift();
+    if (onFull !== "drop") {
+      const oldest = this.#waiting.shift() as T;
+      onSkipped?.(oldest);
+    }
     this.#unlogged++;
     onLost?.();
     const nowMs = now();

@@ -22,7 +22,7 @@ import type {
 
 /** The agent of the port. */
 export interface HttpTarget
-  extends PortAgent, Pick<RpcTarget, "answers" | "commands"> {
+  extends PortAgent, Pick<RpcTarget, "addResponder" | "answers" | "commands"> {
   /** What the agent has seen. */
   readonly journal: Journal;
   readonly access: AccessControl;

@@ -93,6 +93,8 @@ export interface EventStreamOptions {
   readonly recent?: number;
   /** The record with all members, for clients that follow members. */
   snapshot?(): StreamRecord;
+  /** Whether the client may answer the queries among them. */
+  readonly mayAnswer: boolean;
   /** Whether an event still matters; default yes. */
   isCurrent?(event: NonNullable<JournalRecord["event"]>): boolean;
 }
@@ -116,7 +118,7 @@ export function readEvents(
       .filter(({ event }) => event !== undefined);
     return events[Math.max(0, events.length - recent)]?.number ?? newest + 1;
   };
-  return readJournal({
+  const source = readJournal({
     target,
     next: isRestarted ? oldest : last === undefined ? firstRecent() : last + 1,
     begin: isRestarted
@@ -141,4 +143,15 @@ export function readEvents(
       });
     },
   });
+  if (!options.mayAnswer) return source;
+  return {
+    ...source,
+    subscribe(wake) {
+      const ends = [
+        source.subscribe(wake),
+        target.addResponder((query) => isEventWanted(filters, query)),
+      ];
+      return () => ends.forEach((end) => end());
+    },
+  };
 }

@@ -58,7 +58,9 @@ export class Answers {
   /** Tells the asker that we have the query. Failures are logged. */
   ack(query: QueryEvent): void {
     const core = this.#core;
-    const message = this.#message(query, ResponseFlag.ack, EMPTY_BYTES);
+    const flags = ResponseFlag.ack |
+      (query.wantsResult ? ResponseFlag.report : 0);
+    const message = this.#message(query, flags, EMPTY_BYTES);
     const problem = this.#send(query, message);
     if (problem !== undefined) {
       return core.refuse("ERR", `failed to send ack: ${problem}`);
@@ -78,12 +80,7 @@ export class Answers {
         `${RESPOND_ERROR}response exceeds limit of ${limit} bytes`,
       );
     }
-    if (this.#answered.has(query)) {
-      throw new StateError(`${RESPOND_ERROR}response already sent`);
-    }
-    if (this.#core.nowMs > query.deadlineMs) {
-      throw new StateError(`${RESPOND_ERROR}response is past the deadline`);
-    }
+    this.checkOpen(query);
     const problem = this.#send(query, message);
     if (problem !== undefined) {
       throw new StateError(`${RESPOND_ERROR}${problem}`);
@@ -91,6 +88,31 @@ export class Answers {
     const error = this.#relay(query, message);
     if (error !== undefined) throw new RangeError(`${RESPOND_ERROR}${error}`);
     this.#answered.add(query);
+  }
+
+  /** @throws {StateError} if the query was answered already, or its time is over */
+  checkOpen(query: QueryEvent): void {
+    if (this.#answered.has(query)) {
+      throw new StateError(`${RESPOND_ERROR}response already sent`);
+    }
+    if (this.#core.nowMs > query.deadlineMs) {
+      throw new StateError(`${RESPOND_ERROR}response is past the deadline`);
+    }
+  }
+
+  /** Sends the first report of a result, which counts as the answer. It is also relayed. */
+  announce(query: QueryEvent, report: Uint8Array): void {
+    this.#answered.add(query);
+    const message = this.#message(query, ResponseFlag.report, report);
+    // The asker sends a reminder if it does not arrive.
+    if (this.#send(query, message) === undefined) this.#relay(query, message);
+  }
+
+  /** Sends a report that a reminder has asked for, unless the budget is used up. */
+  repeat(query: QueryEvent, report: Uint8Array): void {
+    // The name must not excuse it from the budget, as it does for queries between members.
+    const message = this.#message(query, ResponseFlag.report, report);
+    this.#send({ ...query, name: "" }, message);
   }
 
   /** Answers an internal query, and logs a failure. @param subject what it is about */

@@ -34,6 +34,8 @@ const WAITING_MAX = 64;
 export interface ArrivalParts {
   readonly core: SerfCore;
   readonly answers: Answers;
+  /** Called for each query for results that is for us, before it is acked. */
+  readonly onResultWanted?: (query: QueryEvent) => void;
   /** Handlers of the internal queries, by full name. */
   readonly internal: ReadonlyMap<string, InternalHandler>;
 }
@@ -88,6 +90,11 @@ export class ArrivedQueries {
     return (query.flags & QueryFlag.noBroadcast) === 0;
   }
 
+  /** `undefined` until it is provided. */
+  get compiler(): CompileExpression | undefined {
+    return this.#expressions.compiler;
+  }
+
   provideCompiler(compile: CompileExpression): void {
     this.#expressions.provideCompiler(compile);
     const waiting = this.#waiting;
@@ -133,6 +140,7 @@ export class ArrivedQueries {
   #deliver(query: WaitingQuery): void {
     const { core, answers, internal } = this.#parts;
     const { event, wantsAck, source } = query;
+    if (event.wantsResult) this.#parts.onResultWanted?.(event);
     // The ack goes first, so that the asker knows that we have the query.
     if (wantsAck) answers.ack(event);
     const isOwn = source === undefined;
@@ -151,7 +159,7 @@ export class ArrivedQueries {
 }
 
 /** A query as the application sees it, with copies of its bytes. */
-function eventOf(query: QueryMessage, nowMs: number): QueryEvent {
+export function eventOf(query: QueryMessage, nowMs: number): QueryEvent {
   return {
     type: "query",
     ltime: query.ltime,
@@ -163,5 +171,6 @@ function eventOf(query: QueryMessage, nowMs: number): QueryEvent {
     sourcePort: query.port,
     relayFactor: query.relayFactor,
     deadlineMs: nowMs + millisecondsOf(query.timeoutNs),
+    ...((query.flags & QueryFlag.results) !== 0 && { wantsResult: true }),
   };
 }

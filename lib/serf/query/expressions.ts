@@ -77,6 +77,10 @@ export class Expressions {
     this.#compile = compile;
   }
 
+  get compiler(): CompileExpression | undefined {
+    return this.#compile;
+  }
+
   provideCompiler(compile: CompileExpression): void {
     this.#compile = compile;
   }

@@ -11,12 +11,16 @@
  *      ├──▶ the application, which answers with `respond`
  *      └──▶ NameConflicts, KeyQueries (internal queries)
  *
+ * In a query for results, a `ResultCollector` takes the responses, and `KeptResults` stands
+ * between the application and `Answers`.
+ *
  * A query of our own is also handled here, exactly like one of another member.
  *
  * Source: serf `serf.go` (Query), `query.go`, `internal_query.go`.
  */
 
 import type { OperationId } from "../../swim/output.ts";
+import { RESULTS_TIMEOUT_MS } from "../../wire/query_results.ts";
 import { Answers } from "./answer.ts";
 import { NameConflicts } from "./conflict.ts";
 import type { SerfCore } from "../core.ts";
@@ -26,6 +30,13 @@ import {
   PING_QUERY,
   WHY_QUERY,
 } from "./member_queries.ts";
+import type { QueryEvent } from "../event.ts";
+import { KeptResults } from "./kept_results.ts";
+import {
+  askedMembers,
+  type HeldOutput,
+  ResultCollector,
+} from "./result_collector.ts";
 import { KeyManager } from "./key_manager.ts";
 import { KeyQueries } from "./key_query.ts";
 import { whyHandler } from "./why_query.ts";
@@ -42,12 +53,14 @@ export class Queries {
   readonly running: RunningQueries;
   readonly answers: Answers;
   readonly arrived: ArrivedQueries;
+  readonly kept: KeptResults;
   readonly conflicts: NameConflicts;
   readonly keyQueries: KeyQueries;
   readonly keyManager: KeyManager;
   readonly #core: SerfCore;
   /** Lamport times of the application's running queries. */
   readonly #ltimes = new Map<OperationId, bigint>();
+  readonly #heldOutput: HeldOutput = { bytes: 0 };
 
   /** @param onNameLost called when the cluster has given our name to another node */
   constructor(core: SerfCore, onNameLost: () => void) {
@@ -78,11 +91,14 @@ export class Queries {
       core,
       answers: this.answers,
       internal,
+      onResultWanted: (query) => this.kept.open(query),
     });
+    this.kept = new KeptResults(core, this.answers);
   }
 
   /** Asks the cluster; see `SerfEngine.query`. */
   ask(params: QueryParams): OperationId {
+    if (params.wantsResults) return this.#askForResults(params);
     const core = this.#core;
     const sink: QuerySink = {
       reply: (reply) => core.emit({ kind: "queryReply", operation, reply }),
@@ -97,6 +113,51 @@ export class Queries {
     this.#ltimes.set(operation, query.message.ltime);
     this.#send(query);
     return operation;
+  }
+
+  #askForResults(given: QueryParams): OperationId {
+    const core = this.#core;
+    const { timeoutMs = 0 } = given;
+    if (timeoutMs < 0) {
+      throw new RangeError(`Cannot wait ${timeoutMs} ms for results`);
+    }
+    const asked = askedMembers(core, given, this.arrived.compiler);
+    const params = {
+      ...given,
+      requestAck: true,
+      timeoutMs: timeoutMs || RESULTS_TIMEOUT_MS,
+    };
+    const sink: QuerySink = {
+      reply: (reply) => core.emit({ kind: "queryReply", operation, reply }),
+      hear: (response) => collector.hear(response),
+      done: (error) => {
+        collector.end(error);
+        this.#ltimes.delete(operation);
+        core.finish(operation, error === undefined ? {} : { error });
+      },
+    };
+    const query = this.running.start({ params, sink });
+    const { message } = query;
+    const operation = core.begin();
+    this.#ltimes.set(operation, message.ltime);
+    const collector = new ResultCollector({
+      core,
+      query: message,
+      patienceMs: this.running.timeoutMs(timeoutMs),
+      held: this.#heldOutput,
+      reply: sink.reply,
+      remindSelf: (reminder) => void this.kept.handleReminder(reminder),
+      onComplete: () => this.running.complete(message.ltime),
+    });
+    // If no live member matches, nothing is sent.
+    if (collector.begin(asked)) this.#send(query);
+    return operation;
+  }
+
+  /** Answers a query; see `SerfEngine.respond`. */
+  respond(query: QueryEvent, payload: Uint8Array): void {
+    if (!query.wantsResult) return this.answers.respond(query, payload);
+    this.kept.report(query, { state: "ok", output: payload });
   }
 
   /** Ends a query early; see `SerfEngine.giveUpQuery`. */

@@ -24,6 +24,8 @@
  * failed. A query that ends early is no longer gossiped, so a member that joins a moment later
  * does not repeat a change of keys that is over.
  *
+ * A query for results has its own rules, see `result_collector.ts`.
+ *
  * ## Limits
  *
  * At most `QUERIES_MAX` queries are held. A new one replaces an ended one; if all are running,
@@ -69,11 +71,20 @@ export interface QueryParams {
   readonly relayFactor?: number;
   /** How long to wait, ms: 0 for the default, negative to end at once. */
   readonly timeoutMs?: number;
+  /**
+   * Asks for one result from each member, and changes the replies: an ack says that the member
+   * is asked, and exactly one response follows it, with a payload for `decodeResult`.
+   *
+   * @internal programs call `queryResults` of a node or a client
+   */
+  readonly wantsResults?: boolean;
 }
 
 /** Receives what comes back. `done` is called once, and last. */
 export interface QuerySink {
   reply(reply: QueryReply): void;
+  /** Takes every packet as it comes, also repeated ones. `reply` is then never called. */
+  hear?(response: QueryResponse): void;
   /** Whether the query may end although members still owe answers. */
   isSatisfied?(): boolean;
   /** @param error why it was cut short */
@@ -101,7 +112,7 @@ export interface StartedQuery {
 
 const QUERIES_MAX = 1_024;
 /** Acks and answers accepted beyond the number of members at the start. */
-const SPARE_REPLIES = 256;
+export const SPARE_REPLIES = 256;
 const PROTOCOL_MIN = 4;
 
 interface RunningQuery {
@@ -129,7 +140,7 @@ export class RunningQueries {
   start(request: QueryRequest): StartedQuery {
     const core = this.#core;
     const { params } = request;
-    const timeoutMs = this.#timeoutMs(params.timeoutMs, request.timeoutMsMin);
+    const timeoutMs = this.timeoutMs(params.timeoutMs, request.timeoutMsMin);
     const message = this.#message(params, timeoutMs);
     const body = encodeSerfMessage(message);
     const limit = core.config.queryBytesMax;
@@ -168,6 +179,8 @@ export class RunningQueries {
       return core.refuse("WARN", text);
     }
     if (query.hasEnded || core.nowMs > query.timer.atMs) return;
+    const { sink } = query.request;
+    if (sink.hear !== undefined) return sink.hear(response);
     const isAck = (response.flags & ResponseFlag.ack) !== 0;
     const outcome = this.#register(query, from, isAck);
     if (outcome === "refused") {
@@ -179,9 +192,15 @@ export class RunningQueries {
     const reply: QueryReply = isAck
       ? { kind: "ack", from }
       : { kind: "response", from, payload: copyBytes(response.payload) };
-    query.request.sink.reply(reply);
-    if (!this.#isComplete(query)) return;
-    core.queues.withdrawQuery(query.broadcast);
+    sink.reply(reply);
+    if (this.#isComplete(query)) this.complete(ltime);
+  }
+
+  /** Ends a query that has all its replies, and stops gossiping it; `done` is called. */
+  complete(ltime: bigint): void {
+    const query = this.#queries.get(ltime);
+    if (query === undefined) return;
+    this.#core.queues.withdrawQuery(query.broadcast);
     this.#end(query);
   }
 
@@ -201,7 +220,7 @@ export class RunningQueries {
    * How long a query runs. Unless given, a multiple of the time in which gossip
    * reaches every member: gossip interval * multiplier * ceil(log10(members + 1)).
    */
-  #timeoutMs(given: number | undefined, leastMs = 0): number {
+  timeoutMs(given: number | undefined, leastMs = 0): number {
     const { swim, queryTimeoutMult } = this.#core.config;
     if (given !== undefined && !Number.isFinite(given)) {
       throw new RangeError(`Cannot wait ${given} ms for a query`);
@@ -239,7 +258,8 @@ export class RunningQueries {
       port: config.swim.advertisePort,
       sourceNode: config.swim.name,
       filters,
-      flags: params.requestAck ? QueryFlag.ack : 0,
+      flags: (params.requestAck ? QueryFlag.ack : 0) |
+        (params.wantsResults ? QueryFlag.results : 0),
       relayFactor,
       timeoutNs: nanosecondsOf(timeoutMs),
       name: params.name,

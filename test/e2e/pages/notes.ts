@@ -268,6 +268,28 @@ END`,
       grep 'server .* 10.0.0.1:8080' /etc/haproxy/haproxy.cfg &&
         systemctl reload haproxy`,
   },
+  "docs/queries.md": {
+    needs: ["jq"],
+    before: `
+      install -m 755 /dev/stdin /usr/local/bin/systemctl << 'END'
+#!/bin/sh
+[ "$SERF_SELF_NAME" != web2 ] || { echo Unit web.service not found >&2; exit 5; }
+END
+      mkdir -p /etc/serf /opt/app
+      echo 1.4 > /opt/app/VERSION`,
+    notes: {
+      '{\n  "event_handlers"': { file: "/etc/serf/handlers.json" },
+      "serf query -results disk": {
+        // The members share one disk, so web1 reads its version from a file of its own.
+        first: `
+          echo 1.5 > /opt/app/NEWER
+          sed s/VERSION/NEWER/ /etc/serf/handlers.json > web1.json
+          machine web1 1 -config-file=web1.json -tag role=web
+          machine web2 2 -config-dir=/etc/serf -tag role=web -join=10.0.0.1
+          machine db1 3 -config-dir=/etc/serf -tag role=db -join=10.0.0.1`,
+      },
+    },
+  },
   "docs/rollout.md": {
     before: `
       install -m 755 /dev/stdin /usr/local/bin/install-release << 'END'

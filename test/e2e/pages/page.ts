@@ -90,5 +90,7 @@ function generalized(text: string): string {
     .replaceAll(/[\w+/]{43}=/g, "KEY")
     .replaceAll(/\b[\da-f]{8,64}\b/g, "HASH")
     .replaceAll(/:[3-6]\d{4}\b/g, ":PORT")
-    .replaceAll(/\b\d+(\.\d+)?m?s\b/g, "TIME");
+    .replaceAll(/\b\d+(\.\d+)?m?s\b/g, "TIME")
+    // Columns of times are aligned at the right.
+    .replaceAll(/ +TIME/g, " TIME");
 }

@@ -70,6 +70,13 @@ export interface RpcTarget {
   readonly metrics: Metrics;
   /** @returns ends the subscription */
   subscribeEvents(listener: (event: SerfEvent) => void): () => void;
+  /**
+   * Tells the agent of clients that may answer queries, so that it does not report that nothing
+   * handles them.
+   *
+   * @returns ends that
+   */
+  addResponder(mayAnswer: (query: QueryEvent) => boolean): () => void;
   /** `backlog` has the recent lines at or above the level, oldest first. */
   subscribeLog(
     level: LogLevel,

@@ -24,7 +24,7 @@ import {
   type SessionOutput,
   type SessionWrite,
 } from "../server_session.ts";
-import type { SerfEvent } from "../../../serf/event.ts";
+import type { QueryEvent, SerfEvent } from "../../../serf/event.ts";
 import { limitPeers, monotonicMs } from "../../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../../net/conn.ts";
 import { systemErrorText } from "../../../net/system_error.ts";
@@ -167,6 +167,12 @@ export class Connection {
     if (!this.#session.streams.hasEventStreams) return;
     this.#session.streams.offerEvent(event);
     this.#settle();
+  }
+
+  /** Whether the client gets this query, and is allowed to answer it. */
+  mayAnswer(query: QueryEvent): boolean {
+    const { holder, streams } = this.#session;
+    return streams.wants(query) && holder.rights.allows("respond");
   }
 
   /** Ends the connection after its pending answers. */
@@ -351,10 +357,13 @@ export class Connection {
   }
 
   #openQuery(start: QueryStart): void {
+    // The client may have gone while its request waited.
+    if (this.#isDropped) return;
     let lastReplyMs = -Infinity;
     let giveUp = start({
       onReply: (reply) => {
-        lastReplyMs = monotonicMs();
+        // HashiCorp's command never asks for results.
+        if (!stream.content.isLossless) lastReplyMs = monotonicMs();
         stream.offer(reply);
         this.#settle();
       },

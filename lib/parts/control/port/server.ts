@@ -56,6 +56,9 @@ export class RpcServer {
       target.subscribeEvents((event) => {
         for (const client of places.admitted) client.offerEvent(event);
       }),
+      target.addResponder((query) =>
+        [...places.admitted].some((client) => client.mayAnswer(query))
+      ),
       target.access.subscribe(() => {
         for (const client of places.admitted) client.reviewRights();
       }),

@@ -58,6 +58,8 @@ export function addEvents(app: App): void {
     const reader = readEvents(app.agent, {
       filters,
       recent,
+      // A client that begins with old events only shows them, as the dashboard does.
+      mayAnswer: recent === 0 && call.caller.rights.allows("respond"),
       lastId: call.request.headers.get("last-event-id"),
       ...(hasMembers && {
         snapshot: () => ({

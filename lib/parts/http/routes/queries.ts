@@ -4,15 +4,25 @@ import * as requests from "../../control/requests.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import { filterMembers, needsCompiler } from "../../../kit/selection.ts";
 import type { RpcQuery } from "../../control/protocol.ts";
+import {
+  haveAllSucceeded,
+  resultJson,
+  ResultList,
+} from "../../control/member_results.ts";
+import { RESULT_STATES } from "../../../wire/query_results.ts";
+import { json } from "../message.ts";
 import { type App, perform } from "../app.ts";
 import { readEvents } from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";
 import { Problem } from "../problem.ts";
 import { queryRecords } from "../query_replies.ts";
 import {
+  flag,
   integer,
   list,
+  nullable,
   object,
+  oneOf,
   optional,
   record,
   text,
@@ -39,7 +49,28 @@ const QUERY = object({
     }),
   ),
   timeout: optional(
-    text("How long to wait for answers, such as 5s; default by cluster size"),
+    text(
+      "How long to wait, such as 5s; default by cluster size, 1m for results",
+    ),
+  ),
+});
+
+const RESULTS = object({
+  ok: flag("Whether somebody was asked, and all have succeeded"),
+  results: list(
+    object({
+      node: text("The member"),
+      state: oneOf(RESULT_STATES, "What the query has done there"),
+      exit_code: nullable(integer("Of a script that has exited by itself")),
+      output: text("Standard output of its handlers, or its answer"),
+      output_base64: optional(text("The output in base64, if it is not text")),
+      stderr: text("Standard error of its handlers"),
+      truncated: flag("Whether some or all of its output is missing"),
+      error: text("Why it is not ok; empty if it is"),
+      ms: nullable(integer("How long the member took")),
+      failed_since: optional(text("Since when the member has been failed")),
+    }),
+    "One for each member that was asked, sorted by name",
   ),
 });
 
@@ -58,6 +89,37 @@ export function addQueries(app: App): void {
     return streamOf(call, replies, () => giveUp());
   });
 
+  app.add("POST", "/v1/queries/results", {
+    about: "Ask the members, and get one result for each of them",
+    passes: requests.queryResults,
+    needs: "query:NAME",
+    body: QUERY,
+    answer: RESULTS,
+    args: ({ body }) => queryOf(body),
+  }, async ({ enter, request }, ask) => {
+    const list = new ResultList();
+    const { promise: ended, resolve: end } = Promise.withResolvers<void>();
+    const leave = enter(() => end());
+    request.onGone(end);
+    let giveUp = () => {};
+    try {
+      await ask({
+        openQuery(start) {
+          giveUp = start({ onReply: (reply) => list.add(reply), onDone: end });
+        },
+      });
+      await ended;
+    } finally {
+      giveUp();
+      leave();
+    }
+    const results = list.sorted();
+    return json({
+      ok: haveAllSucceeded(results),
+      results: results.map(resultJson),
+    });
+  });
+
   app.add("GET", "/v1/queries", {
     about: "Stream the queries of members, to answer them",
     scope: "stream",
@@ -67,6 +129,7 @@ export function addQueries(app: App): void {
     const { name = "" } = call.query;
     const reader = readEvents(app.agent, {
       filters: [{ type: "query", name }],
+      mayAnswer: call.caller.rights.allows("respond"),
       lastId: call.request.headers.get("last-event-id"),
       isCurrent: (event) =>
         "deadlineMs" in event && event.deadlineMs > monotonicMs(),

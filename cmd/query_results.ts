@@ -1,0 +1,127 @@
+/** `serf query -results`: one result for each member that is asked, and an exit code. */
+
+import type { RpcClient } from "../lib/api/rpc_client.ts";
+import type { QueryResultsOptions } from "../lib/api/requests.ts";
+import { formatDuration } from "../lib/kit/duration.ts";
+import { shortList, visibleLine } from "../lib/kit/visible.ts";
+import {
+  haveAllSucceeded,
+  type MemberResult,
+  resultJson,
+  RESULTS_TIMEOUT_MS,
+} from "../lib/parts/control/member_results.ts";
+import type { AgentCall } from "./command.ts";
+import { renderColumns } from "./format.ts";
+
+const INDENT = "    ";
+/** Room for `999ms`, so that the columns are the same in most runs. */
+const TIME_WIDTH_MIN = 5;
+const DAY_MS = 86_400_000;
+
+/** Sends the query, and prints the results. After Ctrl-C it prints those that have come. */
+export async function askForResults(
+  call: Pick<AgentCall, "conclude" | "countDown" | "terminal">,
+  client: RpcClient,
+  name: string,
+  options: QueryResultsOptions,
+): Promise<number> {
+  const interrupt = new AbortController();
+  const stopListening = call.terminal.onInterrupt(() => interrupt.abort());
+  let waiting: ReadonlySet<string> = new Set();
+  const wait = {
+    what: () => `Waiting for ${shortList([...waiting])}`,
+    limitMs: options.timeoutMs || RESULTS_TIMEOUT_MS,
+  };
+  try {
+    const results = await call.countDown(wait, () =>
+      client.queryResults(name, {
+        ...options,
+        signal: interrupt.signal,
+        onProgress: (members) => waiting = members,
+      }));
+    return call.conclude({
+      text: renderResults(results, new Date()),
+      json: { results: results.map(resultJson) },
+    }, haveAllSucceeded(results) ? undefined : summaryOf(results));
+  } finally {
+    stopListening();
+  }
+}
+
+/**
+ * A row for each member, and a summary. An output of one line stands in the row. All else is
+ * indented below it, so that no output can look like the row of another member.
+ */
+export function renderResults(
+  results: readonly MemberResult[],
+  now: Date,
+): string {
+  const times = results.map(({ ms }) =>
+    ms === undefined ? "" : ms === 0 ? "0ms" : formatDuration(ms)
+  );
+  const width = times.reduce(
+    (most, { length }) => Math.max(most, length),
+    TIME_WIDTH_MIN,
+  );
+  // The empty cell pads the state.
+  const heads = renderColumns(
+    results.map(({ node, state }) => [node, state, ""]),
+  ).split("\n");
+  const lines = results.flatMap((result, i) => {
+    const { remark, below } = detailsOf(result, now);
+    const time = (times[i] ?? "").padStart(width);
+    return [
+      `${heads[i]}${time}  ${visibleLine(remark)}`.trimEnd(),
+      ...below.map((line) => `${INDENT}${visibleLine(line)}`),
+    ];
+  });
+  return [...lines, summaryOf(results), ""].join("\n");
+}
+
+function summaryOf(results: readonly MemberResult[]): string {
+  if (results.length === 0) return "No member matches, so none was asked";
+  const succeeded = results.filter(({ state }) => state === "ok");
+  return `${succeeded.length} of ${results.length} succeeded`;
+}
+
+/** What follows the time in the row of a member, and the lines below the row. */
+function detailsOf(
+  result: MemberResult,
+  now: Date,
+): { remark: string; below: readonly string[] } {
+  const { state, error, failedSinceMs, isTruncated } = result;
+  if (failedSinceMs !== undefined) {
+    const time = timeText(new Date(failedSinceMs), now);
+    return { remark: `failed since ${time}`, below: [] };
+  }
+  const output = linesOf(result.output);
+  const stderr = linesOf(result.stderr);
+  const all = [
+    ...(isTruncated ? ["[output truncated]"] : []),
+    ...output,
+    ...stderr.map((line) => `stderr: ${line}`),
+  ];
+  if (state !== "ok") {
+    // The reason of a failure ends with the last line that the handler has printed.
+    const [only] = [...output, ...stderr];
+    const isRepeated = all.length === 1 && only !== undefined &&
+      error.endsWith(only);
+    return { remark: error, below: isRepeated ? [] : all };
+  }
+  return output.length === 1 && !isTruncated
+    ? { remark: all[0] ?? "", below: all.slice(1) }
+    : { remark: "", below: all };
+}
+
+function linesOf(text: string): string[] {
+  return text === "" ? [] : text.replace(/\r?\n$/, "").split(/\r?\n/);
+}
+
+/** The local time of day, with the date if that is a day or more ago. */
+function timeText(time: Date, now: Date): string {
+  const twoDigits = (number: number) => `${number}`.padStart(2, "0");
+  const clock = [time.getHours(), time.getMinutes()].map(twoDigits).join(":");
+  if (now.getTime() - time.getTime() < DAY_MS) return clock;
+  const date = [time.getFullYear(), time.getMonth() + 1, time.getDate()];
+  return `${date.map(twoDigits).join("-")} ${clock}`;
+}

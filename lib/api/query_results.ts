@@ -1,0 +1,21 @@
+/** Waits for the results of a query, for a node and for a client. */
+
+import {
+  type MemberResult,
+  ResultList,
+} from "../parts/control/member_results.ts";
+import type { QueryReplies } from "./query_replies.ts";
+import type { QueryResultsOptions } from "./requests.ts";
+
+/** Reads the replies until they end, for whatever reason. */
+export async function collectResults(
+  replies: QueryReplies,
+  { onProgress }: QueryResultsOptions,
+): Promise<MemberResult[]> {
+  const list = new ResultList();
+  for await (const reply of replies) {
+    list.add(reply);
+    onProgress?.(list.waiting);
+  }
+  return list.sorted();
+}

@@ -1,0 +1,174 @@
+/**
+ * The messages of a query for results, which is an ordinary query with `QueryFlag.results`.
+ *
+ *     asker ──query, by gossip──▶ member       HashiCorp's agents ack and answer as usual
+ *           ◀──ack, report 0─────              how it has ended, and the first piece of output
+ *           ──reminder─────────▶               if something is missing
+ *           ◀──reports───────────              further pieces, or whether it still runs
+ *
+ * A report is the payload of a response with `ResponseFlag.report`. A reminder is the payload of
+ * a query that goes directly to one member. Its filter matches nobody, so agents that don't know
+ * reminders drop it without a log line.
+ *
+ * Source: our own; see `docs/protocol/differences.md`.
+ */
+
+import { EMPTY_BYTES } from "../kit/bytes.ts";
+import { decodeStruct, encodeStruct } from "./message_codec.ts";
+import {
+  anyText,
+  bool,
+  bytesOrNil,
+  converted,
+  f64,
+  int,
+  list,
+  type Of,
+  record,
+  text,
+  type Type,
+  u16,
+  u32,
+  u64,
+} from "./record.ts";
+
+/** How long handlers may run unless the query has a timeout, ms. */
+export const RESULTS_TIMEOUT_MS = 60_000;
+/** Most bytes of standard output in a result. Of a longer one, the end is kept. */
+export const RESULT_OUTPUT_BYTES_MAX = 65_536;
+/** The same for standard error. */
+export const RESULT_STDERR_BYTES_MAX = 8_192;
+/** Bytes of output in one report. With the longest head and a long name, it fits into a packet. */
+export const PIECE_BYTES = 768;
+/** Most pieces that one reminder may ask for. */
+export const PIECES_AT_ONCE_MAX = 16;
+
+export const RESULT_STATES: readonly ResultState[] = [
+  "ok",
+  "failed",
+  "no-handler",
+  "timeout",
+  "no-answer",
+  "unknown",
+];
+
+/**
+ * What a query has done at a member.
+ *
+ * - `ok`: its handlers have succeeded, with or without output
+ * - `failed`: a handler has failed, or could not be started
+ * - `no-handler`: it has no handler for this query, so nothing ran
+ * - `timeout`: a handler was killed after its own timeout, or still ran when the query ended
+ * - `no-answer`: it has not confirmed the query, or has failed or left before its result
+ * - `unknown`: it has the query, but does not say what became of it
+ */
+export type ResultState =
+  | "ok"
+  | "failed"
+  | "no-handler"
+  | "timeout"
+  | "no-answer"
+  | "unknown";
+
+/** A later release may have more states. None of them is taken for a success. */
+const STATE: Type<ResultState> = converted(
+  text,
+  (state: ResultState): string => state,
+  (word) => RESULT_STATES.find((state) => state === word) ?? "unknown",
+);
+
+const OUTCOME_FIELDS = {
+  state: ["State", STATE],
+  /** Why it is not `ok`, in one line. */
+  error: ["Error", anyText],
+  /** Whether a part of the output or of standard error is missing. */
+  isTruncated: ["Cut", bool],
+} as const;
+
+const OUTCOME_OPTIONS = {
+  /** Absent unless a script has exited by itself. */
+  exitCode: ["Exit", int],
+  /** From the arrival of the query to the end of the handlers, ms. */
+  ms: ["Ms", u32],
+} as const;
+
+/** A result without its output. The pieces hold standard output, then standard error. */
+const HEAD = record({
+  ...OUTCOME_FIELDS,
+  outputBytes: ["Out", u32],
+  stderrBytes: ["Err", u32],
+}, OUTCOME_OPTIONS);
+export type ResultHead = Of<typeof HEAD>;
+
+/** Piece 0 comes with the head. Without a head, it says that there is no result yet. */
+const REPORT = record({
+  index: ["Index", u16],
+  piece: ["Piece", bytesOrNil],
+}, { head: ["Head", HEAD], isRunning: ["Running", bool] });
+export type Report = Of<typeof REPORT>;
+
+const REMINDER = record({
+  /** Of the query that it is about. */
+  ltime: ["LTime", u64],
+  id: ["ID", u32],
+  /** The indexes of the pieces that are wanted. */
+  pieces: ["Pieces", list(u16)],
+  /** The whole query if the member has not confirmed it; empty otherwise. */
+  query: ["Query", bytesOrNil],
+  /** How long ago the query began, ms. */
+  ageMs: ["Age", u32],
+});
+export type Reminder = Of<typeof REMINDER>;
+
+/** The result of one member, as the engine hands it out and the control port sends it. */
+const RESULT = record({
+  ...OUTCOME_FIELDS,
+  output: ["Output", bytesOrNil],
+  stderr: ["Stderr", bytesOrNil],
+}, {
+  ...OUTCOME_OPTIONS,
+  /** When the asker saw the member fail, ms since 1970. */
+  failedSinceMs: ["FailedSince", f64],
+});
+export type WholeResult = Of<typeof RESULT>;
+
+/** A result of which nothing is known but its state. */
+export function bareResult(state: ResultState, error: string): WholeResult {
+  return {
+    state,
+    error,
+    isTruncated: false,
+    output: EMPTY_BYTES,
+    stderr: EMPTY_BYTES,
+  };
+}
+
+/** The first byte of each of these payloads. */
+const VERSION = 1;
+
+export function encodeReport(report: Report): Uint8Array {
+  return encodeStruct(VERSION, REPORT, report);
+}
+
+/** @throws {WireError} if the bytes are no report */
+export function decodeReport(bytes: Uint8Array): Report {
+  return decodeStruct(REPORT, bytes, "Failed to decode report of a result");
+}
+
+export function encodeReminder(reminder: Reminder): Uint8Array {
+  return encodeStruct(VERSION, REMINDER, reminder);
+}
+
+/** @throws {WireError} if the bytes are no reminder */
+export function decodeReminder(bytes: Uint8Array): Reminder {
+  return decodeStruct(REMINDER, bytes, "Failed to decode reminder of a query");
+}
+
+export function encodeResult(result: WholeResult): Uint8Array {
+  return encodeStruct(VERSION, RESULT, result);
+}
+
+/** @throws {WireError} if the bytes are no result */
+export function decodeResult(bytes: Uint8Array): WholeResult {
+  return decodeStruct(RESULT, bytes, "Failed to decode result");
+}
