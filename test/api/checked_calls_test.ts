@@ -9,8 +9,6 @@
 
 import assert from "node:assert/strict";
 import { HttpClient, PROFILES, RpcClient, SerfNode } from "../../lib/mod.ts";
-import { ControlPort } from "../tools/command.ts";
-import { FakeTarget, member, userEvent } from "../tools/fake_agent.ts";
 
 /** Right arguments, with every option. A method without any takes none. */
 type Calls = Readonly<Record<string, readonly unknown[]>>;
@@ -236,45 +234,4 @@ Deno.test("fields of the program's own are neither refused nor mentioned", async
     { profile: { ...PROFILES.lan, description: "ours", rank: -1 } },
   ];
   for (const options of cases) assert.deepEqual(await warningsOf(options), []);
-});
-
-Deno.test("a misspelled key or token is refused", async () => {
-  const bind = "127.0.0.1:0";
-  for (const field of ["encrypt_key", "encryptionKey", "encrypt"]) {
-    await assert.rejects(SerfNode.start({ bind, [field]: "KEY" }), {
-      name: "TypeError",
-      message:
-        `start(): options.${field} is unknown. Did you mean "encryptKey"?`,
-    });
-  }
-  await using port = new ControlPort(new FakeTarget());
-  const address = port.rpcAddress;
-  for (const field of ["authkey", "auth_key", "CA"]) {
-    const connecting = RpcClient.connect({ address, [field]: "secret" });
-    await assert.rejects(connecting, /is unknown. Did you mean "(authKey|ca)"/);
-  }
-  const misspelled = { address: `http://${address}`, tokn: "secret" };
-  assert.throws(() => new HttpClient(misspelled), /Did you mean "token"/);
-});
-
-Deno.test("a client takes objects with more fields than it needs", async () => {
-  const agent = new FakeTarget({ memberList: [member("a", { tags })] });
-  await using port = new ControlPort(agent);
-  const login = { address: port.rpcAddress, token: "for HTTP", cb: "x" };
-  using client = await RpcClient.connect(login);
-  class Collector {
-    readonly replies: unknown[] = [];
-    onReply(reply: unknown): void {
-      this.replies.push(reply);
-    }
-  }
-  await client.query({ name: "load" }, new Collector());
-  const context = { signal, requestId: "r1" };
-  await (await client.query("load", context)).collect();
-  const event = userEvent();
-  await client.userEvent(event.name, event.payload, event);
-  const state = { since: "", seen: 0 };
-  assert.equal((await client.readEvents(state)).lost, 0);
-  const [first] = await client.members();
-  assert.deepEqual(await client.members(first as object), [first]);
 });

@@ -14,11 +14,7 @@ const tests: [name: string, run: () => unknown][] = [];
 
 Object.assign(globalThis, {
   Deno: {
-    test: Object.assign(
-      (name: string, run: () => unknown) => tests.push([name, run]),
-      // Nothing here looks for leaks, so ports need not be locked ahead.
-      { beforeAll() {} },
-    ),
+    test: (name: string, run: () => unknown) => tests.push([name, run]),
     hostname,
     inspect,
     makeTempDirSync: () => fs.mkdtempSync(`${tmpdir()}/serf_`),

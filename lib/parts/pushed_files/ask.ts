@@ -1,4 +1,7 @@
-/** Asks another member at its port of files: one connection for each request. */
+/**
+ * Asks another member at its port of files: one connection for each request. An abort of
+ * the signal closes it, which counts as no answer.
+ */
 
 import {
   decodeAnswer,
@@ -28,9 +31,10 @@ export async function askForFile(
   sha256: string,
   into: PartialFile,
   sealer: FrameSealer,
+  signal: AbortSignal,
 ): Promise<"whole" | "unfinished" | "wrong"> {
   const request = { kind: "send", sha256, offset: into.offset } as const;
-  const { answer, conn } = await ask(from, request, sealer);
+  const { answer, conn } = await ask(from, request, sealer, signal);
   using _ = conn;
   if (answer?.kind !== "here") return "unfinished";
   if (answer.size !== into.size) return "wrong";
@@ -50,9 +54,16 @@ export async function askToTake(
   to: HostPort,
   file: Omit<Extract<FileRequest, { kind: "take" }>, "kind">,
   sealer: FrameSealer,
+  signal: AbortSignal,
 ): Promise<boolean> {
   const request = { kind: "take", ...file } as const;
-  const { answer, conn } = await ask(to, request, sealer, INVITED_MS_MAX);
+  const { answer, conn } = await ask(
+    to,
+    request,
+    sealer,
+    signal,
+    INVITED_MS_MAX,
+  );
   conn?.close();
   return answer?.kind === "taken";
 }
@@ -61,8 +72,9 @@ export async function askToTake(
 export async function askForPushedTable(
   from: HostPort,
   sealer: FrameSealer,
+  signal: AbortSignal,
 ): Promise<PushedVersion[] | undefined> {
-  const { answer, conn } = await ask(from, { kind: "configs" }, sealer);
+  const { answer, conn } = await ask(from, { kind: "configs" }, sealer, signal);
   conn?.close();
   return answer?.kind === "configs"
     ? decodePushedTable(answer.text)
@@ -74,12 +86,13 @@ async function ask(
   to: HostPort,
   request: FileRequest,
   sealer: FrameSealer,
+  signal: AbortSignal,
   limitMs?: number,
 ): Promise<{ readonly answer?: FileAnswer; readonly conn?: FrameConn }> {
   let conn: FrameConn | undefined;
   try {
     const tcp = await connectTcp([to], { timeoutMs: CONNECT_MS_MAX });
-    conn = new FrameConn(tcp, sealer);
+    conn = new FrameConn(tcp, sealer, signal);
     const session = crypto.getRandomValues(new Uint8Array(SESSION_BYTES));
     await conn.write(encodeRequest(request, session));
     conn.session = session;

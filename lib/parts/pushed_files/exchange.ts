@@ -109,6 +109,7 @@ export class FileExchange implements OpenPart {
 
   readonly #tools: FileTools;
   readonly #port: FilePort;
+  readonly #closing = new AbortController();
   readonly #fetcher: FileFetcher;
   readonly #uploads: Uploads;
   /** Absent before the start of the agent. */
@@ -173,7 +174,8 @@ export class FileExchange implements OpenPart {
       tableOfAnother: async () => {
         const peers = [...this.#peers()];
         const [from = "", at] = peers[tools.random.below(peers.length)] ?? [];
-        const versions = at && await askForPushedTable(at, tools.sealer);
+        const versions = at &&
+          await askForPushedTable(at, tools.sealer, this.#closing.signal);
         return versions && { from, versions };
       },
       log: (level, text) => this.#host?.log(level, text),
@@ -211,6 +213,7 @@ export class FileExchange implements OpenPart {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#closing.abort();
     this.#fetcher.close();
     this.#port.close();
     await this.pushedFiles.close();
@@ -364,7 +367,7 @@ export class FileExchange implements OpenPart {
       );
       // Those that do not answer may have ended.
       if (isTaken || answers.length === 0) return true;
-      await pause(pauseMs);
+      await pause(pauseMs, this.#closing.signal);
     }
     return false;
   }
@@ -375,7 +378,8 @@ export class FileExchange implements OpenPart {
   ): Promise<(readonly PushedVersion[])[]> {
     const tables = await Promise.all(members.map((name) => {
       const at = this.#peers().get(name);
-      return at && askForPushedTable(at, this.#tools.sealer);
+      return at &&
+        askForPushedTable(at, this.#tools.sealer, this.#closing.signal);
     }));
     return tables.filter((table) => table !== undefined);
   }
@@ -407,7 +411,9 @@ export class FileExchange implements OpenPart {
       while (refusals < REFUSALS_MAX) {
         const [name, at] = peers.pop() ?? [];
         if (name === undefined || at === undefined) return;
-        if (await askToTake(at, file, this.#tools.sealer)) {
+        if (
+          await askToTake(at, file, this.#tools.sealer, this.#closing.signal)
+        ) {
           takers.push(name);
           return;
         }

@@ -124,7 +124,13 @@ export class FileFetcher {
       this.#transfers++;
       try {
         const before = partial.offset;
-        const outcome = await askForFile(from, sha256, partial, sealer);
+        const outcome = await askForFile(
+          from,
+          sha256,
+          partial,
+          sealer,
+          this.#closing.signal,
+        );
         if (partial.offset > before) senders.add(name);
         if (outcome === "wrong") avoided.add(name);
         return outcome === "whole";

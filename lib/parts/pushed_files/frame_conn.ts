@@ -16,12 +16,18 @@ const FRAME_MS_MAX = 10_000;
 export class FrameConn implements Disposable {
   readonly #conn: TcpConn;
   readonly #codec: FrameCodec;
+  readonly #signal: AbortSignal | undefined;
+  readonly #onAbort = (): void => this.close();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  constructor(conn: TcpConn, sealer: FrameSealer) {
+  /** @param signal closes the connection */
+  constructor(conn: TcpConn, sealer: FrameSealer, signal?: AbortSignal) {
     this.#conn = conn;
     this.#codec = new FrameCodec(sealer);
+    this.#signal = signal;
     disableDelay(conn);
+    if (signal?.aborted) this.close();
+    else signal?.addEventListener("abort", this.#onAbort);
   }
 
   /** To be set after the request, whose session it is. */
@@ -62,6 +68,7 @@ export class FrameConn implements Disposable {
   }
 
   close(): void {
+    this.#signal?.removeEventListener("abort", this.#onAbort);
     clearTimeout(this.#timer);
     closeQuietly(this.#conn);
   }
