@@ -21,7 +21,7 @@ export interface NearMiss {
 
 /**
  * The own fields of a plain object that look like an option which it lacks. Instances of classes
- * have none: their fields are their own business.
+ * are not looked at, because they usually have fields for other purposes.
  */
 export function nearMissesIn(
   object: Readonly<Record<string, unknown>>,

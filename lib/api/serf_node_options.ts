@@ -269,7 +269,7 @@ export function logSink(
   };
 }
 
-/** Gives warnings about arguments to `onLog`, or else to standard error. The options may be unchecked. */
+/** Gives warnings about arguments to `onLog`, or else to standard error. */
 export function warningSink(options: SerfNodeOptions): Warn {
   return (text) => {
     if (typeof options.onLog !== "function") console.error(text);
