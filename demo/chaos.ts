@@ -31,7 +31,8 @@ export async function runChaos(
     await until(cluster, signal, () => isCalm(cluster));
     await pause(CALM_MS, signal);
     if (signal.aborted) return;
-    const victim = pick(cluster.slots);
+    // The first agent has the dashboard, and takes the user's commands.
+    const victim = pick(cluster.slots.slice(1));
     await measureDetection(cluster, victim, { signal, report });
     await pause(DOWN_MS, signal);
     if (signal.aborted) return;

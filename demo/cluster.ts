@@ -1,30 +1,37 @@
 /**
  * Runs real agents as processes on this machine, for demonstrations and tests.
  *
- * Each agent listens on 127.0.0.1. The system chooses its ports, and it keeps
- * them when it is restarted. The first agent starts the cluster; the others join
- * one that is running. `stop` ends every process that was started here, even
- * those that are still starting.
+ * Each agent listens on 127.0.0.1. The system chooses its ports unless its slot
+ * has some, and it keeps them when it is restarted. The first agent starts the
+ * cluster; the others join one that is running. `stop` ends every process that
+ * was started here, even those that are still starting.
  */
 
+import { dirname } from "node:path";
 import { RpcClient } from "../lib/api/rpc_client.ts";
 
 /** The project's folder. */
-const ROOT = `${import.meta.dirname}/..`;
+export const ROOT: string = dirname(import.meta.dirname ?? "");
 /** Where `deno task compile` puts the executable. */
 const EXECUTABLE = Deno.build.os === "windows"
   ? `${ROOT}/dist/serf.exe`
   : `${ROOT}/dist/serf`;
 /** How long an agent may take to start, ms. */
-const START_LIMIT_MS = 30_000;
+const START_LIMIT_MS = 120_000;
 /** How long an agent may take to end after SIGTERM, ms. */
 const STOP_LIMIT_MS = 3_000;
 /** How many lines of output to keep for the error when a start fails. */
 const OUTPUT_LINES_MAX = 50;
-/** With the profile `local`, an agent gives up a join after a second, and ends. */
-const LATE_JOIN = /Failed to join .*: i\/o timeout/;
+/**
+ * With the profile `local`, both sides give a join one second, and an agent ends if its join
+ * fails. It reports "i/o timeout" if its contact was too slow, and "EOF" or a reset if it was
+ * too slow itself, so that the contact has closed the connection.
+ */
+const LATE_JOIN = /Failed to join /;
 /** How often an agent is started whose join takes too long: the machine may be busy. */
-const STARTS_MAX = 5;
+const STARTS_MAX = 10;
+/** How many agents start at the same time. More would only take the processors from each other. */
+const STARTS_AT_ONCE = Math.max(2, navigator.hardwareConcurrency);
 
 export interface ClusterOptions {
   readonly count: number;
@@ -63,13 +70,6 @@ export function serfCommand(executable: string = EXECUTABLE): string[] {
   return [Deno.execPath(), "run", "--quiet", "-A", config, `${ROOT}/main.ts`];
 }
 
-/** How a user types `deno`: without an installation, as npx has found it. */
-export function typedDeno(execPath: string = Deno.execPath()): string {
-  return /[\\/]_npx[\\/]/.test(execPath)
-    ? `npx -y deno@${Deno.version.deno}`
-    : "deno";
-}
-
 /** One running `serf agent`. */
 export class AgentProcess {
   readonly exited: Promise<Deno.CommandStatus>;
@@ -93,6 +93,11 @@ export class AgentProcess {
 
   get pid(): number {
     return this.#child.pid;
+  }
+
+  /** Where its dashboard is; only for an agent with `-http-addr` that is ready. */
+  get httpAddress(): string {
+    return fieldOf(this.#output.join("\n"), "HTTP addr");
   }
 
   /** Kills the process, or sends it another signal. */
@@ -186,14 +191,25 @@ export class DemoCluster implements AsyncDisposable {
   }
 
   /**
-   * Starts every agent.
+   * Starts every agent that does not run yet.
    *
+   * @param onProgress is told how many agents run, after each start
    * @throws {Error} when one does not start; call `stop` for the others
    */
-  async start(): Promise<void> {
-    const [founder, ...others] = this.slots;
-    if (founder !== undefined) await this.launch(founder);
-    await Promise.all(others.map((slot) => this.launch(slot)));
+  async start(onProgress: (count: number) => void = () => {}): Promise<void> {
+    const waiting = this.slots.filter(({ process }) => process === undefined);
+    let count = this.slots.length - waiting.length;
+    const launchNext = async () => {
+      const slot = waiting.shift();
+      if (slot === undefined) return;
+      await this.launch(slot);
+      onProgress(++count);
+    };
+    // The others need an agent to join.
+    if (count === 0) await launchNext();
+    await Promise.all(Array.from({ length: STARTS_AT_ONCE }, async () => {
+      while (waiting.length > 0) await launchNext();
+    }));
   }
 
   /** Starts an agent for the slot, which joins the others. */

@@ -1,35 +1,32 @@
 /**
  * Records the demo as an animated picture for the README: `docs/demo.svg`.
  *
- *     deno run -A demo/picture.ts [FILE]
+ *     deno task demo:picture [FILE]
  *
- * Real agents start, and one is killed and restarted. Each step is a frame with
- * the text that the demo shows on a terminal. The SVG file has no script.
+ * It runs `deno task demo --chaos` on a terminal that `script` of util-linux provides, until
+ * one agent has been killed and is back. Each page that the demo draws is a frame. The times
+ * in the picture are measured, so record it on a machine with nothing else to do.
  */
 
-import { until } from "./chaos.ts";
-import { DemoCluster } from "./cluster.ts";
-import { observersOf, renderMatrix } from "./matrix.ts";
+import { ROOT } from "./cluster.ts";
 
-const NODES = 5;
-/** The agent that is killed. */
-const VICTIM = 2;
-/** How long the agents may take to agree, ms. */
-const LIMIT_MS = 60_000;
+const COMMAND = "deno task demo --chaos";
+/** The report after which the recording ends. */
+const LAST_REPORT = "alive for all after";
+/** How long the recording may take, ms. */
+const LIMIT_MS = 180_000;
 /** How long to show a frame, and the last one, s. */
-const FRAME_SECONDS = 2;
-const LAST_FRAME_SECONDS = 4;
+const FRAME_SECONDS = 1.5;
+const LAST_FRAME_SECONDS = 5;
+/** What the demo writes before each page but the first. */
+// deno-lint-ignore no-control-regex -- it is an escape sequence
+const ERASE = /\x1b\[\d+A\x1b\[J/;
+const CTRL_C = Uint8Array.of(3);
 
 /** Sizes in units of the picture. */
 const CHARACTER_WIDTH = 8.4;
 const LINE_HEIGHT = 20;
 const MARGIN = 16;
-const COLOURS: Readonly<Record<string, string>> = {
-  alive: "#7ee787",
-  leaving: "#e3b341",
-  left: "#8b949e",
-  failed: "#ff7b72",
-};
 
 /** The text on the terminal, and how long to show it. */
 interface Frame {
@@ -37,58 +34,48 @@ interface Frame {
   readonly seconds: number;
 }
 
-/** Runs the cluster and records a frame after each step. */
-class Recorder {
-  readonly frames: Frame[] = [];
-  readonly #cluster = new DemoCluster({ count: NODES });
-  readonly #startMs = performance.now();
-  readonly #said: string[] = [];
-
-  async run(): Promise<void> {
-    try {
-      await this.#cluster.start();
-      await this.#until("alive");
-      this.#say(`all ${NODES} agents see each other`);
-      const victim = this.#cluster.slots[VICTIM];
-      if (victim === undefined) return;
-      victim.process?.kill();
-      await victim.process?.exited;
-      this.#say(`${victim.name} killed`);
-      await this.#until("failed");
-      this.#say(`${victim.name} is failed for all others`);
-      await this.#cluster.launch(victim);
-      this.#say(`${victim.name} started again`);
-      await this.#until("alive");
-      this.#say(`all ${NODES} agents see each other`, LAST_FRAME_SECONDS);
-    } finally {
-      await this.#cluster.stop();
-    }
+/** Runs the demo, and returns what it has written to its terminal. */
+async function record(): Promise<string> {
+  const child = new Deno.Command("script", {
+    args: ["-qfec", `stty cols 100 rows 30; ${COMMAND}`, "/dev/null"],
+    cwd: ROOT,
+    env: { NO_COLOR: "1", INIT_CWD: ROOT },
+    stdin: "piped",
+    stdout: "piped",
+  }).spawn();
+  const keyboard = child.stdin.getWriter();
+  const limit = setTimeout(() => keyboard.write(CTRL_C), LIMIT_MS);
+  let output = "";
+  const isComplete = () =>
+    output.includes(LAST_REPORT) && output.endsWith("\n");
+  for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
+    if (isComplete()) continue;
+    output += text;
+    if (isComplete()) await keyboard.write(CTRL_C);
   }
+  clearTimeout(limit);
+  await child.status;
+  return output;
+}
 
-  /** Waits until all running agents see the victim so, and all others alive. */
-  async #until(status: "alive" | "failed"): Promise<void> {
-    const limit = AbortSignal.timeout(LIMIT_MS);
-    const { slots } = this.#cluster;
-    await until(
-      this.#cluster,
-      limit,
-      () =>
-        slots.filter(({ process }) => process !== undefined).every(({ view }) =>
-          slots.every(({ name }, i) =>
-            view?.get(name) === (i === VICTIM ? status : "alive")
-          )
-        ),
-    );
-    if (limit.aborted) throw new Error(`The agents did not agree on ${status}`);
+/**
+ * The frames of a recording: its tables, without the progress of the start.
+ *
+ * @throws {Error} if the demo has not come to its last report
+ */
+export function framesOf(output: string): Frame[] {
+  const pages = output.replaceAll("\r", "").split(ERASE);
+  const last = pages.findIndex((page) => page.includes(LAST_REPORT));
+  // Deno may have written escape sequences of its own before this line.
+  const greeting = /Starting \d+ .*/.exec(output)?.[0];
+  if (greeting === undefined || last < 0) {
+    throw new Error(`The demo has ended too early:\n${output}`);
   }
-
-  #say(text: string, seconds = FRAME_SECONDS): void {
-    const passed = ((performance.now() - this.#startMs) / 1_000).toFixed(1);
-    this.#said.push(`${passed.padStart(6)} s  ${text}`);
-    const matrix = renderMatrix(observersOf(this.#cluster));
-    const lines = ["$ deno task demo", "", matrix, "", ...this.#said];
-    this.frames.push({ text: lines.join("\n"), seconds });
-  }
+  return pages.slice(0, last + 1).filter((page) => page.startsWith("seen by"))
+    .map((page, i, { length }) => ({
+      text: `$ ${COMMAND}\n${greeting}\n\n${page.trimEnd()}`,
+      seconds: i === length - 1 ? LAST_FRAME_SECONDS : FRAME_SECONDS,
+    }));
 }
 
 /** Renders the picture. Each frame is a group, and one at a time is visible. */
@@ -108,7 +95,7 @@ export function renderPicture(frames: readonly Frame[]): string {
       `${from}% { opacity: 1 } ${to}% { opacity: 0 } 100% { opacity: 0 } }`;
     const lines = (all[i] ?? []).map((line, row) =>
       `<text x="${MARGIN}" y="${MARGIN + (row + 0.7) * LINE_HEIGHT}">` +
-      `${colour(line)}</text>`
+      `${escapeXml(line)}</text>`
     );
     // Without animation the last frame is visible.
     const last = i === frames.length - 1 ? 1 : 0;
@@ -131,17 +118,11 @@ export function renderPicture(frames: readonly Frame[]): string {
   ].join("\n");
 }
 
-/** Colours the statuses in a line. */
-function colour(line: string): string {
-  return line.replaceAll("&", "&amp;").replaceAll("<", "&lt;").replaceAll(
-    /\b(alive|leaving|left|failed)\b/g,
-    (status) => `<tspan fill="${COLOURS[status]}">${status}</tspan>`,
-  );
+function escapeXml(line: string): string {
+  return line.replaceAll("&", "&amp;").replaceAll("<", "&lt;");
 }
 
 if (import.meta.main) {
-  const [path = `${import.meta.dirname}/../docs/demo.svg`] = Deno.args;
-  const recorder = new Recorder();
-  await recorder.run();
-  Deno.writeTextFileSync(path, renderPicture(recorder.frames));
+  const [path = `${ROOT}/docs/demo.svg`] = Deno.args;
+  Deno.writeTextFileSync(path, renderPicture(framesOf(await record())));
 }

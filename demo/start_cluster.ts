@@ -1,13 +1,16 @@
+#!/usr/bin/env -S deno run -A
 /**
  * Starts real agents on this machine and shows how they see each other.
  *
- *     deno task demo                    five agents, until Ctrl-C
+ *     ./demo/start_cluster.ts           five agents, until Ctrl-C
+ *     deno task demo                    the same
  *     deno task demo --chaos            kills and restarts them and measures the effects
  *     deno task demo --nodes 20 --encrypt
  *
- * On a terminal the table is redrawn in place; otherwise each change is a line. The
- * agents take commands like any other, `serf members -rpc-addr=...`, and all end
- * with Ctrl-C. They run from `dist/serf` if `deno task compile` has built it.
+ * On a terminal the table is redrawn in place; otherwise each change is a line. Below
+ * it are the address of the dashboard and commands to try. The first agent has the
+ * default ports if they are free. All agents end with Ctrl-C. They run from `dist/serf`
+ * if `deno task compile` has built it.
  */
 
 import { renderHelp } from "../cmd/help_text.ts";
@@ -18,20 +21,30 @@ import {
   integerFlag,
   parseFlags,
 } from "../cmd/flags.ts";
+import { quoteText } from "../lib/kit/quote.ts";
 import { pause, runChaos } from "./chaos.ts";
-import { DemoCluster, serfCommand, typedDeno } from "./cluster.ts";
+import { DemoCluster, serfCommand, type Slot } from "./cluster.ts";
+import { observersOf } from "./matrix.ts";
+import { Screen } from "./screen.ts";
 import {
-  type Observer,
-  observersOf,
-  renderChanges,
-  renderMatrix,
-} from "./matrix.ts";
+  DEFAULT_RPC_ADDRESS,
+  renderTour,
+  Services,
+  surroundings,
+} from "./tour.ts";
 
 /** Time between updates, ms. */
 const LOOK_INTERVAL_MS = 500;
-/** How many reports to show below the table. */
-const REPORTS_SHOWN = 8;
 const NODES_MAX = 100;
+
+/** Where the first agent listens. */
+interface Addresses {
+  readonly gossip: string;
+  readonly rpc: string;
+  readonly http: string;
+}
+
+const ANY_PORT = "127.0.0.1:0";
 
 const FLAGS = {
   "nodes": integerFlag(`Number of agents, 1 to ${NODES_MAX}.`, 5),
@@ -48,122 +61,145 @@ const HELP = renderHelp({
   flags: FLAGS,
 }).replace("Usage: serf demo", "Usage: deno task demo");
 
-/** Standard output: a table that is redrawn, or lines. */
-class Screen {
-  readonly #isTerminal = Deno.stdout.isTerminal();
-  readonly #startMs = performance.now();
-  readonly #reports: string[] = [];
-  #drawnLines = 0;
-  #before: readonly Observer[] = [];
-
-  show(observers: readonly Observer[]): void {
-    if (this.#isTerminal) this.#draw(observers);
-    else {
-      const changes = renderChanges(this.#before, observers);
-      for (const line of changes) this.report(line);
-    }
-    this.#before = observers;
-  }
-
-  /** Shows an event with its time. */
-  report(text: string): void {
-    const seconds = ((performance.now() - this.#startMs) / 1_000).toFixed(1);
-    const line = `${seconds.padStart(6)} s  ${text}`;
-    if (this.#isTerminal) this.#reports.push(line);
-    else console.log(line);
-  }
-
-  #draw(observers: readonly Observer[]): void {
-    // A table larger than the window cannot be redrawn.
-    const size = Deno.consoleSize();
-    // Some terminals do not know their size.
-    const [columns, rows] = [size.columns || 80, size.rows || 24];
-    const reports = this.#reports.slice(-REPORTS_SHOWN);
-    const lines = [
-      ...renderMatrix(observers).split("\n")
-        .slice(0, Math.max(1, rows - reports.length - 2)),
-      "",
-      ...reports,
-    ].map((line) => line.slice(0, columns - 1));
-    // Go back to the first line of the last table and erase everything after it.
-    const erase = this.#drawnLines > 0 ? `\x1b[${this.#drawnLines}A\x1b[J` : "";
-    console.log(erase + lines.join("\n"));
-    this.#drawnLines = lines.length;
+/** The address if no other program listens there; otherwise the system chooses a port. */
+function ifFree(address: string): string {
+  const [hostname = "", port] = address.split(":");
+  try {
+    Deno.listen({ hostname, port: Number(port) }).close();
+    return address;
+  } catch {
+    return ANY_PORT;
   }
 }
 
-async function watch(
-  cluster: DemoCluster,
-  screen: Screen,
-  signal: AbortSignal,
-): Promise<void> {
-  while (!signal.aborted) {
-    await cluster.poll();
-    screen.show(observersOf(cluster));
-    await pause(LOOK_INTERVAL_MS, signal);
+/** The cluster of the demo, whose first agent has the dashboard. */
+class Demo implements AsyncDisposable {
+  readonly #options: DemoOptions;
+  readonly #screen = new Screen();
+  readonly #services: Services;
+  readonly #cluster: DemoCluster;
+  readonly #first: Slot;
+  #httpAddress = ANY_PORT;
+
+  constructor(options: DemoOptions) {
+    this.#options = options;
+    const names = Array.from({ length: options.nodes }, (_, i) => `n${i + 1}`);
+    this.#services = new Services(names);
+    this.#cluster = new DemoCluster({
+      count: names.length,
+      names,
+      ...(options.encrypt &&
+        { encryptKey: crypto.getRandomValues(new Uint8Array(32)).toBase64() }),
+      extraFlags: (name) => [
+        ...this.#services.flagsOf(name),
+        ...(name === names[0] ? [`-http-addr=${this.#httpAddress}`] : []),
+      ],
+    });
+    this.#first = this.#cluster.slots[0] as Slot;
+  }
+
+  async start(): Promise<void> {
+    const showProgress = (count: number) =>
+      this.#screen.showProgress(count, this.#options.nodes);
+    showProgress(0);
+    try {
+      await this.#launchFirst({
+        gossip: ifFree("127.0.0.1:7946"),
+        rpc: ifFree(DEFAULT_RPC_ADDRESS),
+        http: ifFree("127.0.0.1:7380"),
+      });
+    } catch {
+      // A port was taken meanwhile, or for UDP. Any other failure happens again.
+      await this.#launchFirst({
+        gossip: ANY_PORT,
+        rpc: ANY_PORT,
+        http: ANY_PORT,
+      });
+    }
+    showProgress(1);
+    await this.#cluster.start(showProgress);
+  }
+
+  /** Shows the running cluster until the signal is aborted. */
+  async show(signal: AbortSignal): Promise<void> {
+    const { chaos, nodes } = this.#options;
+    const tour = renderTour(
+      { rpcAddress: this.#first.rpcAddress, httpAddress: this.#httpAddress },
+      surroundings(),
+    );
+    this.#screen.begin(observersOf(this.#cluster), tour);
+    const report = (line: string) => this.#screen.report(line);
+    await Promise.all([
+      this.#watch(signal),
+      chaos && nodes > 1 && runChaos(this.#cluster, { signal, report }),
+    ]);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#cluster.stop();
+    this.#services[Symbol.dispose]();
+  }
+
+  async #launchFirst({ gossip, rpc, http }: Addresses): Promise<void> {
+    this.#first.gossipAddress = gossip;
+    this.#first.rpcAddress = rpc;
+    this.#httpAddress = http;
+    await this.#cluster.launch(this.#first);
+    this.#httpAddress = this.#first.process?.httpAddress ?? http;
+  }
+
+  async #watch(signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#cluster.poll();
+      // Ctrl-C reaches the agents, too. The table keeps what they said before.
+      if (signal.aborted) return;
+      for (const line of this.#services.takeReports()) {
+        this.#screen.report(line);
+      }
+      this.#screen.show(observersOf(this.#cluster));
+      await pause(LOOK_INTERVAL_MS, signal);
+    }
   }
 }
 
 type DemoOptions = FlagValues<typeof FLAGS>;
 
-function readOptions(args: readonly string[]): DemoOptions | undefined {
-  try {
-    const { values } = parseFlags(FLAGS, args);
-    if (values.nodes >= 1 && values.nodes <= NODES_MAX) return values;
-    console.error(`The number of nodes must be 1 to ${NODES_MAX}`);
-  } catch (error) {
-    if (!(error instanceof FlagError)) throw error;
-    if (error.message !== "") console.error(error.message);
+/** @throws {FlagError} for a mistake; its message is empty for `--help` */
+function readOptions(args: readonly string[]): DemoOptions {
+  const { values, positionals: [word] } = parseFlags(FLAGS, args);
+  if (word !== undefined) {
+    const remedy = /^\d+$/.test(word) ? `Did you mean --nodes ${word}?` : "";
+    throw new FlagError(`Unknown argument ${quoteText(word)}`, remedy);
   }
-  console.error(HELP);
-  return undefined;
+  if (values.nodes < 1 || values.nodes > NODES_MAX) {
+    throw new FlagError(`The number of nodes must be 1 to ${NODES_MAX}`);
+  }
+  if (values.seconds < 0) {
+    throw new FlagError("The number of seconds must not be negative");
+  }
+  return values;
 }
 
 async function run(options: DemoOptions, signal: AbortSignal): Promise<void> {
-  const { nodes, encrypt, chaos, seconds } = options;
-  const cluster = new DemoCluster({
-    count: nodes,
-    ...(encrypt &&
-      { encryptKey: crypto.getRandomValues(new Uint8Array(32)).toBase64() }),
-  });
-  const ends = [signal];
+  const { nodes, seconds } = options;
+  const kind = serfCommand().length === 1 ? "agents of dist/serf" : "agents";
+  console.log(`Starting ${nodes} ${kind}; Ctrl-C ends them all.\n`);
+  await using demo = new Demo(options);
   try {
-    const isBuilt = serfCommand().length === 1;
-    const kind = isBuilt ? "agents of dist/serf" : "agents";
-    console.log(`Starting ${nodes} ${kind}; Ctrl-C ends them all.`);
     const ended = new Promise<void>((end) =>
       signal.addEventListener("abort", () => end())
     );
-    await Promise.race([cluster.start(), ended]);
+    await Promise.race([demo.start(), ended]);
     if (signal.aborted) return;
-    if (seconds > 0) ends.push(AbortSignal.timeout(seconds * 1_000));
-    const end = AbortSignal.any(ends);
-    console.log(renderMatrix(observersOf(cluster)).replace(/^seen by.*\n/, ""));
-    const flag = `-rpc-addr=${cluster.slots[0]?.rpcAddress}`;
-    const serf = isBuilt ? "dist/serf" : `${typedDeno()} task start`;
-    console.log(`\nIn another terminal: ${serf} members ${flag}`);
-    console.log(`or, with Serf installed: serf members ${flag}\n`);
-    const screen = new Screen();
-    await Promise.all([
-      watch(cluster, screen, end),
-      ...(chaos && nodes > 1
-        ? [runChaos(cluster, {
-          signal: end,
-          report: (line) => screen.report(line),
-        })]
-        : []),
-    ]);
+    const limits = seconds > 0 ? [AbortSignal.timeout(seconds * 1_000)] : [];
+    await demo.show(AbortSignal.any([signal, ...limits]));
   } catch (error) {
     // Ctrl-C interrupts agents that are starting, which is no failure.
     if (!signal.aborted) throw error;
-  } finally {
-    await cluster.stop();
   }
 }
 
 async function main(args: readonly string[]): Promise<number> {
-  const options = readOptions(args);
-  if (options === undefined) return 1;
   const stop = new AbortController();
   const signals: readonly Deno.Signal[] = Deno.build.os === "windows"
     ? ["SIGINT"]
@@ -172,11 +208,14 @@ async function main(args: readonly string[]): Promise<number> {
     Deno.addSignalListener(name, () => stop.abort());
   }
   try {
-    await run(options, stop.signal);
+    await run(readOptions(args), stop.signal);
     console.log("All agents ended.");
     return 0;
   } catch (error) {
-    console.error((error as Error).message);
+    const lines = error instanceof FlagError
+      ? [error.message, error.remedy, HELP]
+      : [(error as Error).message];
+    console.error(lines.filter((line) => line !== "").join("\n"));
     return 1;
   }
 }

@@ -4,13 +4,10 @@
  */
 
 import assert from "node:assert/strict";
-import {
-  DemoCluster,
-  serfCommand,
-  type Slot,
-  typedDeno,
-} from "../../demo/cluster.ts";
+import { dirname } from "node:path";
+import { DemoCluster, serfCommand, type Slot } from "../../demo/cluster.ts";
 import { isCalm, pause } from "../../demo/chaos.ts";
+import { NOBODY } from "../tools/command.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
@@ -33,20 +30,12 @@ function pidsIn(output: string): number[] {
   return [...output.matchAll(/ pid (\d+)/g)].map((match) => Number(match[1]));
 }
 
-Deno.test("the demo names a command that its user has", () => {
-  assert.equal(typedDeno("/usr/bin/deno"), "deno");
-  assert.equal(
-    typedDeno("/root/.npm/_npx/05f8/node_modules/deno/deno"),
-    `npx -y deno@${Deno.version.deno}`,
-  );
-});
-
 Deno.test("the demo ends by itself", async () => {
   const { code, stdout, stderr } = await run([
     ...[...DEMO, "--nodes=3", "--seconds=1"],
   ]);
   assert.deepEqual([code, stderr], [0, ""]);
-  assert.match(stdout, /members -rpc-addr=127\.0\.0\.1:\d+\n/);
+  assert.match(stdout, /\n2 of 3 agents are up\n3 of 3 agents are up\n/);
   assert.ok(stdout.endsWith("All agents ended.\n"));
   const pids = pidsIn(stdout);
   assert.equal(pids.length, 3);
@@ -79,6 +68,56 @@ Deno.test(
     assert.deepEqual(pidsIn(demo.stdout).filter(isRunning), []);
   },
 );
+
+Deno.test(
+  "the demo runs as a program, and its commands work as they stand",
+  { ignore: Deno.build.os === "windows" },
+  async () => {
+    const env = {
+      PATH: `${dirname(Deno.execPath())}:${Deno.env.get("PATH")}`,
+      // The commands must not go to the agent that the user's variable names.
+      SERF_RPC_ADDR: NOBODY.rpcAddress,
+    };
+    await using demo = new SerfProcess(["--nodes=2"], {
+      program: [`${ROOT}/demo/start_cluster.ts`],
+      env,
+    });
+    await using cleanUp = new AsyncDisposableStack();
+    // A demo that is killed cannot end its agents.
+    cleanUp.defer(async () => {
+      demo.signal("SIGINT");
+      await demo.ended();
+    });
+    await until("the table", () => / n1 sees n1, n2 alive/.test(demo.stdout));
+    const outputs: string[] = [];
+    for (
+      const [command] of demo.stdout.matchAll(/^ {2}\D\S* .*-rpc-addr.*/gm)
+    ) {
+      const { code, stdout, stderr } = await run(["sh", "-c", command], {
+        cwd: ROOT,
+        env,
+      });
+      assert.deepEqual([code, stderr], [0, ""], stdout);
+      outputs.push(stdout);
+    }
+    const [members = "", query = "", event = ""] = outputs;
+    assert.match(members, /^n2 .* alive +role=web$/m);
+    assert.match(query, /^n1 +ok .*\d\nn2 +ok .*\d\n2 of 2 succeeded\n$/);
+    assert.match(event, /^Event 'deploy' dispatched/);
+    for (const name of ["n1", "n2"]) {
+      const report = new RegExp(`${name}.* ran the handler for deploy v1.2\n`);
+      await until(`the event at ${name}`, () => report.test(demo.stdout));
+    }
+    const page = await fetch(/Dashboard: (.*)/.exec(demo.stdout)?.[1] ?? "");
+    assert.match(await page.text(), /<html/);
+  },
+);
+
+Deno.test("the demo refuses a word that it does not know", async () => {
+  const { code, stdout, stderr } = await run([...DEMO, "3", "-seconds", "1"]);
+  assert.deepEqual([code, stdout], [1, ""]);
+  assert.match(stderr, /^Unknown argument "3"\nDid you mean --nodes 3\?\n/);
+});
 
 Deno.test("the demo explains its flags", async () => {
   const { code, stderr } = await run([...DEMO, "--nodes=0"]);
@@ -148,6 +187,21 @@ Deno.test(
     }
   },
 );
+
+Deno.test("DemoCluster.launch() starts an agent again whose contact has closed the connection", async () => {
+  await using cluster = new DemoCluster({ count: 2 });
+  const [first, second] = cluster.slots as [Slot, Slot];
+  await cluster.launch(first);
+  const { gossipAddress } = first;
+  using contact = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  first.gossipAddress = `127.0.0.1:${contact.addr.port}`;
+  const launching = cluster.launch(second);
+  first.gossipAddress = gossipAddress;
+  using connection = await contact.accept();
+  await connection.closeWrite();
+  await launching;
+  assert.notEqual(second.process, undefined);
+});
 
 Deno.test("pause() does not outlast the signal", async () => {
   const stop = new AbortController();

@@ -1,0 +1,139 @@
+/**
+ * What the agents of the demo offer, and the commands that try it.
+ *
+ * Each agent has a role, answers the query `load`, and handles the event `deploy` by writing
+ * its payload to a file. The demo reports these files, so the user sees the event arrive.
+ */
+
+import { delimiter, join } from "node:path";
+import { cutText } from "../lib/kit/short_text.ts";
+import { oneLine, shortList } from "../lib/kit/visible.ts";
+import { ROOT, serfCommand } from "./cluster.ts";
+
+/** Where commands look for their agent unless they are told otherwise. */
+export const DEFAULT_RPC_ADDRESS = "127.0.0.1:7373";
+
+/** The roles, which the agents get in turn. */
+const ROLES = ["web", "web", "web", "db", "cache"];
+/** Most characters of a payload that are shown. */
+const PAYLOAD_SHOWN_MAX = 24;
+const IS_WINDOWS = Deno.build.os === "windows";
+
+/** The roles and handlers of the agents, with the folder into which the handlers write. */
+export class Services implements Disposable {
+  readonly #folder = Deno.makeTempDirSync({ prefix: "serf-demo-" });
+  readonly #names: readonly string[];
+
+  constructor(names: readonly string[]) {
+    this.#names = names;
+  }
+
+  /** The flags of `serf agent` for one of the agents. */
+  flagsOf(name: string): string[] {
+    const file = quoted(join(this.#folder, name));
+    const draft = quoted(join(this.#folder, `${name}.new`));
+    const load = IS_WINDOWS
+      ? "echo %NUMBER_OF_PROCESSORS% processors"
+      // Small containers lack `uptime`.
+      : "{ uptime || cat /proc/loadavg; } 2> /dev/null | sed 's/.*load/load/'";
+    const deploy = IS_WINDOWS
+      ? `sort > ${draft} && move /y ${draft} ${file}`
+      : `cat > ${draft} && mv ${draft} ${file}`;
+    return [
+      `-tag=role=${ROLES[this.#names.indexOf(name) % ROLES.length]}`,
+      `-event-handler=query:load=${load}`,
+      `-event-handler=user:deploy=${deploy}`,
+    ];
+  }
+
+  /** A line for each payload that handlers have written since the last call. */
+  takeReports(): string[] {
+    const files = new Set(
+      [...Deno.readDirSync(this.#folder)].map(({ name }) => name),
+    );
+    const namesByPayload = Map.groupBy(
+      this.#names.filter((name) => files.has(name)),
+      (name) => this.#takePayload(name),
+    );
+    return [...namesByPayload].map(([payload, names]) =>
+      `${shortList(names)} ran the handler for deploy ${payload}`.trimEnd()
+    );
+  }
+
+  [Symbol.dispose](): void {
+    Deno.removeSync(this.#folder, { recursive: true });
+  }
+
+  #takePayload(name: string): string {
+    // The handler may write the next payload at any moment.
+    const taken = join(this.#folder, "taken");
+    Deno.renameSync(join(this.#folder, name), taken);
+    const payload = Deno.readTextFileSync(taken).trim();
+    return oneLine(cutText(payload, PAYLOAD_SHOWN_MAX));
+  }
+}
+
+export interface Surroundings {
+  /** How the user types `serf` in the project's folder. */
+  readonly serf: string;
+  /** That folder, unless the user is in it. */
+  readonly folder: string | undefined;
+  /** The value of SERF_RPC_ADDR, which would send the commands to another agent. */
+  readonly addressVariable: string | undefined;
+}
+
+/** The lines below the table: the dashboard, and three commands to copy. */
+export function renderTour(
+  { rpcAddress, httpAddress }: { rpcAddress: string; httpAddress: string },
+  { serf, folder, addressVariable }: Surroundings,
+): string[] {
+  const isDefault = rpcAddress === DEFAULT_RPC_ADDRESS && !addressVariable;
+  const flag = isDefault ? "" : ` -rpc-addr=${rpcAddress}`;
+  return [
+    `Dashboard: http://${httpAddress}/ui/`,
+    `Try these in another terminal, in ${folder ?? "this folder"}:`,
+    `  ${serf} members${flag}`,
+    `  ${serf} query${flag} -results -tag role=web load`,
+    `  ${serf} event${flag} deploy v1.2`,
+  ];
+}
+
+/** Never names plain `serf`, which may be missing, or be HashiCorp's. */
+export function surroundings(): Surroundings {
+  const isBuilt = serfCommand().length === 1;
+  // `deno task` changes the folder, and keeps the user's in this variable.
+  const userFolder = Deno.env.get("INIT_CWD") ?? Deno.cwd();
+  return {
+    serf: isBuilt ? join("dist", "serf") : `${typedDeno()} task -q start`,
+    folder: isSameFile(userFolder, ROOT) ? undefined : ROOT,
+    addressVariable: Deno.env.get("SERF_RPC_ADDR"),
+  };
+}
+
+/** How a user starts the Deno that runs the demo: by npx, by its name, or by its path. */
+export function typedDeno(
+  execPath: string = Deno.execPath(),
+  searchPath: string = Deno.env.get("PATH") ?? "",
+): string {
+  if (/[\\/]_npx[\\/]/.test(execPath)) {
+    return `npx -y deno@${Deno.version.deno}`;
+  }
+  const isFound = searchPath.split(delimiter).some((folder) =>
+    isSameFile(join(folder, IS_WINDOWS ? "deno.exe" : "deno"), execPath)
+  );
+  return isFound ? "deno" : quoted(execPath);
+}
+
+function isSameFile(a: string, b: string): boolean {
+  try {
+    return Deno.realPathSync(a) === Deno.realPathSync(b);
+  } catch {
+    return false;
+  }
+}
+
+/** A path as one word for the shell. */
+function quoted(path: string): string {
+  if (/^[\w/.@-]+$/.test(path)) return path;
+  return IS_WINDOWS ? `"${path}"` : `'${path.replaceAll("'", "'\\''")}'`;
+}

@@ -1,0 +1,55 @@
+import assert from "node:assert/strict";
+import { fitPage } from "../../demo/screen.ts";
+import { renderTour, typedDeno } from "../../demo/tour.ts";
+import { tempFolder } from "../tools/folder.ts";
+
+Deno.test("typedDeno() names a command that the user has", {
+  ignore: Deno.build.os === "windows",
+}, () => {
+  using folder = tempFolder();
+  assert.equal(typedDeno(folder.write("deno", ""), folder.path), "deno");
+  assert.equal(typedDeno("/my tools/deno", folder.path), "'/my tools/deno'");
+  assert.equal(
+    typedDeno("/root/.npm/_npx/05f8/node_modules/deno/deno"),
+    `npx -y deno@${Deno.version.deno}`,
+  );
+});
+
+Deno.test("renderTour() names the agent unless the commands find it by default", () => {
+  const queryAt = (rpcAddress: string, addressVariable?: string) =>
+    renderTour(
+      { rpcAddress, httpAddress: "127.0.0.1:7380" },
+      { serf: "dist/serf", folder: undefined, addressVariable },
+    ).find((line) => line.includes(" query "));
+  assert.equal(
+    queryAt("127.0.0.1:7373"),
+    "  dist/serf query -results -tag role=web load",
+  );
+  assert.equal(
+    queryAt("127.0.0.1:40000"),
+    "  dist/serf query -rpc-addr=127.0.0.1:40000 -results -tag role=web load",
+  );
+  assert.match(
+    queryAt("127.0.0.1:7373", "10.0.0.1:7373") ?? "",
+    /-rpc-addr=127\.0\.0\.1:7373/,
+  );
+});
+
+Deno.test("fitPage() shortens the table, and never a command", () => {
+  const command = "c".repeat(100);
+  const table = Array.from({ length: 51 }, () => "t".repeat(200));
+  const lines = fitPage(
+    { table, reports: ["n2 killed"], footer: [command] },
+    { columns: 80, rows: 24 },
+  );
+  // The command takes two rows, and the cursor one.
+  assert.equal(lines.length, 22);
+  assert.equal(lines[0]?.length, 79);
+  assert.deepEqual(lines.slice(-5), [
+    "... 34 more rows need a larger window",
+    "",
+    command,
+    "",
+    "n2 killed",
+  ]);
+});
