@@ -22,8 +22,9 @@ import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { utf8Bytes } from "../lib/kit/bytes.ts";
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { type Account, accountOf } from "../lib/net/become_user.ts";
-import { folderOf, replaceFile } from "../lib/net/disk/atomic_file.ts";
+import { replaceFile } from "../lib/net/disk/atomic_file.ts";
 import { lockPathInFolder } from "../lib/net/disk/file_lock.ts";
+import { folderOf, pathIn } from "../lib/net/disk/paths.ts";
 import { usingFile } from "../lib/net/system_error.ts";
 import { RpcErrorText } from "../lib/parts/control/protocol.ts";
 import type { AgentCall, ClientOptions } from "./command.ts";
@@ -77,7 +78,7 @@ export async function addEntry(
     ? undefined
     : { uid, gid };
   await using _turn = await turnIn(folder);
-  const path = `${folder}/${file}`;
+  const path = pathIn(folder, file);
   await createEntry(path, text, configPaths, agent);
   const trouble = await reload(client, () => Deno.remove(path));
   return { path, trouble };
@@ -121,7 +122,7 @@ export async function writeEntry(
   text: string,
 ): Promise<string> {
   await using _turn = await turnIn(folder);
-  const path = `${folder}/${file}`;
+  const path = pathIn(folder, file);
   await createEntry(path, text, [folder]);
   return path;
 }
@@ -182,7 +183,7 @@ async function firstFolder(
 ): Promise<string | undefined> {
   for (const path of paths) {
     const found = await Deno.stat(path).catch(() => undefined);
-    if (found?.isDirectory) return path.replace(/(.)\/+$/, "$1");
+    if (found?.isDirectory) return path;
   }
   return undefined;
 }

@@ -27,7 +27,9 @@ import { formatFlag, renderColumns, type Rendering } from "./format.ts";
 import { type Flag, listFlag, textFlag, ValueError } from "./flags.ts";
 import { takeTurn } from "./take_turn.ts";
 
-const FILE_DEFAULT = "/etc/serf/tokens";
+const FILE_DEFAULT = Deno.build.os === "windows"
+  ? "C:\\ProgramData\\serf\\tokens"
+  : "/etc/serf/tokens";
 const DAY_MS = 86_400_000;
 
 const FLAGS = {

@@ -512,6 +512,26 @@ Deno.test("one place opens TLS as a client, and one asks web servers", () => {
   }
 });
 
+/** Code that takes a slash for the only separator of paths. */
+const SLASH_IN_PATH =
+  /(path|file|folder)\.((lastIndexOf|indexOf|includes|startsWith|split)\("\/"|replace\(\/.*\\\/)|(folder|directory|dir)\}\//i;
+
+Deno.test("one file takes paths apart and joins them", () => {
+  assert.deepEqual(
+    [...sourceFiles("lib", "cmd")]
+      .filter(({ code }) => SLASH_IN_PATH.test(code))
+      .map(({ path }) => path).sort(),
+    [
+      "lib/net/disk/paths.ts",
+      // The others have paths of URLs, or code that only Unix reaches.
+      "lib/parts/discovery/providers/kubernetes.ts",
+      "lib/parts/http/head.ts",
+      "lib/parts/log/syslog.ts",
+      "lib/platform/children.ts",
+    ],
+  );
+});
+
 Deno.test("there are no leftovers and no files that are too long", () => {
   const problems: string[] = [];
   for (const file of sourceFiles("lib", "cmd", "build")) {

@@ -1,5 +1,6 @@
 /** `serf plugin new`: a template or a script to begin with. */
 
+import { pathIn } from "../../lib/net/disk/paths.ts";
 import { usingFile } from "../../lib/net/system_error.ts";
 import type { PluginCall } from "./flags.ts";
 
@@ -30,7 +31,7 @@ export async function makeNew(call: PluginCall, name: string): Promise<number> {
   }
   const given = dir || ".";
   const folder = await usingFile("open", given, () => Deno.realPath(given));
-  const path = `${folder}/${name}${isScript ? "" : ".liquid"}`;
+  const path = pathIn(folder, isScript ? name : `${name}.liquid`);
   await usingFile(
     "open",
     path,
@@ -42,7 +43,7 @@ export async function makeNew(call: PluginCall, name: string): Promise<number> {
   );
   const options = isScript
     ? `-set=command=${path}`
-    : `-set=template=${path} -set=file=${folder}/${name}.conf`;
+    : `-set=template=${path} -set=file=${pathIn(folder, name)}.conf`;
   const kind = isScript ? "exec" : "template";
   const tryIt = `serf plugin render ${kind} ${options}`;
   const install = `serf plugin install ${kind} -name=${name} ${options}`;

@@ -12,10 +12,10 @@
  * loadTagsFile, loadKeyringFile), `serf.go` (Create).
  */
 
+import { folderOf } from "../net/disk/paths.ts";
 import { metaOf } from "../serf/member/tags.ts";
 import { decodeBase64 } from "../kit/base64.ts";
 import type { LogLevel } from "../kit/log.ts";
-import { folderOf } from "../net/disk/atomic_file.ts";
 import { isMadeByService } from "../net/disk/usable.ts";
 import { checkBind } from "../net/listen_check.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
@@ -237,7 +237,7 @@ async function missingFolders(merged: MergedSettings): Promise<string[]> {
   const needed = new Map<string, string[]>();
   for (const [key, value] of Object.entries(files)) {
     const path = value.replace(UNIX_SCHEME, "");
-    const folder = folderOf(path).replace(/\/$/, "");
+    const folder = folderOf(path);
     if (!isMadeByService(path) || !await isMissing(folder)) continue;
     needed.set(folder, [...needed.get(folder) ?? [], key]);
   }

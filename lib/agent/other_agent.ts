@@ -6,6 +6,7 @@
  *     deno run -A main.ts agent ...                      the source
  */
 
+import { fileNameOf } from "../net/disk/paths.ts";
 import { askSystemTool } from "../platform/children.ts";
 import { readSystemFile } from "../platform/mod.ts";
 
@@ -19,7 +20,7 @@ const SCRIPT = /(?:^|\/)(?:main\.ts|start\.js)$/;
 export function strangerText(pid: number): string | undefined {
   const words = commandLineOf(pid);
   if (words.length === 0) return "No such process";
-  const program = words[0]?.replace(/.*\//, "") ?? "";
+  const program = fileNameOf(words[0] ?? "");
   const name = readSystemFile(`/proc/${pid}/comm`)?.trim() || program;
   const at = words.indexOf("agent");
   const isAgent = PROGRAM.test(name) &&

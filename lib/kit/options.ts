@@ -173,7 +173,7 @@ function isText(value: JsonRead): value is string {
 }
 
 function isAbsolutePath(value: JsonRead): boolean {
-  return isText(value) && /^(\/|[A-Za-z]:[\\/])/.test(value);
+  return isText(value) && /^(\/|[A-Za-z]:[\\/]|\\\\\w)/.test(value);
 }
 
 function isDuration(value: JsonRead): boolean {

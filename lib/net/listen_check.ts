@@ -7,7 +7,7 @@
 
 import type { HostPort } from "../kit/address.ts";
 import { bindError } from "./bind.ts";
-import { folderOf } from "./disk/atomic_file.ts";
+import { folderOf } from "./disk/paths.ts";
 import { checkWritable, isMadeByService } from "./disk/usable.ts";
 import type { RpcEndpoint } from "./endpoint.ts";
 import { listenHostOf } from "./system_address.ts";

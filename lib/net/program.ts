@@ -23,6 +23,7 @@ import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { formatDuration } from "../kit/duration.ts";
 import { startChild } from "../platform/children.ts";
 import { monotonicMs } from "./clock.ts";
+import { fileNameOf, pathIn } from "./disk/paths.ts";
 import { feedProgram, type Leftovers, ProgramOutput } from "./program_io.ts";
 import { systemErrorText } from "./system_error.ts";
 
@@ -306,9 +307,9 @@ function start(
     // Windows finds the children of a process without a group.
     detached: mayBeKilled && !IS_WINDOWS,
   };
-  const others = path.includes("/") ? [] : otherFolders;
+  const others = fileNameOf(path) === path ? otherFolders : [];
   let cause: unknown;
-  for (const each of [path, ...others.map((folder) => `${folder}/${path}`)]) {
+  for (const each of [path, ...others.map((folder) => pathIn(folder, path))]) {
     try {
       return startChild(each, options);
     } catch (error) {

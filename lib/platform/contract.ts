@@ -108,6 +108,14 @@ export interface SocketFetcher {
   close(): void;
 }
 
+/** The part of `node:path` that we use. */
+export interface PathRules {
+  dirname(path: string): string;
+  basename(path: string): string;
+  join(...parts: string[]): string;
+  isAbsolute(path: string): boolean;
+}
+
 export interface Platform {
   /** @throws {Error} if this platform cannot use UDP as it was started */
   checkUdp(): void;
@@ -145,6 +153,8 @@ export interface Platform {
    */
   readSystemFile(...paths: readonly string[]): string | undefined;
 
+  /** `node:path` on Windows, otherwise `undefined`; for `lib/net/disk/paths.ts`. */
+  windowsPaths(): PathRules | undefined;
   /** Whether a lock on a file keeps all other handles from reading it, as on Windows. */
   hasBindingLocks(): boolean;
   openFile(path: string, options: OpenOptions): Promise<OpenFile>;

@@ -5,6 +5,7 @@ import type {
   Conn,
   LocalAddress,
   NetAddress,
+  PathRules,
   SocketFetcher,
   TcpConn,
   TcpListener,
@@ -210,6 +211,13 @@ export const { open: openFile, remove: removeFile } = Deno;
 
 export function makeTempFile(folder: string, prefix: string): Promise<string> {
   return Deno.makeTempFile({ dir: folder, prefix });
+}
+
+export function windowsPaths(): PathRules | undefined {
+  // An import would load the module on all systems.
+  return Deno.build.os === "windows"
+    ? process.getBuiltinModule("node:path")
+    : undefined;
 }
 
 export function hasBindingLocks(): boolean {

@@ -26,6 +26,7 @@ export const fetcherOf: Platform["fetcherOf"] = here.fetcherOf;
 export const hostName: Platform["hostName"] = here.hostName;
 export const localAddresses: Platform["localAddresses"] = here.localAddresses;
 export const readSystemFile: Platform["readSystemFile"] = here.readSystemFile;
+export const windowsPaths: Platform["windowsPaths"] = here.windowsPaths;
 export const hasBindingLocks: Platform["hasBindingLocks"] =
   here.hasBindingLocks;
 export const openFile: Platform["openFile"] = here.openFile;

@@ -12,6 +12,7 @@
  */
 
 import { compareText } from "../../kit/json_writer.ts";
+import { pathIn } from "../../net/disk/paths.ts";
 import { readLimited } from "../../net/disk/read_saved.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { ConfigError } from "../../parts/start_error.ts";
@@ -109,7 +110,7 @@ async function namesIn(path: string): Promise<FolderNames | undefined> {
   ) {
     if (isFolder) continue;
     if (!name.endsWith(".json") || LEFT.test(name)) others.push(name);
-    else if (!isSymlink || !await isDirectory(`${path}/${name}`)) {
+    else if (!isSymlink || !await isDirectory(pathIn(path, name))) {
       read.push(name);
     }
   }

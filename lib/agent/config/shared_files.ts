@@ -7,7 +7,7 @@
  * reads: this is how certificates, tokens and settings reach all members.
  */
 
-import { folderOf } from "../../net/disk/atomic_file.ts";
+import { folderOf } from "../../net/disk/paths.ts";
 import { placeOf } from "../../net/disk/place.ts";
 import { ConfigError } from "../../parts/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
@@ -97,5 +97,5 @@ function mayWrite(kind: string, { owner, setting }: UsedPath): boolean {
 function isSame(a: UsedPath, b: UsedPath): boolean {
   return a.path === b.path ||
     a.owner === CONFIGURATION && b.setting !== undefined &&
-      b.path.endsWith(".json") && folderOf(b.path) === `${a.path}/`;
+      b.path.endsWith(".json") && folderOf(b.path) === a.path;
 }

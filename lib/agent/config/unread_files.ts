@@ -9,6 +9,7 @@
  */
 
 import { isMap, readFirstJson } from "../../kit/json_reader.ts";
+import { pathIn } from "../../net/disk/paths.ts";
 import { readSaved } from "../../net/disk/read_saved.ts";
 import {
   isKnown,
@@ -53,7 +54,7 @@ export async function unreadFiles(
     !COPY.test(name) && (MEANT.test(name) || !ASIDE.test(name))
   );
   for (const name of candidates.sort().slice(0, FILES_MAX)) {
-    const text = await readSaved(`${directory}/${name}`).catch(() => "");
+    const text = await readSaved(pathIn(directory, name)).catch(() => "");
     const json = settingsInJson(text);
     const written = json ??
       settingsInLines(OTHER_FORMAT.test(name) ? text : "");

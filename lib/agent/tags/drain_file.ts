@@ -13,7 +13,8 @@
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { decodeJson, openObject, optional, text } from "../../kit/schema.ts";
-import { folderOf, replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
+import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
+import { folderOf } from "../../net/disk/paths.ts";
 import {
   FORMAT_FIELDS,
   NewerFileError,

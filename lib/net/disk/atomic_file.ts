@@ -20,6 +20,7 @@ import {
 } from "../../platform/mod.ts";
 import { writeAll } from "../conn.ts";
 import { isSystemError } from "../system_error.ts";
+import { folderOf } from "./paths.ts";
 
 export { writeAll };
 
@@ -114,11 +115,6 @@ export async function targetOf(path: string): Promise<string> {
     if (isSystemError(error, "ENOENT")) return path;
     throw error;
   }
-}
-
-/** Not by `node:path`, which takes 15 ms to load. Windows never opens the folder. */
-export function folderOf(path: string): string {
-  return path.slice(0, path.lastIndexOf("/") + 1) || ".";
 }
 
 async function writeAndSync(

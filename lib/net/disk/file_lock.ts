@@ -20,6 +20,7 @@ import { monotonicMs, pause } from "../clock.ts";
 import { writeAll } from "../conn.ts";
 import { fileErrorText, isSystemError } from "../system_error.ts";
 import { targetOf } from "./atomic_file.ts";
+import { pathIn } from "./paths.ts";
 
 /** Not `.lock`, which scripts may use with flock(1) around our commands. */
 const SUFFIX = ".serf-lock";
@@ -57,7 +58,7 @@ export async function lockPathOfFile(path: string): Promise<string> {
 
 /** @param use what the folder is locked for, since one folder may serve several purposes */
 export function lockPathInFolder(folder: string, use: string): string {
-  return `${folder}/.${use}${SUFFIX}`;
+  return pathIn(folder, `.${use}${SUFFIX}`);
 }
 
 /** Takes a lock. Disposing of it removes its file. Never throws. */

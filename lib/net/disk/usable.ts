@@ -3,7 +3,8 @@
 import { makeTempFile, openFile, removeFile } from "../../platform/mod.ts";
 import { fileErrorText, isSystemError } from "../system_error.ts";
 import { writeAll } from "../conn.ts";
-import { folderOf, isOnlyWritable, targetOf } from "./atomic_file.ts";
+import { isOnlyWritable, targetOf } from "./atomic_file.ts";
+import { folderOf } from "./paths.ts";
 
 /** Enough to notice a full disk. */
 export const SAMPLE_BYTES = 512;

@@ -12,6 +12,7 @@
  * script may itself be what ends the agent, for instance by a reboot.
  */
 
+import { pathIn } from "../../net/disk/paths.ts";
 import {
   eventOf,
   type Journal,
@@ -118,7 +119,7 @@ export class ResumedHandlers {
     const { journal, folder } = this.#options;
     let notedMs = -Infinity;
     try {
-      const path = `${folder}/${FILE_PREFIX}${name}`;
+      const path = pathIn(folder, FILE_PREFIX + name);
       const bookmark = await Bookmark.open(path, journal.newestId);
       this.#bookmarks.set(name, bookmark);
       let handler: EventHandler | undefined;
@@ -234,7 +235,7 @@ export class ResumedHandlers {
   #forgetUnused(name: string): void {
     if (this.#handlers.has(name) || this.#running.has(name)) return;
     try {
-      Deno.removeSync(`${this.#options.folder}/${FILE_PREFIX}${name}`);
+      Deno.removeSync(pathIn(this.#options.folder, FILE_PREFIX + name));
     } catch {
       // It is gone, or the disk fails, which the log has said.
     }

@@ -22,6 +22,7 @@
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
+import { pathIn } from "../../net/disk/paths.ts";
 import { packFile, packLines } from "../../net/packed_lines.ts";
 import { systemErrorText, unlessDiskTrouble } from "../../net/system_error.ts";
 import {
@@ -437,7 +438,7 @@ export class JournalDisk {
 
   #pathOf(first: number): string {
     const name = String(first).padStart(12, "0");
-    return `${this.#options.folder}/${name}.jsonl`;
+    return pathIn(this.#options.folder, `${name}.jsonl`);
   }
 }
 

@@ -16,6 +16,7 @@
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
+import { pathIn } from "../../net/disk/paths.ts";
 import {
   FORMAT_LINE,
   refuseNewer,
@@ -80,7 +81,7 @@ export class Runs {
     // After the last line comes an empty one.
     const isWhole = runs.length > 0 && runs.length === lines.length - 1;
     if (isWhole) return new Runs(folder, runs);
-    const path = pathIn(folder);
+    const path = runsPathIn(folder);
     warn(`${path} is damaged. It was renamed to ${await setAside(path)}`);
     return new Runs(folder, []);
   }
@@ -133,7 +134,7 @@ export class Runs {
     await Deno.mkdir(this.#folder, { recursive: true, mode: 0o700 });
     const lines = this.#runs.map(([id, first]) => `${id} ${first}\n`);
     const bytes = utf8Bytes(FORMAT_LINE + lines.join(""));
-    await replaceFile(pathIn(this.#folder), bytes, { mode: MODE });
+    await replaceFile(runsPathIn(this.#folder), bytes, { mode: MODE });
     this.#isSaved = true;
   }
 
@@ -163,7 +164,7 @@ export class Runs {
  * @throws {Error} the system's error
  */
 export async function textOfRuns(folder: string): Promise<string | undefined> {
-  const path = pathIn(folder);
+  const path = runsPathIn(folder);
   try {
     const text = await Deno.readTextFile(path);
     refuseNewer(path, text, "its folder");
@@ -174,6 +175,6 @@ export async function textOfRuns(folder: string): Promise<string | undefined> {
   }
 }
 
-function pathIn(folder: string): string {
-  return `${folder}/runs`;
+function runsPathIn(folder: string): string {
+  return pathIn(folder, "runs");
 }

@@ -21,7 +21,8 @@ import {
 } from "../../kit/json_reader.ts";
 import { renderJson } from "../../kit/json_writer.ts";
 import { inOneLine, TextMistake } from "../../kit/saved_text.ts";
-import { folderOf, replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
+import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
+import { folderOf } from "../../net/disk/paths.ts";
 import { readSaved } from "../../net/disk/read_saved.ts";
 import { usingFile } from "../../net/system_error.ts";
 import { checkKeySize } from "../../wire/seal_size.ts";

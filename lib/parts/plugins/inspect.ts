@@ -1,5 +1,6 @@
 /** Findings about other programs, for `serf plugin install`. They change nothing. */
 
+import { pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { tryCommand } from "./command.ts";
 import type { Finding } from "./plugin.ts";
@@ -61,7 +62,7 @@ async function filesAt(place: string): Promise<string[]> {
     const entries = await Array.fromAsync(Deno.readDir(place));
     // Debian has links to the sites that are enabled.
     return entries.filter(({ isDirectory }) => !isDirectory)
-      .map(({ name }) => `${place}/${name}`);
+      .map(({ name }) => pathIn(place, name));
   } catch {
     return [];
   }

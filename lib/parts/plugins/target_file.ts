@@ -8,6 +8,7 @@
 import { foreignBytes, foreignText } from "../../kit/foreign_text.ts";
 import { encodingOf } from "../../kit/saved_text.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
+import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { PluginError } from "./plugin.ts";
 
@@ -177,8 +178,7 @@ export function candidateOf(path: string): string {
 }
 
 function besideOf(path: string, age: "new" | "old"): string {
-  const cut = path.lastIndexOf("/") + 1;
-  return `${path.slice(0, cut)}.${path.slice(cut)}.serf.${age}`;
+  return pathIn(folderOf(path), `.${fileNameOf(path)}.serf.${age}`);
 }
 
 /** Writes a file for a check alone, such as a configuration that names the candidate. */
@@ -196,15 +196,11 @@ export async function checkBeside(
   }
 }
 
-/** Without the slash at its end. */
-export function folderOf(path: string): string {
-  return path.slice(0, Math.max(0, path.lastIndexOf("/"))) || "/";
-}
-
 /** Makes a folder, and those above it, unless they are there. */
 async function makeFolder(path: string): Promise<void> {
   if (await statIfThere(path) !== undefined) return;
-  await makeFolder(folderOf(path));
+  // A root is its own folder, and on Windows it may be a drive that does not exist.
+  if (folderOf(path) !== path) await makeFolder(folderOf(path));
   // Another plug-in may make it at the same time. The umask may have taken rights away.
   await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE });
   if (!IS_WINDOWS) await Deno.chmod(path, FOLDER_MODE);

@@ -11,6 +11,7 @@
  */
 
 import { createHash } from "node:crypto";
+import { pathIn } from "../../net/disk/paths.ts";
 import { FETCHES_MAX, KEPT_BYTES_MAX } from "./limits.ts";
 import type { FileMetrics } from "./metrics.ts";
 import { decodeKeptTable, type PushedVersion } from "./pushed_table.ts";
@@ -156,13 +157,13 @@ export class FileStore {
   async readPushedTable(
     warn: (text: string) => void,
   ): Promise<readonly PushedVersion[]> {
-    const path = `${this.#folder}/${CONFIGS_FILE}`;
+    const path = pathIn(this.#folder, CONFIGS_FILE);
     return await readShared(path, decodeKeptTable, warn) ?? [];
   }
 
   /** @throws {Error} the system's; the old table is then unchanged */
   async writePushedTable(text: string): Promise<void> {
-    const path = `${this.#folder}/${CONFIGS_FILE}`;
+    const path = pathIn(this.#folder, CONFIGS_FILE);
     await replaceFile(path, utf8Bytes(text), { mode: FILE_MODE });
   }
 
@@ -171,7 +172,7 @@ export class FileStore {
     const files: { name: string; size: number; changedMs: number }[] = [];
     for await (const { name, isFile } of Deno.readDir(this.#folder)) {
       if (!isFile) continue;
-      const { size, mtime } = await Deno.stat(`${this.#folder}/${name}`);
+      const { size, mtime } = await Deno.stat(pathIn(this.#folder, name));
       files.push({ name, size, changedMs: mtime?.getTime() ?? 0 });
     }
     files.sort((a, b) => a.changedMs - b.changedMs);
@@ -196,14 +197,14 @@ export class FileStore {
 
   async #removeFile(name: string): Promise<void> {
     try {
-      await Deno.remove(`${this.#folder}/${name}`);
+      await Deno.remove(pathIn(this.#folder, name));
     } catch {
       // Somebody else has removed it.
     }
   }
 
   #pathOf(sha256: string): string {
-    return `${this.#folder}/${sha256}`;
+    return pathIn(this.#folder, sha256);
   }
 }
 

@@ -2,8 +2,17 @@
 
 import { constants, type Stats } from "node:fs";
 import fs, { type FileHandle } from "node:fs/promises";
-import { join } from "node:path";
-import type { FileInfo, OpenFile, OpenOptions } from "../contract.ts";
+import { join, sep, win32 } from "node:path";
+import type {
+  FileInfo,
+  OpenFile,
+  OpenOptions,
+  PathRules,
+} from "../contract.ts";
+
+export function windowsPaths(): PathRules | undefined {
+  return sep === win32.sep ? win32 : undefined;
+}
 
 /** Node has no locks at all. */
 export function hasBindingLocks(): boolean {

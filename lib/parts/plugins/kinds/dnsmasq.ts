@@ -10,6 +10,7 @@
  */
 
 import { path } from "../../../kit/options.ts";
+import { folderOf } from "../../../net/disk/paths.ts";
 import { CLASS_CHAOS } from "../../../wire/dns/response.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
 import { signalByPidFile, signalCommand } from "../pid_file.ts";
@@ -18,7 +19,6 @@ import { hostsLines, NAME_OPTIONS, readNameOptions } from "../host_names.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { type Finding, PluginError, type PluginKind } from "../plugin.ts";
 import { NameServer, SERVER, tableOf } from "../served_names.ts";
-import { folderOf } from "../target_file.ts";
 
 const HEADING = "# Written by the Serf agent";
 /** Where Debian has the configuration. */

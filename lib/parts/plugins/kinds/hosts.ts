@@ -24,7 +24,9 @@ import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import { readBlock, writeBlock } from "../target_file.ts";
 
 /** The file that the system's resolver reads. */
-const SYSTEM_FILE = "/etc/hosts";
+const SYSTEM_FILE = Deno.build.os === "windows"
+  ? "C:\\Windows\\System32\\drivers\\etc\\hosts"
+  : "/etc/hosts";
 /** How many names to look up: the file is read as a whole. */
 const LOOKUPS_MAX = 10;
 

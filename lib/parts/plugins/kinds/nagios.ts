@@ -15,6 +15,7 @@
  */
 
 import { wallMs } from "../../../net/clock.ts";
+import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../views/member.ts";
 import { tryCommand } from "../command.ts";
@@ -35,7 +36,7 @@ import {
   type Verdict,
 } from "../plugin.ts";
 import { checksum, safeNames } from "../servers.ts";
-import { checkBeside, folderOf, readTarget } from "../target_file.ts";
+import { checkBeside, readTarget } from "../target_file.ts";
 
 const HEADING = "# Written by the Serf agent; changes are lost";
 /** Longest time until Nagios has read its configuration, and the pause between looks, ms. */
@@ -266,12 +267,12 @@ class Nagios implements Plugin {
     const { config } = this.#options;
     const text = await readTarget(config);
     if (text === undefined) throw new PluginError(`There is no ${config}`);
-    const folder = config.replace(/[^/]*$/, "");
+    const folder = folderOf(config);
     return text.split("\n").map((line) =>
       line.replace(
         /^\s*(cfg_file|cfg_dir|resource_file)\s*=\s*(.*?)\s*$/,
         (_, key, path) =>
-          `${key}=${path.startsWith("/") ? path : folder + path}`,
+          `${key}=${isAbsolute(path) ? path : pathIn(folder, path)}`,
       )
     );
   }
@@ -451,7 +452,7 @@ async function filesIn(folder: string): Promise<string[]> {
   const files: string[] = [];
   try {
     for await (const { name, isDirectory } of Deno.readDir(folder)) {
-      const path = `${folder}/${name}`;
+      const path = pathIn(folder, name);
       if (isDirectory) files.push(...await filesIn(path));
       else if (/^[^.].*\.cfg$/.test(name)) files.push(path);
     }

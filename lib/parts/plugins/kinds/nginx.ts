@@ -14,6 +14,7 @@
 
 import { formatEndpoint } from "../../../kit/address.ts";
 import { wallMs } from "../../../net/clock.ts";
+import { fileNameOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
 import { runCommand, tryCommand } from "../command.ts";
@@ -241,7 +242,7 @@ class Nginx implements Plugin {
     const { code, output } = await tryCommand(configCommand(this.#options), {
       outputBytesMax: CONFIG_BYTES_MAX,
     });
-    const name = this.file.slice(this.file.lastIndexOf("/") + 1);
+    const name = fileNameOf(this.file);
     if (code !== 0) {
       // Only root may check the whole configuration. The user's command can do more.
       if (reload !== undefined && output.includes("(13: Permission denied)")) {
@@ -266,17 +267,17 @@ class Nginx implements Plugin {
   async #pidFileIn(config: string): Promise<string> {
     const { nginx } = this.#options;
     const given = /^\s*pid\s+([^\s;]+)/m.exec(config)?.[1];
-    if (given?.startsWith("/")) return given;
+    if (given !== undefined && isAbsolute(given)) return given;
     const { output } = await tryCommand([...nginx, "-V"], {
       outputBytesMax: BUILD_BYTES_MAX,
     });
     const builtWith = (name: string) =>
       new RegExp(` --${name}=(\\S+)`).exec(output)?.[1];
     const path = given ?? builtWith("pid-path") ?? PID_FILE;
-    if (path.startsWith("/")) return path;
+    if (isAbsolute(path)) return path;
     const at = nginx.indexOf("-p");
     const prefix = at < 0 ? builtWith("prefix") ?? "" : nginx[at + 1] ?? "";
-    return `${prefix.replace(/\/$/, "")}/${path}`;
+    return pathIn(prefix, path);
   }
 }
 

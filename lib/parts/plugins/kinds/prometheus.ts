@@ -11,6 +11,7 @@
  * (`prometheus_sd_file_mtime_seconds`); tried with 2.42.
  */
 
+import { fileNameOf } from "../../../net/disk/paths.ts";
 import { targetsOf } from "../../views/prometheus_targets.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
@@ -119,9 +120,9 @@ async function readingOf(file: string, url: string): Promise<Verdict> {
     return { is: "unknown", text };
   }
   // In a container it may have another folder, so only the name counts.
-  const name = file.slice(file.lastIndexOf("/"));
+  const name = fileNameOf(file);
   const [, , readSeconds] = metrics.matchAll(READ_TIMES)
-    .find(([, path]) => `/${path}`.endsWith(name)) ?? [];
+    .find(([, path = ""]) => fileNameOf(path) === name) ?? [];
   if (readSeconds === undefined) {
     const text = `Prometheus does not read ${file}. ` +
       "`serf plugin show prometheus` prints the lines that it needs";

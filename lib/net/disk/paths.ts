@@ -1,0 +1,57 @@
+/**
+ * Takes paths apart and joins them. No other file looks for the separator in a path.
+ *
+ * Windows has two separators, drives and shares, so `node:path` does the work there. Other
+ * systems only have the slash, and do without that module, which would cost each agent 6 MB
+ * and 15 ms.
+ *
+ * The last argument of each function is for tests.
+ */
+
+import type { PathRules } from "../../platform/contract.ts";
+import { windowsPaths } from "../../platform/mod.ts";
+
+type Rules = PathRules | undefined;
+
+/**
+ * The folder that holds a file; `.` for a name alone. Only a root ends in a separator. As in
+ * Go, the folder of `a/b/` is `a/b`.
+ */
+export function folderOf(
+  path: string,
+  windows: Rules = windowsPaths(),
+): string {
+  // With a name at its end, a path keeps its last folder.
+  if (windows !== undefined) return windows.dirname(`${path}x`);
+  let end = path.lastIndexOf("/");
+  if (end < 0) return ".";
+  while (end > 0 && path[end - 1] === "/") end--;
+  return path.slice(0, end) || "/";
+}
+
+/** What follows the last separator. */
+export function fileNameOf(
+  path: string,
+  windows: Rules = windowsPaths(),
+): string {
+  return windows === undefined
+    ? path.slice(path.lastIndexOf("/") + 1)
+    : windows.basename(`${path}x`).slice(0, -1);
+}
+
+/** The path of a file in a folder. Outside of Windows `..` stays, since it may follow a link. */
+export function pathIn(
+  folder: string,
+  name: string,
+  windows: Rules = windowsPaths(),
+): string {
+  if (windows !== undefined) return windows.join(folder, name);
+  return folder.endsWith("/") ? folder + name : `${folder}/${name}`;
+}
+
+export function isAbsolute(
+  path: string,
+  windows: Rules = windowsPaths(),
+): boolean {
+  return windows?.isAbsolute(path) ?? path.startsWith("/");
+}
