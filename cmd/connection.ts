@@ -121,8 +121,10 @@ export async function connect(
   const reach = () => RpcClient.connect(options);
   if (!mayBeStarting || !LOCAL_ADDRESS.test(address)) return await reach();
   const { despiteRefusals } = await import("../lib/net/refusals.ts");
+  const { isSystemError } = await import("../lib/net/system_error.ts");
   return await despiteRefusals(reach, {
-    isRefused: ({ message }) => NOBODY_THERE.test(message),
+    isRefused: (error) =>
+      isSystemError(error, "ECONNREFUSED") || isSystemError(error, "ENOENT"),
   });
 }
 

@@ -279,6 +279,15 @@ function payloadJson(payload: Payload): PayloadJson {
 /** How Deno's `fetch` ends the text of its cause, which has no code. */
 const SYSTEM_ERROR = /[^: ][^:]* \(os error (\d+)\)/;
 
+/** Node knows the numbers of Unix only. Source: Microsoft, "Windows Sockets Error Codes". */
+const WINDOWS_CODES: Readonly<Record<number, string>> = {
+  10051: "ENETUNREACH",
+  10054: "ECONNRESET",
+  10060: "ETIMEDOUT",
+  10061: "ECONNREFUSED",
+  10065: "EHOSTUNREACH",
+};
+
 /** The error for an address that `fetch` cannot reach; its own says only "fetch failed". */
 async function unreachableError(
   address: string,
@@ -286,13 +295,22 @@ async function unreachableError(
 ): Promise<TypeError> {
   const cause = error.cause instanceof Error ? error.cause : error;
   const [words, number] = SYSTEM_ERROR.exec(cause.message) ?? [];
-  const reason = systemErrorText(words ?? cause);
-  const result = new TypeError(`Cannot reach ${address}: ${reason}`, {
-    cause: error,
-  });
-  if (number === undefined) return withCode(result);
+  const system = number === undefined
+    ? cause
+    : Object.assign(new Error(words), { code: await codeOf(Number(number)) });
+  const result = new TypeError(
+    `Cannot reach ${address}: ${systemErrorText(system)}`,
+    { cause: error },
+  );
+  const { code } = system as { readonly code?: string };
+  return code === undefined
+    ? withCode(result)
+    : Object.assign(result, { code });
+}
+
+async function codeOf(number: number): Promise<string> {
   const { getSystemErrorName } = await import("node:util");
-  return Object.assign(result, { code: getSystemErrorName(-Number(number)) });
+  return WINDOWS_CODES[number] ?? getSystemErrorName(-number);
 }
 
 /** The text of a problem document. */

@@ -5,26 +5,30 @@
  * there is no agent at all, this costs a second.
  */
 
-import { pause as sleep } from "./clock.ts";
+import { monotonicMs, pause as sleep } from "./clock.ts";
 
 const PAUSES_MS = [25, 50, 100, 200, 300, 400];
+/** No attempt follows one that ends later than this, ms. Windows needs 2 s for a refusal. */
+const TOTAL_MS = 2_000;
 
 interface RefusalOptions {
   /** Whether an error of `attempt` says that nobody listens there. */
   isRefused(error: Error): boolean;
   pause?(ms: number): Promise<unknown>;
+  nowMs?(): number;
 }
 
 /** @throws what the last attempt has thrown, or the first that was not just refused */
 export async function despiteRefusals<Result>(
   attempt: () => Promise<Result>,
-  { isRefused, pause = sleep }: RefusalOptions,
+  { isRefused, pause = sleep, nowMs = monotonicMs }: RefusalOptions,
 ): Promise<Result> {
+  const endMs = nowMs() + TOTAL_MS;
   for (const pauseMs of PAUSES_MS) {
     try {
       return await attempt();
     } catch (error) {
-      if (!isRefused(error as Error)) throw error;
+      if (!isRefused(error as Error) || nowMs() >= endMs) throw error;
     }
     await pause(pauseMs);
   }

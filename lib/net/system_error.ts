@@ -2,11 +2,36 @@
  * System errors in Go's words.
  *
  * Scripts match on them. Go writes the text of the operating system in lower case after
- * the operation.
+ * the operation. We take the text from a table of codes where we can: Windows has other
+ * sentences, in the user's language, and macOS and Node differ from Linux in some words.
  */
 
 import { systemWords } from "../platform/mod.ts";
 import { formatEndpoint } from "../kit/address.ts";
+
+/** The words of Go on Linux. Source: strerror(3) of glibc. */
+const WORDS: Readonly<Record<string, string>> = {
+  EACCES: "permission denied",
+  EADDRINUSE: "address already in use",
+  EADDRNOTAVAIL: "cannot assign requested address",
+  EAFNOSUPPORT: "address family not supported by protocol",
+  ECONNABORTED: "software caused connection abort",
+  ECONNREFUSED: "connection refused",
+  ECONNRESET: "connection reset by peer",
+  EEXIST: "file exists",
+  EHOSTUNREACH: "no route to host",
+  EISDIR: "is a directory",
+  ELOOP: "too many levels of symbolic links",
+  EMFILE: "too many open files",
+  EMSGSIZE: "message too long",
+  ENETUNREACH: "network is unreachable",
+  ENOENT: "no such file or directory",
+  ENOSPC: "no space left on device",
+  EPERM: "operation not permitted",
+  EPIPE: "broken pipe",
+  EROFS: "read-only file system",
+  ETIMEDOUT: "connection timed out",
+};
 
 /** Full, or read-only after an error. Source: errno(3). */
 const DISK_TROUBLES = ["ENOSPC", "EDQUOT", "EROFS", "EIO"];
@@ -49,7 +74,9 @@ export function systemErrorText(error: unknown): string {
   if (words === undefined) {
     return error instanceof Error ? error.message : String(error);
   }
-  return words.slice(0, 1).toLowerCase() + words.slice(1);
+  const { code = "" } = Object(error) as { readonly code?: string };
+  return WORDS[code] ??
+    words.slice(0, 1).toLowerCase() + words.slice(1).replace(/\.$/, "");
 }
 
 /** Why a TCP connection could not be made: `dial tcp 10.0.0.1:7946: connect: ...`. */

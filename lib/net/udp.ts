@@ -15,6 +15,7 @@ import type { UdpAddress, UdpConn } from "../platform/contract.ts";
 import { monotonicMs, pause } from "./clock.ts";
 import type { OnTrouble } from "./network_troubles.ts";
 import { endpointOf } from "./system_address.ts";
+import { isSystemError } from "./system_error.ts";
 
 /** Largest possible datagram, bytes. */
 const DATAGRAM_BYTES_MAX = 65_536;
@@ -75,7 +76,10 @@ export class UdpSocket {
       } catch (error) {
         if (this.#isClosed) return;
         if (!isSocketError(error)) throw error;
-        this.#handlers.onTrouble("receive", "", error);
+        // Windows reports here that a packet of ours has found a closed port.
+        if (!isSystemError(error, "ECONNRESET")) {
+          this.#handlers.onTrouble("receive", "", error);
+        }
         if (errors.take(1, monotonicMs())) continue;
         await pause(READ_ERROR_PAUSE_MS, this.#closing.signal);
       }

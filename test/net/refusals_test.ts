@@ -40,3 +40,16 @@ Deno.test("despiteRefusals() tries for about a second while nobody listens", asy
 Deno.test("despiteRefusals() gives up at any other error", async () => {
   assert.deepEqual(await outcome(["refused", "timeout"]), ["timeout", [25]]);
 });
+
+Deno.test("despiteRefusals() does not repeat a refusal that takes seconds, as on Windows", async () => {
+  let nowMs = 0;
+  const refuse = (): Promise<never> => {
+    nowMs += 2_040;
+    return Promise.reject(new Error("refused"));
+  };
+  await assert.rejects(
+    despiteRefusals(refuse, { isRefused: () => true, nowMs: () => nowMs }),
+    /refused/,
+  );
+  assert.equal(nowMs, 2_040);
+});

@@ -27,3 +27,19 @@ Deno.test("systemErrorText() keeps other messages", () => {
   assert.equal(systemErrorText(new Error("No way")), "No way");
   assert.equal(systemErrorText("text"), "text");
 });
+
+Deno.test("systemErrorText() takes Go's words from the code, in any language", () => {
+  const textOf = (message: string, code?: string): string =>
+    systemErrorText(Object.assign(new Error(message), { code }));
+  assert.equal(
+    textOf("Keine Verbindung. (os error 10061)", "ECONNREFUSED"),
+    "connection refused",
+  );
+  assert.equal(
+    textOf("Can't assign requested address (os error 49)", "EADDRNOTAVAIL"),
+    "cannot assign requested address",
+  );
+  assert.equal(textOf("Not ready. (os error 21)"), "not ready");
+  // Our own errors take over the code of their cause, and keep their message.
+  assert.equal(textOf("Failed to join", "ECONNREFUSED"), "Failed to join");
+});

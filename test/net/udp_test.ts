@@ -54,3 +54,25 @@ Deno.test("UdpSocket.send() drops packets when too many are pending", async () =
   socket.close();
   send();
 });
+
+Deno.test("UdpSocket.receive() ignores the resets with which Windows reports a closed port", async () => {
+  const codes = ["ECONNRESET", "ENOMEM"];
+  const reported: unknown[] = [];
+  const socket = new UdpSocket({
+    addr: { hostname: "127.0.0.1", port: 1 },
+    receive: () =>
+      Promise.reject(
+        Object.assign(new Error("No (os error 1)"), { code: codes.shift() }),
+      ),
+    send: () => Promise.resolve(0),
+    close() {},
+  }, {
+    onPacket() {},
+    onTrouble(_kind, _to, error) {
+      reported.push((error as { code: string }).code);
+      socket.close();
+    },
+  });
+  await socket.receive();
+  assert.deepEqual(reported, ["ENOMEM"]);
+});

@@ -123,7 +123,10 @@ function layersWith(
   return areAll ? found : found.slice(-1);
 }
 
-/** What helps if the system refuses an address; follows the name of its setting. */
+/**
+ * What helps if the system refuses an address; follows the name of its setting. The ends of the
+ * messages are the same on all systems, see `lib/net/system_error.ts`.
+ */
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [
     /address already in use$/,
@@ -131,7 +134,9 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
   ],
   [
     /listen (tcp|udp) \S+: bind: permission denied$/,
-    "must name another port; those below 1024 need root or CAP_NET_BIND_SERVICE",
+    Deno.build.os === "windows"
+      ? "must name another port; Windows or another program has reserved this one"
+      : "must name another port; those below 1024 need root or CAP_NET_BIND_SERVICE",
   ],
   [
     /bind: too many open files$/,

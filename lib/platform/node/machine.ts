@@ -10,16 +10,6 @@ import type { LocalAddress, SocketFetcher } from "../contract.ts";
 /** Answers that cannot have a body, even an empty one. */
 const EMPTY_STATUSES = [204, 205, 304];
 
-/** Where libuv has other words than the C library. Source: strerror(3) of glibc. */
-const WORDS: Readonly<Record<string, string>> = {
-  EADDRNOTAVAIL: "Cannot assign requested address",
-  EAFNOSUPPORT: "Address family not supported by protocol",
-  EEXIST: "File exists",
-  EHOSTUNREACH: "No route to host",
-  EISDIR: "Is a directory",
-  ELOOP: "Too many levels of symbolic links",
-};
-
 /** Node can always use UDP. */
 export function checkUdp(): void {}
 
@@ -68,12 +58,9 @@ export function reportError(error: unknown): void {
 }
 
 export function systemWords(error: unknown): string | undefined {
-  const { errno, code = "" } = Object(error) as {
-    readonly errno?: unknown;
-    readonly code?: string;
-  };
+  const { errno } = Object(error) as { readonly errno?: unknown };
   if (typeof errno !== "number") return undefined;
-  return WORDS[code] ?? getSystemErrorMap().get(errno)?.[1];
+  return getSystemErrorMap().get(errno)?.[1];
 }
 
 export function fetchWith(url: string, init: RequestInit): Promise<Response> {
