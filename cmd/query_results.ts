@@ -94,6 +94,8 @@ function detailsOf(
     const time = timeText(new Date(failedSinceMs), now);
     return { remark: `failed since ${time}`, below: [] };
   }
+  // The state says it all.
+  if (state === "no-handler") return { remark: "", below: [] };
   const output = linesOf(result.output);
   const stderr = linesOf(result.stderr);
   const all = [

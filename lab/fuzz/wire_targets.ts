@@ -9,6 +9,14 @@ import { peelLabel } from "../../lib/wire/label.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { PACKET_BYTES_MAX, PacketCodec } from "../../lib/wire/packet.ts";
 import {
+  decodeReminder,
+  decodeReport,
+  encodeReminder,
+  encodeReport,
+  type Reminder,
+  type Report,
+} from "../../lib/wire/query_results.ts";
+import {
   decodeConflictResponse,
   decodeFilter,
   decodeKeyRequest,
@@ -146,6 +154,28 @@ function decoder(
   return { name, seeds, run: (bytes) => void decode(bytes) };
 }
 
+/** HashiCorp's agents send neither of these, so there are no recorded ones. */
+const REPORT: Report = {
+  index: 0,
+  piece: Uint8Array.of(1, 2, 3),
+  head: {
+    state: "failed",
+    error: "exit status 5",
+    isTruncated: false,
+    outputBytes: 2,
+    stderrBytes: 1,
+    exitCode: 5,
+    ms: 31,
+  },
+};
+const REMINDER: Reminder = {
+  ltime: 7n,
+  id: 9,
+  pieces: [1, 2],
+  query: Uint8Array.of(4),
+  ageMs: 250,
+};
+
 export const WIRE_TARGETS: readonly FuzzTarget[] = [
   {
     name: "decodeMessage",
@@ -276,6 +306,8 @@ export const WIRE_TARGETS: readonly FuzzTarget[] = [
     () => recordedEntries(/^conflict_/, 3),
     decodeConflictResponse,
   ),
+  decoder("decodeReport", () => [encodeReport(REPORT)], decodeReport),
+  decoder("decodeReminder", () => [encodeReminder(REMINDER)], decodeReminder),
   decoder(
     "decodePingPayload",
     () => recordedEntries(/^(capture_)?ping_/, 8),

@@ -43,6 +43,7 @@ import { eventOf } from "./arrival.ts";
 
 const QUERIES_MAX = 1_024;
 export const BYTES_MAX = 8 * 1024 * 1024;
+const NO_HANDLER = "it has no handler for this query";
 /** Longest reason of a failure, bytes. */
 const ERROR_BYTES_MAX = 240;
 /** How much older a query may be than its reminder says, because that took time to arrive, ms. */
@@ -201,7 +202,8 @@ function keyOf({ ltime, id, sourceNode }: QueryEvent): string {
 }
 
 function resultOf(outcome: Outcome, ms: number): Result {
-  const { state, exitCode, error = "" } = outcome;
+  const { state, exitCode } = outcome;
+  const { error = state === "no-handler" ? NO_HANDLER : "" } = outcome;
   const { output: allOutput = EMPTY_BYTES } = outcome;
   const { stderr: allStderr = EMPTY_BYTES } = outcome;
   const output = allOutput.subarray(-RESULT_OUTPUT_BYTES_MAX);

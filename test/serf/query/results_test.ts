@@ -44,7 +44,7 @@ const ROWS: readonly [Handler | undefined, Partial<MemberResult>][] = [
   ],
   [
     { outcome: { state: "no-handler" } },
-    { state: "no-handler", exitCode: undefined },
+    { state: "no-handler", error: "it has no handler for this query" },
   ],
   [prints(LONGEST), { state: "ok", output: LONGEST, isTruncated: false }],
   [prints(`x${LONGEST}`), { state: "ok", output: LONGEST, isTruncated: true }],
