@@ -13,7 +13,9 @@
 import { errorDetails } from "../kit/error_details.ts";
 import { shownMetricName } from "../parts/access/command_line.ts";
 import { expectChildren } from "../platform/children.ts";
+import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
+import { CONNECTIONS } from "../net/connection_budget.ts";
 import { Metrics } from "../kit/metrics.ts";
 import { portRows } from "../parts/open_ports.ts";
 import type { RpcReloadReport } from "../parts/control/protocol.ts";
@@ -86,6 +88,8 @@ interface ProcessDuties {
   init?: InitProcess | undefined;
   service?: ServiceNotifier | undefined;
   descriptors?: OwnDescriptors | undefined;
+  /** The limit of open files; `Infinity` if it is not known. */
+  readonly openFilesMax: number;
   memory?: MemoryFreer | undefined;
   /** Set once an agent follows another one. */
   ignoredReloads?: Disposable;
@@ -94,7 +98,9 @@ interface ProcessDuties {
 /** @returns the exit code */
 export async function runProcess(options: ProcessOptions): Promise<number> {
   const { sources, console } = options;
-  const duties: ProcessDuties = {};
+  const openFilesMax = raiseOpenFilesLimit() ?? Infinity;
+  CONNECTIONS.setLimit(openFilesMax);
+  const duties: ProcessDuties = { openFilesMax };
   try {
     let end = await run(options, duties);
     while (typeof end !== "number") {
@@ -115,6 +121,16 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     await duties.memory?.close();
     duties.ignoredReloads?.[Symbol.dispose]();
   }
+}
+
+function warnOfFewFiles(openFilesMax: number, log: AgentLog): void {
+  const { wantedLimit } = CONNECTIONS;
+  if (openFilesMax >= wantedLimit) return;
+  log.log(
+    "WARN",
+    `agent: The limit of open files is ${openFilesMax}, so the ports take fewer ` +
+      `connections than usual. Raise it to ${wantedLimit} or more (LimitNOFILE, ulimit -n)`,
+  );
 }
 
 /** Runs one agent. @param nodeName instead of the one in the settings */
@@ -170,6 +186,7 @@ async function run(
   const rpcAt = await agent.serveRpc();
   const open = await parts.openAll(agent, settings, ends);
   await logPorts(merged, sources, log);
+  warnOfFewFiles(duties.openFilesMax, log);
   options.dropPermissions(settings, duties.init !== undefined);
   console.say("Starting Serf agent RPC...");
   const ports = open.flatMap(({ fact = [] }) => fact);

@@ -21,6 +21,7 @@ import { Budget, type BudgetRate } from "../kit/budget.ts";
 import type { LogLevel } from "../kit/log.ts";
 import { monotonicMs, pause as sleep } from "./clock.ts";
 import { closeQuietly } from "./conn.ts";
+import { CONNECTIONS } from "./connection_budget.ts";
 import { isShortage, isSystemError, systemErrorText } from "./system_error.ts";
 import { TroubleLog } from "./trouble_log.ts";
 
@@ -31,7 +32,11 @@ const SHORTAGE_PAUSE_MAX_MS = 1_000;
 const UNKNOWN_RATE: BudgetRate = { perSecond: 1_000, burst: 1_000 };
 const UNKNOWN_PAUSE_MS = 10;
 
-/** After how many accepts, failed or not, the loop yields to the runtime. */
+/**
+ * After how many accepts, failed or not, the loop yields to the runtime. It yields sooner if the
+ * tables are small: a newcomer must be read before later ones evict it, and an evicted connection
+ * keeps its descriptor until the runtime has ended its read.
+ */
 const ACCEPTS_IN_A_ROW = 32;
 
 /** Errors of accept(2) about a connection that is already gone. */
@@ -68,9 +73,10 @@ export async function acceptAll<Conn>(
 ): Promise<void> {
   const { pause = sleep } = options;
   const unknown = new Budget(UNKNOWN_RATE);
+  const inARow = CONNECTIONS.fitGossip(ACCEPTS_IN_A_ROW);
   let shortagePauseMs = SHORTAGE_PAUSE_MIN_MS;
   for (let accepts = 0; !options.isClosed(); accepts++) {
-    if (accepts % ACCEPTS_IN_A_ROW === ACCEPTS_IN_A_ROW - 1) {
+    if (accepts % inARow === inARow - 1) {
       // Twice: a timer that is due may come before what has arrived.
       await pause(0);
       await pause(0);

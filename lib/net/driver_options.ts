@@ -9,7 +9,12 @@ import type { SerfEvent } from "../serf/event.ts";
 import type { QueryReply } from "../serf/output.ts";
 import type { AddressChoice } from "../serf/member/address_watch.ts";
 import { joinErrorText } from "../serf/member/join.ts";
+import {
+  INBOUND_STREAMS_MAX,
+  SILENT_STREAMS_MAX,
+} from "../swim/inbound_streams.ts";
 import type { SocketPair } from "./bind.ts";
+import { CONNECTIONS } from "./connection_budget.ts";
 import type { SnapshotStore } from "./disk/snapshot_store.ts";
 
 type GivenSerf = Parameters<typeof serfConfig>[0];
@@ -98,6 +103,8 @@ export function engineConfig(
     ...(snapshot && { snapshot: { restored: snapshot.restored } }),
     savesKeyring: saveKeyring !== undefined,
     swim: {
+      silentStreamsMax: CONNECTIONS.fitGossip(SILENT_STREAMS_MAX),
+      inboundStreamsMax: CONNECTIONS.fitGossip(INBOUND_STREAMS_MAX),
       ...config.swim,
       advertiseAddr: parseIp(advertised.host) as Uint8Array,
       advertisePort: advertised.port,

@@ -2,11 +2,20 @@
 
 import { listenUdp, reportError } from "../platform/mod.ts";
 import type { HostPort } from "../kit/address.ts";
+import {
+  INBOUND_STREAMS_MAX,
+  SILENT_STREAMS_MAX,
+} from "../swim/inbound_streams.ts";
+import { THEIRS_MAX } from "../swim/lines.ts";
 import { bindSockets, type SocketPair } from "./bind.ts";
+import { CONNECTIONS } from "./connection_budget.ts";
 import { type StreamHandlers, StreamTable } from "./tcp.ts";
 import { type UdpHandlers, UdpSocket } from "./udp.ts";
 
 export type SocketHandlers = StreamHandlers & UdpHandlers;
+
+/** Accepted streams that may be closing while the tables of the engine are full. */
+const CLOSING_STREAMS_MAX = 128;
 
 interface ExtraSocket {
   readonly udp: UdpSocket;
@@ -30,7 +39,7 @@ export class NodeSockets {
     this.#pair = pair;
     this.#handlers = handlers;
     this.#udp = new UdpSocket(pair.udp, handlers);
-    this.streams = new StreamTable(handlers);
+    this.streams = new StreamTable(handlers, { inboundMax: inboundMax() });
   }
 
   /** The bound address with the actual port. */
@@ -125,4 +134,12 @@ export class NodeSockets {
     // Without the results, which would otherwise pile up with each trial.
     this.#ended = Promise.all([this.#ended, work]).then(() => {});
   }
+}
+
+/** Room for all streams that the engine may hold, and for some that are closing. */
+function inboundMax(): number {
+  return THEIRS_MAX +
+    CONNECTIONS.fitGossip(SILENT_STREAMS_MAX) +
+    CONNECTIONS.fitGossip(INBOUND_STREAMS_MAX) +
+    CONNECTIONS.fitGossip(CLOSING_STREAMS_MAX);
 }

@@ -35,6 +35,7 @@ import type { DialFailure } from "../swim/output.ts";
 import { acceptAll } from "./accept_loop.ts";
 import { limitPeers, monotonicMs } from "./clock.ts";
 import { closeQuietly, disableDelay } from "./conn.ts";
+import { GOSSIP_STREAMS_MAX } from "./connection_budget.ts";
 import type { OnTrouble } from "./network_troubles.ts";
 import { endpointOf } from "./system_address.ts";
 import { dialErrorText, isSystemError } from "./system_error.ts";
@@ -48,8 +49,6 @@ const READ_BYTES = 16_384;
 const CLOSE_LIMIT_MS = 10_000;
 /** How long the peer of an accepted stream may take to end its side, ms. */
 const LINGER_MS = 1_000;
-/** How many accepted streams to hold: the engine's, and 128 that are closing. */
-const INBOUND_STREAMS_MAX = 784;
 /** How many bytes may wait for the peers of all accepted streams together. */
 const WAITING_BYTES_MAX = 128 * 1_048_576;
 
@@ -112,7 +111,7 @@ export class StreamTable {
   #isClosed = false;
 
   constructor(handlers: StreamHandlers, {
-    inboundMax = INBOUND_STREAMS_MAX,
+    inboundMax = GOSSIP_STREAMS_MAX,
     waitingBytesMax = WAITING_BYTES_MAX,
   } = {}) {
     this.#handlers = handlers;

@@ -142,6 +142,10 @@ export interface SwimConfig {
    * counted, so a hostile peer cannot make the table grow forever.
    */
   readonly membersMax: number;
+  /** Most streams of peers that have sent nothing yet; by default 512. */
+  readonly silentStreamsMax?: number;
+  /** Most streams of peers with an incomplete message; by default 128. */
+  readonly inboundStreamsMax?: number;
   /** Limits on what peers can make us send. */
   readonly limits: SwimLimits;
   /** How many facts to keep for `serf why`, see `facts/ring.ts`; 0 for none. */

@@ -25,6 +25,7 @@
  */
 
 import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
+import type { SwimConfig } from "./config.ts";
 import type { StreamId } from "./output.ts";
 
 /** Most streams with an incomplete message; memberlist has the same (`maxPushPullRequests`). */
@@ -74,6 +75,8 @@ interface Rule {
 
 export class InboundStreams {
   readonly #members: { all(): readonly { readonly ip: string }[] };
+  readonly #silentMax: number;
+  readonly #speakingMax: number;
   readonly #silent = new Map<StreamId, InboundStream>();
   readonly #speaking = new Map<StreamId, InboundStream>();
   /** Total of `#speaking`. */
@@ -82,8 +85,13 @@ export class InboundStreams {
   #memberIps: ReadonlySet<string> = new Set();
   #memberIpsMs = -Infinity;
 
-  constructor(members: { all(): readonly { readonly ip: string }[] }) {
+  constructor(
+    members: { all(): readonly { readonly ip: string }[] },
+    sizes: Pick<SwimConfig, "silentStreamsMax" | "inboundStreamsMax"> = {},
+  ) {
     this.#members = members;
+    this.#silentMax = sizes.silentStreamsMax ?? SILENT_STREAMS_MAX;
+    this.#speakingMax = sizes.inboundStreamsMax ?? INBOUND_STREAMS_MAX;
   }
 
   add(id: StreamId, from: string, nowMs: number): InboundStream {
@@ -124,11 +132,11 @@ export class InboundStreams {
    */
   surplus(newcomer: InboundStream, nowMs: number): Surplus | undefined {
     const oldest = { weigh: () => 1, rank: progressMs, spared: newcomer };
-    if (this.#silent.size > SILENT_STREAMS_MAX) {
+    if (this.#silent.size > this.#silentMax) {
       const stream = this.#choose(this.#silent, oldest, nowMs);
       return { stream, why: "Too many streams at once, closing a silent one" };
     }
-    if (this.#speaking.size > INBOUND_STREAMS_MAX) {
+    if (this.#speaking.size > this.#speakingMax) {
       const stream = this.#choose(this.#speaking, oldest, nowMs);
       return { stream, why: "Too many streams at once, closing one" };
     }

@@ -72,7 +72,7 @@ export class Streams {
   constructor(core: SwimCore, host: StreamsHost) {
     this.#core = core;
     this.#host = host;
-    this.#inbound = new InboundStreams(core.members);
+    this.#inbound = new InboundStreams(core.members, core.config);
   }
 
   /** Opens a stream. It ends at the deadline, unless the errand moves that. */

@@ -15,6 +15,7 @@
  */
 
 import { ipOfEndpoint, sourceOfIp } from "../../kit/source.ts";
+import type { Fit } from "../../net/connection_budget.ts";
 import { UNIX_SCHEME } from "../../net/endpoint.ts";
 import type { RpcLimits } from "./limits.ts";
 
@@ -39,6 +40,7 @@ type PlaceLimits = Pick<
 
 export class ClientPlaces<T> {
   readonly #limits: PlaceLimits;
+  readonly #fit: Fit;
   readonly admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
   /** The strangers of each source, oldest first; no set is empty. */
@@ -46,8 +48,10 @@ export class ClientPlaces<T> {
   /** Strangers that cannot be evicted. */
   readonly #held = new Set<T>();
 
-  constructor(limits: PlaceLimits) {
+  /** @param fit lowers the limits if the process may open few files */
+  constructor(limits: PlaceLimits, fit: Fit = (usualMax) => usualMax) {
     this.#limits = limits;
+    this.#fit = fit;
   }
 
   get size(): number {
@@ -66,9 +70,9 @@ export class ClientPlaces<T> {
   place(client: T, source: string): Admission<T> {
     const { clientsMax, strangersMax, strangersPerSourceMax } = this.#limits;
     const own = this.#strangers.get(source) ?? new Set<T>();
-    const isShareUsed = own.size >= strangersPerSourceMax;
-    const isFull = this.size >= clientsMax ||
-      this.#sources.size >= strangersMax;
+    const isShareUsed = own.size >= this.#fit(strangersPerSourceMax);
+    const isFull = this.size >= this.#fit(clientsMax) ||
+      this.#sources.size >= this.#fit(strangersMax);
     let evicted: T | undefined;
     if (isShareUsed || isFull) {
       evicted = this.#oldestOf(isShareUsed ? [own] : this.#strangers.values());

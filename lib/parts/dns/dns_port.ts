@@ -23,6 +23,7 @@ import { acceptClients } from "../../net/accept_loop.ts";
 import { BindError, bindSockets, type SocketPair } from "../../net/bind.ts";
 import { monotonicMs, pause, wallMs } from "../../net/clock.ts";
 import { closeQuietly, disableDelay } from "../../net/conn.ts";
+import { CONNECTIONS } from "../../net/connection_budget.ts";
 import { readPacket, writePacket } from "../../net/dns_stream.ts";
 import { seededRandom } from "../../net/entropy.ts";
 import { isWildcard } from "../../net/interfaces.ts";
@@ -171,7 +172,7 @@ export class DnsPort implements OpenPart {
     clientsMax: CONNECTIONS_MAX,
     strangersMax: CONNECTIONS_MAX,
     strangersPerSourceMax: CONNECTIONS_PER_SOURCE_MAX,
-  });
+  }, CONNECTIONS.claim("dns", CONNECTIONS_MAX));
   readonly #sweeper: ReturnType<typeof setInterval>;
   #isClosed = false;
   readonly #serial = new ZoneSerial(wallMs());

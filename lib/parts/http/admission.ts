@@ -13,6 +13,7 @@
 
 import type { Caller } from "../access/rights.ts";
 import { limitPeers, monotonicMs } from "../../net/clock.ts";
+import { CONNECTIONS, type Fit } from "../../net/connection_budget.ts";
 import { ClientPlaces } from "../control/client_places.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { HttpPeer, Pieces } from "./message.ts";
@@ -26,6 +27,9 @@ const CLOSE_LIMIT_MS = 1_000;
 /** What clients wait before they ask for a stream again, s. */
 const RETRY_AFTER = "10";
 
+/** The part of the connections that may be streams if the process may open few files. */
+const STREAMS_SHARE = 0.75;
+
 /** A connection; see `connection.ts`. */
 export interface Client {
   /** When it exceeds the limit of its present phase; `Infinity` if it has none. */
@@ -38,6 +42,7 @@ export interface Client {
 
 export class Admission {
   readonly #places: ClientPlaces<Client>;
+  readonly #fit: Fit;
   /** Streams and waiting requests, by a function that ends each; the value is its source. */
   readonly #streams = new Map<(reason: string) => void, string>();
   /** What each connection is being sent; the answer that was begun first at the front. */
@@ -53,11 +58,12 @@ export class Admission {
 
   constructor(readonly limits: HttpLimits, readonly metrics: HttpMetrics) {
     const { connectionsMax, connectionsPerSourceMax } = limits;
+    this.#fit = CONNECTIONS.claim("http", connectionsMax);
     this.#places = new ClientPlaces({
       clientsMax: connectionsMax,
       strangersMax: connectionsMax,
       strangersPerSourceMax: connectionsPerSourceMax,
-    });
+    }, this.#fit);
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
   }
 
@@ -133,15 +139,23 @@ export class Admission {
     { isLocal }: Caller,
     end: (reason: string) => void,
   ): () => void {
-    const { streamsMax } = this.limits;
+    const { connectionsMax, streamsMax: wanted } = this.limits;
+    // Streams keep their places, so a smaller table still needs room for other requests.
+    const places = this.#fit(connectionsMax);
+    const streamsMax = places < connectionsMax
+      ? Math.min(wanted, Math.floor(places * STREAMS_SHARE))
+      : wanted;
     const ofSource = isLocal
       ? 0
       : [...this.#streams.values()].filter((each) => each === source).length;
     if (this.#streams.size >= streamsMax || ofSource >= streamsMax / 2) {
+      const remedy = streamsMax < wanted
+        ? "a higher limit of open files for the agent"
+        : "http.max_streams in the agent's configuration";
       throw new Problem(
         503,
         `${this.#streams.size} of ${streamsMax} streams are open; ` +
-          "http.max_streams in the agent's configuration allows more",
+          `${remedy} allows more`,
         { headers: { "Retry-After": RETRY_AFTER } },
       );
     }

@@ -28,6 +28,7 @@ import { WireError } from "../../wire/wire_error.ts";
 import { acceptAll } from "../../net/accept_loop.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { closeQuietly } from "../../net/conn.ts";
+import { CONNECTIONS } from "../../net/connection_budget.ts";
 import { endpointOf, listenHostOf } from "../../net/system_address.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { reportError } from "../../platform/mod.ts";
@@ -53,6 +54,7 @@ export class FilePort {
   });
   /** Open connections, and the source of each. */
   readonly #peers = new Map<FrameConn, string>();
+  readonly #fit = CONNECTIONS.claim("files", PEERS_MAX);
   #isClosed = false;
 
   /** @throws {Error} the system's if it cannot listen there */
@@ -131,7 +133,8 @@ export class FilePort {
 
   #hasRoomFor(source: string): boolean {
     const own = [...this.#peers.values()].filter((each) => each === source);
-    return this.#peers.size < PEERS_MAX && own.length < PEERS_PER_SOURCE_MAX &&
+    return this.#peers.size < this.#fit(PEERS_MAX) &&
+      own.length < this.#fit(PEERS_PER_SOURCE_MAX) &&
       this.#requests.take(source, 1, monotonicMs());
   }
 

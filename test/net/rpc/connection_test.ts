@@ -189,6 +189,7 @@ function connectionOf(conn: NarrowConn, target: FakeTarget): Connection {
   return new Connection(conn as unknown as RpcConn, {
     ...{ endpoint: { path: "/narrow" }, target, limits: RPC_LIMITS, counts },
     places: new ClientPlaces(RPC_LIMITS),
+    fit: (usualMax) => usualMax,
     lines: new ClientLines(target, counts.unloggedLines, RPC_LIMITS),
     refused: new Set(),
   });

@@ -27,6 +27,7 @@ import {
 import type { QueryEvent, SerfEvent } from "../../../serf/event.ts";
 import { limitPeers, monotonicMs } from "../../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../../net/conn.ts";
+import type { Fit } from "../../../net/connection_budget.ts";
 import { systemErrorText } from "../../../net/system_error.ts";
 import {
   answerTo,
@@ -71,6 +72,7 @@ export interface ClientPort {
   readonly places: ClientPlaces<Connection>;
   /** Clients without a place that are being told so. */
   readonly refused: Set<Connection>;
+  readonly fit: Fit;
 }
 
 export class Connection {
@@ -134,11 +136,11 @@ export class Connection {
 
   /** Tells a client that there is no room, unless too many are being told. */
   #refuse(): void {
-    const { refused, counts, lines } = this.port;
+    const { refused, counts, lines, fit } = this.port;
     const what = `Too many clients, refused: ${this.#peer}`;
     counts.refusals.add();
     lines.complain("WARN", `agent.ipc: ${what}`);
-    if (refused.size >= REFUSALS_MAX) return closeQuietly(this.conn);
+    if (refused.size >= fit(REFUSALS_MAX)) return closeQuietly(this.conn);
     refused.add(this);
     this.#session.turnAway(RpcErrorText.tooManyClients);
     this.#setLimit(REFUSAL_LIMIT_MS);

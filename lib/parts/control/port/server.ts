@@ -10,8 +10,9 @@ import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
 import type { CertificateSource } from "../../../net/certificate.ts";
 import { ClientLines } from "./client_lines.ts";
 import { acceptClients } from "../../../net/accept_loop.ts";
+import { CONNECTIONS } from "../../../net/connection_budget.ts";
 import { RPC_METRICS } from "../../../net/metrics.ts";
-import { type ClientPort, Connection } from "./connection.ts";
+import { type ClientPort, Connection, REFUSALS_MAX } from "./connection.ts";
 import type { RpcTarget } from "./answers.ts";
 import type { RpcEndpoint } from "../../../net/endpoint.ts";
 import { RpcListener } from "../../../net/listener.ts";
@@ -43,7 +44,8 @@ export class RpcServer {
     { target, at, certificates, limits = RPC_LIMITS }: RpcServerOptions,
   ) {
     const counts = target.metrics.of(RPC_METRICS);
-    const places = new ClientPlaces<Connection>(limits);
+    const fit = CONNECTIONS.claim("rpc", limits.clientsMax + REFUSALS_MAX);
+    const places = new ClientPlaces<Connection>(limits, fit);
     this.#listener = RpcListener.open(at, certificates);
     this.endpoint = this.#listener.endpoint;
     this.#port = {
@@ -51,6 +53,7 @@ export class RpcServer {
       ...{ target, limits, counts, places },
       lines: new ClientLines(target, counts.unloggedLines, limits),
       refused: new Set(),
+      fit,
     };
     this.#unsubscribe = [
       target.subscribeEvents((event) => {
