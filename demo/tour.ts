@@ -56,7 +56,7 @@ export class Services implements Disposable {
       (name) => this.#takePayload(name),
     );
     return [...namesByPayload].map(([payload, names]) =>
-      `${shortList(names)} ran the handler for deploy ${payload}`.trimEnd()
+      `${`deploy ${payload}`.trimEnd()} handled by ${shortList(names)}`
     );
   }
 

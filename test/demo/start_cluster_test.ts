@@ -105,7 +105,7 @@ Deno.test(
     assert.match(query, /^n1 +ok .*\d\nn2 +ok .*\d\n2 of 2 succeeded\n$/);
     assert.match(event, /^Event 'deploy' dispatched/);
     for (const name of ["n1", "n2"]) {
-      const report = new RegExp(`${name}.* ran the handler for deploy v1.2\n`);
+      const report = new RegExp(`deploy v1.2 handled by .*${name}`);
       await until(`the event at ${name}`, () => report.test(demo.stdout));
     }
     const page = await fetch(/Dashboard: (.*)/.exec(demo.stdout)?.[1] ?? "");
