@@ -17,6 +17,8 @@ const TEXTS = {
   send: "Failed to send UDP packet to ",
   // Not logged, like any lost packet.
   drop: "",
+  // The system would not even try. Whoever has dialed logs that.
+  dial: "",
   accept: "Error accepting TCP connection",
   abort: "Stream ended before it was accepted",
   refuse: "Too many open streams, closing one from=",
@@ -47,6 +49,7 @@ export function networkTroubles(
     refuse: streamsRefused,
     overfull: streamsRefused,
     bind: undefined,
+    dial: undefined,
   };
   // Health checks abort streams all the time.
   const lines = new TroubleLog((text, kind) =>
@@ -54,7 +57,7 @@ export function networkTroubles(
   );
   return (kind, detail = "", error) => {
     counts[kind]?.add();
-    if (kind === "drop") return;
+    if (kind === "drop" || kind === "dial") return;
     const text = TEXTS[kind] + detail;
     lines.log(kind, error ? `${text}: ${systemErrorText(error)}` : text);
   };

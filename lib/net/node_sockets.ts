@@ -2,13 +2,16 @@
 
 import { listenUdp, reportError } from "../platform/mod.ts";
 import type { HostPort } from "../kit/address.ts";
+import { putNewest } from "../kit/newest.ts";
 import {
   INBOUND_STREAMS_MAX,
   SILENT_STREAMS_MAX,
 } from "../swim/inbound_streams.ts";
 import { THEIRS_MAX } from "../swim/lines.ts";
 import { bindSockets, type SocketPair } from "./bind.ts";
+import { monotonicMs } from "./clock.ts";
 import { CONNECTIONS } from "./connection_budget.ts";
+import { systemErrorText } from "./system_error.ts";
 import { type StreamHandlers, StreamTable } from "./tcp.ts";
 import { type UdpHandlers, UdpSocket } from "./udp.ts";
 
@@ -16,6 +19,15 @@ export type SocketHandlers = StreamHandlers & UdpHandlers;
 
 /** Accepted streams that may be closing while the tables of the engine are full. */
 const CLOSING_STREAMS_MAX = 128;
+/** Addresses whose latest error is kept; the oldest are forgotten. */
+const SEND_ERRORS_MAX = 256;
+
+/** The system has refused to send a packet, or to begin a connection. */
+export interface SendError {
+  readonly text: string;
+  /** By the monotonic clock. */
+  readonly atMs: number;
+}
 
 interface ExtraSocket {
   readonly udp: UdpSocket;
@@ -27,6 +39,7 @@ interface ExtraSocket {
 export class NodeSockets {
   readonly streams: StreamTable;
   readonly #handlers: SocketHandlers;
+  readonly #sendErrors = new Map<string, SendError>();
   #pair: SocketPair;
   #udp: UdpSocket;
   /** At other addresses, while members try to reach us there. */
@@ -38,8 +51,29 @@ export class NodeSockets {
   constructor(pair: SocketPair, handlers: SocketHandlers) {
     this.#pair = pair;
     this.#handlers = handlers;
-    this.#udp = new UdpSocket(pair.udp, handlers);
-    this.streams = new StreamTable(handlers, { inboundMax: inboundMax() });
+    this.#udp = new UdpSocket(pair.udp, this.#notingErrors());
+    this.streams = new StreamTable(this.#notingErrors(), {
+      inboundMax: inboundMax(),
+    });
+  }
+
+  /** Extra sockets go without this, because they try addresses that may not work. */
+  #notingErrors(): SocketHandlers {
+    return {
+      ...this.#handlers,
+      onTrouble: (kind, to = "", error) => {
+        if (kind === "send" || kind === "dial") {
+          const noted = { text: systemErrorText(error), atMs: monotonicMs() };
+          putNewest(this.#sendErrors, to, noted, SEND_ERRORS_MAX);
+        }
+        this.#handlers.onTrouble(kind, to, error);
+      },
+    };
+  }
+
+  /** The latest error of each address, `ip:port`. */
+  get sendErrors(): ReadonlyMap<string, SendError> {
+    return this.#sendErrors;
   }
 
   /** The bound address with the actual port. */
@@ -108,7 +142,7 @@ export class NodeSockets {
     }
     if (!this.#isClosed) this.#closePair();
     this.#pair = pair;
-    this.#udp = new UdpSocket(pair.udp, this.#handlers);
+    this.#udp = new UdpSocket(pair.udp, this.#notingErrors());
     if (this.#isClosed) return this.#closePair();
     this.receive();
     onMoved();

@@ -62,6 +62,21 @@ export function isShortage(error: unknown): boolean {
   return SHORTAGES.some((code) => isSystemError(error, code));
 }
 
+/** No route, no address of that family, or a rule of this machine. Source: connect(2). */
+const OWN_DIAL_ERRORS = [
+  "ENETUNREACH",
+  "ENETDOWN",
+  "EADDRNOTAVAIL",
+  "EAFNOSUPPORT",
+  "EPERM",
+];
+
+/** Whether a dial has failed for a reason that says nothing about the other machine. */
+export function isOwnDialError(error: unknown): boolean {
+  return isShortage(error) ||
+    OWN_DIAL_ERRORS.some((code) => isSystemError(error, code));
+}
+
 /** Whether Deno was not allowed to do it. */
 function isRefused(error: unknown): error is Error {
   return error instanceof Error && error.name === "NotCapable";

@@ -38,7 +38,11 @@ import { closeQuietly, disableDelay } from "./conn.ts";
 import { GOSSIP_STREAMS_MAX } from "./connection_budget.ts";
 import type { OnTrouble } from "./network_troubles.ts";
 import { endpointOf } from "./system_address.ts";
-import { dialErrorText, isSystemError } from "./system_error.ts";
+import {
+  dialErrorText,
+  isOwnDialError,
+  isSystemError,
+} from "./system_error.ts";
 
 type StreamId = number;
 
@@ -205,6 +209,7 @@ export class StreamTable {
     } catch (error) {
       if (stream.isGone) return;
       this.#drop(stream);
+      if (isOwnDialError(error)) this.#handlers.onTrouble("dial", to, error);
       this.#handlers.onDialFailed(stream.id, {
         why: dialErrorText(to, error),
         isRefused: isSystemError(error, "ECONNREFUSED"),

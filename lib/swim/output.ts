@@ -30,6 +30,10 @@ export interface TrialResult {
   readonly longMs: number | undefined;
   /** How far a ping over a stream got. */
   readonly stream: "answered" | "connected" | "refused" | "failed";
+  /** How many short pings were sent, and how many of them were answered before the end. */
+  readonly pings?: { readonly sent: number; readonly answered: number };
+  /** Whether several connections were accepted, and ended by the other side without an ack. */
+  readonly isTurnedAway?: boolean;
 }
 
 /** What has become of a join. */

@@ -86,7 +86,12 @@ export class Streams {
     target: KnownMember,
     ping: Ping,
     endMs: number,
-    hear: { readonly onDial?: DialListener; onAnswer?(): void } = {},
+    hear: {
+      readonly onDial?: DialListener;
+      onAnswer?(): void;
+      /** The peer has ended the stream before its deadline, without an ack. */
+      onClosed?(): void;
+    } = {},
   ): void {
     this.open({
       target,
@@ -95,12 +100,14 @@ export class Streams {
       answered: (stream, message) => {
         const isAck = message.kind === "ack" && message.seqNo === ping.seqNo;
         if (isAck) hear.onAnswer?.();
+        else hear.onClosed?.();
         this.end(stream);
       },
       failed: ({ isDialed }, why) => {
         // A dead member's machine refuses the dial; only later errors are worth a line.
         const text = `Failed fallback TCP ping: ${why}`;
         if (isDialed) this.#core.log("ERR", text);
+        if (isDialed && this.#core.nowMs < endMs) hear.onClosed?.();
       },
     }, endMs);
   }

@@ -8,6 +8,10 @@
  * The long ping fills a packet. Some networks lose such packets while short ones pass, and then
  * gossip does not arrive although every probe is answered. No answer counts for or against the
  * member.
+ *
+ * One answer does not show that a link is good. So each answer to a short ping is followed by
+ * another ping, until there are enough to count how many are lost. They go one after the other,
+ * because a burst to many members would overflow our own socket.
  */
 
 import type { Timer } from "../kit/deadlines.ts";
@@ -18,10 +22,22 @@ import type { TrialResult } from "./output.ts";
 import type { DialOutcome } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
-/** How often each ping is sent, one in a share of the time. */
+/** How often unanswered pings are sent, each time after a share of the whole. */
 const TRIES = 8;
 /** Time for a trial, as a multiple of the probe timeout. */
 const TIMEOUTS = 3;
+/** Short pings to a member that answers all of them in time, and to any other. */
+const SAMPLES = 20;
+const SAMPLES_MAX = 60;
+/** Pings are counted during these tries only, so that the last ones have time to be answered. */
+const SAMPLING_TRIES = 5;
+/**
+ * After so many tries without an answer, only one short ping goes out in each. More would exceed
+ * `fullReplies`, and the member would answer where the ping came from, not at our announced address.
+ */
+const EAGER_TRIES = 3;
+/** Connections that must end without an answer before that is more than chance. */
+const CLOSINGS = 3;
 /** Room for headers of layers that are not ours, bytes. */
 const HEADER_BYTES = 28;
 /** Trials at a time; further ones end without an answer. */
@@ -35,6 +51,11 @@ interface Trial {
   readonly member: Member;
   readonly seqNos: { readonly short: number; readonly long: number };
   tries: number;
+  /** Short pings, and their answers. */
+  sent: number;
+  answered: number;
+  /** Connections that the other side ended without answering the ping. */
+  closings: number;
   shortMs: number | undefined;
   longMs: number | undefined;
   stream: TrialResult["stream"] | undefined;
@@ -62,6 +83,7 @@ export class Trials {
     const expect = (answer: "shortMs" | "longMs") =>
       core.acks.expect(() => {
         trial[answer] ??= core.nowMs - startedMs;
+        if (answer === "shortMs") this.#answeredShort(trial);
         this.#finishIfComplete(trial);
       });
     const trial: Trial = {
@@ -69,6 +91,9 @@ export class Trials {
       member: new Member(new Descriptor(node)),
       seqNos: { short: expect("shortMs"), long: expect("longMs") },
       tries: 0,
+      sent: 0,
+      answered: 0,
+      closings: 0,
       shortMs: undefined,
       longMs: undefined,
       stream: undefined,
@@ -86,25 +111,54 @@ export class Trials {
   #try(trial: Trial): void {
     const core = this.#core;
     if (trial.tries++ === TRIES) return this.#finish(trial);
-    const { member: { address, name }, seqNos } = trial;
-    if (trial.shortMs === undefined) {
-      core.sendAlone(address, core.pingTo(name, seqNos.short));
-    }
-    if (trial.longMs === undefined) this.#sendLong(trial);
+    this.#sendPings(trial);
     const stepMs = this.#timeMs / TRIES;
     // A dial also fails if this process stood still until its time was over, and one packet
     // that is late holds it up.
     const isHeldUp = trial.stream === undefined && trial.tries % 2 === 0;
     if (trial.tries === 1 || trial.stream === "failed" || isHeldUp) {
       trial.stream = undefined;
-      const leftMs = (TRIES + 1 - trial.tries) * stepMs;
-      const ping = core.pingTo(name, seqNos.short);
-      this.#streams.ping(trial.member, ping, core.nowMs + leftMs, {
-        onDial: (_member, outcome) => this.#dialed(trial, outcome),
-        onAnswer: () => this.#answeredByStream(trial),
-      });
+      this.#dial(trial, core.nowMs + (TRIES + 1 - trial.tries) * stepMs);
     }
     trial.timer.set(core.nowMs + stepMs);
+  }
+
+  #sendPings(trial: Trial): void {
+    const { tries, shortMs, longMs } = trial;
+    const isGivenUp = shortMs === undefined && tries > EAGER_TRIES;
+    if (shortMs === undefined || wantsSample(trial)) this.#sendShort(trial);
+    // A second one, so that loss is seldom mistaken for delay.
+    if (tries > 1 && !isGivenUp && wantsSample(trial)) this.#sendShort(trial);
+    if (longMs === undefined && !isGivenUp) this.#sendLong(trial);
+  }
+
+  #dial(trial: Trial, endMs: number): void {
+    const ping = this.#core.pingTo(trial.member.name, trial.seqNos.short);
+    this.#streams.ping(trial.member, ping, endMs, {
+      onDial: (_member, outcome) => this.#dialed(trial, outcome),
+      onAnswer: () => this.#answeredByStream(trial),
+      onClosed: () => {
+        const isOver = trial.timer.isClosed || trial.stream === "answered";
+        if (++trial.closings < CLOSINGS && !isOver) this.#dial(trial, endMs);
+      },
+    });
+  }
+
+  #sendShort(trial: Trial): void {
+    const { member: { address, name }, seqNos, shortMs } = trial;
+    const ping = this.#core.pingTo(name, seqNos.short);
+    trial.sent++;
+    // Without our name, the member does not spend its gossip on so many answers to us.
+    this.#core.sendAlone(
+      address,
+      shortMs === undefined ? ping : { ...ping, sourceNode: "" },
+    );
+  }
+
+  #answeredShort(trial: Trial): void {
+    // The network may deliver an answer twice.
+    trial.answered = Math.min(trial.answered + 1, trial.sent);
+    if (wantsSample(trial)) this.#sendShort(trial);
   }
 
   /** A field that no member knows makes the ping longer; random bytes do not compress. */
@@ -120,6 +174,7 @@ export class Trials {
   }
 
   #dialed(trial: Trial, outcome: DialOutcome): void {
+    if (trial.stream === "answered") return;
     // A later dial may have succeeded before this one failed.
     if (outcome !== "failed") trial.stream = outcome;
     else trial.stream ??= outcome;
@@ -136,9 +191,8 @@ export class Trials {
     // Its streams may outlast it.
     if (trial.timer.isClosed) return;
     const isStreamOver = stream === "answered" || stream === "refused";
-    if (isStreamOver && shortMs !== undefined && longMs !== undefined) {
-      this.#finish(trial);
-    }
+    const isCounted = shortMs !== undefined && trial.answered === trial.sent;
+    if (isStreamOver && isCounted && longMs !== undefined) this.#finish(trial);
   }
 
   #finish(trial: Trial): void {
@@ -148,7 +202,18 @@ export class Trials {
     core.acks.forget(trial.seqNos.short);
     core.acks.forget(trial.seqNos.long);
     timer.close();
-    const result = { shortMs, longMs, stream };
+    const result: TrialResult = {
+      shortMs,
+      longMs,
+      stream,
+      pings: { sent: trial.sent, answered: trial.answered },
+      isTurnedAway: stream === "connected" && trial.closings >= CLOSINGS,
+    };
     core.emit({ kind: "result", tell: () => onEnd(result) });
   }
+}
+
+function wantsSample({ tries, sent }: Trial): boolean {
+  return tries <= SAMPLING_TRIES &&
+    sent < (tries === 1 ? SAMPLES : SAMPLES_MAX);
 }

@@ -41,3 +41,18 @@ Deno.test("a trial says which ways are shut", () => {
   arena.refuse = () => true;
   assert.equal(trial().stream, "refused");
 });
+
+Deno.test("a trial counts how many pings are lost", () => {
+  const arena = new Arena();
+  const [a] = arena.cluster(["a", "b"]) as [Node, Node];
+  const pings = () => {
+    const trial = tryB(a, arena);
+    arena.runUntil(() => trial.result !== undefined, 5_000);
+    return trial.result?.pings ?? { sent: 0, answered: 0 };
+  };
+  assert.deepEqual(pings(), { sent: 20, answered: 20 });
+  let packets = 0;
+  arena.block = ({ kind }) => kind !== "stream" && ++packets % 7 === 0;
+  const { sent, answered } = pings();
+  assert.ok(answered > 10 && sent - answered >= 5, `${answered} of ${sent}`);
+});
