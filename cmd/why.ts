@@ -37,11 +37,12 @@ export const command: Command = agentCommand({
     const what = all ? "Asking all members" : `Trying ${node}`;
     return await call.withClient(COMPLAINT, async (client) => {
       const report = await client.why(node, { all });
-      const { work, balancers, ...rest } = report;
+      const { work, balancers, also, ...rest } = report;
       return call.print({
         text: whyText(report, { all }),
         json: {
           ...rest,
+          ...(also && { also: also.map((each) => ({ ...each })) }),
           ...(work && { work: { ...work } }),
           ...(balancers &&
             { balancers: balancers.map((each) => ({ ...each })) }),
@@ -57,10 +58,13 @@ export function whyText(
   { all }: { readonly all: boolean },
 ): string {
   const { certain, verdict, advice, witnesses, timeline, work } = report;
+  const { also = [], examined } = report;
   const lines = [
     oneLine(certain ? `${verdict}.` : `Most likely: ${verdict}.`),
     oneLine(advice),
+    ...also.map((each) => oneLine(`Also: ${each.verdict}. ${each.advice}`)),
     ...(work?.text ? [oneLine(`${work.text}.`)] : []),
+    ...(examined ? [oneLine(examined)] : []),
   ];
   if (!certain && !all) {
     lines.push("With -all, the other members are asked too.");

@@ -7,6 +7,8 @@ import {
   senderAt,
 } from "../../lib/parts/why/observations.ts";
 import { TestAgent } from "./test_agent.ts";
+import { serf } from "../tools/command.ts";
+import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
 
 Deno.test("comparedWithMost() finds the clock that is wrong, also if it is ours", () => {
@@ -33,6 +35,18 @@ Deno.test("clients that ask all members the same at once cause one query", async
   const reports = await Promise.all(Array.from({ length: 50 }, why));
   assert.ok(reports.every((report) => report.node === "a"));
   assert.equal(node.engine.nextQueryTime - before, 1n);
+});
+
+Deno.test("doctor -all names a member that has logged a full disk, without the line", async () => {
+  await using a = await TestAgent.start("a");
+  await using b = await TestAgent.start("b");
+  await b.agent.join([a.gossipAddress], false);
+  b.agent.log("ERR", "serf: write /secret/path: no space left on device");
+  await until("the disk of b is named", async () => {
+    const { stdout } = await serf(["doctor", "-all"], { agent: a });
+    assert.doesNotMatch(stdout, /secret/);
+    return stdout.includes('b has logged "no space left on device"');
+  });
 });
 
 Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {

@@ -73,9 +73,14 @@ const INCIDENTS: Readonly<
 > = {
   crashed: ["A process was killed"],
   hung: ["A process stands still, or swaps"],
+  turnsAway: ["A process behind a proxy was killed"],
   silent: ["A machine or its cable is dead"],
   misaddressed: ["A machine has a new address", { detail: "10.0.0.33" }],
   isolated: ["One member is cut off, asked there", { blamed: ["web1"] }],
+  cannotSend: ["No IPv6 or no route, asked there", {
+    blamed: ["web1"],
+    detail: "the IPv6 address [fd00::3]:7946: network is unreachable",
+  }],
   cut: ["The network is in two parts", { detail: "2" }],
   link: ["Two members do not reach each other", { detail: "web1" }],
   oneWay: ["Packets pass one way only", { detail: "web3 > web1" }],
@@ -83,6 +88,9 @@ const INCIDENTS: Readonly<
   tcpFiltered: ["A firewall drops TCP", { detail: "web1" }],
   refusal: ["A firewall refuses TCP", { detail: "web1" }],
   mtu: ["Long packets are lost"],
+  lossy: ["One member loses packets", {
+    detail: "9 of 24 pings got no answer in time",
+  }],
   loss: ["The network loses packets"],
   keyDiffers: ["A wrong, old or lost key", { detail: "10.0.0.3:7946" }],
   labelDiffers: ["Another label", { detail: "10.0.0.3:7946" }],

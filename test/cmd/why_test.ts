@@ -17,13 +17,24 @@ Deno.test("serf why tells a member that is well from one that has left or crashe
 
   const well = await why(a, "-all", "b");
   assert.equal(well.code, 0);
-  const [verdict = "", advice, , witnesses] = well.stdout.split("\n");
+  const [verdict = "", advice, examined = "", , witnesses] = well.stdout.split(
+    "\n",
+  );
   // On a busy machine, this process may have stood still, which is then the truth.
   if (!/stood still|jumped ahead|delays|loses packets/.test(verdict)) {
     assert.deepEqual([verdict, advice], ["b is well.", "Nothing to do."]);
   }
+  assert.match(
+    examined,
+    /^Looked at: the ways from a \(\d+ of \d+ pings .* Not at: /,
+  );
   assert.equal(witnesses, "Seen by a, b, c:");
   assert.match(well.stdout, / ago {2}(a and c|c and a) saw b join/);
+
+  assert.match(
+    (await why(a, "x")).stdout,
+    /no member 'x' that this agent knows\. With -all/,
+  );
 
   await b.agent.leaveCluster();
   await b.agent.shutdown();

@@ -83,6 +83,7 @@ Deno.test("a held list gives no work to a server that is down", () => {
 Deno.test("a crash explains more than the verdict of a balancer", () => {
   const { cause, work } = reportWith({
     balancers: [DOWN],
+    testimonies: new Map([["lb", ALIVE]]),
     trials: new Map([["x", {
       shortMs: undefined,
       longMs: undefined,

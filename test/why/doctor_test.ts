@@ -5,7 +5,7 @@ import {
   type Observations,
   suspicionsOf,
 } from "../../lib/parts/why/observations.ts";
-import type { Trial } from "../../lib/parts/why/evidence.ts";
+import type { Trial } from "../../lib/parts/why/symptoms.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
 import { WELL } from "./well.ts";
 
@@ -57,6 +57,24 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     },
     "packet-size: b gets no packets of 1,400 bytes",
     "fail",
+  ],
+  [
+    {
+      // The long pings are lost by chance, like the short ones.
+      trials: new Map([["b", {
+        shortMs: 1,
+        longMs: undefined,
+        stream: "answered",
+        pings: { sent: 20, answered: 9 },
+      }]]),
+    },
+    "udp: b loses packets",
+    "warn",
+  ],
+  [
+    { otherDisks: new Map([["b", "no space left on device"]]) },
+    'others: b has logged "no space left on device"',
+    "warn",
   ],
   [{ doubters: ["b"] }, "reachable: b often did not reach", "warn"],
   [{ expect: 3 }, "members: 2 members are alive, 3 are expected", "fail"],

@@ -28,7 +28,7 @@ Deno.test("an answer that was on its way for seconds makes no restart of a first
     const inquiry = new Inquiry("b", "a", 0);
     inquiry.add("b", testimony(FactKind.started, 5_000), answerMs);
     const own = testimony(FactKind.joined, joinedAgoMs + answerMs);
-    return explain(inquiry.end(own, answerMs)).cause;
+    return explain(inquiry.end(own, answerMs))[0].cause;
   };
   assert.equal(causeOf(4_900, 10), "healthy");
   assert.equal(causeOf(4_900, 3_000), "healthy");
@@ -49,7 +49,8 @@ Deno.test("a member that was restarted on a busy machine was restarted", () => {
       lastAgoMs: 4_000,
     };
     inquiry.add("b", testimony(FactKind.started, 5_000, late), 10);
-    return explain(inquiry.end(testimony(FactKind.joined, 60_000), 10)).cause;
+    return explain(inquiry.end(testimony(FactKind.joined, 60_000), 10))[0]
+      .cause;
   };
   assert.equal(causeOf(600), "restartedBlank");
   assert.equal(causeOf(3_000), "paused");

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { FactKind } from "../../lib/facts/kinds.ts";
 import type { Testimony, TimedFact } from "../../lib/facts/testimony.ts";
-import type { Trial } from "../../lib/parts/why/evidence.ts";
+import type { Trial } from "../../lib/parts/why/symptoms.ts";
 import { reportOf } from "../../lib/parts/why/report.ts";
 
 function fact(kind: FactKind, other = "", agoS = 1): TimedFact {
@@ -64,7 +64,8 @@ Deno.test("a refused connection proves that the network of the asker works", () 
     });
     return `${cause} ${blamed}`;
   };
-  assert.equal(verdictOf(refused, refused), "crashed x");
+  // If all refuse, a firewall here may do that, so nobody is blamed.
+  assert.equal(verdictOf(refused, refused), "crashed ");
   assert.equal(verdictOf(refused, failed), "crashed x");
   assert.equal(verdictOf(failed, refused), "silent x");
   assert.equal(verdictOf(failed, failed), "isolated a");

@@ -31,6 +31,7 @@ export const WELL: Observations = {
   work: "it gets work",
   plugins: [{ name: "haproxy" }],
   otherPlugins: [],
+  otherDisks: new Map(),
   doubts: [],
   losses: [],
   testimonies: new Map(),

@@ -58,11 +58,16 @@ function cut(scene: Scene, partOf: (place: number, node: SimNode) => number) {
   run(40_000);
 }
 
-/** A bad network for all, long enough for what is rare. */
+/**
+ * A bad network for all, long enough for what is rare.
+ *
+ * @param alike what it looks like in the trials of one member, which must blame nobody
+ */
 function noise(
   what: string,
   cause: Cause,
   link: Partial<LinkProfile>,
+  ...alike: readonly Cause[]
 ): Incident {
   return {
     what,
@@ -75,7 +80,7 @@ function noise(
     says: { third: [cause] },
     // It cannot tell the network from its own cable.
     alone: ["healthy"],
-    common: [cause],
+    common: [cause, ...alike],
     history: [cause],
   };
 }
@@ -306,7 +311,7 @@ export const INCIDENTS = {
     },
     end: ({ cluster, victim }) =>
       cluster.network.impair(victim.index, undefined),
-    says: { third: ["loss", "slow", "healthy"] },
+    says: { third: ["lossy"], victim: ["lossy"] },
     history: ["slow"],
   },
   slow: {
@@ -416,7 +421,7 @@ export const INCIDENTS = {
     },
     common: ["keysChanged"],
   },
-  loss: noise("20 % of packets are lost", "loss", { loss: 0.2 }),
+  loss: noise("20 % of packets are lost", "loss", { loss: 0.2 }, "lossy"),
   duplicates: noise("10 % of packets arrive twice", "duplicates", {
     duplication: 0.1,
   }),
@@ -426,7 +431,7 @@ export const INCIDENTS = {
   lateness: noise("5 % of packets take up to 3 s", "lateness", {
     tailChance: 0.05,
     tailMs: 3_000,
-  }),
+  }, "lossy"),
   brokenStreams: {
     ...noise("30 % of connections break", "brokenStreams", {
       streamBreak: 0.3,

@@ -100,7 +100,7 @@ export function* investigate(
         for (const all of [false, true]) {
           const question = { moment, asker, subject, all };
           const given = collect(cluster, cast[asker], cast[subject], all);
-          const verdict = explain(given);
+          const [verdict] = explain(given);
           const right = [...past, ...rightAnswers(incident, question)];
           const guilty = moment === "during"
             ? ["victim" as const, ...incident.guilty ?? []]

@@ -19,8 +19,8 @@ import {
   NAMES_SHOWN,
   type Problem,
 } from "./check.ts";
-import type { Trial } from "./evidence.ts";
 import { type Observations, observe } from "./observations.ts";
+import { hasSymptom, type Trial } from "./symptoms.ts";
 import type { Cause } from "./words.ts";
 
 const TAG_BYTES_MAX = 512;
@@ -122,43 +122,51 @@ function explained(
 
 function waysTo(seen: Observations): Check[] {
   const { trials, trials: { size } } = seen;
-  const way = (
-    name: string,
-    well: string,
+  const thoseThat = (
     fact: string,
+    level: Level,
     isMissing: (trial: Trial) => boolean,
-    ...others: Problem[]
-  ) => {
-    const lacking = [...trials].filter(([, trial]) => isMissing(trial))
-      .map(([name]) => name);
-    const text = size === 0 ? "There is no other member to try" : well;
-    return check(name, text, ...others, explained(seen, lacking, "fail", fact));
+  ): Problem => {
+    const lacking = [...trials].filter(([, trial]) => isMissing(trial));
+    return explained(seen, lacking.map(([name]) => name), level, fact);
   };
+  const ifTried = (well: string) =>
+    size === 0 ? "There is no other member to try" : well;
   return [
-    way(
+    check(
       "udp",
-      `${membersWho(size, "answers", "answer")} over UDP`,
-      "does not answer over UDP",
-      ({ shortMs }) => shortMs === undefined,
+      ifTried(`${membersWho(size, "answers", "answer")} over UDP`),
       [
         isMisled(seen),
         "fail",
         "No member answers over UDP",
         `Answers go to ${seen.advertised.address}; see -advertise.`,
       ],
+      thoseThat(
+        "does not answer over UDP",
+        "fail",
+        ({ shortMs }) => shortMs === undefined,
+      ),
+      thoseThat("loses packets", "warn", (trial) => hasSymptom(trial, "lossy")),
     ),
-    way(
+    check(
       "tcp",
-      `${membersWho(size, "takes", "take")} connections`,
-      "takes no connections",
-      ({ shortMs, stream }) =>
-        shortMs !== undefined && (stream === "refused" || stream === "failed"),
+      ifTried(`${membersWho(size, "takes", "take")} connections`),
+      thoseThat(
+        "takes no connections",
+        "fail",
+        (trial) =>
+          hasSymptom(trial, "refusal") || hasSymptom(trial, "tcpFiltered"),
+      ),
     ),
-    way(
+    check(
       "packet-size",
       "Packets of 1,400 bytes arrive",
-      "gets no packets of 1,400 bytes",
-      ({ shortMs, longMs }) => shortMs !== undefined && longMs === undefined,
+      thoseThat(
+        "gets no packets of 1,400 bytes",
+        "fail",
+        (trial) => hasSymptom(trial, "mtu"),
+      ),
     ),
   ];
 }
@@ -167,7 +175,10 @@ function reachedByOthers(seen: Observations): Check {
   const { doubters, advertised } = seen;
   return check(
     "reachable",
-    ifNoted(seen, "No other member had doubts about this one"),
+    ifNoted(
+      seen,
+      "No other member had doubts about this one; connections to it were not tried",
+    ),
     [
       isMisled(seen),
       "fail",
@@ -290,11 +301,17 @@ function othersWell(seen: Observations): Check {
   );
   const well = testimonies.size === 0
     ? "Other members were not asked; use -all"
-    : `${membersWho(testimonies.size, "says", "say")} that all is well`;
+    : `${
+      membersWho(testimonies.size, "says", "say")
+    } nothing of standstills, dropped packets or a full disk; \`serf doctor\` there looks at more`;
+  const disks = [...seen.otherDisks].map(([name, text]) =>
+    `${name} has logged "${text}" in the last ten minutes`
+  );
   const advice = "Look at the load and the processor limits there.";
   return check(
     "others",
     well,
+    anyOf(disks, "warn", "`serf doctor` there tries its files."),
     explained(seen, troubled, "warn", ""),
     anyOf(lossy, "warn", advice),
   );

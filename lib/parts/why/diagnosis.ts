@@ -2,6 +2,7 @@
 
 import type { Journal } from "../journal/journal.ts";
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
+import { formatEndpoint } from "../../kit/address.ts";
 import { isYes } from "../../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
@@ -11,7 +12,8 @@ import { timeText } from "../views/member_json.ts";
 import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ToldFindings } from "./balancers.ts";
-import { companionsOf, Inquiry, type Trial } from "./evidence.ts";
+import { companionsOf, Inquiry } from "./evidence.ts";
+import type { Trial } from "./symptoms.ts";
 import { reportOf, type WhyReport } from "./report.ts";
 import type { FailingCheck, SeenWork } from "../views/work_text.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
@@ -96,7 +98,12 @@ export async function whyOf(
     [...known.testimonies.values()].some(({ facts, state }) =>
       state !== "none" || facts.length > 0
     );
-  if (!isKnown) throw new RangeError(`There is no member '${node}'`);
+  if (!isKnown) {
+    const hint = all || own.live === 1
+      ? ""
+      : " that this agent knows. With -all, the other members are asked too";
+    throw new RangeError(`There is no member '${node}'${hint}`);
+  }
   const work = await workOf(agent, node);
   const here = agent.plugins.findings(node).map((each) => ({
     ...each,
@@ -166,13 +173,31 @@ export async function tryMembers(
   self: string,
 ): Promise<ReadonlyMap<string, Trial>> {
   const others = names.filter((name) => name !== self);
+  const startMs = monotonicMs();
   const tried = await Promise.all(others.map(async (name) => {
     const { trial } = await driver.request((engine, nowMs) =>
       engine.tryMember(name, nowMs)
     );
-    return trial === undefined ? [] : [[name, trial] as const];
+    if (trial === undefined) return [];
+    return [[name, withSendError(driver, name, trial, startMs)] as const];
   }));
   return new Map(tried.flat());
+}
+
+/** Adds an error of our own system since the start, if a way to the member did not work. */
+function withSendError(
+  driver: NodeDriver,
+  name: string,
+  trial: Trial,
+  startMs: number,
+): Trial {
+  const member = driver.engine.member(name);
+  const isOpen = trial.shortMs !== undefined && trial.stream !== "failed";
+  if (member === undefined || isOpen) return trial;
+  const address = formatEndpoint(member.ip, member.port);
+  const error = driver.sendErrors.get(address);
+  if (error === undefined || error.atMs < startMs) return trial;
+  return { ...trial, sendError: { address, text: error.text } };
 }
 
 /** The critical ones first. The member is asked only if its tags say that there are any. */

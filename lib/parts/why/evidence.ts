@@ -8,9 +8,9 @@ import {
   type Testimony,
   type TimedFact,
 } from "../../facts/testimony.ts";
-import type { OperationResult } from "../../serf/output.ts";
 import type { FailingCheck, SeenWork } from "../views/work_text.ts";
 import type { AgentFinding } from "./balancers.ts";
+import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
 
 export interface Case {
   readonly subject: string;
@@ -30,9 +30,6 @@ export interface Case {
   /** What load balancers that should send it traffic say of it. */
   readonly balancers?: readonly AgentFinding[];
 }
-
-/** Which ways to a member work. */
-export type Trial = NonNullable<OperationResult["trial"]>;
 
 export interface Sightings {
   readonly count: number;
@@ -64,15 +61,6 @@ export function companionsOf(
   );
 }
 
-/** Answers that take longer are late in any network, ms. */
-export const LATE_MS = 500;
-
-/** Whether a member, or at least its machine, answers as fast as a healthy one. */
-function isTimely({ shortMs, longMs, stream }: Trial): boolean {
-  return stream === "refused" ||
-    Math.min(shortMs ?? Infinity, longMs ?? Infinity) <= LATE_MS;
-}
-
 export class Evidence {
   readonly subject: string;
   readonly asker: string;
@@ -89,6 +77,8 @@ export class Evidence {
   readonly balancers: readonly AgentFinding[];
   /** All trials of this moment, of the member and of its companions. */
   readonly trials: readonly Trial[];
+  /** The trials of the companions, by name. */
+  readonly companions: ReadonlyMap<string, Trial>;
   /** Companions that are silent, as opposed to those that answer, refuse or hang. */
   readonly missing: readonly string[];
 
@@ -105,8 +95,9 @@ export class Evidence {
     this.own = testimonies.get(asker) as Testimony;
     this.self = testimonies.get(subject);
     this.others = [...testimonies].filter(([name]) => name !== subject);
-    this.missing = [...trials].filter(([name, { stream }]) =>
-      name !== subject && stream === "failed"
+    this.companions = new Map([...trials].filter(([name]) => name !== subject));
+    this.missing = [...this.companions].filter(([, trial]) =>
+      !isAnswered(trial) && trial.stream === "failed"
     ).map(([name]) => name);
     this.trials = [...trials.values()];
   }
@@ -126,16 +117,25 @@ export class Evidence {
   get answers(): boolean {
     if (this.subject === this.asker) return true;
     if (this.trial === undefined) return this.own.state === "alive";
-    const { shortMs, longMs, stream } = this.trial;
-    return (shortMs ?? longMs) !== undefined || stream === "answered";
+    return isAnswered(this.trial);
   }
 
   /** What became of connections to the member: now, or lately if it was not tried. */
   get stream(): Trial["stream"] {
+    if (this.trial?.stream === "refused" && this.#isRefusedByAll) {
+      return "failed";
+    }
     if (this.trial !== undefined) return this.trial.stream;
     const { newest } = this.seen("refused", "connected", "undialable");
     if (newest?.kind === FactKind.refused) return "refused";
     return newest?.kind === FactKind.connected ? "connected" : "failed";
+  }
+
+  /** If the members that run refuse connections, too, a refusal is no sign of a crash. */
+  get #isRefusedByAll(): boolean {
+    const running = [...this.companions.values()].filter(isAnswered);
+    return running.length >= 2 &&
+      running.every(({ stream }) => stream === "refused");
   }
 
   /** What others saw of the member. */

@@ -24,7 +24,7 @@ import type {
 } from "../control/protocol.ts";
 import type { Member } from "../../serf/member/member.ts";
 import { nodeNameProblem } from "../../serf/member/node_name.ts";
-import { wallMsIn } from "../../serf/query/why_query.ts";
+import { notesIn, wallMsIn } from "../../serf/query/why_query.ts";
 import { workText } from "../views/work_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/ring.ts";
@@ -33,7 +33,9 @@ import { troubleOf } from "../plugins/findings.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ToldFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
-import { Inquiry, type Trial } from "./evidence.ts";
+import { diskTroubleIn } from "./disk_note.ts";
+import { Inquiry } from "./evidence.ts";
+import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../control/port/answers.ts";
@@ -218,6 +220,7 @@ async function askMembers(
   const inquiry = new Inquiry("", "", monotonicMs());
   const aheadMs = new Map<string, number>();
   const findings = new ToldFindings(self);
+  const otherDisks = new Map<string, string>();
   if (surveys !== undefined) {
     const { asked, answers } = await surveys.about("");
     for (const { from, payload, atMs, wallMs } of answers) {
@@ -225,6 +228,8 @@ async function askMembers(
       const toldMs = wallMsIn(payload);
       const isMember = driver.engine.member(from) !== undefined;
       if (isMember) findings.add(from, payload);
+      const disk = diskTroubleIn(notesIn(payload));
+      if (isMember && from !== self && disk) otherDisks.set(from, disk);
       if (toldMs === undefined || !isMember) continue;
       // It was read between the question and the answer.
       const nearestMs = Math.min(Math.max(toldMs, asked.wallMs), wallMs);
@@ -235,6 +240,8 @@ async function askMembers(
     aheadMs: comparedWithMost(aheadMs),
     /** What is wrong with the plug-ins of other members. */
     otherPlugins: findings.all,
+    /** What other members have lately logged about their disks, by name. */
+    otherDisks,
     testimonies: inquiry.testimonies(monotonicMs()),
   };
 }

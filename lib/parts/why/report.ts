@@ -3,8 +3,9 @@
 import { factName } from "../../facts/kinds.ts";
 import { type AgentFinding, findingsText } from "./balancers.ts";
 import type { Case } from "./evidence.ts";
+import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
-import { type Cause, DEEDS, FACT_WORDS, WORDS } from "./words.ts";
+import { type Cause, DEEDS, FACT_WORDS, verdictWords } from "./words.ts";
 import {
   type SeenWork,
   type WorkReport,
@@ -41,6 +42,14 @@ export interface WhyReport {
   readonly advice: string;
   /** The members that the verdict is about. */
   readonly blamed: readonly string[];
+  /** Further causes that hold now, too; missing if there are none. */
+  readonly also?: readonly {
+    readonly cause: Cause;
+    readonly verdict: string;
+    readonly advice: string;
+  }[];
+  /** What was looked at, and what was not; only if the member seems well now. */
+  readonly examined?: string;
   /** Who has answered. */
   readonly witnesses: readonly string[];
   /** Oldest first. */
@@ -57,15 +66,20 @@ const LINES_MAX = 100;
 
 export function reportOf(given: Case): WhyReport {
   const { subject, testimonies, work, balancers = [] } = given;
-  const verdict = explain(given);
-  const { says, advice } = WORDS[verdict.cause];
+  const [verdict, ...further] = explain(given);
+  const also = further.map((each) => ({
+    cause: each.cause,
+    ...verdictWords(subject, each),
+  }));
+  const isWell = verdict.cause === "healthy" || verdict.agoMs > 0;
   return {
     node: subject,
     cause: verdict.cause,
     certain: verdict.isCertain,
-    verdict: says(subject, verdict),
-    advice,
+    ...verdictWords(subject, verdict),
     blamed: verdict.blamed,
+    ...(also.length > 0 && { also }),
+    ...(isWell && { examined: examinedText(given) }),
     witnesses: [...testimonies.keys()].sort(),
     timeline: timelineOf(given),
     ...(work && { work: realWork(work, given, verdict.cause) }),

@@ -7,8 +7,16 @@
  *       yes  -> it is well. What happened to it lately explains, and accuses nobody
  *
  * Each theory looks for the facts that its cause leaves behind, and says which others it
- * beats: those that leave some of the same facts. So their order means nothing. Where two
- * hold and neither beats the other, both have happened, and the latest counts.
+ * beats: those that leave some of the same facts. Where two hold and neither beats the other,
+ * both have happened: the latest comes first, and all that go on are told.
+ *
+ * The rules for every theory:
+ *
+ * - The present trial overrules older facts. A member that refuses connections is not slow.
+ * - One sample proves nothing. `symptoms.ts` says how many a symptom takes.
+ * - If all members look alike, the asker suspects itself first.
+ * - An error of the asker's own system is no silence of the other member.
+ * - If another reading fits as well, the verdict gives it as its `doubt`.
  *
  * A theory is certain only if no other cause leaves the same facts: silence alone never
  * is, because a dead machine, a cut cable and a lost route look alike from here.
@@ -16,7 +24,15 @@
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
 import { findingsText } from "./balancers.ts";
-import { type Case, Evidence, LATE_MS, type Trial } from "./evidence.ts";
+import { type Case, Evidence } from "./evidence.ts";
+import {
+  hasTraceOf,
+  isAnswered,
+  isLate,
+  lossText,
+  type Symptom,
+  whoseSymptom,
+} from "./symptoms.ts";
 import type { Cause, Verdict } from "./words.ts";
 import { explainWork, type WorkCause } from "../views/work_text.ts";
 
@@ -24,8 +40,11 @@ interface Theory {
   /** Causes that leave some of the same facts, but explain less. */
   readonly beats?: readonly Cause[];
   /** What is known of the cause, if the evidence speaks for it. */
-  holds(evidence: Evidence): Partial<Omit<Verdict, "cause">> | undefined;
+  holds(evidence: Evidence): Finding | undefined;
 }
+
+/** The fields of a verdict that differ from the usual ones. */
+type Finding = Partial<Omit<Verdict, "cause">>;
 
 /** Something that goes on leaves a fact at least this often, ms. */
 const NOW_MS = 30_000;
@@ -41,7 +60,21 @@ const PATTERN = 3;
 const SOME = 4;
 
 /** What a member that does not answer looks like in any case. */
-const SILENCE: readonly Cause[] = ["hung", "silent", "cut", "crashed"];
+const SILENCE: readonly Cause[] = [
+  "hung",
+  "turnsAway",
+  "silent",
+  "cut",
+  "crashed",
+];
+/** What is wrong with a member that answers, but not in every way. */
+const WAYS: readonly Cause[] = [
+  "udpFiltered",
+  "tcpFiltered",
+  "refusal",
+  "mtu",
+  "lossy",
+];
 /** Trouble of the whole network, and what has happened to a member that is well. */
 const BACKGROUND: readonly Cause[] = [
   "loss",
@@ -54,15 +87,6 @@ const BACKGROUND: readonly Cause[] = [
   "clockJumped",
   "moved",
   "keysChanged",
-];
-/** Trouble with the work of a member, which matters less than a way that is closed. */
-const WORK: readonly Cause[] = [
-  "balancerDown",
-  "drained",
-  "held",
-  "checkFails",
-  "checkWarns",
-  "flaps",
 ];
 
 const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
@@ -94,20 +118,52 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       if (e.answers || e.stream !== "refused") return undefined;
       // A firewall between two members refuses too, but not one between all.
       const { witnesses } = e.seen("refused");
-      return { isCertain: witnesses.length > 1 || e.own.known === 2 };
+      const isCertain = witnesses.length > 1 || e.own.known === 2;
+      return unlessAllAlike(e, { isCertain });
     },
   },
   hung: {
     holds(e) {
       if (e.answers || e.stream !== "connected") return undefined;
-      return { isCertain: e.seen("connected").witnesses.length > 1 };
+      const isCertain = e.seen("connected").witnesses.length > 1;
+      return unlessAllAlike(e, { isCertain });
     },
+  },
+  turnsAway: {
+    // A process that hangs closes nothing.
+    beats: ["hung"],
+    holds: (e) =>
+      !e.answers && e.trial?.isTurnedAway ? unlessAllAlike(e, {}) : undefined,
   },
   silent: {
     holds(e) {
       const isKnown = e.trial !== undefined ||
         e.seen("silent", "undialable", "failed").count > 0;
-      return e.answers || e.stream !== "failed" || !isKnown ? undefined : {};
+      if (e.answers || e.stream !== "failed" || !isKnown) return undefined;
+      const isCompared = e.companions.size > 0 || e.others.length > 1;
+      return isCompared ? {} : { doubt: uncomparedText(e.asker) };
+    },
+  },
+  cannotSend: {
+    beats: [
+      "silent",
+      "cut",
+      "misaddressed",
+      "link",
+      "oneWay",
+      "slow",
+      ...WAYS,
+      ...BACKGROUND,
+    ],
+    holds(e) {
+      const trials = e.trial === undefined ? e.trials : [e.trial];
+      const { sendError } = trials.find((each) => each.sendError) ?? {};
+      const isAsked = e.trial !== undefined || e.subject === e.asker;
+      if (sendError === undefined || !isAsked) return undefined;
+      const { address, text } = sendError;
+      const family = address.startsWith("[") ? "IPv6" : "IPv4";
+      const detail = `the ${family} address ${address}: ${text}`;
+      return { isCertain: true, blamed: [e.asker], detail };
     },
   },
   cut: {
@@ -146,26 +202,16 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: ["link", "oneWay", ...SILENCE],
     holds(e) {
       const { newest, lastAgoMs } = e.seen("heard");
-      const isLast = lastAgoMs < e.seen("joined").lastAgoMs;
+      const isLast = lastAgoMs < 2 * NOW_MS &&
+        lastAgoMs < e.seen("joined").lastAgoMs;
       const isSilent = !e.answers && e.stream === "failed";
       if (!isSilent || !isLast || !newest?.other) return undefined;
       return { detail: newest.other };
     },
   },
   slow: {
-    beats: ["isolated", "oneWay", "link", ...SILENCE, ...BACKGROUND],
-    holds(e) {
-      const { shortMs = Infinity, longMs = Infinity } = e.trial ?? {};
-      const isLate = Math.min(shortMs, longMs) > LATE_MS &&
-        e.seen("answeredLate").lastAgoMs < NOW_MS;
-      // A member that is cut off loses the others; a slow one hears of them in the end.
-      const isOurs = e.isLagging && e.own.live * 2 > e.own.known &&
-        Evidence.membersWith(e.own, "answeredLate") > 0;
-      if (isOurs) return { blamed: [e.asker], detail: "0" };
-      if (e.subject === e.asker || !isLate) return undefined;
-      const refuted = e.noted("refuted").count;
-      return { isCertain: refuted >= PATTERN, detail: String(refuted) };
-    },
+    beats: ["isolated", "oneWay", "link", "lossy", ...SILENCE, ...BACKGROUND],
+    holds: (e) => isSlowItself(e) ?? isSlow(e),
   },
   link: {
     beats: SILENCE,
@@ -189,24 +235,23 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
 
   // --- It answers, but not in every way -------------------------------------------
 
-  udpFiltered: {
-    beats: ["slow", ...WORK, ...BACKGROUND],
-    holds({ trials, isLagging, trial, asker, subject }) {
-      const isOurs = isLagging && trials.every(isStreamOnly);
-      if (!isOurs && (trial === undefined || !isStreamOnly(trial))) {
-        return undefined;
-      }
-      return { blamed: [isOurs ? asker : subject] };
+  udpFiltered: closedWay("udpFiltered", "slow"),
+  tcpFiltered: closedWay("tcpFiltered"),
+  refusal: closedWay("refusal"),
+  mtu: closedWay("mtu", "tcpFiltered"),
+  lossy: {
+    holds(e) {
+      const finding = blameFor(e, "lossy");
+      if (finding === undefined) return undefined;
+      // Unless it stands out, the testimonies about the whole network say more.
+      const isCommon = finding.blamed !== undefined &&
+        (losesEverywhere(e) ?? isEverywhere(e, "answeredLate")) !== undefined;
+      if (isCommon) return undefined;
+      const isOwn = finding.isOwn === true;
+      const detail = lossText(isOwn ? e.trials : [e.trial]);
+      // One witness cannot tell the network from its own cable.
+      return { ...finding, detail, ...(isOwn && { blamed: [] }) };
     },
-  },
-  tcpFiltered: answersPingsOnly("failed"),
-  refusal: answersPingsOnly("refused"),
-  mtu: {
-    beats: ["tcpFiltered", ...WORK, ...BACKGROUND],
-    holds: ({ trial }) =>
-      trial?.shortMs !== undefined && trial.longMs === undefined
-        ? {}
-        : undefined,
   },
 
   // --- It answers, but gets no work -----------------------------------------------
@@ -255,7 +300,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
 
   // --- The network as a whole -----------------------------------------------------
 
-  loss: { holds: (e) => isEverywhere(e, "answeredAround") },
+  loss: { holds: losesEverywhere },
   lateness: {
     beats: ["loss"],
     holds: (e) => isEverywhere(e, "answeredLate"),
@@ -265,38 +310,118 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   duplicates: { holds: (e) => isEverywhere(e, "repeated") },
 };
 
-export function explain(given: Case): Verdict {
+/** The best verdict, followed by any others that hold now. */
+export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
   const evidence = new Evidence(given);
-  const { subject, answers } = evidence;
+  const { subject, answers, trial } = evidence;
   const usual = { isCertain: false, blamed: [subject], agoMs: 0, detail: "" };
   const causes = Object.keys(THEORIES) as Cause[];
   const found = causes.flatMap((cause): Verdict[] => {
     const holding = THEORIES[cause]?.holds(evidence);
-    return holding === undefined ? [] : [{ ...usual, ...holding, cause }];
+    if (holding === undefined) return [];
+    const verdict = { ...usual, ...holding, cause };
+    const isCertain = verdict.isCertain && verdict.doubt === undefined;
+    return [{ ...verdict, isCertain }];
   });
   const beaten = new Set(found.flatMap(({ cause }) => THEORIES[cause]?.beats));
-  const [best] = found.filter(({ cause }) => !beaten.has(cause))
-    .sort((a, b) => a.agoMs - b.agoMs);
+  const [best, ...rest] = found.filter(({ cause }) => !beaten.has(cause))
+    .sort((a, b) =>
+      a.agoMs - b.agoMs || Number(a.isOwn ?? false) - Number(b.isOwn ?? false)
+    );
+  if (best !== undefined) {
+    return [best, ...rest.filter(({ agoMs }) => agoMs === 0)];
+  }
+  const isFlawless = trial === undefined ||
+    trial.stream === "answered" && !isLate(trial);
   const cause = answers ? "healthy" : "unknown";
-  return best ?? { ...usual, cause, isCertain: answers, blamed: [] };
+  return [{ ...usual, cause, isCertain: answers && isFlawless, blamed: [] }];
 }
 
-function isStreamOnly({ shortMs, stream }: Trial): boolean {
-  return shortMs === undefined && stream === "answered";
-}
-
-/** @param stream what becomes of connections */
-function answersPingsOnly(stream: Trial["stream"]): Theory {
+/** @param beats causes that this one explains, besides the background */
+function closedWay(symptom: Symptom, ...beats: readonly Cause[]): Theory {
   return {
-    beats: [...WORK, ...BACKGROUND],
-    holds: ({ trial, asker }) =>
-      trial?.stream === stream && trial.shortMs !== undefined
-        ? { detail: asker }
-        : undefined,
+    beats: [...beats, ...BACKGROUND],
+    holds: (e) => blameFor(e, symptom),
   };
 }
 
-function past(agoMs: number, detail = ""): Partial<Verdict> {
+/** Who is at fault for a symptom of the present trials, if anybody has it. */
+function blameFor(e: Evidence, symptom: Symptom): Finding | undefined {
+  const { asker, trial, companions } = e;
+  const detail = asker;
+  switch (whoseSymptom(symptom, trial, [...companions.values()])) {
+    case "nobody":
+      return undefined;
+    case "member":
+      return { detail };
+    case "asker":
+      return { detail, blamed: [asker], isOwn: true };
+    case "either":
+      return { detail, blamed: [], doubt: uncomparedText(asker) };
+    case "several":
+      return {
+        detail,
+        blamed: [],
+        doubt:
+          `other members look the same from ${asker}, so the cause may be on a way that they share`,
+      };
+  }
+}
+
+function uncomparedText(asker: string): string {
+  return `no other member could be compared, so the cause may also be at ${asker}`;
+}
+
+/** Doubts a finding about a member that does not answer, if all others look the same. */
+function unlessAllAlike(e: Evidence, finding: Finding): Finding {
+  const { companions, stream, asker } = e;
+  const isAlike = companions.size >= 2 &&
+    companions.values().every((each) =>
+      !isAnswered(each) && each.stream === stream
+    );
+  const doubt =
+    `all members look like that, so look first for a firewall or a proxy at ${asker}`;
+  return isAlike ? { blamed: [], doubt } : finding;
+}
+
+/** The asker gets the answers of several members late, and none in time. */
+function isSlowItself(e: Evidence): Finding | undefined {
+  // A member that is cut off loses the others; a slow one hears of them in the end.
+  const isSo = e.isLagging && e.own.live * 2 > e.own.known &&
+    Evidence.membersWith(e.own, "answeredLate") +
+          e.trials.filter(isLate).length >= 2;
+  if (!isSo) return undefined;
+  const finding = { blamed: [e.asker], detail: "0" };
+  if (e.trials.some(isAnswered) || e.others.length > 1) return finding;
+  return {
+    ...finding,
+    doubt: "nothing answers it now, so it may also be cut off",
+  };
+}
+
+function isSlow(e: Evidence): Finding | undefined {
+  const { trial, self, own } = e;
+  if (trial === undefined) return undefined;
+  const late = e.seen("answeredLate");
+  const wasLate = late.lastAgoMs < NOW_MS;
+  const refuted = e.noted("refuted").count;
+  const finding = { isCertain: refuted >= PATTERN, detail: String(refuted) };
+  if (isLate(trial)) return wasLate ? finding : undefined;
+  // Only silence can be an answer that is still on its way.
+  const isContradicted = trial.shortMs !== undefined ||
+    trial.longMs !== undefined || trial.stream === "refused" ||
+    trial.isTurnedAway;
+  if (isContradicted || !wasLate) return undefined;
+  if (self !== undefined) return finding;
+  const isGone = own.state !== "alive" && own.state !== "suspect";
+  if (isGone || late.count < 2) return undefined;
+  return {
+    ...finding,
+    doubt: "it does not answer now, so it may also have stopped since",
+  };
+}
+
+function past(agoMs: number, detail = ""): Finding {
   return { isCertain: true, blamed: [], agoMs, detail };
 }
 
@@ -305,11 +430,13 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
   return {
     beats: ["isolated", "left", ...SILENCE],
     holds(e) {
+      if (e.stream === "refused") return undefined;
       if (e.isAlone && Evidence.membersWith(e.own, kind) > 0) {
         return { isCertain: true, blamed: [e.asker] };
       }
       const { newest, lastAgoMs } = e.seen(kind);
-      const isLast = lastAgoMs < e.seen("joined").lastAgoMs;
+      const isLast = lastAgoMs < e.seen("joined").lastAgoMs &&
+        lastAgoMs <= e.seen("keyDiffers", "labelDiffers").lastAgoMs;
       const isUnread = !e.answers && e.stream !== "failed" && isLast;
       if (newest === undefined || !isUnread) return undefined;
       return { isCertain: true, detail: newest.other };
@@ -317,11 +444,19 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
   };
 }
 
+/** Whether the member runs now, although the asker gets no answer from it. */
 function isReachedByOthers(e: Evidence): boolean {
-  if (e.answers || e.stream !== "failed") return false;
+  if (e.answers || e.stream === "connected") return false;
+  // It may have been started since the trial.
+  if (e.self !== undefined) return e.noted("started").lastAgoMs > 2 * SLACK_MS;
   const around = e.seen("answeredAround").lastAgoMs;
-  return e.self !== undefined ||
+  const isLast = around < 2 * NOW_MS &&
     around < e.seen("silent", "failed", "joined").lastAgoMs;
+  // A crash also ends in refusals, but then nobody reaches the member afterwards.
+  return isLast &&
+    (e.stream === "failed" ||
+      e.seen("refused").firstAgoMs > around + SLACK_MS &&
+        e.seen("refused").firstAgoMs < e.seen("joined").lastAgoMs);
 }
 
 /** What its services and those who follow them say of a member that is reached. */
@@ -338,7 +473,7 @@ function work(cause: WorkCause): Theory {
 function startedAgain(
   e: Evidence,
   remembers: boolean,
-): Partial<Verdict> | undefined {
+): Finding | undefined {
   const started = e.noted("started");
   const stillMs = e.noted("late").newest?.value ?? 0;
   const agoMs = started.lastAgoMs + e.answerMs;
@@ -352,10 +487,14 @@ function startedAgain(
   const isAgain = started.newest !== undefined && (hasMemory || wasKnown);
   if (!isAgain || hasMemory !== remembers) return undefined;
   const others = Evidence.membersWith(e.own, "failed");
-  return past(started.lastAgoMs, others === 0 ? "" : String(others));
+  const isPlanned = e.seen("left").lastAgoMs < e.seen("failed").lastAgoMs;
+  return {
+    ...past(started.lastAgoMs, others === 0 ? "" : String(others)),
+    ...(isPlanned && { advice: "Nothing to do: it had left in good order." }),
+  };
 }
 
-function stoodStill(e: Evidence): Partial<Verdict> | undefined {
+function stoodStill(e: Evidence): Finding | undefined {
   const { newest, lastAgoMs } = e.noted("late");
   if (newest === undefined || newest.value < STANDSTILL_MS) return undefined;
   return past(lastAgoMs, String(newest.value));
@@ -372,6 +511,12 @@ function wasMissed(e: Evidence): boolean | undefined {
   return overlaps || (newest.value < NOTICED_MS ? undefined : false);
 }
 
+/** Loss that the witnesses remember is over if the present trials show none. */
+function losesEverywhere(e: Evidence): Finding | undefined {
+  const isNow = e.trials.some((each) => hasTraceOf(each, "lossy"));
+  return isNow ? isEverywhere(e, "answeredAround") : undefined;
+}
+
 /**
  * Whether several witnesses have had the same trouble with several members lately. One witness
  * alone cannot tell the network from its own cable.
@@ -380,7 +525,7 @@ function isEverywhere(
   { own, others, self, answers }: Evidence,
   name: FactName,
   membersMin = 2,
-): Partial<Verdict> | undefined {
+): Finding | undefined {
   const all = others.map(([, testimony]) => testimony);
   if (self !== undefined && self !== own) all.push(self);
   const members = Evidence.membersWith;

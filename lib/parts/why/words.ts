@@ -19,6 +19,12 @@ export interface Verdict {
   readonly agoMs: number;
   /** More for the sentence: an address, another member, or a number. */
   readonly detail: string;
+  /** Another reading that fits the same facts, as the end of the sentence. */
+  readonly doubt?: string;
+  /** Whether all members look like this to the asker, so that the trouble is its own. */
+  readonly isOwn?: boolean;
+  /** Replaces the usual advice for the cause. */
+  readonly advice?: string;
 }
 
 interface Words {
@@ -43,6 +49,7 @@ export type Cause =
   | "forced"
   | "crashed"
   | "hung"
+  | "turnsAway"
   | "silent"
   // It runs, or may run, but not where or how the others expect it.
   | "keyDiffers"
@@ -58,6 +65,8 @@ export type Cause =
   | "mtu"
   | "udpFiltered"
   | "tcpFiltered"
+  | "lossy"
+  | "cannotSend"
   // It runs, but gets no work.
   | WorkCause
   | "balancerDown"
@@ -100,10 +109,17 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       `The process of ${who} hangs: its machine accepts connections, but nothing answers`,
     advice: "Look for a stopped or swapping process (state T or D in ps).",
   },
+  turnsAway: {
+    says: (who) =>
+      `Connections to ${who} are closed without an answer: its agent is gone behind a proxy, or it has other keys or another label, or another program has its port`,
+    advice:
+      "Look at what listens on its gossip port, and at the log of its agent.",
+  },
   silent: {
     says: (who) =>
       `${who} is silent: its machine is down, or nothing gets through to it`,
-    advice: "Ping the machine; look at its power, cable, address and routes.",
+    advice:
+      "Ping the machine; look at its power, cable, address and routes. If it is up, its agent may have crashed behind a firewall that drops, as on Windows.",
   },
   // It runs, or may run, but not where or how the others expect it.
   keyDiffers: {
@@ -139,15 +155,21 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   cut: {
     says: (who, { detail }) =>
-      `The network between ${who} and us is cut; ${others(detail)} ${
-        detail === "1" ? "is" : "are"
-      } lost with it`,
+      `${who} and ${
+        others(detail)
+      } are silent: the network to them is cut, or their machines are down`,
     advice:
-      "Look at what the lost members share: a switch, a zone, a firewall, a route.",
+      "Look at what they share: a switch, a zone, a firewall, a route, power. Ask a member on their side.",
   },
   isolated: {
-    says: (_, { blamed }) => `${blamed} is cut off from all other members`,
-    advice: "Look at the network of that machine, not at the others.",
+    says: (_, { blamed }) =>
+      `${blamed} is cut off from all other members, unless all of them are down`,
+    advice: "Look at the network of that machine first.",
+  },
+  cannotSend: {
+    says: (_, { blamed, detail }) => `${blamed} cannot send to ${detail}`,
+    advice:
+      "Its own system refuses. Look at its -bind, its addresses, routes and firewall, and ask another member.",
   },
   oneWay: {
     says: (_, { detail }) => {
@@ -162,27 +184,41 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice: "Look for a firewall or a missing route between these two.",
   },
   refusal: {
-    says: (who, { detail }) =>
-      `${who} answers pings, but refuses connections of ${detail}`,
+    says: (who, { detail, isOwn }) =>
+      isOwn
+        ? `All connections of ${detail} are refused, although pings are answered: suspect the firewall of ${detail} first`
+        : `${who} answers pings, but refuses connections of ${detail}`,
     advice: "Let its firewall take TCP to the gossip port, as UDP.",
   },
   mtu: {
-    says: (who) =>
-      `${who} gets short packets only: those of 1,400 bytes are lost on the way`,
+    says: (who, { detail, isOwn }) =>
+      isOwn
+        ? `${detail} gets only short packets through to any member: those of 1,400 bytes are lost, probably on its own link`
+        : `${who} gets short packets only: those of 1,400 bytes are lost on the way`,
     advice:
       "Look for a tunnel or a link with a smaller MTU; let ICMP pass, or raise the MTU.",
   },
   udpFiltered: {
-    says: (who, { blamed }) =>
-      blamed.includes(who)
-        ? `${who} answers over TCP only: UDP is filtered`
-        : `${blamed} gets answers over TCP only: UDP is filtered, or its advertised address leads elsewhere`,
+    says: (who, { detail, isOwn }) =>
+      isOwn
+        ? `${detail} gets answers over TCP only: UDP is filtered, or its advertised address leads elsewhere`
+        : `${who} answers over TCP only: UDP is filtered`,
     advice: "Allow UDP to and from its gossip port; see -advertise.",
   },
   tcpFiltered: {
-    says: (who, { detail }) =>
-      `${who} answers pings, but connections of ${detail} time out: TCP is filtered`,
+    says: (who, { detail, isOwn }) =>
+      isOwn
+        ? `All connections of ${detail} time out, although pings are answered: suspect the firewall of ${detail} first`
+        : `${who} answers pings, but connections of ${detail} time out: TCP is filtered`,
     advice: "Allow TCP to its gossip port; joins and repairs need it.",
+  },
+  lossy: {
+    says: (who, { detail, isOwn }) =>
+      isOwn
+        ? `This agent loses packets with all members, on its own link or in the whole network: ${detail}`
+        : `Packets to or from ${who} are lost: ${detail}`,
+    advice:
+      "Look at the link, its error counters and queues, and the load there.",
   },
   // It runs, but gets no work.
   checkFails: {
@@ -240,11 +276,11 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   slow: {
     says: (_, { detail, blamed }) =>
-      `${blamed} is overloaded: it answers late` +
+      `${blamed} is overloaded, or its network is slow: it answers late` +
       (detail === "0"
         ? ""
         : `, and had to prove ${detail} times that it lives`),
-    advice: "Look at its load, memory and CPU limits.",
+    advice: "Look at its load, memory and CPU limits, and at its link.",
   },
   keysChanged: {
     says: (who, { detail }) =>
@@ -278,6 +314,26 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice: "Look at the logs of the members, and at the log of its machine.",
   },
 };
+
+/** Something that ended longer ago is no longer a reason to act, ms. */
+const OLD_NEWS_MS = 120_000;
+
+/** What happened, with any other reading, and what to do. */
+export function verdictWords(
+  who: string,
+  verdict: Verdict,
+): { readonly verdict: string; readonly advice: string } {
+  const { cause, doubt, agoMs } = verdict;
+  const { says, advice } = WORDS[cause];
+  const text = says(who, verdict);
+  const oldNews = `Nothing to do now: that was ${
+    Math.round(agoMs / 60_000)
+  } min ago.`;
+  return {
+    verdict: doubt === undefined ? text : `${text}. But ${doubt}`,
+    advice: verdict.advice ?? (agoMs > OLD_NEWS_MS ? oldNews : advice),
+  };
+}
 
 /** Facts that tell of something that `other` did; everybody hears of it. */
 export const DEEDS: ReadonlySet<FactName> = new Set(["accused", "failed"]);

@@ -27,6 +27,17 @@ const REPORT = object({
   verdict: text("The cause in a sentence"),
   advice: text("What to do"),
   blamed: list(text("A name"), "The members that it is about"),
+  also: optional(list(
+    object({
+      cause: text("The cause in a word"),
+      verdict: text("The cause in a sentence"),
+      advice: text("What to do"),
+    }),
+    "Further causes that hold now, too",
+  )),
+  examined: optional(
+    text("What was looked at, and what was not, if the member seems well now"),
+  ),
   witnesses: list(text("A name"), "The members that have answered"),
   work: optional(object({
     gets_work: flag(

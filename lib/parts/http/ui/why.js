@@ -26,6 +26,11 @@ const LINES_MAX = 8;
  * @property {readonly Line[]} lines
  */
 
+/** @param {{ verdict: string, advice: string }} further another cause that holds, too */
+function alsoText({ verdict, advice }) {
+  return `Also: ${verdict}. ${advice}`;
+}
+
 /** @extends {Component<Props, { answer?: Answer }>} */
 export class Why extends Component {
   componentDidMount() {
@@ -47,7 +52,11 @@ export class Why extends Component {
       const report = await (await ask(path)).json();
       answer = {
         text: `${report.certain ? "" : "Most likely: "}${report.verdict}.`,
-        advice: report.advice,
+        advice: [
+          report.advice,
+          ...(report.also ?? []).map(alsoText),
+          report.examined ?? "",
+        ].join(" "),
         work: report.work?.text ? `${report.work.text}.` : "",
         witnesses: report.witnesses,
         lines: report.timeline.slice(-LINES_MAX),
