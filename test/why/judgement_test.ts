@@ -215,7 +215,7 @@ Deno.test("is well says what was looked at", () => {
   );
   assert.match(
     ask({ b: GOOD }, {}, { subject: "a" }).examined ?? "",
-    /Not at: whether others can connect to it/,
+    /Not at: the ways from other members to it/,
   );
   assert.equal(ask({ x: { ...GOOD, stream: "connected" } }).certain, false);
   assert.equal(ask({ x: REFUSED }).examined, undefined);
@@ -236,4 +236,16 @@ Deno.test("a planned or an old restart needs no action", () => {
     adviceAfter("failed", 300),
     "Nothing to do now: that was 5 min ago.",
   );
+});
+
+Deno.test("a dead member gets no work from a list that nobody has", () => {
+  const textWith = (lists: readonly string[]) =>
+    ask({ x: REFUSED }, {}, {
+      work: { getsWork: true, isLastServer: true, lists },
+    }).work?.text ?? "";
+  assert.match(
+    textWith([]),
+    /^No plug-in at a has it in a list\. A list of its role would keep it/,
+  );
+  assert.match(textWith(["web"]), /^It still gets work/);
 });

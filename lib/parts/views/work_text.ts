@@ -181,7 +181,8 @@ function unusedText({ obstacle }: SeenWork): string | undefined {
   return obstacle && UNUSED[obstacle];
 }
 
-function heldText({ held, until }: SeenWork): string {
+/** Why a list keeps a member that does not work. */
+export function heldText({ held, until }: SeenWork): string {
   if (held === undefined) return "no other server of its list works";
   const end = until === undefined ? "" : ` until ${until}`;
   return `${held}, so the list is held${end}`;

@@ -161,7 +161,7 @@ function waysTo(seen: Observations): Check[] {
     ),
     check(
       "packet-size",
-      "Packets of 1,400 bytes arrive",
+      "Packets of 1,400 bytes from here arrive",
       thoseThat(
         "gets no packets of 1,400 bytes",
         "fail",

@@ -17,7 +17,7 @@ export function examinedText(given: Case): string {
       const answered = [...trials.values()].filter(isAnswered).length;
       seen.push(`its ways to others (${answered} of ${trials.size} answer)`);
     }
-    unseen.push("whether others can connect to it");
+    unseen.push("the ways from other members to it");
   }
   seen.push("the results of its checks, if it has any");
   (testimonies.has(subject) ? seen : unseen).push("what it noted itself");

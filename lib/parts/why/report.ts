@@ -7,6 +7,7 @@ import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
 import { type Cause, DEEDS, FACT_WORDS, verdictWords } from "./words.ts";
 import {
+  heldText,
   type SeenWork,
   type WorkReport,
   workReport,
@@ -108,6 +109,17 @@ function realWork(
     getsNone ? { ...work, getsWork: false, held: undefined } : work,
     cause,
   );
+  const isKept = work.held !== undefined || work.isLastServer;
+  // Without a list here, the agent knows only what one would do.
+  if (
+    isKept && cause !== "held" && work.lists.length + balancers.length === 0
+  ) {
+    const text =
+      `No plug-in at ${asker} has it in a list. A list of its role would keep it: ${
+        heldText(work)
+      }`;
+    return { ...report, text };
+  }
   const unsaid = balancers.filter((each) =>
     cause !== "balancerDown" || !isDown(each)
   );
