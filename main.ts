@@ -1,10 +1,18 @@
-/** The `serf` program: runs a command and exits with its code. */
+/**
+ * The `serf` program: runs a command and exits with its code. This is the entry point from
+ * source and in every kind of executable.
+ */
 
 import { keepDebuggerShut } from "./lib/platform/debugger_guard.ts";
+import { takeOverFromLauncher } from "./lib/platform/launcher.ts";
 
 keepDebuggerShut();
-// Loaded here, because a static import would run before that call. Nothing is awaited, for the
-// bundler's sake (`build/bundle.ts`).
-import("./cmd/mod.ts").then(({ runProgram }) => runProgram()).catch(
-  reportError,
-);
+// Nothing is awaited at the top level, for the bundler's sake (`build/bundle.ts`).
+start().catch(reportError);
+
+async function start(): Promise<void> {
+  await takeOverFromLauncher();
+  // Loaded here, because a static import would run before the debugger is shut.
+  const { runProgram } = await import("./cmd/mod.ts");
+  await runProgram();
+}

@@ -87,27 +87,30 @@ const READERS = ["agent", "later", "http_port"];
  */
 const KEPT_NAMES = { function: true, class: true };
 
+/**
+ * A file of the bundle that names all others, and runs none.
+ *
+ * Deno reads every file that it finds in an `import()` before the program starts, so the other
+ * files hide most of these names (`lateReader`). This file is for those who must know them:
+ * `deno compile`, which embeds only the files that it finds, and the launchers for Windows, where
+ * the program cannot keep the right to read its own files (`permissions.ts`).
+ */
+export const ALL_FILES = "all.js";
+
 export interface BundleOptions {
-  readonly entry: string;
+  /** By default the program. */
+  readonly entry?: string;
   readonly into: string;
   readonly commit?: string | undefined;
-  /**
-   * Whether Deno reads most files only when they are imported. Otherwise it reads every file
-   * that it finds in an `import()`.
-   *
-   * Not for `deno compile`, which includes only the files that it finds, nor for Windows, where
-   * the program cannot keep the right to read its own files (`permissions.ts`).
-   */
-  readonly readsLate?: boolean;
 }
 
 /** @returns the path of the file where the bundled program starts */
 export async function bundle(options: BundleOptions): Promise<string> {
-  const { entry, into, commit, readsLate = false } = options;
+  const { entry = "main.ts", into, commit } = options;
   // Brings the packages.
   await runDeno(["cache", "--quiet", "--frozen", "main.ts"], ROOT);
   await using build = await rolldown({
-    input: resolve(ROOT, entry),
+    input: { start: resolve(ROOT, entry) },
     // Otherwise all files would import a Node module, which takes each start 40 ms.
     platform: "neutral",
     tsconfig: false,
@@ -122,13 +125,13 @@ export async function bundle(options: BundleOptions): Promise<string> {
       replacePlugin({ "@commit-of-the-build@": commit }, {
         delimiters: ["", ""],
       }),
-      readsLate && lateReader,
+      lateReader,
     ],
     onLog(_level, { message }) {
       throw new Error(`Cannot bundle the program: ${message}`);
     },
   });
-  const { output: [start] } = await build.write({
+  const { output } = await build.write({
     dir: into,
     minify: {
       compress: { keepNames: KEPT_NAMES },
@@ -140,6 +143,12 @@ export async function bundle(options: BundleOptions): Promise<string> {
     entryFileNames: "[name].js",
     codeSplitting: { groups: joinedFiles() },
   });
+  const [start, ...others] = output;
+  const imports = others.map(({ fileName }) => `import("./${fileName}")`);
+  Deno.writeTextFileSync(
+    join(into, ALL_FILES),
+    `export default () => [${imports.join()}];\n`,
+  );
   return join(into, start.fileName);
 }
 

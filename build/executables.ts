@@ -1,14 +1,16 @@
 /**
- * Builds executables in the way that this machine allows: with `deno compile` where Deno's
- * small run-time can be had (`native.ts`), and elsewhere as a file that extracts a complete
- * Deno (`self_extracting.ts`): the running one, or for other systems one from npm.
+ * Builds executables. The product is the file of `deno compile` (`native.ts`), which needs a
+ * download of Deno's small run-time. A self-extracting file (`self_extracting.ts`) carries the same
+ * bundle and flags with a complete Deno: the running one, or for other systems one from npm.
  */
 
+import { rmSync } from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { bundle, commitOf } from "./bundle.ts";
 import { denoFor, MissingDenoError } from "./deno_for.ts";
 import { compile, DownloadError, TARGETS } from "./native.ts";
 import { buildSelfExtracting } from "./self_extracting.ts";
+import { buildUnpacked } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
 /** The key of `TARGETS` for this machine. */
@@ -31,46 +33,56 @@ function isForWindows(target: string): boolean {
   return target.startsWith("windows");
 }
 
+/** `any` is a compiled file where that can be built, and elsewhere a self-extracting one. */
+export type WantedKind = "compiled" | "self-extracting" | "any";
+
 export class Builder implements Disposable {
   readonly #scratch = Deno.makeTempDirSync({ prefix: "serf_build_" });
-  readonly #commit = commitOf(ROOT);
-  readonly #programs = new Map<string, Promise<string>>();
+  readonly #say: (line: string) => void;
+  #bundled: Promise<string> | undefined;
+
+  /** @param say gets the name and size of each file, and the reason for a fallback */
+  constructor(say: (line: string) => void = console.info) {
+    this.#say = say;
+  }
 
   /**
+   * @param output for Windows, the suffix of a self-extracting file becomes `.cmd`
    * @param target a key of `TARGETS`
-   * @throws {MissingDenoError} when neither way brings a run-time for the target
+   * @throws {DownloadError} when a compiled file is wanted, and its run-time cannot be had
+   * @throws {MissingDenoError} when npm does not bring Deno for another system
    */
-  async build(output: string, target = HERE): Promise<void> {
-    const program = await this.#bundle("main.ts");
+  async build(output: string, kind: WantedKind, target = HERE): Promise<void> {
+    if (kind === "self-extracting") {
+      return await this.#buildSelfExtracting(output, target);
+    }
+    const program = await this.#bundle();
     const compilerTarget = target === HERE ? undefined : TARGETS[target];
     try {
-      await replace(
+      await this.#replace(
         output,
         (path) => compile({ program, output: path, target: compilerTarget }),
       );
     } catch (error) {
-      if (!(error instanceof DownloadError)) throw error;
-      console.info(
-        "Deno's run-time for executables cannot be downloaded here " +
-          `(${error.message}); building a self-extracting file instead`,
-      );
-      await this.buildSelfExtracting(output, target);
+      if (!(error instanceof DownloadError) || kind === "compiled") throw error;
+      this.#say(`${error.message}; building a self-extracting file instead`);
+      await this.#buildSelfExtracting(output, target);
     }
   }
 
   /** @returns for each target that could not be built, why */
   async buildAll(
     prefix: string,
-    isSelfExtracting = false,
+    kind: WantedKind,
   ): Promise<Map<string, string>> {
     const reasons = new Map<string, string>();
     for (const target of Object.keys(TARGETS)) {
-      const path = pathFor(target, prefix);
       try {
-        if (isSelfExtracting) await this.buildSelfExtracting(path, target);
-        else await this.build(path, target);
+        await this.build(pathFor(target, prefix), kind, target);
       } catch (error) {
-        if (!(error instanceof MissingDenoError)) throw error;
+        const lacksRuntime = error instanceof MissingDenoError ||
+          error instanceof DownloadError;
+        if (!lacksRuntime) throw error;
         reasons.set(target, error.message);
       }
     }
@@ -78,51 +90,53 @@ export class Builder implements Disposable {
   }
 
   /**
-   * @param output for Windows, the suffix becomes `.cmd`
-   * @throws {MissingDenoError} when npm does not bring Deno for another system
+   * See `unpacked.ts`.
+   *
+   * @param folder is made anew
+   * @returns the path of the command
    */
-  async buildSelfExtracting(output: string, target = HERE): Promise<void> {
-    const program = await this.#bundle("build/start.ts", !isForWindows(target));
+  async buildUnpacked(folder: string): Promise<string> {
+    rmSync(folder, { recursive: true, force: true });
+    return await buildUnpacked(await this.#bundle(), folder);
+  }
+
+  async #buildSelfExtracting(output: string, target: string): Promise<void> {
+    const program = await this.#bundle();
     const runtime = target === HERE
       ? Deno.readFileSync(Deno.execPath())
       : await denoFor(target);
-    await replace(
+    await this.#replace(
       selfExtractingPath(output),
       (path) => buildSelfExtracting({ program, output: path, target, runtime }),
     );
   }
 
-  #bundle(entry: string, readsLate = false): Promise<string> {
-    const make = async () =>
-      await bundle({
-        ...{ entry, readsLate },
-        into: Deno.makeTempDirSync({ dir: this.#scratch }),
-        commit: await this.#commit,
-      });
-    return this.#programs.getOrInsertComputed(`${entry} ${readsLate}`, make);
+  #bundle(): Promise<string> {
+    return this.#bundled ??= commitOf(ROOT)
+      .then((commit) => bundle({ into: this.#scratch, commit }));
+  }
+
+  /**
+   * Lets `make` write a file, and then puts it in the place of an older one. That one
+   * may be running, which is why it cannot be overwritten.
+   */
+  async #replace(
+    output: string,
+    make: (path: string) => Promise<void>,
+  ): Promise<void> {
+    const folder = Deno.makeTempDirSync({ dir: dirname(output) });
+    try {
+      const path = join(folder, basename(output));
+      await make(path);
+      Deno.renameSync(path, output);
+    } finally {
+      Deno.removeSync(folder, { recursive: true });
+    }
+    const megabytes = (Deno.statSync(output).size / 1e6).toFixed(1);
+    this.#say(`${output}: ${megabytes} MB`);
   }
 
   [Symbol.dispose](): void {
     Deno.removeSync(this.#scratch, { recursive: true });
   }
-}
-
-/**
- * Lets `make` write a file, and then puts it in the place of an older one. That one
- * may be running, which is why it cannot be overwritten.
- */
-async function replace(
-  output: string,
-  make: (path: string) => Promise<void>,
-): Promise<void> {
-  const folder = Deno.makeTempDirSync({ dir: dirname(output) });
-  try {
-    const path = join(folder, basename(output));
-    await make(path);
-    Deno.renameSync(path, output);
-  } finally {
-    Deno.removeSync(folder, { recursive: true });
-  }
-  const megabytes = (Deno.statSync(output).size / 1e6).toFixed(1);
-  console.info(`${output}: ${megabytes} MB`);
 }

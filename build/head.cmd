@@ -17,15 +17,16 @@ rem Variables for Deno. The program restores the old values for its child proces
 if defined DENO_DIR set "SERF_KEPT_DENO_DIR=%DENO_DIR%"
 if defined DENO_DISABLE_NODE_SHIM set "SERF_KEPT_DENO_DISABLE_NODE_SHIM=%DENO_DISABLE_NODE_SHIM%"
 if defined DENO_NO_UPDATE_CHECK set "SERF_KEPT_DENO_NO_UPDATE_CHECK=%DENO_NO_UPDATE_CHECK%"
+set "SERF_LAUNCHER=self-extracting"
 set "SERF_PROGRAM=serf"
 set "DENO_DISABLE_NODE_SHIM=1"
 set "DENO_NO_UPDATE_CHECK=1"
 rem Compiled code depends on the flags.
 set "DENO_DIR=%directory%\cache"
-set "engine="
+set "engine=@ENGINE@"
 if "%~1"=="agent" set "DENO_DIR=%directory%\cache\agent"
-if "%~1"=="agent" set "engine=@ENGINE@"
-"%directory%\serf.exe" run --quiet %engine% @FLAGS@ "%directory%\start.js" %*
+if "%~1"=="agent" set "engine=%engine%,@AGENT@"
+"%directory%\serf.exe" run --quiet %engine% @FLAGS@ "--preload=%directory%\all.js" "%directory%\start.js" %*
 exit /b %errorlevel%
 
 rem Only here does the name of this file have its path, however it was called.

@@ -17,7 +17,8 @@
 #
 # The archive is unpacked in a private directory, which is then renamed. So a directory
 # with the final name is always complete, even after a crash. A lock keeps simultaneous
-# first starts from doing the same work; correctness does not depend on it.
+# first starts from doing the same work; correctness does not depend on it. Starts in other
+# containers may share the directory, and their process numbers mean nothing here.
 
 # Ignored while this script runs. The end of the script explains what happens later.
 trap '' USR1
@@ -40,6 +41,9 @@ check() {
   for path in "$base" "$directory"; do
     [ ! -h "$path" ] || fail "will not use $path: it is a symbolic link"
   done
+  # Before the listing, or a directory that another start completes meanwhile would seem torn.
+  state=absent
+  [ ! -e "$directory" ] || state=torn
   # The user's number, then a line for each directory and file. Another start may replace
   # some of them meanwhile; those count as missing.
   listing=$(
@@ -51,8 +55,6 @@ check() {
     id -u
     ls -ldn . "$@" 2> /dev/null || :
   ) || fail "cannot look into $directory"
-  state=absent
-  [ ! -e "$directory" ] || state=torn
   check_listing "$listing"
   [ -z "$trouble" ] || fail "will not use $directory: $trouble"
   [ "$files $bytes" != "$file_count $byte_count" ] || state=whole
@@ -98,6 +100,12 @@ take_lock() {
   check
 }
 
+# Removes the directory of another start, unless that start is known to run.
+remove_leftover() {
+  owner=${1##*/.new-}
+  is_running "${owner%%.*}" || rm -rf "$1" 2> /dev/null
+}
+
 unpack() {
   new='' lock=''
   mask=$(umask)
@@ -110,10 +118,13 @@ unpack() {
   take_lock
   if [ "$state" != whole ]; then
     for old in "$base"/.new-*; do
-      owner=${old##*/.new-}
-      is_running "${owner%%.*}" || rm -rf "$old"
+      [ -z "$(find "$old" -prune -mmin +10 2> /dev/null)" ] || remove_leftover "$old"
     done
     unpack_here
+    # If one of these is still being unpacked, its start fails over to our directory.
+    for old in "$base"/.new-*."$name".*; do
+      remove_leftover "$old"
+    done
   fi
   clean_up
   trap - EXIT HUP INT TERM
@@ -121,17 +132,17 @@ unpack() {
 }
 
 unpack_here() {
-  # A directory that lost files or parts of them, perhaps in a crash of the system.
-  # Programs that run from it keep their open files.
-  if [ "$state" = torn ]; then
-    mv "$directory" "$base/.new-$$.torn" 2> /dev/null &&
-      rm -rf "$base/.new-$$.torn" ||
-      fail "cannot replace $directory, which is damaged"
-  fi
-  new=$(mktemp -d "$base/.new-$$.XXXXXX" 2>&1) || {
+  new=$(mktemp -d "$base/.new-$$.$name.XXXXXX" 2>&1) || {
     said=$new new=''
     fail "cannot unpack into $base: $said"
   }
+  # A directory that lost files or parts of them, perhaps in a crash of the system.
+  # Programs that run from it keep their open files. Another start may remove it first.
+  if [ "$state" = torn ]; then
+    { mv "$directory" "$new/torn" 2> /dev/null || [ ! -e "$directory" ]; } &&
+      rm -rf "$new/torn" ||
+      fail "cannot replace $directory, which is damaged"
+  fi
   # All error messages in one line, with the word FAILED for a failure.
   said=$({
     tail -c "+$archive_at" "$0" | {
@@ -143,19 +154,21 @@ unpack_here() {
   said=${said#;}
   case $said in
     *FAILED*'No space left'* | *'No space left'*FAILED*)
-      fail "cannot unpack into $base: no space left on the device"
+      problem="cannot unpack into $base: no space left on the device"
       ;;
-    *FAILED*) fail "cannot unpack into $base: ${said%%;*}" ;;
+    *FAILED*) problem="cannot unpack into $base: ${said%%;*}" ;;
+    *)
+      problem="what was unpacked into $directory is damaged"
+      # The cache is for compiled code, which only the owner may read.
+      { mkdir -m 700 "$new/cache" && chmod 755 "$new" && mv "$new" "$directory"; } 2> /dev/null ||
+        problem="cannot unpack into $base"
+      # If another start was faster, mv has put our directory inside its directory.
+      rm -rf "$directory/${new##*/}" 2> /dev/null
+      ;;
   esac
-  # For compiled code, which only the owner may read.
-  mkdir -m 700 "$new/cache" 2> /dev/null && chmod 755 "$new" &&
-    mv "$new" "$directory" 2> /dev/null ||
-    fail "cannot unpack into $base"
-  # If another start was faster, mv has put our directory inside its directory.
-  rm -rf "$directory/${new##*/}"
-  new=''
+  # A failure does not matter if another start has done the work meanwhile.
   check
-  [ "$state" = whole ] || fail "what was unpacked into $directory is damaged"
+  [ "$state" = whole ] || fail "$problem"
 }
 
 # Makes the directory for the unpacked ones, if it does not exist.
@@ -187,6 +200,6 @@ esac
 check
 [ "$state" = whole ] || unpack
 
-runtime=$directory/serf cache=$directory/cache
+launcher=self-extracting runtime=$directory/serf cache=$directory/cache
 missing="cannot execute $runtime; SERF_CACHE_DIR names another directory"
 @RUN@

@@ -3,22 +3,28 @@
  *
  *     deno task compile                      dist/serf for this machine
  *     deno task compile --all                dist/serf-OS-ARCH for all systems
+ *     deno task compile --compiled           fails if the run-time cannot be downloaded
  *     deno task compile --self-extracting    without a download; see `executables.ts`
+ *     deno task compile --unpacked           also dist/unpacked/serf; see `unpacked.ts`
  */
 
 import { dirname, join } from "node:path";
 import { booleanFlag, textFlag } from "../cmd/flags.ts";
-import { Builder } from "./executables.ts";
+import { Builder, type WantedKind } from "./executables.ts";
 import { taskFlags } from "./task_flags.ts";
 
 const SUFFIX = Deno.build.os === "windows" ? ".exe" : "";
 const DEFAULT = join(import.meta.dirname ?? "", `../dist/serf${SUFFIX}`);
 
-const { all, output, "self-extracting": isSelfExtracting } = taskFlags(
+const UNPACKED = join(dirname(DEFAULT), "unpacked");
+
+const flags = taskFlags(
   "compile",
   "Builds serf as one executable file.",
   {
     "all": booleanFlag("Builds for Linux, macOS and Windows."),
+    "compiled": booleanFlag(`Fails if Deno's run-time cannot be downloaded,
+      instead of building a file that extracts itself.`),
     "output": textFlag(
       `output=dist/serf
       Where to put it; with -all, what the names begin with.`,
@@ -27,8 +33,20 @@ const { all, output, "self-extracting": isSelfExtracting } = taskFlags(
     "self-extracting": booleanFlag(
       "Builds a file that extracts itself, see docs/executable.md.",
     ),
+    "unpacked": booleanFlag(
+      `Also makes dist/unpacked/serf, which runs the output
+      of deno compile without its run-time, for tests.`,
+    ),
   },
 );
+const { all, output } = flags;
+if (flags.compiled && flags["self-extracting"]) {
+  console.error("Give either -compiled or -self-extracting");
+  Deno.exit(1);
+}
+let kind: WantedKind = "any";
+if (flags.compiled) kind = "compiled";
+if (flags["self-extracting"]) kind = "self-extracting";
 
 console.info("Building takes about 20 seconds for each system");
 using builder = new Builder();
@@ -36,13 +54,16 @@ try {
   Deno.mkdirSync(dirname(output), { recursive: true });
   if (all) {
     const prefix = output.replace(/\.exe$/, "");
-    const reasons = await builder.buildAll(prefix, isSelfExtracting);
+    const reasons = await builder.buildAll(prefix, kind);
     for (const [target, reason] of reasons) {
       console.error(`Not built: ${target} (${reason})`);
     }
     if (reasons.size > 0) Deno.exitCode = 1;
-  } else if (isSelfExtracting) await builder.buildSelfExtracting(output);
-  else await builder.build(output);
+  } else await builder.build(output, kind);
+  if (flags.unpacked) {
+    Deno.mkdirSync(dirname(UNPACKED), { recursive: true });
+    console.info(await builder.buildUnpacked(UNPACKED));
+  }
 } catch (error) {
   console.error((error as Error).message);
   Deno.exitCode = 1;

@@ -7,6 +7,9 @@
  * agent that runs as root.
  */
 
+import { dirname, join } from "node:path";
+import { ALL_FILES } from "./bundle.ts";
+import { ENGINE_FLAGS } from "./engine.ts";
 import { denoFlags } from "./permissions.ts";
 import { runDeno } from "./run_deno.ts";
 
@@ -20,25 +23,40 @@ export const TARGETS: Readonly<Record<string, string>> = {
   "windows-x64": "x86_64-pc-windows-msvc",
 };
 
-/** The run-time could not be downloaded. The message is the reason, in a few words. */
+/** The run-time could not be downloaded. */
 export class DownloadError extends Error {
   override name = "DownloadError";
+
+  constructor(reason: string) {
+    super(
+      `Deno's run-time for executables cannot be downloaded here (${reason})`,
+    );
+  }
 }
 
 /** @throws {DownloadError} when the run-time cannot be downloaded */
-export async function compile({ program, output, target }: {
+export async function compile({ program, output, target, runtime }: {
+  /** The entry point of the bundle. */
   readonly program: string;
   readonly output: string;
   /** A value of `TARGETS`; for this machine unless given. */
   readonly target?: string | undefined;
+  /** A file that takes the place of the run-time. */
+  readonly runtime?: string;
 }): Promise<void> {
   try {
-    await runDeno([
-      ...["compile", "--no-check", "--no-code-cache"],
-      ...denoFlags(),
-      ...(target === undefined ? [] : ["--target", target]),
-      ...["--output", output, program],
-    ]);
+    await runDeno(
+      [
+        ...["compile", "--no-check", "--no-code-cache"],
+        ...denoFlags(),
+        ENGINE_FLAGS,
+        `--include=${join(dirname(program), ALL_FILES)}`,
+        ...(target === undefined ? [] : ["--target", target]),
+        ...["--output", output, program],
+      ],
+      ".",
+      runtime === undefined ? {} : { DENORT_BIN: runtime },
+    );
   } catch (error) {
     const reason = downloadProblem((error as Error).message);
     throw reason === undefined ? error : new DownloadError(reason);

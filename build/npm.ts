@@ -2,16 +2,16 @@
  * Makes what the npm package has besides its `package.json`: `npm pack` calls it.
  *
  *     dist/npm/lib       the library for Node, Bun and Deno
- *     dist/npm/program   what the command starts (`packaging/npm/serf`)
- *     dist/npm/windows   the same for Windows (`packaging/npm/windows.cjs`)
+ *     dist/npm/program   what the command starts (`packaging/npm/serf`, `packaging/npm/windows.cjs`)
  */
 
 import { join } from "node:path";
+import { STEERING_VARIABLES } from "../lib/platform/launcher.ts";
 import { bundle, commitOf } from "./bundle.ts";
+import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
 import { writeLibrary } from "./library.ts";
 import { denoFlags } from "./permissions.ts";
-import { AGENT_ENGINE, startScript } from "./start_script.ts";
-import { STEERING_VARIABLES } from "./steering.ts";
+import { startScript } from "./start_script.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
 const INTO = join(ROOT, "dist/npm");
@@ -24,25 +24,17 @@ const { exports } = JSON.parse(
 const entries = Object.values(exports).map((path) => path.replace("./", ""));
 writeLibrary(ROOT, entries, INTO);
 const program = join(INTO, "program");
-const windows = join(INTO, "windows");
-for (const into of [program, windows]) {
-  Deno.mkdirSync(into);
-  await bundle({
-    entry: "build/start.ts",
-    into,
-    commit: await commitOf(ROOT),
-    readsLate: into === program,
-  });
-}
+await bundle({ into: program, commit: await commitOf(ROOT) });
 for (const part of ["own", "run"]) {
   const text = startScript(`@${part.toUpperCase()}@\n`);
   Deno.writeTextFileSync(join(program, `${part}.sh`), text);
 }
 Deno.writeTextFileSync(
-  join(windows, "start.json"),
+  join(program, "start.json"),
   JSON.stringify({
     flags: denoFlags(),
-    agentFlags: AGENT_ENGINE,
+    engine: ENGINE_FLAGS,
+    agentEngine: `${ENGINE_FLAGS},${CACHED_AGENT_FLAG}`,
     variables: STEERING_VARIABLES,
   }),
 );

@@ -15,9 +15,9 @@ import { POD_VARIABLES } from "../lib/parts/discovery/providers/kubernetes.ts";
 import { SERVICE_VARIABLES } from "../lib/agent/service_notify.ts";
 import {
   KEPT_PREFIX,
-  PROGRAM_VARIABLE,
+  LAUNCHER_VARIABLES,
   STEERING_VARIABLES,
-} from "./steering.ts";
+} from "../lib/platform/launcher.ts";
 
 /** Variables that the commands read. Those of systemd are also removed, and TZ may be set. */
 const READ_VARIABLES = [
@@ -28,7 +28,7 @@ const READ_VARIABLES = [
   "TZ",
   ...POD_VARIABLES,
   ...SERVICE_VARIABLES,
-  PROGRAM_VARIABLE,
+  ...Object.values(LAUNCHER_VARIABLES),
 ];
 
 /**
@@ -47,7 +47,7 @@ const DENIED_SYSTEM_QUESTIONS = [
  *
  * @param code the folder of the program, if it reads its own files as it runs. Its right to
  * do so is a second one, which stays when `ProcessTerminal.keepOnly` gives up the first.
- * Not on Windows, which has no single root for all files
+ * Not on Windows, which has no single root for all files; see `ALL_FILES` in `bundle.ts`
  */
 export function denoFlags(code?: string): readonly string[] {
   return [
@@ -78,9 +78,9 @@ export function denoFlags(code?: string): readonly string[] {
     "--allow-sys",
     `--deny-sys=${DENIED_SYSTEM_QUESTIONS.join()}`,
     // Keeps the debugger shut (`lib/platform/debugger_guard.ts`), reports to systemd that the agent
-    // is healthy, reaps orphans as process 1 of a container, and counts open descriptors and
-    // dropped packets. Deno has no call for any of these. The library is opened before the
-    // agent listens to any peer.
+    // is healthy, reaps orphans as process 1 of a container, raises the limit of open files, and
+    // counts open descriptors and dropped packets. Deno has no call for any of these. The library
+    // is opened before the agent listens to any peer.
     `--allow-ffi=${LIBC_PATHS.join()}`,
     "--deny-import",
     // Configuration files, keyring, tags, snapshot, a control port that is a Unix socket.

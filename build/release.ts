@@ -8,17 +8,21 @@
  * (`linux_packages.ts`), lists what is in them (`contents.ts`), and writes SHA256SUMS. If an
  * executable or a tool for packages is missing, the release is packed without it, the
  * reason is printed, for a tool also at the start, and the exit code is 1.
+ *
+ * A release has executables of `deno compile`. Self-extracting files count as missing, unless
+ * `-self-extracting` asks for them.
  */
 
 import { existsSync as exists } from "node:fs";
 import { join } from "node:path";
-import { textFlag } from "../cmd/flags.ts";
+import { booleanFlag, textFlag } from "../cmd/flags.ts";
 import { VERSION } from "../lib/kit/version.ts";
 import { billOfMaterials, notices } from "./contents.ts";
 import { Builder, pathFor, selfExtractingPath } from "./executables.ts";
 import { TARGETS } from "./native.ts";
 import { linuxPackages, missingTools } from "./linux_packages.ts";
 import { type Archive, commonFiles, packRelease } from "./package.ts";
+import { isSelfExtracting } from "./self_extracting.ts";
 import { taskFlags } from "./task_flags.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
@@ -26,22 +30,27 @@ const SUMS = "SHA256SUMS";
 /** What an earlier release may have left. */
 const OURS = /^(serf[_-].*\.(tar\.gz|zip|deb|rpm|cdx\.json)|SHA256SUMS)$/;
 
-const { executables, output, tag } = taskFlags(
-  "release",
-  "Packs serf for all systems, with sums.",
-  {
-    "executables": textFlag(`executables=DIRECTORY
+const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
+  taskFlags(
+    "release",
+    "Packs serf for all systems, with sums.",
+    {
+      "executables": textFlag(`executables=DIRECTORY
       Packs the executables in this directory, named
       serf-OS-ARCH, instead of building them.`),
-    "output": textFlag(
-      `output=dist/release
+      "output": textFlag(
+        `output=dist/release
       Directory for the archives.`,
-      join(ROOT, "dist", "release"),
-    ),
-    "tag": textFlag(`tag=vVERSION
+        join(ROOT, "dist", "release"),
+      ),
+      "self-extracting": booleanFlag(
+        `Builds or accepts files that extract themselves,
+      instead of those of deno compile.`,
+      ),
+      "tag": textFlag(`tag=vVERSION
       Fails unless this is the tag for the version.`),
-  },
-);
+    },
+  );
 
 /** @param reasons why executables are missing, by target */
 async function pack(
@@ -63,6 +72,12 @@ async function pack(
     if (found === undefined) {
       const reason = reasons.get(target) ?? "there is no executable";
       missing.push(`${target} (${reason})`);
+      continue;
+    }
+    if (!wantsSelfExtracting && isSelfExtracting(found)) {
+      missing.push(
+        `${target} (its file extracts itself; -self-extracting accepts that)`,
+      );
       continue;
     }
     const executable = Deno.readFileSync(found);
@@ -100,7 +115,8 @@ else {
   const folder = Deno.makeTempDirSync({ prefix: "serf_release_" });
   try {
     using builder = new Builder();
-    await pack(folder, await builder.buildAll(join(folder, "serf")));
+    const kind = wantsSelfExtracting ? "self-extracting" : "compiled";
+    await pack(folder, await builder.buildAll(join(folder, "serf"), kind));
   } finally {
     Deno.removeSync(folder, { recursive: true });
   }

@@ -1,7 +1,10 @@
 #!/bin/sh
 # The end of each script that starts the program: becomes the Deno at $runtime, with the
 # bundled program in $directory and its compiled code in $cache. If there is no Deno, it fails
-# with the reason in $missing.
+# with the reason in $missing. $launcher names the kind of script.
+#
+# Whatever the program needs belongs into the program or into the flags of the build, since an
+# executable of `deno compile` has no such script. docs/executable.md lists what this one adds.
 
 # npm does not even install Deno where it cannot run.
 for musl in /lib/ld-musl-*; do
@@ -10,8 +13,19 @@ for musl in /lib/ld-musl-*; do
 done
 [ -x "$runtime" ] || fail "$missing"
 
-# Deno does not start in a directory that was removed.
-[ "$PWD" -ef . ] 2> /dev/null || [ -n "$(pwd -P 2> /dev/null)" ] || cd / 2> /dev/null
+# Deno does not start in a directory that was removed. So we leave it, and the program returns
+# to it by a free descriptor. Relative paths must not name files of another directory.
+unset SERF_DIRECTORY_FD
+if ! [ "$PWD" -ef . ] 2> /dev/null && [ -z "$(pwd -P 2> /dev/null)" ]; then
+  for descriptor in 9 8 7 6 5 4 3; do
+    if ! (eval ": <&$descriptor") 2> /dev/null; then
+      eval "command exec $descriptor< ." && export SERF_DIRECTORY_FD=$descriptor
+      break
+    fi
+  done
+  [ -n "${SERF_DIRECTORY_FD:-}" ] || fail "the working directory was removed"
+  cd / 2> /dev/null || fail "the working directory was removed"
+fi
 
 # V8 reserves 32 GiB of addresses, without using the memory, and crashes if it cannot.
 addresses=$(ulimit -v 2> /dev/null)
@@ -45,13 +59,13 @@ esac
   export SERF_KEPT_DENO_DISABLE_NODE_SHIM="$DENO_DISABLE_NODE_SHIM"
 [ -z "${DENO_NO_UPDATE_CHECK+x}" ] ||
   export SERF_KEPT_DENO_NO_UPDATE_CHECK="$DENO_NO_UPDATE_CHECK"
-export SERF_PROGRAM="$0"
+export SERF_LAUNCHER="$launcher" SERF_PROGRAM="$0"
 export DENO_DIR="$cache" DENO_DISABLE_NODE_SHIM=1 DENO_NO_UPDATE_CHECK=1
 
 # Compiled code depends on these flags.
-engine=''
+engine=@ENGINE@
 if [ "${1:-}" = agent ]; then
-  engine=@ENGINE@
+  engine=$engine,@AGENT@
   DENO_DIR=$cache/agent
 fi
 
@@ -63,8 +77,7 @@ if [ -n "${INVOCATION_ID:-}" ] && [ -z "${SERF_JIT:-}" ]; then
   "$runtime" eval --no-config 0 > /dev/null 2>&1 || SERF_JIT=no
 fi
 if [ "${SERF_JIT:-}" = no ]; then
-  engine=${engine:+$engine,}
-  engine=${engine:---v8-flags=}--jitless
+  engine=$engine,--jitless
   DENO_DIR=$cache/interpreted
 fi
 
@@ -92,6 +105,6 @@ case ${1:-}:$runtime in
 esac
 
 # shellcheck disable=SC2086 -- split into words
-exec $block "$runtime" run --quiet $engine \
+exec $block "$runtime" run --quiet "$engine" \
   @FLAGS@ \
   "$directory/start.js" "$@"

@@ -6,11 +6,12 @@
 export async function runDeno(
   args: readonly string[],
   folder = ".",
+  env: Readonly<Record<string, string>> = {},
 ): Promise<string> {
   const { success, stdout, stderr } = await new Deno.Command(Deno.execPath(), {
     args: [...args],
     cwd: folder,
-    env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1" },
+    env: { NO_COLOR: "1", DENO_NO_UPDATE_CHECK: "1", ...env },
     stdin: "null",
   }).output();
   const text = new TextDecoder();

@@ -6,8 +6,9 @@
 
 import { dirname, join } from "node:path";
 import { VERSION } from "../lib/kit/version.ts";
+import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
 import { denoFlags } from "./permissions.ts";
-import { AGENT_ENGINE, startScript } from "./start_script.ts";
+import { startScript } from "./start_script.ts";
 import { gzip, tar, type TarFile, textFile } from "./tar.ts";
 import { zip } from "./zip.ts";
 
@@ -37,7 +38,7 @@ export async function buildSelfExtracting(
     ...filesOf(dirname(program)),
   ];
   // The directory also gets compiled code, which V8 refuses if the flags have changed.
-  const engine = textFile("engine", AGENT_ENGINE);
+  const engine = textFile("engine", `${ENGINE_FLAGS},${CACHED_AGENT_FLAG}`);
   const values = {
     VERSION,
     TARGET: target.replace("-", " on "),
@@ -51,6 +52,16 @@ export async function buildSelfExtracting(
   const file = await Deno.create(output);
   await ReadableStream.from(pieces).pipeTo(file.writable);
   Deno.chmodSync(output, 0o755);
+}
+
+/** Whether a file begins like `head.sh` or `head.cmd`. */
+export function isSelfExtracting(path: string): boolean {
+  using file = Deno.openSync(path);
+  const head = new Uint8Array(64);
+  file.readSync(head);
+  return /^(#!\/bin\/sh\n# serf |@echo off\r\n)/.test(
+    new TextDecoder().decode(head),
+  );
 }
 
 function filesOf(folder: string): TarFile[] {

@@ -1,6 +1,7 @@
-/** `serf version`: prints our version and the Serf protocols that we speak. */
+/** `serf version`: prints our version, the Serf protocols that we speak, and the kind of file. */
 
 import { COMMIT, VERSION } from "../lib/kit/version.ts";
+import { executableKind } from "../lib/platform/launcher.ts";
 import type { Command } from "./command.ts";
 import { formatOf, print } from "./format.ts";
 
@@ -17,12 +18,16 @@ export const command: Command = {
     if (args.length > 1 && args.includes("-v")) {
       terminal.err("With -v, each command only prints the version.\n");
     }
+    const kind = executableKind();
+    // Scripts take the first or the last of the two lines, so only people get a third one.
+    const kindLine = terminal.isTerminal ? `Executable: ${kind}\n` : "";
     const code = print(format, terminal, {
-      text: renderVersion(VERSION, COMMIT),
+      text: renderVersion(VERSION, COMMIT) + kindLine,
       json: {
         version: VERSION,
         ...(COMMIT !== undefined && { commit: COMMIT }),
         protocol: { max: PROTOCOL_MAX, min: PROTOCOL_MIN },
+        executable: kind,
       },
     });
     return Promise.resolve(code);

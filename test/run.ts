@@ -28,7 +28,7 @@
  *
  * It prints a line with the time for each test, then the slowest files, the files with
  * failed tests and the beginnings of their errors, the skipped tests, the missing programs
- * and the number of tests skipped for each, and finally `N passed, N failed`, followed by
+ * and the number of tests skipped for each, the kind of executable, and finally `N passed, N failed`, followed by
  * `, N skipped` if there are any. Tests are counted, but not their steps. A file
  * that cannot be loaded counts as a failed test, and so do wrong types, with
  * which no test runs.
@@ -409,6 +409,6 @@ if (import.meta.main) {
     write(`\n${["Skipped tests:", ...skippedTests].join("\n  ")}\n`);
   }
   if (skippedLines.length > 0) write(`\n${skippedLines.join("\n")}\n`);
-  write(`\n${lastLine(counts)}\n`);
+  write(`\n${executable?.description ?? ""}${lastLine(counts)}\n`);
   Deno.exit(failed === 0 && !isEmpty ? 0 : 1);
 }

@@ -136,7 +136,7 @@ const MAY_IMPORT_PACKAGE: Readonly<Record<string, readonly string[]>> = {
   "@noble/ciphers/aes.js": ["lib/wire/aead.ts"],
   "node:crypto": ["lib/wire/aead.ts", "lib/net/", "lib/parts/", "lib/agent/"],
   "dns-packet": ["lib/parts/discovery/mdns/message.ts"],
-  "node:buffer": ["lib/parts/discovery/mdns/message.ts"],
+  "node:buffer": ["lib/parts/discovery/mdns/message.ts", "build/embedded.ts"],
   "node:dgram": ["lib/parts/discovery/mdns/socket.ts", "lib/platform/node/"],
   "node:dns": ["lib/net/"],
   "node:tls": ["lib/net/unverified_tls.ts", "lib/platform/"],

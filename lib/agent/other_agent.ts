@@ -10,8 +10,10 @@ import { fileNameOf } from "../net/disk/paths.ts";
 import { askSystemTool } from "../platform/children.ts";
 import { readSystemFile } from "../platform/mod.ts";
 
-/** The run-time of our executables has this name, however the file is called. */
+/** The usual names of an agent's process. A compiled file that was renamed has its own. */
 const PROGRAM = /^(?:serf|deno)/;
+/** Linux cuts the name of a process to this length. */
+const NAME_LENGTH_MAX = 15;
 const SCRIPT = /(?:^|\/)(?:main\.ts|start\.js)$/;
 
 /**
@@ -24,7 +26,10 @@ export function strangerText(pid: number): string | undefined {
   const program = fileNameOf(words[0] ?? "");
   const name = readSystemFile(`/proc/${pid}/comm`)?.trim() || program;
   const at = words.indexOf("agent");
-  const isAgent = PROGRAM.test(name) &&
+  const ownName = Deno.execPath().replace(/.*\//, "");
+  const isOurs = PROGRAM.test(name) ||
+    [ownName, ownName.slice(0, NAME_LENGTH_MAX)].includes(name);
+  const isAgent = isOurs &&
     (at === 1 || SCRIPT.test(words[at - 1] ?? ""));
   return isAgent ? undefined : `It is '${program}', and no agent`;
 }

@@ -11,7 +11,7 @@ const { join } = require("node:path");
 const process = require("node:process");
 const { bringDeno } = require("./bring_deno.cjs");
 
-const PROGRAM = join(__dirname, "../../dist/npm/windows");
+const PROGRAM = join(__dirname, "../../dist/npm/program");
 const DENO = join(__dirname, "../../build/deno/node_modules");
 
 function fail(reason) {
@@ -46,14 +46,14 @@ if (!existsSync(PROGRAM)) {
       "Install it with --ignore-scripts=false",
   );
 }
-const { flags, agentFlags, variables } = JSON.parse(
+const { flags, engine, agentEngine, variables } = JSON.parse(
   readFileSync(join(PROGRAM, "start.json"), "utf8"),
 );
 const args = process.argv.slice(2);
 const isAgent = args[0] === "agent";
 
 // Variables for Deno. The program restores the old values for its child processes.
-const env = { ...process.env, SERF_PROGRAM: "serf" };
+const env = { ...process.env, SERF_LAUNCHER: "npm", SERF_PROGRAM: "serf" };
 for (const name of variables) {
   if (env[name] !== undefined) env[`SERF_KEPT_${name}`] = env[name];
   env[name] = "1";
@@ -68,7 +68,8 @@ for (const signal of ["SIGINT", "SIGBREAK", "SIGHUP"]) {
 }
 spawn(findDeno(), [
   ...["run", "--quiet"],
-  ...(isAgent ? [agentFlags] : []),
+  isAgent ? agentEngine : engine,
+  `--preload=${join(PROGRAM, "all.js")}`,
   ...[...flags, join(PROGRAM, "start.js"), ...args],
 ], { env, stdio: "inherit" })
   .on("error", ({ message }) => fail(message))

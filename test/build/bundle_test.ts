@@ -5,14 +5,14 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { bundle } from "../../build/bundle.ts";
+import { ALL_FILES, bundle } from "../../build/bundle.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";
 
 let folder: string;
 Deno.test.beforeAll(async () => {
   folder = Deno.makeTempDirSync();
-  await bundle({ entry: "main.ts", into: folder });
+  await bundle({ into: folder });
 });
 Deno.test.afterAll(() => Deno.removeSync(folder, { recursive: true }));
 
@@ -27,7 +27,7 @@ interface Module {
 }
 
 /** The files that Deno reads before a file of the bundle runs, by name. */
-async function readAtStart(file = "main.js"): Promise<Map<string, Module>> {
+async function readAtStart(file = "start.js"): Promise<Map<string, Module>> {
   const { stdout } = await run([
     ...[Deno.execPath(), "info", "--json", "--no-config", join(folder, file)],
   ]);
@@ -99,10 +99,10 @@ Deno.test("the bundle disposes of a variable that is used once, by the next stat
 const CALLS = ["event", "info", "leave", "members", "query"];
 
 Deno.test("neither a command nor an agent loads a Node module", async () => {
-  const modules = await readAtStart();
+  const modules = await readAtStart(ALL_FILES);
   const nodeModulesOf = (...files: readonly string[]) => {
     const loaded = loadedWith(
-      ["./main.js", ...["program", ...files].map(chunkOf)],
+      ["./start.js", ...["program", ...files].map(chunkOf)],
       modules,
     );
     assert.ok(loaded.size > files.length + 1, `${files}`);
@@ -116,16 +116,16 @@ Deno.test("neither a command nor an agent loads a Node module", async () => {
 });
 
 Deno.test("a command that talks to an agent needs four files", async () => {
-  const modules = await readAtStart();
-  const loaded = loadedWith(["./main.js", chunkOf("client")], modules);
+  const modules = await readAtStart(ALL_FILES);
+  const loaded = loadedWith(["./start.js", chunkOf("client")], modules);
   assert.deepEqual(
     [...loaded].sort(),
-    ["./main.js", ...["client", "program", "rolldown-runtime"].map(chunkOf)]
+    ["./start.js", ...["client", "program", "rolldown-runtime"].map(chunkOf)]
       .sort(),
   );
   // Only the files of commands count: a module of the library may have the same name.
-  const names = (modules.get(chunkOf("program"))?.dependencies ?? [])
-    .map(({ specifier }) => specifier);
+  const code = Deno.readTextFileSync(join(folder, chunkOf("program")));
+  const names = code.match(/\.\/[\w-]+\.js/g) ?? [] as string[];
   assert.ok(names.includes(chunkOf("client")), `${names}`);
   for (const call of CALLS) {
     assert.ok(!names.some((name) => name.startsWith(`./${call}-`)), call);
@@ -134,13 +134,10 @@ Deno.test("a command that talks to an agent needs four files", async () => {
 
 Deno.test("Deno reads late what most starts don't need", async () => {
   const rare = ["http_port", "haproxy", "template", "discovery"];
-  const before = await readAtStart();
+  const before = await readAtStart(ALL_FILES);
   for (const part of ["agent", ...rare]) {
     assert.ok(before.has(chunkOf(part)), part);
   }
-  Deno.removeSync(folder, { recursive: true });
-  Deno.mkdirSync(folder);
-  await bundle({ entry: "main.ts", into: folder, readsLate: true });
   const files = await readAtStart();
   assert.ok(files.size < 5, `${[...files.keys()]}`);
   const ofAgent = await readAtStart(chunkOf("agent"));

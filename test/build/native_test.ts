@@ -6,8 +6,11 @@
 
 import assert from "node:assert/strict";
 import { commitOf } from "../../build/bundle.ts";
-import { LIBC_PATHS } from "../../lib/platform/libc.ts";
+import { readEmbedded } from "../../build/embedded.ts";
+import { ENGINE_FLAGS } from "../../build/engine.ts";
+import { denoFlags } from "../../build/permissions.ts";
 import { compile, downloadProblem } from "../../build/native.ts";
+import { isSelfExtracting } from "../../build/self_extracting.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { ROOT, run } from "../tools/run.ts";
 
@@ -18,17 +21,43 @@ Deno.test("a build puts the bundle behind the run-time, in the place of an older
     ...[Deno.execPath(), "run", "-A", "build/main.ts", `-output=${output}`],
   ], { env: { DENORT_BIN: Deno.execPath() } });
   assert.equal(code, 0, stderr);
-  const built = Deno.readFileSync(output);
-  const extra = built.length - Deno.statSync(Deno.execPath()).size;
-  assert.ok(extra > 500_000 && extra < 5_000_000, `${extra} bytes`);
-  const text = new TextDecoder("latin1").decode(built);
+  const { entry, files, flags } = readEmbedded(Deno.readFileSync(output));
+  assert.equal(entry, "start.js");
+  const texts = [...files.values()].map((bytes) =>
+    new TextDecoder().decode(bytes)
+  );
+  const program = texts.join("\n");
   const commit = await commitOf(ROOT);
-  assert.ok(commit === undefined || text.includes(commit), "the commit");
-  assert.ok(text.includes("Starting Serf agent..."), "the agent");
-  const libraries = JSON.stringify(LIBC_PATHS);
-  assert.ok(text.includes(`"allow_ffi":${libraries}`), "the permissions");
+  assert.ok(commit === undefined || program.includes(commit), "the commit");
+  assert.ok(program.includes("Starting Serf agent..."), "the agent");
+  for (
+    const [, name = ""] of program.matchAll(/\.\/([\w-]+-[0-9a-f]{8}\.js)/g)
+  ) {
+    assert.ok(files.has(name), `${name} is embedded`);
+  }
+  const granted = denoFlags().filter((flag) =>
+    /^--(allow|deny|unstable)/.test(flag)
+  );
+  for (const flag of [...granted, "--no-prompt", "--no-code-cache"]) {
+    assert.ok(flags.includes(flag), flag);
+  }
+  const engine = ENGINE_FLAGS.replace("--v8-flags=", ",");
+  assert.ok(flags.some((flag) => flag.endsWith(engine)), "the flags of V8");
   const names = [...Deno.readDirSync(folder.path)].map(({ name }) => name);
   assert.deepEqual(names, ["serf"], "nothing else is left behind");
+});
+
+Deno.test("-compiled never builds another kind of file", async () => {
+  using folder = tempFolder();
+  const output = folder.at("serf");
+  const { code, stderr } = await run([
+    ...[Deno.execPath(), "run", "-A", "build/main.ts"],
+    ...["-compiled", `-output=${output}`],
+  ]);
+  // Whether the run-time can be downloaded depends on the machine.
+  if (code === 0) return assert.ok(!isSelfExtracting(output));
+  assert.match(stderr, /run-time for executables cannot be downloaded/);
+  assert.deepEqual([...Deno.readDirSync(folder.path)], []);
 });
 
 Deno.test("compile() reports an error in the program", async () => {

@@ -116,6 +116,13 @@ Deno.test("serf version prints the version and the commit", {
   );
 });
 
+Deno.test("serf version names the kind of file in JSON, and prints two lines for scripts", async () => {
+  const json = await shop.run(["version", "-format=json"], { env });
+  assert.equal(JSON.parse(json.stdout).executable, "self-extracting");
+  const { stdout } = await shop.run(["version"], { env });
+  assert.match(stdout, /^.*\nAgent Protocol: .*\n$/);
+});
+
 Deno.test("the executable does not consume standard input", async () => {
   const cache = shop.place();
   for (const _start of ["the first", "a later"]) {
@@ -243,6 +250,20 @@ Deno.test("the executable starts in a directory that was removed", async () => {
   });
   assert.match(stdout, /^Agent Protocol: 5/m);
   assert.equal(code, 0);
+});
+
+Deno.test("a relative path in a directory that was removed names no other file", async () => {
+  // The root directory has this one.
+  const { code, stdout } = await shop.run([
+    "agent",
+    "-check",
+    "-config-dir=usr",
+  ], {
+    env,
+    before: ["sh", "-c", 'cd "$0" && rmdir "$0" && exec "$@"', shop.folder()],
+  });
+  assert.match(stdout, /usr.*no such file or directory/i);
+  assert.equal(code, 1);
 });
 
 Deno.test("the executable says that it needs more addresses", {

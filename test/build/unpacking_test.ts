@@ -132,8 +132,13 @@ testUnpacking(
     const name = basename(await shop.unpackInto(cache));
     Deno.removeSync(join(cache, name), { recursive: true });
     Deno.symlinkSync(String(DEAD), join(cache, `.lock-${name}`));
-    Deno.mkdirSync(join(cache, `.new-${DEAD}.AbCdEf`));
-    Deno.writeTextFileSync(join(cache, `.new-${DEAD}.AbCdEf/serf`), "half");
+    const ofThis = join(cache, `.new-${DEAD}.${name}.AbCdEf`);
+    const ofAnother = join(cache, `.new-${DEAD}.AbCdEf`);
+    for (const folder of [ofThis, ofAnother]) {
+      Deno.mkdirSync(folder);
+      Deno.writeTextFileSync(join(folder, "serf"), "half");
+    }
+    Deno.utimeSync(ofAnother, 0, 0);
     await startsWell(shop, cache);
     unpackedIn(cache);
   },
@@ -196,6 +201,38 @@ testUnpacking(
       assert.deepEqual(namesIn(cache), []);
       Deno.removeSync(permit);
     }
+  },
+);
+
+testUnpacking(
+  "first starts succeed that cannot see each other's processes",
+  async (shop, cache) => {
+    // As in another container, the number of the first start means nothing to the second.
+    const programs = shop.folder();
+    const permit = join(programs, "permit");
+    const tools = {
+      tar:
+        `until [ -e "${permit}" ]; do sleep 0.05; done; PATH=/usr/bin:/bin exec tar "$@"`,
+      mktemp:
+        `PATH=/usr/bin:/bin exec mktemp -d "$(echo "$2" | sed 's/new-[0-9]*/new-${DEAD}/')"`,
+      ln: `PATH=/usr/bin:/bin exec ln -s ${DEAD} "$3"`,
+    };
+    for (const [name, script] of Object.entries(tools)) {
+      const path = join(programs, name);
+      Deno.writeTextFileSync(path, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+    }
+    const first = startsWith(shop, {
+      SERF_CACHE_DIR: cache,
+      PATH: `${programs}:/usr/bin:/bin`,
+    });
+    await until(
+      "unpacking",
+      () => exists(cache) && namesIn(cache).some((x) => x.startsWith(".new-")),
+    );
+    await startsWell(shop, cache);
+    Deno.writeTextFileSync(permit, "");
+    await first;
+    unpackedIn(cache);
   },
 );
 

@@ -6,8 +6,9 @@
  */
 
 import { join } from "node:path";
+import { isSelfExtracting } from "../../build/self_extracting.ts";
 import { type Outcome, ROOT, run } from "../tools/run.ts";
-import { SERF } from "../tools/serf.ts";
+import { SERF_FILE } from "../tools/serf.ts";
 
 /** Nobody in particular, as everywhere on Linux. */
 export const NOBODY = 65_534;
@@ -46,9 +47,9 @@ export class Workshop implements Disposable {
     const folder = Deno.makeTempDirSync({ prefix: "serf_build_test_" });
     Deno.chmodSync(folder, 0o755);
     const shop = new Workshop(folder);
-    if (isSelfExtracting(SERF[0])) {
+    if (SERF_FILE[0].includes("/") && isSelfExtracting(SERF_FILE[0])) {
       Deno.mkdirSync(join(folder, "bin"));
-      Deno.copyFileSync(SERF[0], shop.executable);
+      Deno.copyFileSync(SERF_FILE[0], shop.executable);
       return shop;
     }
     const { code, stderr } = await run([
@@ -135,15 +136,6 @@ export class Workshop implements Disposable {
   [Symbol.dispose](): void {
     Deno.removeSync(this.#folder, { recursive: true });
   }
-}
-
-/** Whether a program is a script with an archive, as `build/head.sh` explains. */
-function isSelfExtracting(program: string): boolean {
-  if (!program.includes("/")) return false;
-  using file = Deno.openSync(program);
-  const head = new Uint8Array(64);
-  file.readSync(head);
-  return new TextDecoder().decode(head).startsWith("#!/bin/sh\n# serf ");
 }
 
 /** Names in a directory, in order. */

@@ -23,7 +23,11 @@ Deno.test("commands confirm in JSON what they did", async () => {
       set: { a: "1" },
       deleted: ["b"],
     }],
-    [["version"], { version: VERSION, protocol: { max: 5, min: 2 } }],
+    [["version"], {
+      version: VERSION,
+      protocol: { max: 5, min: 2 },
+      executable: "source",
+    }],
     [["join", "10.0.0.1"], { contacted: 1, alone: false }],
   ];
   const memberList = [member("n3", { status: "failed" })];

@@ -65,6 +65,15 @@ Deno.test("serf version prints the protocols that the engine speaks", () => {
   );
 });
 
+Deno.test("serf version names the kind of file only at a terminal", async () => {
+  const terminal = new FakeTerminal();
+  terminal.isTerminal = true;
+  const forScripts = await serf(["version"]);
+  assert.match(forScripts.stdout, /^.*\nAgent Protocol: .*\n$/);
+  const forPeople = await serf(["version"], { terminal });
+  assert.equal(forPeople.stdout, `${forScripts.stdout}Executable: source\n`);
+});
+
 Deno.test("serf help lists every command once, by purpose, as docs/commands.md does", async () => {
   const { code, stdout } = await serf(["help"]);
   assert.equal(code, 0);

@@ -63,11 +63,13 @@ Deno.test("a command loads no engine, no package and no Node module", () => {
 Deno.test("main.ts loads no command before it knows which one", () => {
   const loaded = (...paths: string[]) =>
     paths.flatMap((path) => [...loadedWith(path)]);
-  // What comes before the debugger is shut is what shuts it.
+  // What comes before the debugger is shut is what shuts it, and what a launcher needs.
   assert.deepEqual(loaded("main.ts"), [
     "main.ts",
     "lib/platform/debugger_guard.ts",
     "lib/platform/libc.ts",
+    "lib/platform/launcher.ts",
+    "lib/platform/command_line.ts",
   ]);
   const commands = loaded("cmd/mod.ts")
     .filter((path) => path.startsWith("cmd/"));

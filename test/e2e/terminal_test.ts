@@ -5,7 +5,7 @@ import { RpcServer } from "../../lib/parts/control/port/server.ts";
 import { lacks } from "../programs.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
-import { SERF } from "../tools/serf.ts";
+import { IS_COMPILED, SERF } from "../tools/serf.ts";
 
 /** A fake agent at a port. */
 function serve(target: FakeTarget): RpcServer {
@@ -98,18 +98,21 @@ Deno.test({
     const rule = "must be text in UTF-8, without U+FFFD\n";
     const serf = '"$0" "$@"';
     try {
-      for (const command of ["event", "query"]) {
+      // The run-time of `deno compile` aborts at such an argument, before the program runs.
+      if (!IS_COMPILED) {
+        for (const command of ["event", "query"]) {
+          assert.deepEqual(
+            await runScript(
+              `${serf} ${command} ${rpc} deploy "$(printf 'v1\\377')"`,
+            ),
+            [1, `Argument 4 ("v1\ufffd") ${rule}`],
+          );
+        }
         assert.deepEqual(
-          await runScript(
-            `${serf} ${command} ${rpc} deploy "$(printf 'v1\\377')"`,
-          ),
-          [1, `Argument 4 ("v1\ufffd") ${rule}`],
+          await runScript(`${serf} tags ${rpc} -set "$(printf 'a=\\377')"`),
+          [1, `Argument 4 (after -set) ${rule}`],
         );
       }
-      assert.deepEqual(
-        await runScript(`${serf} tags ${rpc} -set "$(printf 'a=\\377')"`),
-        [1, `Argument 4 (after -set) ${rule}`],
-      );
       assert.deepEqual(
         await runScript(
           `SERF_RPC_AUTH="$(printf 'x\\377')" ${serf} members ${rpc}`,

@@ -12,7 +12,7 @@ import { commonFiles } from "../../build/package.ts";
 import { VERSION } from "../../lib/kit/version.ts";
 import { lacks, lacksAbility, lacksOwnMounts } from "../programs.ts";
 import { type Outcome, run } from "../tools/run.ts";
-import { SERF } from "../tools/serf.ts";
+import { SERF_FILE } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
 
 const TARGET = Deno.build.arch === "aarch64" ? "linux-arm64" : "linux-x64";
@@ -129,7 +129,7 @@ export class DebianMachine implements AsyncDisposable {
   /** Puts our package there, as /opt/serf.deb, and the same as version 99, /opt/next.deb. */
   async addPackages(): Promise<void> {
     const release = { version: VERSION, files: await commonFiles("") };
-    const executable = Deno.readFileSync(SERF[0]);
+    const executable = Deno.readFileSync(SERF_FILE[0]);
     for await (const made of linuxPackages(TARGET, executable, release)) {
       assert.ok("bytes" in made && made.name.endsWith(".deb"), made.name);
       Deno.writeFileSync(this.path("/opt/serf.deb"), made.bytes);

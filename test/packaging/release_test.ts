@@ -194,7 +194,11 @@ Deno.test({
     // One that extracts itself.
     Deno.removeSync(`${from}/serf-windows-x64.exe`);
     Deno.writeTextFileSync(`${from}/serf-windows-x64.cmd`, "@echo off\r\n");
-    await release(`-executables=${from}`, `-output=${folder.path}`);
+    const flags = [`-executables=${from}`, `-output=${folder.path}`];
+    const unasked = await release(...flags);
+    assert.match(unasked.stderr, /windows-x64 \(its file extracts itself; /);
+    assert.throws(() => Deno.statSync(folder.at(`${WINDOWS}.zip`)));
+    await release(...flags, "-self-extracting");
     const script = await run(
       ["unzip", "-p", `${WINDOWS}.zip`, `${WINDOWS}/serf.cmd`],
       { cwd: folder.path },

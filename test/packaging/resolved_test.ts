@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
 import { until } from "../tools/until.ts";
 import { lacks, noteSkipped } from "../programs.ts";
-import { SERF } from "../tools/serf.ts";
+import { SERF_FILE } from "../tools/serf.ts";
 import { DebianMachine, lacksDebianMachine } from "./debian_machine.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -22,7 +22,7 @@ systemctl restart systemd-resolved`;
 
 Deno.test({
   name: "systemd-resolved asks the agent about members, and nobody else",
-  ignore: SERF.length > 1 || lacksDebianMachine() ||
+  ignore: SERF_FILE.length > 1 || lacksDebianMachine() ||
     lacks("systemd-analyze", "dnsmasq", "dig"),
   async fn() {
     using folder = tempFolder();
@@ -42,7 +42,7 @@ Deno.test({
     for (const { name } of Deno.readDirSync(folder.path)) {
       Deno.copyFileSync(`${folder.path}/${name}`, machine.path(`/opt/${name}`));
     }
-    Deno.copyFileSync(SERF[0] as string, machine.path("/opt/serf"));
+    Deno.copyFileSync(SERF_FILE[0] as string, machine.path("/opt/serf"));
     await machine.call(MACHINE);
     // Some small kernels lack this kind of link.
     const kind = await machine.run("ip link add x type dummy && ip link del x");

@@ -26,6 +26,14 @@ export const FROM_SOURCE: Command = [
 /** The command under test. It works in any directory. */
 export const SERF = commandIn(Deno.env.get("SERF_UNDER_TEST"));
 
+/** For tests that copy or pack the program, which the unpacked output of the compiler does not allow. */
+export const SERF_FILE = commandIn(
+  Deno.env.get("SERF_FILE_UNDER_TEST") ?? Deno.env.get("SERF_UNDER_TEST"),
+);
+
+/** Whether `SERF` is an executable of `deno compile`, with Deno's small run-time. */
+export const IS_COMPILED = Deno.env.get("SERF_KIND_UNDER_TEST") === "compiled";
+
 /** Reads a value of SERF_UNDER_TEST. */
 export function commandIn(text = ""): Command {
   const words = text.split(/\s+/).filter((word) => word !== "");

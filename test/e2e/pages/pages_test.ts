@@ -11,7 +11,7 @@ import { tempFolder } from "../../tools/folder.ts";
 import { testAtOnce } from "../../tools/steps.ts";
 import { filesBelow, read } from "../../packaging/tools.ts";
 import { lacksDebianMachine } from "../../packaging/debian_machine.ts";
-import { commandOf } from "../programs.ts";
+import { SERF_FILE } from "../../tools/serf.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import { type Note, type Page, PAGES } from "./notes.ts";
 import { lacksSandbox, Sandbox } from "./sandbox.ts";
@@ -74,7 +74,7 @@ Deno.test("each note is about a block of a page", () => {
 
 /** Packs the program under test as the only executable of a release. */
 async function packRelease(folder: string): Promise<void> {
-  const [program = "", ...more] = commandOf("ours");
+  const [program = "", ...more] = SERF_FILE;
   assert.deepEqual(more, [], "a release has an executable");
   using executables = tempFolder();
   const name = `serf-${Deno.build.os}-${Deno.build.arch}`
@@ -83,6 +83,7 @@ async function packRelease(folder: string): Promise<void> {
   const { stderr } = await run([
     ...[Deno.execPath(), "run", "--quiet", "-A", "build/release.ts"],
     ...[`-executables=${executables.path}`, `-output=${folder}`],
+    "-self-extracting",
   ]);
   assert.match(
     stderr,

@@ -18,7 +18,7 @@ import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { lacks, lacksAbility } from "../../programs.ts";
 import { DebianMachine } from "../../packaging/debian_machine.ts";
-import { commandOf } from "../programs.ts";
+import { SERF_FILE } from "../../tools/serf.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");
 /** What an agent prints when it runs, and has joined what `-join` names. */
@@ -167,7 +167,7 @@ export class Sandbox implements AsyncDisposable {
     for (const { name } of Deno.readDirSync(shared)) {
       Deno.copyFileSync(`${shared}/${name}`, machine.path(`/mnt/${name}`));
     }
-    const [program = ""] = commandOf("ours");
+    const [program = ""] = SERF_FILE;
     Deno.copyFileSync(
       resolve(ROOT, program),
       machine.path("/root/serf/dist/serf"),
@@ -285,7 +285,7 @@ export class Sandbox implements AsyncDisposable {
 
 /** Puts our program on the PATH. */
 function installation(): string {
-  const words = commandOf("ours").map((word) => {
+  const words = SERF_FILE.map((word) => {
     const path = resolve(ROOT, word);
     return isFile(path) ? path.replace(ROOT, "/root/serf") : word;
   });

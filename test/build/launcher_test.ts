@@ -1,7 +1,10 @@
 import assert from "node:assert/strict";
-import { forgetSteering, STEERING_VARIABLES } from "../../build/steering.ts";
+import {
+  restoreEnvironment,
+  STEERING_VARIABLES,
+} from "../../lib/platform/launcher.ts";
 
-Deno.test("run.sh sets the variables that forgetSteering() restores", () => {
+Deno.test("run.sh sets the variables that restoreEnvironment() restores", () => {
   const head = Deno.readTextFileSync(
     new URL("../../build/run.sh", import.meta.url),
   );
@@ -11,7 +14,7 @@ Deno.test("run.sh sets the variables that forgetSteering() restores", () => {
   }
 });
 
-Deno.test("forgetSteering() restores the old values", () => {
+Deno.test("restoreEnvironment() restores the old values", () => {
   const names = STEERING_VARIABLES.flatMap((name) => [
     name,
     `SERF_KEPT_${name}`,
@@ -21,7 +24,7 @@ Deno.test("forgetSteering() restores the old values", () => {
     for (const name of STEERING_VARIABLES) Deno.env.set(name, "ours");
     Deno.env.set("SERF_KEPT_DENO_DIR", "/theirs");
     Deno.env.set("SERF_KEPT_DENO_NO_UPDATE_CHECK", "");
-    forgetSteering();
+    restoreEnvironment();
     const after = names.map((name) => [name, Deno.env.get(name)]);
     assert.deepEqual(Object.fromEntries(after), {
       DENO_DIR: "/theirs",

@@ -1,7 +1,7 @@
 /**
  * Has `ps` show the command as it was typed: `/usr/local/bin/serf agent -node=web1`.
  *
- * The head of a self-extracting file starts the runtime with a kilobyte of flags, among
+ * A launcher (`launcher.ts`) starts the runtime with a kilobyte of flags, among
  * which `pgrep -f 'serf agent'` finds nothing. The system shows the memory where a process
  * has got its arguments, one after another, and then its environment:
  *
@@ -11,9 +11,7 @@
  * Deno has copied them by now. Other programs do the same (setproctitle).
  */
 
-import { utf8Bytes } from "../lib/kit/bytes.ts";
-import { openLibc } from "../lib/platform/libc.ts";
-import { PROGRAM_VARIABLE } from "./steering.ts";
+import { openLibc } from "./libc.ts";
 
 /**
  * Addresses are numbers, because pointers need the permission for all libraries. Deno
@@ -36,14 +34,19 @@ const SYMBOLS = {
  * The environment must stay as it is meanwhile.
  *
  * @param program replaces the runtime, its flags and the script
+ * @param variable the name of one that the process has had since its start
  */
-export async function showCommandLine(program: string): Promise<void> {
+export async function showCommandLine(
+  program: string,
+  variable: string,
+): Promise<void> {
+  const utf8Bytes = (text: string) => new TextEncoder().encode(text);
   const script = decodeURIComponent(new URL(Deno.mainModule).pathname);
   try {
     const { program_invocation_name, strlen, getenv, memcpy } = openLibc(
       SYMBOLS,
     ).symbols;
-    const limit = await getenv(utf8Bytes(`${PROGRAM_VARIABLE}\0`));
+    const limit = await getenv(utf8Bytes(`${variable}\0`));
     // Where each argument begins, and then some variables.
     const places: bigint[] = [];
     let at = BigInt(program_invocation_name);

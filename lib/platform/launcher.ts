@@ -1,0 +1,86 @@
+/**
+ * Takes over from a launcher: a script that starts the program in a complete Deno, as the
+ * self-extracting file and the npm package do (`build/run.sh`). Afterwards the process looks as
+ * if the program had been started directly. An executable of `deno compile` has no launcher.
+ */
+
+import { showCommandLine } from "./command_line.ts";
+import { openLibc } from "./libc.ts";
+
+/** The variables with which a launcher controls Deno. Child processes must not see its values. */
+export const STEERING_VARIABLES = [
+  "DENO_DIR",
+  "DENO_DISABLE_NODE_SHIM",
+  "DENO_NO_UPDATE_CHECK",
+] as const;
+
+/** Before the name of such a variable, for its value from before the start. */
+export const KEPT_PREFIX = "SERF_KEPT_";
+
+/** What a launcher tells the program. */
+export const LAUNCHER_VARIABLES = {
+  /** The kind of launcher; see `executableKind`. */
+  kind: "SERF_LAUNCHER",
+  /** How the file was called. */
+  program: "SERF_PROGRAM",
+  /** A descriptor of the working directory, if that was removed and the launcher had to leave it. */
+  directory: "SERF_DIRECTORY_FD",
+} as const;
+
+let kind = Deno.build.standalone ? "compiled" : "source";
+
+/** `compiled`, `self-extracting`, `npm`, `unpacked` (`build/unpacked.ts`) or `source`. */
+export function executableKind(): string {
+  return kind;
+}
+
+/**
+ * Call it once, before the program reads its environment or a file. Without a launcher it does
+ * nothing.
+ *
+ * @throws {Error} if it cannot return to the working directory
+ */
+export async function takeOverFromLauncher(): Promise<void> {
+  const launcher = launcherKind();
+  if (launcher === undefined) return;
+  kind = launcher;
+  const { program, directory } = LAUNCHER_VARIABLES;
+  if (Deno.args[0] === "agent") {
+    await showCommandLine(Deno.env.get(program) || "serf", program);
+  }
+  const descriptor = Deno.env.get(directory);
+  if (descriptor) returnToDirectory(Number(descriptor));
+  // Deno has read these variables by now.
+  restoreEnvironment();
+}
+
+/** Never asks for a permission at the terminal. */
+function launcherKind(): string | undefined {
+  if (Deno.build.standalone) return undefined;
+  const variable = LAUNCHER_VARIABLES.kind;
+  const { state } = Deno.permissions.querySync({ name: "env", variable });
+  return state === "granted" ? Deno.env.get(variable) : undefined;
+}
+
+/** Otherwise relative paths would name files of the directory where the launcher has gone. */
+function returnToDirectory(descriptor: number): void {
+  const libc = openLibc({
+    fchdir: { parameters: ["i32"], result: "i32" },
+    close: { parameters: ["i32"], result: "i32" },
+  });
+  const hasReturned = libc.symbols.fchdir(descriptor) === 0;
+  libc.symbols.close(descriptor);
+  libc.close();
+  if (!hasReturned) throw new Error("The working directory was removed");
+}
+
+/** Restores the environment from before the launcher. */
+export function restoreEnvironment(): void {
+  for (const name of Object.values(LAUNCHER_VARIABLES)) Deno.env.delete(name);
+  for (const name of STEERING_VARIABLES) {
+    const kept = Deno.env.get(KEPT_PREFIX + name);
+    Deno.env.delete(KEPT_PREFIX + name);
+    if (kept === undefined) Deno.env.delete(name);
+    else Deno.env.set(name, kept);
+  }
+}
