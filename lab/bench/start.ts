@@ -1,19 +1,18 @@
 /**
  * Where does the time of a start go?
  *
- *     deno task compile && deno run -A lab/bench/start.ts [ROUNDS]
+ *     deno run -A lab/bench/start.ts [ROUNDS]
  *
- * Starts the executable many times, and each time lets it go one step further: only the
+ * Builds the self-extracting file, starts it many times, and each time lets it go one step further: only the
  * head of the file, then the run-time with an empty program, then the program's files
  * without running a command, and at last everything. The difference to the step before is
  * what a step costs. All steps take turns, so that a noisy machine affects them alike.
  * Prints the processor time, including that of the programs that the head calls.
  */
 
-import { join } from "node:path";
+import { Builder } from "../../build/executables.ts";
 import { freePort, print, waitForOutput } from "./footprint.ts";
 
-const EXECUTABLE = join(import.meta.dirname ?? "", "../../dist/serf");
 const ROUNDS_DEFAULT = 20;
 const READY = "Log data will now stream in";
 /** The end of the head, which starts the run-time. */
@@ -35,7 +34,10 @@ function childrenMs(): number {
   return 10 * (Number(fields[13]) + Number(fields[14]));
 }
 
-async function run({ program, args, until }: Step): Promise<number> {
+/** Runs a program. @returns its processor time, ms */
+export async function processorMs(
+  { program, args, until }: Omit<Step, "title">,
+): Promise<number> {
   const beforeMs = childrenMs();
   const child = new Deno.Command(program, {
     args: [...args],
@@ -52,9 +54,13 @@ async function run({ program, args, until }: Step): Promise<number> {
 }
 
 /** The head of the executable as a script of its own, which ends differently. */
-function headWith(end: (exec: string) => string, path: string): string {
+function headWith(
+  executable: string,
+  end: (exec: string) => string,
+  path: string,
+): string {
   const text = new TextDecoder("latin1").decode(
-    Deno.readFileSync(EXECUTABLE).subarray(0, 20_000),
+    Deno.readFileSync(executable).subarray(0, 20_000),
   );
   const exec = EXEC.exec(text.slice(0, text.indexOf('"$@"\n') + 5))?.[0];
   if (exec === undefined) throw new Error("The head of the file has changed");
@@ -74,6 +80,7 @@ function stepsOf(
   },
 ): Step[] {
   const [command] = args;
+  const executable = `${scratch}/serf`;
   const scriptStep = (title: string, name: string, script: string): Step => {
     const path = `${scratch}/${command}-${name}.js`;
     Deno.writeTextFileSync(path, `${script}\nDeno.exit();`);
@@ -81,6 +88,7 @@ function stepsOf(
       title,
       args,
       program: headWith(
+        executable,
         (exec) => exec.replace("$directory/start.js", path),
         `${scratch}/${command}-${name}.sh`,
       ),
@@ -95,13 +103,13 @@ function stepsOf(
     {
       title: "head of the file",
       args,
-      program: headWith(() => "exit\n", `${scratch}/${command}.sh`),
+      program: headWith(executable, () => "exit\n", `${scratch}/${command}.sh`),
     },
     scriptStep("the run-time", "empty", ""),
     scriptStep("our code, loaded", "loaded", imports.join("\n")),
     {
       title: "our code, run",
-      program: EXECUTABLE,
+      program: executable,
       args,
       ...(until !== undefined && { until }),
     },
@@ -112,8 +120,10 @@ if (import.meta.main) {
   const rounds = Number(Deno.args[0] ?? ROUNDS_DEFAULT);
   const scratch = Deno.makeTempDirSync();
   Deno.env.set("SERF_CACHE_DIR", `${scratch}/cache`);
+  using builder = new Builder(console.error);
+  await builder.build(`${scratch}/serf`, "self-extracting");
   const rpc = `127.0.0.1:${freePort()}`;
-  const agent = new Deno.Command(EXECUTABLE, {
+  const agent = new Deno.Command(`${scratch}/serf`, {
     args: ["agent", `-bind=127.0.0.1:${freePort()}`, `-rpc-addr=${rpc}`],
     stdout: "piped",
     stderr: "null",
@@ -133,7 +143,7 @@ if (import.meta.main) {
     const times = new Map<Step, number[]>();
     for (let round = 0; round <= rounds; round++) {
       for (const step of columns.flat()) {
-        const ms = await run(step);
+        const ms = await processorMs(step);
         // The first round fills caches.
         if (round > 0) times.set(step, [...times.get(step) ?? [], ms]);
       }

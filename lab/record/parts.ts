@@ -334,6 +334,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
     minutes: 3,
     isTimed: true,
   },
+  kinds: {
+    commands: ["deno run -A lab/bench/kinds.ts"],
+    quick: ["deno run -A lab/bench/kinds.ts 1"],
+    minutes: 4,
+    isTimed: true,
+  },
   budget: {
     commands: ["deno task bench:budget"],
     minutes: 9,
