@@ -69,6 +69,8 @@ testCluster(
       agent.output,
       /node.key does not belong to the certificate of CN=one/,
     );
+    // The commands have ended without the `close_notify` of TLS, which is no error.
+    assert.doesNotMatch(agent.output, /failed to decode/);
     assert.match(await members(second), /Invalid authentication token/);
     assert.equal(await members(first), "listed");
 

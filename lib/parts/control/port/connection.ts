@@ -28,7 +28,7 @@ import type { QueryEvent, SerfEvent } from "../../../serf/event.ts";
 import { limitPeers, monotonicMs } from "../../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../../net/conn.ts";
 import type { Fit } from "../../../net/connection_budget.ts";
-import { systemErrorText } from "../../../net/system_error.ts";
+import { isSystemError, systemErrorText } from "../../../net/system_error.ts";
 import {
   answerTo,
   type QueryStart,
@@ -214,7 +214,9 @@ export class Connection {
         } else session.handleBytes(buffer.subarray(0, count));
       } catch (error) {
         if (this.#isDropped) return;
-        session.handleEnd(systemErrorText(error));
+        session.handleEnd(
+          isUsualEnd(error) ? undefined : systemErrorText(error),
+        );
       }
       this.#settle();
     }
@@ -456,4 +458,13 @@ export class Connection {
     this.port.target.access.turns.forget(this);
     this.port.refused.delete(this);
   }
+}
+
+/**
+ * Whether a failed read only says that the client has ended. Our commands end TLS without
+ * `close_notify`, and Windows resets the connections of a process that ends.
+ */
+function isUsualEnd(error: unknown): boolean {
+  return error instanceof Deno.errors.UnexpectedEof ||
+    Deno.build.os === "windows" && isSystemError(error, "ECONNRESET");
 }
