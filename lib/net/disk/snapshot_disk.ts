@@ -250,6 +250,11 @@ class FileDisk {
 
   /** @throws {Error} when the file still has the old contents */
   async replace(contents: Uint8Array): Promise<void> {
+    if (hasBindingLocks()) {
+      // Windows may refuse to replace an open file, and we hold no lock on it there.
+      this.#file?.close();
+      this.#file = undefined;
+    }
     try {
       await replaceFile(this.#path, contents, {
         mode: this.#mode,
@@ -262,7 +267,7 @@ class FileDisk {
         { cause: error },
       );
     }
-    // We still have the old file open.
+    // On other systems, we still have the old file open.
     this.#file?.close();
     this.#file = undefined;
     this.#bytes = contents.length;

@@ -27,6 +27,9 @@ import { readBlock, writeBlock } from "../target_file.ts";
 const SYSTEM_FILE = Deno.build.os === "windows"
   ? "C:\\Windows\\System32\\drivers\\etc\\hosts"
   : "/etc/hosts";
+const RESOLVER_HINT = Deno.build.os === "linux"
+  ? '. Does /etc/nsswitch.conf have "files" for hosts?'
+  : "";
 /** How many names to look up: the file is read as a whole. */
 const LOOKUPS_MAX = 10;
 
@@ -76,7 +79,7 @@ async function lookUp(lines: readonly string[]): Promise<Verdict> {
     if (found.includes(address)) continue;
     const text =
       `This machine finds ${found[0] ?? "no address"} for ${name}, ` +
-      `not ${address}. Does /etc/nsswitch.conf have "files" for hosts?`;
+      `not ${address}${RESOLVER_HINT}`;
     return { is: "different", text };
   }
   return { is: "same" };
