@@ -1,10 +1,12 @@
-# Checks each push as `.ci/run` does anywhere: format, lint, types, all tests.
+# Checks each push: the whole suite on Linux, and the executable of each system on that
+# system. release.yml calls this workflow, and publishes the executables that have passed.
 name: ci
 
 on:
   push:
     branches: ["**"]
   pull_request:
+  workflow_call:
 
 permissions:
   contents: read
@@ -13,12 +15,59 @@ concurrency:
   group: ci-${{ github.ref }}
   cancel-in-progress: true
 
+defaults:
+  run:
+    shell: bash
+
 jobs:
-  check:
+  suite:
     runs-on: ubuntu-24.04
-    # HashiCorp's agent, which the tests talk to, is a package of Debian's.
-    container: node:22-bookworm@sha256:363e1587494626837fa7f9a23bdb453d13b0ff3c67c705c2805cfc69c2d2fad7
+    container:
+      # HashiCorp's agent, which the tests talk to, is a package of Debian's.
+      image: node:22-bookworm@sha256:363e1587494626837fa7f9a23bdb453d13b0ff3c67c705c2805cfc69c2d2fad7
+      # Tests make namespaces, mount disks and disturb networks, and leave orphans to reap.
+      options: --privileged --init
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-      - run: .ci/run
+        with:
+          # Tests of upgrades build the earlier releases.
+          fetch-depth: 0
+      - name: Let root read the history, which belongs to the runner's user
+        run: git config --system --add safe.directory '*'
+      - run: .ci/run 2>&1 | tee "$RUNNER_TEMP/suite.log"
+      - name: Fail if tests were skipped for lack of a right or of the history
+        run: |
+          if grep -E '^ +(the right to|root on Linux|the history of)' "$RUNNER_TEMP/suite.log"; then
+            exit 1
+          fi
+
+  journey:
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - { target: linux-x64, os: ubuntu-24.04 }
+          - { target: linux-arm64, os: ubuntu-24.04-arm }
+          - { target: macos-x64, os: macos-15-intel }
+          - { target: macos-arm64, os: macos-15 }
+          - { target: windows-arm64, os: windows-11-arm, suffix: .exe }
+          - { target: windows-x64, os: windows-2025, suffix: .exe }
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 30
+    env:
+      EXECUTABLE: dist/serf-${{ matrix.target }}${{ matrix.suffix }}
+    steps:
+      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
+      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
+        with:
+          deno-version: 2.9.6
+      - run: deno task compile -compiled -output="$EXECUTABLE"
+      - run: deno task journey "$EXECUTABLE"
+      - if: github.ref_type == 'tag'
+        uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
+        with:
+          name: serf-${{ matrix.target }}
+          path: ${{ env.EXECUTABLE }}
+          if-no-files-found: error
+          retention-days: 1

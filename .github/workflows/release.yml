@@ -1,6 +1,6 @@
-# Builds and tries the executables on the systems that they are for, and publishes
-# them under the tag that was pushed. Actions are named by commit, since a tag can be
-# moved; .github/dependabot.yml proposes newer ones.
+# Runs all checks of ci.yml for the tag that was pushed, and publishes the executables
+# that have passed them. Actions are named by commit, since a tag can be moved;
+# .github/dependabot.yml proposes newer ones.
 name: release
 
 on:
@@ -11,41 +11,11 @@ permissions:
   contents: read
 
 jobs:
-  build:
-    strategy:
-      fail-fast: false
-      matrix:
-        include:
-          - { target: linux-x64, os: ubuntu-24.04 }
-          - { target: linux-arm64, os: ubuntu-24.04-arm }
-          - { target: macos-x64, os: macos-15-intel }
-          - { target: macos-arm64, os: macos-15 }
-          - { target: windows-arm64, os: windows-11-arm, suffix: .exe }
-          - { target: windows-x64, os: windows-2025, suffix: .exe }
-    runs-on: ${{ matrix.os }}
-    timeout-minutes: 30
-    env:
-      EXECUTABLE: dist/serf-${{ matrix.target }}${{ matrix.suffix }}
-    defaults:
-      run:
-        shell: bash
-    steps:
-      - uses: actions/checkout@11bd71901bbe5b1630ceea73d27597364c9af683 # v4.2.2
-      - uses: denoland/setup-deno@e95548e56dfa95d4e1a28d6f422fafe75c4c26fb # v2.0.3
-        with:
-          deno-version: 2.9.6
-      - run: deno task compile -output="$EXECUTABLE"
-      - name: Start an agent, list it, make it leave
-        run: deno run -A build/smoke.ts "$EXECUTABLE"
-      - uses: actions/upload-artifact@ea165f8d65b6e75b540449e92b4886f43607fa02 # v4.6.2
-        with:
-          name: serf-${{ matrix.target }}
-          path: ${{ env.EXECUTABLE }}
-          if-no-files-found: error
-          retention-days: 1
+  ci:
+    uses: ./.github/workflows/ci.yml
 
   publish:
-    needs: build
+    needs: ci
     runs-on: ubuntu-24.04
     timeout-minutes: 15
     permissions:

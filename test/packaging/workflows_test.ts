@@ -13,7 +13,10 @@ interface Workflow {
     readonly strategy?: {
       readonly matrix: { readonly include: { target: string }[] };
     };
-    readonly steps: {
+    readonly uses?: string;
+    readonly needs?: string;
+    readonly container?: { readonly options: string };
+    readonly steps?: {
       readonly uses?: string;
       readonly run?: string;
       readonly with?: Record<string, string>;
@@ -27,15 +30,15 @@ Deno.test("the workflows are YAML, with few permissions and fixed versions", () 
   const [, version] = /^readonly DENO_VERSION=(.*)$/m.exec(read(".ci/run")) ??
     [];
   for (const path of paths) {
-    for (const [line] of read(path).matchAll(/^.*uses: .*$/gm)) {
+    for (const [line] of read(path).matchAll(/^.*uses: [^.].*$/gm)) {
       assert.match(line, /# v\d+\.\d+\.\d+$/, "says which version it is");
     }
-    for (const [, image = ""] of read(path).matchAll(/container: (.*)$/gm)) {
+    for (const [, image = ""] of read(path).matchAll(/image: (.*)$/gm)) {
       assert.match(image, /@sha256:[\da-f]{64}$/);
     }
     const workflow = parseYaml(read(path), { strict: true }) as Workflow;
     assert.deepEqual(workflow.permissions, { contents: "read" }, path);
-    for (const { steps } of Object.values(workflow.jobs)) {
+    for (const { steps = [] } of Object.values(workflow.jobs)) {
       for (const { uses, run, with: inputs } of steps) {
         assert.ok((uses === undefined) !== (run === undefined), path);
         // By commit: whoever may move a tag could put other code under it.
@@ -51,23 +54,46 @@ Deno.test("the workflows are YAML, with few permissions and fixed versions", () 
   }
 });
 
-Deno.test("the release workflow builds and tests all targets", () => {
-  const { on, jobs } = parseYaml(
-    read(".github/workflows/release.yml"),
-  ) as Workflow;
-  assert.deepEqual(on["push"]?.tags, ["v*"]);
-  const { build, publish } = jobs;
+function workflowOf(name: string): Workflow {
+  return parseYaml(read(`.github/workflows/${name}`)) as Workflow;
+}
+
+/** The tasks that a job runs, in their order. */
+function tasksOf({ steps = [] }: Workflow["jobs"][string]): string[] {
+  const names = steps.flatMap(({ run = "" }) =>
+    [...run.matchAll(/deno task (\S+)/g)].map(([, name = ""]) => name)
+  );
+  const { tasks } = JSON.parse(read("deno.json"));
+  for (const name of names) assert.ok(name in tasks, name);
+  return names;
+}
+
+Deno.test("each push runs the suite with its rights, and the journey on all targets", () => {
+  const { on, jobs: { suite = {}, journey = {} } } = workflowOf("ci.yml");
+  assert.ok("push" in on);
+  assert.match(suite.container?.options ?? "", /--privileged/);
+  assert.equal(suite.steps?.[0]?.with?.["fetch-depth"], 0);
   assert.deepEqual(
-    build?.strategy?.matrix.include.map(({ target }) => target).sort(),
+    journey.strategy?.matrix.include.map(({ target }) => target).sort(),
     Object.keys(TARGETS).sort(),
   );
-  assert.equal(build?.permissions, undefined);
-  assert.deepEqual(publish?.permissions, {
+  assert.deepEqual(tasksOf(journey), ["compile", "journey"]);
+  assert.match(journey.steps?.at(-1)?.uses ?? "", /upload-artifact/);
+});
+
+Deno.test("a release publishes the files that have passed, and signs them", () => {
+  const { on, jobs: { ci, publish = {} } } = workflowOf("release.yml");
+  assert.deepEqual(on["push"]?.tags, ["v*"]);
+  assert.deepEqual(ci, { uses: "./.github/workflows/ci.yml" });
+  assert.equal(publish.needs, "ci");
+  assert.deepEqual(tasksOf(publish), ["release"]);
+  assert.match(read(".github/workflows/release.yml"), /release -executables=/);
+  assert.deepEqual(publish.permissions, {
     "contents": "write",
     "id-token": "write",
     "attestations": "write",
   });
-  const signed = publish?.steps.flatMap(({ uses, with: inputs }) =>
+  const signed = publish.steps?.flatMap(({ uses, with: inputs }) =>
     uses?.startsWith("actions/attest-") ? [inputs?.["subject-path"]] : []
   );
   assert.deepEqual(signed, [
@@ -75,15 +101,6 @@ Deno.test("the release workflow builds and tests all targets", () => {
     ["tar.gz", "zip", "deb", "rpm"].map((kind) => `dist/release/*.${kind}\n`)
       .join(""),
   ]);
-  const runs = Object.values(jobs).flatMap(({ steps }) =>
-    steps.flatMap(({ run }) => run ?? [])
-  ).join("\n");
-  // What is called there is there.
-  for (const [, file = ""] of runs.matchAll(/deno run -A (\S+)/g)) read(file);
-  const { tasks } = JSON.parse(read("deno.json"));
-  assert.match(runs, /deno task compile /);
-  assert.match(runs, /deno task release /);
-  assert.ok("release" in tasks);
 });
 
 Deno.test("hashes pin the Deno that checks and builds, from any registry", () => {

@@ -1,0 +1,103 @@
+/** Runs the executable that the journey tries, as a command or as an agent. */
+
+/** Enough for a first start that unpacks the file and waits for a virus scanner, ms. */
+export const PATIENCE_MS = 90_000;
+const POLL_MS = 200;
+
+export interface Outcome {
+  readonly code: number;
+  /** Standard output and standard error. */
+  readonly text: string;
+}
+
+/** A running process of the executable. Disposing of it kills it. */
+export class Process implements AsyncDisposable {
+  readonly #child: Deno.ChildProcess;
+  readonly #ended: Promise<number>;
+  readonly #outputs: string[] = ["", ""];
+  #hasEnded = false;
+
+  /** @param command the executable and all arguments */
+  constructor([path = "", ...args]: readonly string[]) {
+    this.#child = new Deno.Command(path, {
+      args,
+      stdin: "null",
+      stdout: "piped",
+      stderr: "piped",
+    }).spawn();
+    const { status, stdout, stderr } = this.#child;
+    this.#ended = Promise.all([
+      status.finally(() => this.#hasEnded = true),
+      this.#collect(stdout, 0),
+      this.#collect(stderr, 1),
+    ]).then(([{ code }]) => code);
+  }
+
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  /** What it has printed so far: standard output, then standard error. */
+  get text(): string {
+    return this.#outputs.join("");
+  }
+
+  /** Waits for its end, and kills it if that takes too long. */
+  async outcome(): Promise<Outcome> {
+    const timer = setTimeout(() => this.#sendKill(), PATIENCE_MS);
+    const code = await this.#ended.finally(() => clearTimeout(timer));
+    return { code, text: this.text };
+  }
+
+  async kill(): Promise<void> {
+    this.#sendKill();
+    await this.#ended;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.kill();
+  }
+
+  #sendKill(): void {
+    if (this.#hasEnded) return;
+    if (Deno.build.os === "windows") {
+      // A batch file runs the program as its child.
+      const args = ["/T", "/F", "/PID", `${this.#child.pid}`];
+      new Deno.Command("taskkill", { args }).outputSync();
+    } else {
+      this.#child.kill("SIGKILL");
+    }
+  }
+
+  async #collect(
+    stream: ReadableStream<Uint8Array>,
+    index: number,
+  ): Promise<void> {
+    const decoder = new TextDecoder();
+    for await (const bytes of stream) {
+      this.#outputs[index] += decoder.decode(bytes, { stream: true });
+    }
+  }
+}
+
+/**
+ * Repeats a check until it no longer throws.
+ *
+ * @param isHopeless whether further attempts are pointless
+ * @throws what the last attempt has thrown
+ */
+export async function eventually(
+  check: () => unknown,
+  isHopeless: () => boolean,
+): Promise<void> {
+  const endMs = performance.now() + PATIENCE_MS;
+  while (true) {
+    try {
+      await check();
+      return;
+    } catch (error) {
+      if (isHopeless() || performance.now() > endMs) throw error;
+    }
+    await new Promise((resolve) => setTimeout(resolve, POLL_MS));
+  }
+}

@@ -1,0 +1,43 @@
+import assert from "node:assert/strict";
+import { VERSION } from "../../lib/kit/version.ts";
+import { tempFolder } from "../tools/folder.ts";
+import { type Outcome, run } from "../tools/run.ts";
+import { SERF } from "../tools/serf.ts";
+
+function journey(...program: readonly string[]): Promise<Outcome> {
+  return run([
+    Deno.execPath(),
+    "run",
+    "--quiet",
+    "-A",
+    "build/journey/main.ts",
+    ...program,
+  ]);
+}
+
+Deno.test("our executable passes the journey", async () => {
+  const { code, stdout, stderr } = await journey(...SERF);
+  assert.equal(code, 0, stderr);
+  assert.match(stdout, /\nIt works\n$/);
+});
+
+Deno.test("the journey refuses other versions, and agents that fail", async () => {
+  using folder = tempFolder();
+  const program = `${folder.path}/serf`;
+  const write = (script: string): void =>
+    Deno.writeTextFileSync(program, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
+  write("echo 9.9.9");
+  const other = await journey(program);
+  assert.equal(other.code, 1);
+  assert.match(other.stderr, /^FAILED +it has this version\nIt is not /);
+  write(`case "$*" in
+    version) echo ${VERSION};;
+    keygen | *-check) ;;
+    members*) echo "dial: connection refused"; exit 1;;
+    *) echo sorry; exit 3;;
+  esac`);
+  const failing = await journey(program);
+  assert.equal(failing.code, 1);
+  assert.match(failing.stderr, /^FAILED +an agent starts/);
+  assert.match(failing.stderr, /Log of one:\nsorry/);
+});
