@@ -30,8 +30,15 @@ export interface TrialResult {
   readonly longMs: number | undefined;
   /** How far a ping over a stream got. */
   readonly stream: "answered" | "connected" | "refused" | "failed";
-  /** How many short pings were sent, and how many of them were answered before the end. */
-  readonly pings?: { readonly sent: number; readonly answered: number };
+  /**
+   * How many short pings were sent and answered. `lost` leaves out those after the last answer,
+   * because a member that stands still may yet answer them.
+   */
+  readonly pings?: {
+    readonly sent: number;
+    readonly answered: number;
+    readonly lost: number;
+  };
   /** Whether several connections were accepted, and ended by the other side without an ack. */
   readonly isTurnedAway?: boolean;
 }

@@ -54,6 +54,9 @@ interface Trial {
   /** Short pings, and their answers. */
   sent: number;
   answered: number;
+  /** When the latest of these answers came, and how many earlier pings still lacked one. */
+  answeredMs: number;
+  lost: number;
   /** Connections that the other side ended without answering the ping. */
   closings: number;
   shortMs: number | undefined;
@@ -93,6 +96,8 @@ export class Trials {
       tries: 0,
       sent: 0,
       answered: 0,
+      answeredMs: -Infinity,
+      lost: 0,
       closings: 0,
       shortMs: undefined,
       longMs: undefined,
@@ -126,9 +131,12 @@ export class Trials {
   #sendPings(trial: Trial): void {
     const { tries, shortMs, longMs } = trial;
     const isGivenUp = shortMs === undefined && tries > EAGER_TRIES;
-    if (shortMs === undefined || wantsSample(trial)) this.#sendShort(trial);
+    const quietMs = this.#core.nowMs - trial.answeredMs;
+    // While answers arrive, each of them sends the next ping.
+    const isDue = wantsSample(trial) && quietMs > this.#timeMs / TRIES / 2;
+    if (shortMs === undefined || isDue) this.#sendShort(trial);
     // A second one, so that loss is seldom mistaken for delay.
-    if (tries > 1 && !isGivenUp && wantsSample(trial)) this.#sendShort(trial);
+    if (tries > 1 && !isGivenUp && isDue) this.#sendShort(trial);
     if (longMs === undefined && !isGivenUp) this.#sendLong(trial);
   }
 
@@ -158,6 +166,8 @@ export class Trials {
   #answeredShort(trial: Trial): void {
     // The network may deliver an answer twice.
     trial.answered = Math.min(trial.answered + 1, trial.sent);
+    trial.answeredMs = this.#core.nowMs;
+    trial.lost = trial.sent - trial.answered;
     if (wantsSample(trial)) this.#sendShort(trial);
   }
 
@@ -206,7 +216,7 @@ export class Trials {
       shortMs,
       longMs,
       stream,
-      pings: { sent: trial.sent, answered: trial.answered },
+      pings: { sent: trial.sent, answered: trial.answered, lost: trial.lost },
       isTurnedAway: stream === "connected" && trial.closings >= CLOSINGS,
     };
     core.emit({ kind: "result", tell: () => onEnd(result) });

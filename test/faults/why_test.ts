@@ -44,9 +44,12 @@ testLan("serf why names real faults", FOUR, async (lan, step) => {
       return report.cause === cause || isWell || report;
     }, DEADLINE_MS);
     // What has just been wrong with others says nothing about a member that answers. On a
-    // busy machine it may be right that somebody answers late.
+    // busy machine it may be right that somebody answers late, or not in time.
     const { cause: other, blamed, verdict } = await why(lan, a1, a2.name);
-    assert.ok(blamed.length === 0 || other === "slow", verdict);
+    assert.ok(
+      blamed.length === 0 || ["slow", "lossy"].includes(other),
+      verdict,
+    );
   };
   const found = (check: string) =>
     lan.until(`doctor finds ${check}`, async () => {

@@ -48,11 +48,15 @@ Deno.test("a trial counts how many pings are lost", () => {
   const pings = () => {
     const trial = tryB(a, arena);
     arena.runUntil(() => trial.result !== undefined, 5_000);
-    return trial.result?.pings ?? { sent: 0, answered: 0 };
+    return trial.result?.pings ?? { sent: 0, answered: 0, lost: 0 };
   };
-  assert.deepEqual(pings(), { sent: 20, answered: 20 });
+  assert.deepEqual(pings(), { sent: 20, answered: 20, lost: 0 });
   let packets = 0;
   arena.block = ({ kind }) => kind !== "stream" && ++packets % 7 === 0;
-  const { sent, answered } = pings();
-  assert.ok(answered > 10 && sent - answered >= 5, `${answered} of ${sent}`);
+  const { answered, lost } = pings();
+  assert.ok(answered > 10 && lost >= 3, `${answered} answered, ${lost} lost`);
+  // A member that stops answering may only stand still.
+  packets = 0;
+  arena.block = ({ kind }) => kind !== "stream" && ++packets > 12;
+  assert.equal(pings().lost, 0);
 });

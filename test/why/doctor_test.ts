@@ -65,7 +65,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
         shortMs: 1,
         longMs: undefined,
         stream: "answered",
-        pings: { sent: 20, answered: 9 },
+        pings: { sent: 20, answered: 9, lost: 11 },
       }]]),
     },
     "udp: b loses packets",

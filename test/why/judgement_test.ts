@@ -11,19 +11,19 @@ const GOOD: Trial = {
   shortMs: 1,
   longMs: 1,
   stream: "answered",
-  pings: { sent: 20, answered: 20 },
+  pings: { sent: 20, answered: 20, lost: 0 },
 };
 const SILENT: Trial = {
   shortMs: undefined,
   longMs: undefined,
   stream: "failed",
-  pings: { sent: 15, answered: 0 },
+  pings: { sent: 15, answered: 0, lost: 0 },
 };
 const REFUSED: Trial = { ...SILENT, stream: "refused" };
 const CONNECTED: Trial = { ...SILENT, stream: "connected" };
 const TCP_ONLY: Trial = { ...SILENT, stream: "answered" };
 const SHORT_ONLY: Trial = { ...GOOD, longMs: undefined };
-const LOSSY: Trial = { ...GOOD, pings: { sent: 24, answered: 15 } };
+const LOSSY: Trial = { ...GOOD, pings: { sent: 24, answered: 15, lost: 9 } };
 
 function fact(
   name: FactName,
@@ -122,7 +122,13 @@ Deno.test("loss is counted, and is no filter or small MTU", () => {
     assert.equal(judge({ x, b: GOOD, c: GOOD }), "lossy: x");
   }
   assert.match(ask({ x: LOSSY, b: GOOD }).verdict, /9 of 24 pings/);
-  const once = { ...GOOD, pings: { sent: 60, answered: 59 } };
+  // A member that stands still during the trial has lost nothing, but is not surely well.
+  const stalled = ask({
+    x: { ...GOOD, pings: { sent: 15, answered: 6, lost: 0 } },
+    b: GOOD,
+  });
+  assert.deepEqual([stalled.blamed, stalled.certain], [[], false]);
+  const once = { ...GOOD, pings: { sent: 60, answered: 59, lost: 1 } };
   assert.equal(judge({ x: once, b: GOOD }), "healthy: nobody");
   assert.equal(judge({ x: GOOD, b: LOSSY }), "healthy: nobody");
   assert.equal(judge({ x: LOSSY, b: once, c: once }), "lossy: nobody");

@@ -46,8 +46,13 @@ export function isLate(trial: Trial): boolean {
   return ms > LATE_MS && ms < Infinity;
 }
 
-function lostPings({ pings }: Trial): number {
+function unansweredPings({ pings }: Trial): number {
   return pings === undefined ? 0 : pings.sent - pings.answered;
+}
+
+/** Whether short pings were answered in time, and nearly all of them. */
+export function isSteady(trial: Trial): boolean {
+  return firstAnswerMs(trial) <= LATE_MS && unansweredPings(trial) < LOST_MIN;
 }
 
 export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
@@ -56,20 +61,19 @@ export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
     return symptom === "udpFiltered" && longMs === undefined &&
       stream === "answered";
   }
-  const isLossy = lostPings(trial) >= LOST_MIN;
-  // Where short pings are lost or late, long ones and connections fail by chance.
-  const isSteady = !isLossy && !isLate(trial);
   switch (symptom) {
     case "udpFiltered":
       return false;
     case "lossy":
-      return isLossy;
+      // Pings that are only missing at the end may wait at a member that stands still.
+      return unansweredPings(trial) >= LOST_MIN && (trial.pings?.lost ?? 0) > 0;
     case "refusal":
       return stream === "refused" || isTurnedAway;
+    // Where short pings are lost or late, connections and long pings fail by chance.
     case "tcpFiltered":
-      return isSteady && stream === "failed";
+      return isSteady(trial) && stream === "failed";
     case "mtu":
-      return isSteady && longMs === undefined;
+      return isSteady(trial) && longMs === undefined;
   }
 }
 
@@ -103,7 +107,7 @@ export function whoseSymptom(
 /** Loss is a matter of chance, so a way that shares it may show only a little. */
 export function hasTraceOf(trial: Trial, symptom: Symptom): boolean {
   return symptom === "lossy" && trial.shortMs !== undefined &&
-    lostPings(trial) > 0;
+    unansweredPings(trial) > 0;
 }
 
 /** `9 of 24 pings got no answer in time`, summed over the members that answered any. */
@@ -111,7 +115,7 @@ export function lossText(trials: readonly (Trial | undefined)[]): string {
   let [lost, sent] = [0, 0];
   for (const trial of trials) {
     if (trial?.shortMs === undefined) continue;
-    lost += lostPings(trial);
+    lost += unansweredPings(trial);
     sent += trial.pings?.sent ?? 0;
   }
   return `${lost} of ${sent} pings got no answer in time`;

@@ -29,6 +29,7 @@ import {
   hasTraceOf,
   isAnswered,
   isLate,
+  isSteady,
   lossText,
   type Symptom,
   whoseSymptom,
@@ -118,7 +119,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       if (e.answers || e.stream !== "refused") return undefined;
       // A firewall between two members refuses too, but not one between all.
       const { witnesses } = e.seen("refused");
-      const isCertain = witnesses.length > 1 || e.own.known === 2;
+      const isCertain = e.trial !== undefined &&
+        (witnesses.length > 1 || e.own.known === 2);
       return unlessAllAlike(e, { isCertain });
     },
   },
@@ -332,7 +334,7 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
     return [best, ...rest.filter(({ agoMs }) => agoMs === 0)];
   }
   const isFlawless = trial === undefined ||
-    trial.stream === "answered" && !isLate(trial);
+    trial.stream === "answered" && isSteady(trial);
   const cause = answers ? "healthy" : "unknown";
   return [{ ...usual, cause, isCertain: answers && isFlawless, blamed: [] }];
 }
