@@ -30,6 +30,11 @@ const LOOK_INTERVAL_MS = 1_000;
 const SETTLE_MS = 2_000;
 /** Trials in a row that an address must fail before we leave it, if it has never worked. */
 const FAILED_TRIALS_MIN = 3;
+/**
+ * How long we wait for a lost address before we take one of another interface or family, ms.
+ * Two moves in quick succession leave the handlers of HashiCorp's agents with the first address.
+ */
+const STOPGAP_MS = 30_000;
 /** How long a new lease waits for the answer of a member, ms. */
 const NEW_LEASE_MS = 30_000;
 /** Longest wait between two trials, ms. It doubles, and begins anew when the addresses change. */
@@ -142,7 +147,7 @@ export class AddressWatch {
     if (this.#trial !== undefined || nowMs < this.#nextTryMs) return undefined;
     if (this.#source.choices === undefined) return this.#report();
 
-    const wish = this.#wish(addresses, situation);
+    const wish = this.#wish(addresses, situation, nowMs);
     if (wish === undefined) return undefined;
     const { reason, choices } = wish;
     const [best] = choices;
@@ -233,6 +238,7 @@ export class AddressWatch {
   #wish(
     addresses: readonly MachineAddress[],
     { current, hasMembers }: AddressSituation,
+    nowMs: number,
   ): Wish | undefined {
     const own = this.#own;
     const home = this.#home;
@@ -241,9 +247,11 @@ export class AddressWatch {
       const closeness = (choice: MachineAddress): number =>
         Number(choice.address === lost?.address) +
         Number(isAlike(choice, lost));
+      const takesAny = hasMembers &&
+        nowMs - (this.#seen?.sinceMs ?? nowMs) >= STOPGAP_MS;
       const choices = this.#choices()
         .filter((choice) =>
-          closeness(choice) > 0 || (hasMembers && choice.isForOthers)
+          closeness(choice) > 0 || (takesAny && choice.isForOthers)
         )
         .sort((a, b) => closeness(b) - closeness(a));
       return { reason: "lost", choices };

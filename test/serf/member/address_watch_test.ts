@@ -101,7 +101,8 @@ Deno.test("AddressWatch leaves a stopgap that works once its own interface does"
     for (const back of [OWN, LEASE]) {
       const machine = working(stopgap);
       machine.reachable = [stopgap];
-      assert.deepEqual(machine.run(10, stopgap), [`lost: ${stopgap.address}`]);
+      assert.deepEqual(machine.run(29, stopgap), []);
+      assert.deepEqual(machine.run(20, stopgap), [`lost: ${stopgap.address}`]);
       assert.deepEqual(machine.run(60, stopgap, back), []);
       machine.reachable = [stopgap, back];
       assert.deepEqual(machine.run(60, stopgap, back), [
