@@ -53,6 +53,7 @@ export class OwnEvents {
     }
     // With new times, earlier events would follow this one.
     this.#early = [];
+    if (isSynced) past.runs(sent.message.ltime);
     this.#gossip(sent);
   }
 

@@ -58,6 +58,8 @@ export interface Horizon {
   readonly boundary: { readonly ltime: bigint; readonly atMs: number };
   /** A Lamport time that the cluster has reached while we were there, if we know one. */
   readonly presentFrom: bigint | undefined;
+  /** Whether we have run an event with the first Lamport time, and have found no event old. */
+  readonly sharesBeginning: boolean;
   /** Until when a running join is expected to bring the first state, ms. */
   readonly stateByMs: number;
   /** After this time in the cluster, the old members should have found us, ms. */
@@ -84,6 +86,7 @@ export type Verdict = "new" | "old" | "undecided";
  * | is alone                  | any                           | yes, as it is above the state   |
  * | any                       | has an age                    | if sent after the node came     |
  * | any                       | has a time of the present     | yes                             |
+ * | shares the beginning      | has the second Lamport time   | yes                             |
  * | any                       | any                           | once old members have found us  |
  */
 export function judge(
@@ -102,6 +105,7 @@ export function judge(
   if (isGossip || horizon.replays || phase.kind === "alone") return "new";
   if (ageMs !== undefined) return newIf(nowMs - ageMs >= phase.sinceMs);
   if (presentFrom !== undefined && ltime >= presentFrom) return "new";
+  if (horizon.sharesBeginning && ltime === FIRST_LTIME + 1n) return "new";
   return newIf(nowMs - phase.sinceMs >= horizon.foundAfterMs);
 }
 
@@ -149,6 +153,7 @@ export class Past {
       replays: replaysPast === true || wasHere || isFormed,
       boundary: NO_BOUNDARY,
       presentFrom: undefined,
+      sharesBeginning: false,
       stateByMs: Number.NEGATIVE_INFINITY,
       foundAfterMs: Math.min(reconnectsMs, FOUND_MS_MAX),
     };
@@ -226,17 +231,28 @@ export class Past {
     const isBelowBoundary = ltime < this.boundaryTime;
     const verdict = judge(this.#horizon, ltime, route, nowMs);
     if (route.via === "gossip") {
-      if (verdict === "new") this.#notePresent(ltime);
+      if (verdict === "new") this.runs(ltime);
       return verdict === "new";
     }
-    if (verdict === "new" && !isBelowBoundary) return true;
+    if (verdict === "new" && !isBelowBoundary) {
+      this.runs(ltime);
+      return true;
+    }
     const key = `${ltime}:${eventId(name, payload)}`;
     if (verdict === "new" && !this.#oldEvents.has(key)) return true;
+    this.#horizon.sharesBeginning = false;
     putNewest(this.#oldEvents, key, true, OLD_EVENTS_MAX);
     // The boundary never passes our clock, because a stranger may list any time.
     const next = ltime < eventClock.time ? nextLTime(ltime) : eventClock.time;
     this.#raiseBoundary(next, Number.NEGATIVE_INFINITY);
     return false;
+  }
+
+  /** We run an event of the cluster, so the events that follow it are not old either. */
+  runs(ltime: bigint): void {
+    this.#notePresent(ltime);
+    if (ltime !== FIRST_LTIME || this.#oldEvents.size > 0) return;
+    this.#horizon.sharesBeginning = true;
   }
 
   #notePresent(ltime: bigint): void {

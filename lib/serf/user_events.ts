@@ -247,6 +247,12 @@ export class UserEvents {
    * @returns whether it is new, and so may be passed on
    */
   handle(event: ArrivedEvent, route: Route = BY_GOSSIP): boolean {
+    // An event that we have run must not be found old when a state repeats it.
+    if (
+      route.via === "state" && this.seen.ring.has(event.ltime, keyOf(event))
+    ) {
+      return false;
+    }
     if (!this.#past.admits(event, route)) return false;
     return this.#accept(event, route.via === "state" ? route.ageMs : 0);
   }

@@ -185,6 +185,23 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
   hearGossip(soon, 2n);
   assert.deepEqual(merge(soon, [1n], 4_001), ["user: e@1="]);
 
+  // The cluster is new. Gossip has brought its first event, but not the second.
+  const hearFirst = (name: string) => {
+    const parts = start();
+    assert.deepEqual(merge(parts, [], 1), []);
+    const first = { ltime: 1n, name, payload: NO_BYTES, coalesce: false };
+    parts.userEvents.handle(first);
+    parts.takeEvents();
+    return parts;
+  };
+  assert.deepEqual(merge(hearFirst("e"), [1n, 2n, 3n], 30_000), [
+    "user: e@2=",
+    "user: e@3=",
+  ]);
+  // These states have another past than ours, which they had before we came.
+  assert.deepEqual(merge(hearFirst("g"), [1n, 2n, 3n], 30_000), []);
+  assert.deepEqual(merge(hearFirst("e"), [600n, 601n], 30_000), []);
+
   // One that never tries, or seldom.
   for (const reconnectIntervalMs of [0, 600_000]) {
     for (
