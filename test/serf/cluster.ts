@@ -25,7 +25,7 @@ class ReportingEngine extends SerfEngine {
   constructor(
     config: SerfConfig,
     seeds: SerfSeeds,
-    readonly report: (output: Output) => void,
+    readonly onOutput: (output: Output) => void,
     readonly saveError: () => string | undefined,
   ) {
     super(config, seeds);
@@ -33,7 +33,7 @@ class ReportingEngine extends SerfEngine {
 
   override drain(): Output[] {
     const outputs = super.drain();
-    for (const output of outputs) this.report(output);
+    for (const output of outputs) this.onOutput(output);
     return outputs;
   }
 
