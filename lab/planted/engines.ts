@@ -61,16 +61,16 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a member that was forced out while it is up stays in `leaving`",
     file: "lib/serf/member/roster.ts",
-    right: `if (row.status === "leaving") this.#become(row, "alive");`,
+    right: `if (entry.status === "leaving") this.#become(entry, "alive");`,
     wrong: "",
     tests: ["test/serf/member/intent_order_test.ts"],
   },
   {
     effect: "`serf force-leave` of a failed member tells handlers nothing",
     file: "lib/serf/member/roster.ts",
-    right: `this.#log("EventMemberLeave (forced)", row);
-        this.#deliver("member-leave", row);`,
-    wrong: `this.#log("EventMemberLeave (forced)", row);`,
+    right: `this.#log("EventMemberLeave (forced)", entry);
+        this.#deliver("member-leave", entry);`,
+    wrong: `this.#log("EventMemberLeave (forced)", entry);`,
     tests: ["test/serf/member/leave_test.ts"],
   },
   {
@@ -84,7 +84,7 @@ const MEMBERS: readonly Mistake[] = [
     effect:
       "a member that comes back within a minute is pruned by an old timer",
     file: "lib/serf/member/roster.ts",
-    right: `if (status === "alive") this.#cancelPrune(row);`,
+    right: `if (status === "alive") this.#cancelPrune(entry);`,
     wrong: "",
     tests: ["test/serf/member/leave_test.ts"],
   },
@@ -472,7 +472,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "the memory grows with each member that has come and gone",
     file: "lib/serf/member/roster.ts",
-    right: "this.#coordinates.forget(row.node.name);",
+    right: "this.#coordinates.forget(entry.node.name);",
     wrong: "",
     tests: ["test/sim/stories/day_test.ts"],
   },

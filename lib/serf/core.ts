@@ -11,7 +11,7 @@ import type { Keyring } from "../wire/keyring.ts";
 import { SerfBase } from "./base.ts";
 import type { SerfConfig } from "./config.ts";
 import { Coordinates } from "./coordinates.ts";
-import { type KnownRow, Roster } from "./member/roster.ts";
+import { type KnownEntry, Roster } from "./member/roster.ts";
 import { Past } from "./past.ts";
 import { Queues } from "./queues.ts";
 import { UserEvents } from "./user_events.ts";
@@ -34,7 +34,7 @@ export interface SerfSeeds extends EngineSeeds {
    *
    * @internal
    */
-  readonly formedRows?: Map<string, KnownRow>;
+  readonly formedRows?: Map<string, KnownEntry>;
 }
 
 export class SerfCore extends SerfBase {

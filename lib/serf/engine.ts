@@ -413,7 +413,7 @@ export class SerfEngine implements Engine<Output> {
       const operation = core.begin();
       const end = (trial?: TrialResult) =>
         core.finish(operation, trial && { trial });
-      const node = core.roster.row(name)?.node;
+      const node = core.roster.entry(name)?.node;
       if (node === undefined) end();
       else core.swim.trials.start(node, end);
       return operation;
@@ -552,7 +552,7 @@ export class SerfEngine implements Engine<Output> {
    * status that is older than our join, the time when we learned of it.
    */
   statusMs(name: string): number | undefined {
-    return this.#core.roster.row(name)?.statusMs;
+    return this.#core.roster.entry(name)?.statusMs;
   }
 
   /** Whether a member was forgotten because an operator removed it, and not by time. */

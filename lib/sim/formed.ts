@@ -9,7 +9,7 @@
  */
 
 import type { SerfSeeds } from "../serf/engine.ts";
-import { type KnownRow, Row } from "../serf/member/roster.ts";
+import { type KnownEntry, RosterEntry } from "../serf/member/roster.ts";
 import { LayeredMap } from "./layered_map.ts";
 import {
   type Descriptor,
@@ -25,12 +25,12 @@ export type FormedSeeds = Required<Pick<SerfSeeds, "formed" | "formedRows">>;
  */
 export function formedSeeds(nodes: readonly Descriptor[]): () => FormedSeeds {
   const formed = new Map<string, KnownMember>();
-  const formedRows = new Map<string, KnownRow>();
+  const formedRows = new Map<string, KnownEntry>();
   for (const node of nodes.toSorted((a, b) => a.ringKey - b.ringKey)) {
     const member = new SwimRow(node);
     member.state = "alive";
     member.incarnation = 1;
-    const row = new Row(node);
+    const row = new RosterEntry(node);
     row.status = "alive";
     formed.set(node.name, Object.freeze(member));
     formedRows.set(node.name, Object.freeze(row));

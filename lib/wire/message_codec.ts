@@ -5,7 +5,7 @@ import { MsgpackWriter } from "./msgpack_writer.ts";
 import { decode, type Type } from "./record.ts";
 import { WireError } from "./wire_error.ts";
 
-type Row<M> = readonly [
+type MessageSpec<M> = readonly [
   typeByte: number,
   struct: Type<M>,
   /** In errors. */
@@ -13,21 +13,23 @@ type Row<M> = readonly [
 ];
 
 export class MessageCodec<M extends { readonly kind: string }> {
-  readonly #byKind: Readonly<Record<string, Row<M>>>;
-  readonly #byType: (Row<M> | undefined)[] = [];
+  readonly #byKind: Readonly<Record<string, MessageSpec<M>>>;
+  readonly #byType: (MessageSpec<M> | undefined)[] = [];
 
   /** @param failure begins the errors, before the name of the message */
   constructor(
     readonly failure: string,
-    rows: { readonly [K in M["kind"]]: Row<Extract<M, { kind: K }>> },
+    specs: { readonly [K in M["kind"]]: MessageSpec<Extract<M, { kind: K }>> },
   ) {
-    this.#byKind = rows as Readonly<Record<string, Row<M>>>;
-    for (const row of Object.values(this.#byKind)) this.#byType[row[0]] = row;
+    this.#byKind = specs as Readonly<Record<string, MessageSpec<M>>>;
+    for (const spec of Object.values(this.#byKind)) {
+      this.#byType[spec[0]] = spec;
+    }
   }
 
   encode(message: M): Uint8Array {
-    const row = this.#byKind[message.kind] as Row<M>;
-    return encodeStruct(row[0], row[1], message);
+    const spec = this.#byKind[message.kind] as MessageSpec<M>;
+    return encodeStruct(spec[0], spec[1], message);
   }
 
   /** @returns `undefined` for another type of message. Bytes after its struct are ignored */
@@ -35,9 +37,9 @@ export class MessageCodec<M extends { readonly kind: string }> {
     if (bytes.length === 0) {
       throw new WireError("empty", "missing message type byte");
     }
-    const row = this.#byType[bytes[0] as number];
-    if (row === undefined) return undefined;
-    return decodeStruct(row[1], bytes, `${this.failure} ${row[2]}`);
+    const spec = this.#byType[bytes[0] as number];
+    if (spec === undefined) return undefined;
+    return decodeStruct(spec[1], bytes, `${this.failure} ${spec[2]}`);
   }
 }
 

@@ -251,10 +251,10 @@ export const NODE_STATE: Type<NodeState> = converted(
     incarnation,
     state: state === undefined ? STATES.length : STATES.indexOf(state),
   }),
-  (row) => ({
-    node: descriptorOf(row),
-    incarnation: row.incarnation,
-    state: STATES[row.state],
+  (fields) => ({
+    node: descriptorOf(fields),
+    incarnation: fields.incarnation,
+    state: STATES[fields.state],
   }),
 );
 

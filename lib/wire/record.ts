@@ -407,7 +407,7 @@ function atFirstUse<T>(make: () => Type<T>): Type<T> {
   };
 }
 
-interface Row {
+interface StructField {
   /** Position in Go's declaration. */
   readonly index: number;
   /** Of the property. */
@@ -428,9 +428,9 @@ const keyWriter = new MsgpackWriter();
 
 class Struct<T> implements Type<T> {
   /** In the order of Go's declaration. */
-  readonly #rows: readonly Row[];
+  readonly #fields: readonly StructField[];
   /** In byte order of the keys. */
-  readonly #written: readonly Row[];
+  readonly #written: readonly StructField[];
   /** How many values a struct has that is sent as an array. */
   readonly #arrayLength: number;
   readonly #kind: string | undefined;
@@ -440,7 +440,7 @@ class Struct<T> implements Type<T> {
   constructor(kind: string | undefined, fields: Fields, optional: Fields = {}) {
     this.#kind = kind;
     this.#arrayLength = Object.keys(fields).length;
-    this.#rows = Object.entries({ ...fields, ...optional })
+    this.#fields = Object.entries({ ...fields, ...optional })
       .map(([name, [key, type, isLeftOut]], index) => ({
         index,
         name,
@@ -449,33 +449,35 @@ class Struct<T> implements Type<T> {
         type,
         isLeftOut: name in optional ? isUndefined : isLeftOut,
       }));
-    this.#written = this.#rows.toSorted((a, b) => a.key < b.key ? -1 : 1);
-    this.#offsets = this.#rows.map(() => ABSENT);
+    this.#written = this.#fields.toSorted((a, b) => a.key < b.key ? -1 : 1);
+    this.#offsets = this.#fields.map(() => ABSENT);
   }
 
   write(writer: MsgpackWriter, value: T): void {
     const values = value as Value;
-    const rows = this.#written;
+    const fields = this.#written;
     const start = writer.length;
-    writer.map(rows.length);
+    writer.map(fields.length);
     let size = 0;
-    for (let i = 0; i < rows.length; i++) {
-      const row = rows[i] as Row;
-      const field = values[row.name];
-      if (row.isLeftOut !== undefined && row.isLeftOut(field)) continue;
+    for (let i = 0; i < fields.length; i++) {
+      const field = fields[i] as StructField;
+      const fieldValue = values[field.name];
+      if (field.isLeftOut !== undefined && field.isLeftOut(fieldValue)) {
+        continue;
+      }
       size++;
-      writer.append(row.encodedKey);
-      row.type.write(writer, field);
+      writer.append(field.encodedKey);
+      field.type.write(writer, fieldValue);
     }
-    if (size < rows.length) writer.resizeMap(start, size);
+    if (size < fields.length) writer.resizeMap(start, size);
   }
 
   read(bytes: Uint8Array, offset: number): T {
     this.#locate(bytes, offset);
     const value: Value = {};
     if (this.#kind !== undefined) value.kind = this.#kind;
-    for (let i = 0; i < this.#rows.length; i++) {
-      const { name, key, type, isLeftOut } = this.#rows[i] as Row;
+    for (let i = 0; i < this.#fields.length; i++) {
+      const { name, key, type, isLeftOut } = this.#fields[i] as StructField;
       const at = this.#offsets[i] as number;
       const isNil = at === ABSENT || bytes[at] === NIL[0];
       if (!isNil) value[name] = type.read(bytes, at, key);
@@ -505,10 +507,10 @@ class Struct<T> implements Type<T> {
     let next = 0;
     for (let left = size; left > 0; left--) {
       const position = this.#find(bytes, at, next);
-      const row = this.#written[position];
+      const field = this.#written[position];
       at = endAt(bytes, at);
       // If a key is repeated, the last one counts, as in Go.
-      if (row !== undefined) this.#offsets[row.index] = at;
+      if (field !== undefined) this.#offsets[field.index] = at;
       next = position + 1;
       at = endAt(bytes, at);
     }
@@ -521,10 +523,10 @@ class Struct<T> implements Type<T> {
    * @throws {WireError} if the key is neither text nor bytes
    */
   #find(bytes: Uint8Array, offset: number, likely: number): number {
-    const rows = this.#written;
-    for (let i = 0; i < rows.length; i++) {
-      const position = (likely + i) % rows.length;
-      if (hasAt(bytes, offset, (rows[position] as Row).encodedKey)) {
+    const fields = this.#written;
+    for (let i = 0; i < fields.length; i++) {
+      const position = (likely + i) % fields.length;
+      if (hasAt(bytes, offset, (fields[position] as StructField).encodedKey)) {
         return position;
       }
     }
@@ -534,7 +536,7 @@ class Struct<T> implements Type<T> {
     }
     // It may be encoded in another way.
     const key = decodeText(rawAt(bytes, offset));
-    return rows.findIndex((row) => row.key === key);
+    return fields.findIndex((field) => field.key === key);
   }
 }
 

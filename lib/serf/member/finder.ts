@@ -36,7 +36,7 @@ import type { JoinListener, JoinTarget } from "../../swim/engine.ts";
 import type { JoinOutcome } from "../../swim/output.ts";
 import type { SerfCore } from "../core.ts";
 import { joinErrorText, type Joins } from "./join.ts";
-import type { KnownRow } from "./roster.ts";
+import type { KnownEntry } from "./roster.ts";
 import { successorProblem } from "./successor.ts";
 
 /** Who has named a place, and how many may be tried at once. A silent one takes 10 s. */
@@ -253,12 +253,12 @@ export class Finder {
   }
 
   /** The member that the roster has at a place. That of a seed is remembered. */
-  #memberAt({ from, target: { address } }: Place): KnownRow | undefined {
-    const row = this.#core.roster.rowAt(address);
-    if (row !== undefined && from === "seed") {
-      putNewest(this.#lastNames, address, row.node.name, LAST_NAMES_MAX);
+  #memberAt({ from, target: { address } }: Place): KnownEntry | undefined {
+    const entry = this.#core.roster.entryAt(address);
+    if (entry !== undefined && from === "seed") {
+      putNewest(this.#lastNames, address, entry.node.name, LAST_NAMES_MAX);
     }
-    return row;
+    return entry;
   }
 
   /** The last member that we have known at a seed, in this life or in the snapshot. */

@@ -49,7 +49,7 @@ export class OwnIntents {
    */
   renewJoin(): void {
     const { clock, name } = this.#core;
-    const newest = this.#core.roster.row(name)?.statusLTime ?? 0n;
+    const newest = this.#core.roster.entry(name)?.statusLTime ?? 0n;
     if (nextLTime(newest) !== clock.time) this.announceJoin();
   }
 

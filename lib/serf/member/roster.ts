@@ -69,8 +69,8 @@ export interface EarlierMembers {
 }
 
 /** A member that may be changed. Simulations have very many of these, so it must stay small. */
-export class Row {
-  /** Tells the compiler that a `KnownRow` is none of these. */
+export class RosterEntry {
+  /** Tells the compiler that a `KnownEntry` is none of these. */
   declare protected readonly isOwn: true;
   /** The time of the newest intent about it that counted. */
   statusLTime = 0n;
@@ -81,7 +81,7 @@ export class Row {
 }
 
 /** The same for all who only read it. Simulated nodes share some, which are frozen. */
-export type KnownRow = Readonly<Row>;
+export type KnownEntry = Readonly<RosterEntry>;
 
 export class Roster {
   readonly #core: SerfBase;
@@ -90,11 +90,11 @@ export class Roster {
   readonly pruned = new PrunedNames();
   /** Absent without a snapshot. */
   earlier: EarlierMembers | undefined;
-  readonly #rows: Map<string, KnownRow>;
+  readonly #entries: Map<string, KnownEntry>;
   /** Exactly the rows with these statuses, and since when each is gone, in that order. */
   readonly #gone = {
-    failed: new Map<KnownRow, number>(),
-    left: new Map<KnownRow, number>(),
+    failed: new Map<KnownEntry, number>(),
+    left: new Map<KnownEntry, number>(),
   };
   /** Names of the members that were forced to leave after they had failed or left. */
   readonly #forcedOut = new Set<string>();
@@ -116,10 +116,10 @@ export class Roster {
   constructor(
     core: SerfBase,
     coordinates: Coordinates,
-    rows = new Map<string, KnownRow>(),
+    entries = new Map<string, KnownEntry>(),
   ) {
-    this.#rows = rows;
-    if (rows.size > 0) core.metrics.membersAlive.set(rows.size);
+    this.#entries = entries;
+    if (entries.size > 0) core.metrics.membersAlive.set(entries.size);
     this.#core = core;
     this.#coordinates = coordinates;
   }
@@ -128,7 +128,7 @@ export class Roster {
 
   /** Members of every status. */
   get size(): number {
-    return this.#rows.size;
+    return this.#entries.size;
   }
 
   /**
@@ -150,25 +150,25 @@ export class Roster {
   }
 
   has(name: string): boolean {
-    return this.#rows.has(name);
+    return this.#entries.has(name);
   }
 
   member(name: string): Member | undefined {
-    const row = this.#rows.get(name);
-    return row && memberOf(row.node, row.status);
+    const entry = this.#entries.get(name);
+    return entry && memberOf(entry.node, entry.status);
   }
 
   /** What we know of a member: how it was announced last, and since when it has its status. */
-  row(name: string): KnownRow | undefined {
-    return this.#rows.get(name);
+  entry(name: string): KnownEntry | undefined {
+    return this.#entries.get(name);
   }
 
   /** Members of every status, sorted by name. The same array until one changes. */
   members(): readonly Member[] {
     const known = this.#list?.deref();
     if (known !== undefined) return known;
-    const list = [...this.#rows.values()]
-      .map((row) => memberOf(row.node, row.status))
+    const list = [...this.#entries.values()]
+      .map((entry) => memberOf(entry.node, entry.status))
       .sort((a, b) => a.name < b.name ? -1 : 1);
     this.#list = new WeakRef(list);
     return list;
@@ -181,7 +181,7 @@ export class Roster {
    */
   statusLTimes(): Map<string, bigint> {
     const ltimes = new Map<string, bigint>();
-    for (const [name, { status, statusLTime }] of this.#rows) {
+    for (const [name, { status, statusLTime }] of this.#entries) {
       const isTooLate = status === "leaving" && statusLTime > 0n;
       ltimes.set(name, isTooLate ? statusLTime - 1n : statusLTime);
     }
@@ -190,23 +190,23 @@ export class Roster {
 
   /** The addresses of all members as `ip:port`, in no order. */
   *addresses(): Iterable<string> {
-    for (const { node } of this.#rows.values()) yield nodeAddress(node);
+    for (const { node } of this.#entries.values()) yield nodeAddress(node);
   }
 
   /** The member at an address, `ip:port`; of several, a live one. */
-  rowAt(address: string): KnownRow | undefined {
-    let found: KnownRow | undefined;
-    for (const row of this.#rows.values()) {
-      if (nodeAddress(row.node) !== address) continue;
-      if (row.status === "alive") return row;
-      found = row;
+  entryAt(address: string): KnownEntry | undefined {
+    let found: KnownEntry | undefined;
+    for (const entry of this.#entries.values()) {
+      if (nodeAddress(entry.node) !== address) continue;
+      if (entry.status === "alive") return entry;
+      found = entry;
     }
     return found;
   }
 
   goneForMs(name: string, nowMs: number): number | undefined {
-    const row = this.#rows.get(name);
-    const goneMs = row && this.#goneMs(row);
+    const entry = this.#entries.get(name);
+    const goneMs = entry && this.#goneMs(entry);
     return goneMs === undefined ? undefined : nowMs - goneMs;
   }
 
@@ -227,12 +227,12 @@ export class Roster {
     if (status === "failed") return;
     // These count as left, which keeps the wait short: they may have been retired meanwhile.
     for (const [name, goneMs] of this.earlier?.awaySince() ?? []) {
-      if (!this.#rows.has(name)) yield [name, goneMs];
+      if (!this.#entries.has(name)) yield [name, goneMs];
     }
   }
 
   hasOthersAlive(): boolean {
-    for (const [name, { status }] of this.#rows) {
+    for (const [name, { status }] of this.#entries) {
       if (status === "alive" && name !== this.#core.name) return true;
     }
     return false;
@@ -248,12 +248,12 @@ export class Roster {
 
   /** How many members have neither failed nor left. */
   get upCount(): number {
-    return this.#rows.size - this.failedCount - this.leftCount;
+    return this.#entries.size - this.failedCount - this.leftCount;
   }
 
   /** Their names, in no order. */
   *upNames(): Generator<string> {
-    for (const [name, { status }] of this.#rows) {
+    for (const [name, { status }] of this.#entries) {
       if (status !== "failed" && status !== "left") yield name;
     }
   }
@@ -262,7 +262,7 @@ export class Roster {
   pickRelays(count: number): string[] {
     const { random, name: own } = this.#core;
     const able: NodeDescriptor[] = [];
-    for (const [name, { node, status }] of this.#rows) {
+    for (const [name, { node, status }] of this.#entries) {
       const protocolMax = node.vsn[1] ?? 0;
       if (status !== "alive" || name === own) continue;
       if (protocolMax >= RELAY_PROTOCOL_MIN) able.push(node);
@@ -278,23 +278,23 @@ export class Roster {
     const core = this.#core;
     this.pruned.delete(node.name);
     const known = this.#change(node.name);
-    const row = known ?? new Row(node);
+    const entry = known ?? new RosterEntry(node);
     if (known === undefined) {
-      this.#rows.set(node.name, row);
+      this.#entries.set(node.name, entry);
       const intent = this.intents.get(node.name);
-      row.statusLTime = intent?.ltime ?? 0n;
-      this.#become(row, intent?.type === "leave" ? "leaving" : "alive");
+      entry.statusLTime = intent?.ltime ?? 0n;
+      this.#become(entry, intent?.type === "leave" ? "leaving" : "alive");
     } else {
-      const hasFlapped = row.status === "failed" &&
-        core.nowMs - row.statusMs < core.config.flapTimeoutMs;
+      const hasFlapped = entry.status === "failed" &&
+        core.nowMs - entry.statusMs < core.config.flapTimeoutMs;
       if (hasFlapped) core.metrics.memberFlap.add();
-      row.node = node;
-      this.#become(row, "alive");
+      entry.node = node;
+      this.#become(entry, "alive");
     }
     this.#checkTags(node);
     core.metrics.memberJoin.add();
-    this.#log("EventMemberJoin", row);
-    this.#deliver("member-join", row);
+    this.#log("EventMemberJoin", entry);
+    this.#deliver("member-join", entry);
   }
 
   /**
@@ -303,33 +303,33 @@ export class Roster {
    */
   gone(name: string, hasLeft = false): void {
     const core = this.#core;
-    const row = this.#change(name);
-    if (row === undefined) return;
-    if (row.status === "leaving" || (row.status === "alive" && hasLeft)) {
-      this.#become(row, "left");
+    const entry = this.#change(name);
+    if (entry === undefined) return;
+    if (entry.status === "leaving" || (entry.status === "alive" && hasLeft)) {
+      this.#become(entry, "left");
       core.metrics.memberLeft.add();
-      this.#log("EventMemberLeave", row);
-      this.#deliver("member-leave", row);
-    } else if (row.status === "alive") {
-      this.#become(row, "failed");
+      this.#log("EventMemberLeave", entry);
+      this.#deliver("member-leave", entry);
+    } else if (entry.status === "alive") {
+      this.#become(entry, "failed");
       core.metrics.memberFailed.add();
-      this.#log("EventMemberFailed", row);
-      this.#deliver("member-failed", row);
+      this.#log("EventMemberFailed", entry);
+      this.#deliver("member-failed", entry);
     } else {
-      core.log("WARN", `Bad state when leave: ${STATUS_NUMBERS[row.status]}`);
+      core.log("WARN", `Bad state when leave: ${STATUS_NUMBERS[entry.status]}`);
     }
   }
 
   updated(node: NodeDescriptor): void {
     const core = this.#core;
-    const row = this.#change(node.name);
-    if (row === undefined) return;
-    row.node = node;
-    this.#noteChange(row);
+    const entry = this.#change(node.name);
+    if (entry === undefined) return;
+    entry.node = node;
+    this.#noteChange(entry);
     this.#checkTags(node);
     core.metrics.memberUpdate.add();
     core.log("INFO", `EventMemberUpdate: ${node.name}`);
-    this.#deliver("member-update", row);
+    this.#deliver("member-update", entry);
   }
 
   // --- Intents --------------------------------------------------------------
@@ -346,25 +346,25 @@ export class Roster {
   }
 
   #applyJoin(name: string, ltime: bigint): boolean {
-    const known = this.#rows.get(name);
+    const known = this.#entries.get(name);
     if (known === undefined) {
       return this.intents.upsert(name, "join", ltime, this.#core.nowMs);
     }
     if (ltime <= known.statusLTime) return false;
-    const row = this.#change(name) as Row;
-    row.statusLTime = ltime;
-    if (row.status === "leaving") this.#become(row, "alive");
+    const entry = this.#change(name) as RosterEntry;
+    entry.statusLTime = ltime;
+    if (entry.status === "leaving") this.#become(entry, "alive");
     return true;
   }
 
   /** Handles an intent that a member is leaving, from itself or another member. */
   leaveIntent(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
-    const row = this.#rows.get(intent.node);
-    const wasGone = row === undefined || this.#goneMs(row) !== undefined;
+    const entry = this.#entries.get(intent.node);
+    const wasGone = entry === undefined || this.#goneMs(entry) !== undefined;
     const verdict = this.#takeLeave(intent);
     // A member that is gone sends nothing, so this intent is from another one.
     if (wasGone && verdict === "new") {
-      if (this.#rows.has(intent.node)) this.#forcedOut.add(intent.node);
+      if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
       this.earlier?.forcedOut(intent.node);
     }
     return verdict;
@@ -380,35 +380,35 @@ export class Roster {
   #applyLeave(intent: Omit<LeaveIntent, "kind">): LeaveVerdict {
     const core = this.#core;
     const { node: name, ltime, prune } = intent;
-    const row = this.#change(name);
-    if (row === undefined) {
+    const entry = this.#change(name);
+    if (entry === undefined) {
       // Copies of the intent that has removed a member say nothing about its next life.
       const isNew = !this.pruned.isKnown(name, ltime) &&
         this.intents.upsert(name, "leave", ltime, core.nowMs);
       return isNew ? "new" : "known";
     }
-    if (ltime <= row.statusLTime) return "known";
+    if (ltime <= entry.statusLTime) return "known";
     if (name === core.name && core.state === "alive") {
       core.log("DEBUG", "Refuting an older leave intent");
       return "refute";
     }
-    row.statusLTime = ltime;
-    switch (row.status) {
+    entry.statusLTime = ltime;
+    switch (entry.status) {
       case "none":
         return "known";
       case "alive":
-        this.#become(row, "leaving");
+        this.#become(entry, "leaving");
         break;
       case "failed":
-        this.#become(row, "left");
-        this.#log("EventMemberLeave (forced)", row);
-        this.#deliver("member-leave", row);
+        this.#become(entry, "left");
+        this.#log("EventMemberLeave (forced)", entry);
+        this.#deliver("member-leave", entry);
         break;
       case "leaving":
       case "left":
         break;
     }
-    if (prune) this.#prune(row);
+    if (prune) this.#prune(entry);
     return "new";
   }
 
@@ -420,9 +420,9 @@ export class Roster {
    * @param ltime just after the status time of the other side
    */
   leftElsewhere(node: string, ltime: bigint): LeaveVerdict {
-    const row = this.#rows.get(node);
-    if (row?.status === "left") return "known";
-    if (row !== undefined) {
+    const entry = this.#entries.get(node);
+    if (entry?.status === "left") return "known";
+    if (entry !== undefined) {
       return this.#takeLeave({ ltime, node, prune: false });
     }
     this.#core.clock.witness(ltime);
@@ -437,8 +437,8 @@ export class Roster {
     const { wraps } = this.#core.clock;
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
-    for (const name of this.#rows.keys()) {
-      (this.#change(name) as Row).statusLTime = 0n;
+    for (const name of this.#entries.keys()) {
+      (this.#change(name) as RosterEntry).statusLTime = 0n;
     }
     this.intents.clear();
     this.pruned.clear();
@@ -450,26 +450,26 @@ export class Roster {
    * Erases a member. One that is leaving may finish first, for the longest time that a leave
    * takes. So the application hears that it left before it hears that it was reaped.
    */
-  #prune(row: KnownRow): void {
+  #prune(entry: KnownEntry): void {
     const { config, deadlines, nowMs } = this.#core;
-    const { name } = row.node;
-    if (row.status !== "leaving") {
-      this.#pruneNow(row);
+    const { name } = entry.node;
+    if (entry.status !== "leaving") {
+      this.#pruneNow(entry);
     } else if (!this.#prunes.has(name)) {
       const leaveMs = config.broadcastTimeoutMs + config.leavePropagateDelayMs;
       const timer = deadlines.add(nowMs + leaveMs, () => {
         this.#prunes.delete(name);
-        const row = this.#rows.get(name);
-        if (row !== undefined) this.#pruneNow(row);
+        const entry = this.#entries.get(name);
+        if (entry !== undefined) this.#pruneNow(entry);
       });
       this.#prunes.set(name, timer);
     }
   }
 
-  #pruneNow(row: KnownRow): void {
-    this.#log("EventMemberReap (forced)", row);
-    this.pruned.add(row.node.name, row.statusLTime, this.#core.nowMs);
-    this.#erase(row);
+  #pruneNow(entry: KnownEntry): void {
+    this.#log("EventMemberReap (forced)", entry);
+    this.pruned.add(entry.node.name, entry.statusLTime, this.#core.nowMs);
+    this.#erase(entry);
   }
 
   /** Forgets members that failed or left long ago, and old intents. */
@@ -490,78 +490,79 @@ export class Roster {
   #mendLeaving(): void {
     const core = this.#core;
     if (core.metrics.membersLeaving.value === 0) return;
-    for (const row of this.#rows.values()) {
-      const isStuck = row.status === "leaving" &&
-        row.node.name !== core.name && core.nowMs - row.statusMs > LEAVE_MAX_MS;
+    for (const entry of this.#entries.values()) {
+      const isStuck = entry.status === "leaving" &&
+        entry.node.name !== core.name &&
+        core.nowMs - entry.statusMs > LEAVE_MAX_MS;
       if (!isStuck) continue;
-      const { name } = row.node;
+      const { name } = entry.node;
       core.log("INFO", `${name} has not left, and is alive again`);
-      this.#become(this.#change(name) as Row, "alive");
+      this.#become(this.#change(name) as RosterEntry, "alive");
     }
   }
 
   #reapOf(status: "failed" | "left", timeoutMs: number): void {
     const core = this.#core;
-    for (const [row, goneMs] of this.#gone[status]) {
+    for (const [entry, goneMs] of this.#gone[status]) {
       if (core.nowMs - goneMs <= timeoutMs) continue;
-      core.log("INFO", `EventMemberReap: ${row.node.name}`);
-      this.#erase(row);
+      core.log("INFO", `EventMemberReap: ${entry.node.name}`);
+      this.#erase(entry);
     }
   }
 
-  #erase(row: KnownRow): void {
-    this.#rows.delete(row.node.name);
-    this.#forcedOut.delete(row.node.name);
-    this.#noteChange(row);
-    this.#countStatus(row.status, -1);
-    this.#gone.failed.delete(row);
-    this.#gone.left.delete(row);
-    this.#cancelPrune(row);
-    this.#coordinates.forget(row.node.name);
-    this.#deliver("member-reap", row);
+  #erase(entry: KnownEntry): void {
+    this.#entries.delete(entry.node.name);
+    this.#forcedOut.delete(entry.node.name);
+    this.#noteChange(entry);
+    this.#countStatus(entry.status, -1);
+    this.#gone.failed.delete(entry);
+    this.#gone.left.delete(entry);
+    this.#cancelPrune(entry);
+    this.#coordinates.forget(entry.node.name);
+    this.#deliver("member-reap", entry);
   }
 
   /** When a member failed or left; `undefined` if it has not. */
-  #goneMs(row: KnownRow): number | undefined {
-    return this.#gone.failed.get(row) ?? this.#gone.left.get(row);
+  #goneMs(entry: KnownEntry): number | undefined {
+    return this.#gone.failed.get(entry) ?? this.#gone.left.get(entry);
   }
 
   /** The row of a member, to be changed; of a frozen one, a copy takes its place. */
-  #change(name: string): Row | undefined {
-    const row = this.#rows.get(name);
-    if (row === undefined || !Object.isFrozen(row)) {
-      return row as Row | undefined;
+  #change(name: string): RosterEntry | undefined {
+    const entry = this.#entries.get(name);
+    if (entry === undefined || !Object.isFrozen(entry)) {
+      return entry as RosterEntry | undefined;
     }
-    const own = Object.assign(new Row(row.node), row);
-    this.#rows.set(name, own);
+    const own = Object.assign(new RosterEntry(entry.node), entry);
+    this.#entries.set(name, own);
     return own;
   }
 
-  #noteChange({ node }: KnownRow): void {
+  #noteChange({ node }: KnownEntry): void {
     this.changes++;
     this.#changed?.add(node.name);
     this.#list = undefined;
   }
 
   /** Changes the status of a member. Nothing else may. */
-  #become(row: Row, status: MemberStatus): void {
+  #become(entry: RosterEntry, status: MemberStatus): void {
     const { nowMs } = this.#core;
-    const goneMs = this.#goneMs(row);
-    if (status !== row.status) {
-      this.#countStatus(row.status, -1);
+    const goneMs = this.#goneMs(entry);
+    if (status !== entry.status) {
+      this.#countStatus(entry.status, -1);
       this.#countStatus(status, 1);
-      row.statusMs = nowMs;
+      entry.statusMs = nowMs;
     }
-    row.status = status;
-    this.#noteChange(row);
-    this.#gone.failed.delete(row);
-    this.#gone.left.delete(row);
+    entry.status = status;
+    this.#noteChange(entry);
+    this.#gone.failed.delete(entry);
+    this.#gone.left.delete(entry);
     // A failed member that is forced to leave is gone since its failure.
     if (status === "failed" || status === "left") {
-      this.#gone[status].set(row, goneMs ?? nowMs);
+      this.#gone[status].set(entry, goneMs ?? nowMs);
     }
-    if (status === "alive") this.#cancelPrune(row);
-    if (status !== "left") this.#forcedOut.delete(row.node.name);
+    if (status === "alive") this.#cancelPrune(entry);
+    if (status !== "left") this.#forcedOut.delete(entry.node.name);
   }
 
   #countStatus(status: MemberStatus, change: 1 | -1): void {
@@ -571,12 +572,12 @@ export class Roster {
     gauge.set(gauge.value + change);
   }
 
-  #cancelPrune(row: KnownRow): void {
+  #cancelPrune(entry: KnownEntry): void {
     if (this.#prunes.size === 0) return;
-    const timer = this.#prunes.get(row.node.name);
+    const timer = this.#prunes.get(entry.node.name);
     if (timer === undefined) return;
     timer.close();
-    this.#prunes.delete(row.node.name);
+    this.#prunes.delete(entry.node.name);
   }
 
   #checkTags(node: NodeDescriptor): void {
@@ -585,14 +586,14 @@ export class Roster {
     this.#core.log("ERR", `${tagsError.detail} (member ${node.name} at ${ip})`);
   }
 
-  #log(what: string, row: KnownRow): void {
+  #log(what: string, entry: KnownEntry): void {
     const core = this.#core;
     if (!core.isLogged("INFO")) return;
-    core.log("INFO", `${what}: ${row.node.name} ${nodeFacts(row.node).ip}`);
+    core.log("INFO", `${what}: ${entry.node.name} ${nodeFacts(entry.node).ip}`);
   }
 
-  #deliver(type: MemberEventType, row: KnownRow): void {
-    const member = memberOf(row.node, row.status);
+  #deliver(type: MemberEventType, entry: KnownEntry): void {
+    const member = memberOf(entry.node, entry.status);
     this.#core.deliver({ type, members: [member] });
   }
 }

@@ -46,13 +46,13 @@ export function successorProblem(
 
 /** A member that is gone may have moved. While it lives, its name elsewhere is a namesake. */
 function isOurMember(core: SerfCore, node: NodeDescriptor): boolean {
-  const row = core.roster.row(node.name);
-  if (row === undefined) {
+  const entry = core.roster.entry(node.name);
+  if (entry === undefined) {
     const { members, failed } = core.config.snapshot?.restored ?? {};
     return [members, failed].some((table) => table?.has(node.name));
   }
-  return row.status === "failed" || row.status === "left" ||
-    (hasAddress(node) && nodeAddress(row.node) === nodeAddress(node));
+  return entry.status === "failed" || entry.status === "left" ||
+    (hasAddress(node) && nodeAddress(entry.node) === nodeAddress(node));
 }
 
 /** Nothing has checked the states of the peer yet. */

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
 import { type SeedOptions } from "../../../lib/serf/member/finder.ts";
-import type { KnownRow, Roster } from "../../../lib/serf/member/roster.ts";
+import type { KnownEntry, Roster } from "../../../lib/serf/member/roster.ts";
 import { Cluster, type Node } from "../cluster.ts";
 import { FinderBench } from "./finder_bench.ts";
 
@@ -81,9 +81,9 @@ class Bench extends FinderBench {
     const roster: Partial<Roster> = {
       addresses: () => this.alive,
       has: () => false,
-      rowAt: (address) =>
+      entryAt: (address) =>
         this.alive.has(address)
-          ? { status: "alive", node: { name: address } } as KnownRow
+          ? { status: "alive", node: { name: address } } as KnownEntry
           : undefined,
     };
     Object.assign(this.parts.core, { roster });

@@ -70,7 +70,7 @@ function play(steps: readonly Step[]): Outcome {
   const { roster, core } = partsAfter(steps);
   return {
     status: roster.member(NAME)?.status,
-    statusLTime: roster.row(NAME)?.statusLTime,
+    statusLTime: roster.entry(NAME)?.statusLTime,
     clock: core.clock.time,
   };
 }

@@ -32,7 +32,7 @@ Deno.test("Roster applies a leave intent that came before the member", async (t)
     roster.joined(nodeOf("z"));
     assert.deepEqual(parts.takeEvents(), ["member-join: z(leaving)"]);
     assert.equal(parts.core.clock.time, 11n);
-    assert.equal(roster.row("z")?.statusLTime, 10n);
+    assert.equal(roster.entry("z")?.statusLTime, 10n);
   });
   await t.step("`then_departure`", () => {
     roster.gone("z");
@@ -67,7 +67,7 @@ Deno.test("Roster.leftElsewhere() learns who has left, and does not count it aga
   assert.equal(roster.leftElsewhere("z", 12n), "new");
   assert.equal(roster.member("z")?.status, "left");
   assert.equal(roster.leftElsewhere("z", 13n), "known");
-  assert.equal(roster.row("z")?.statusLTime, 12n);
+  assert.equal(roster.entry("z")?.statusLTime, 12n);
   assert.equal(core.clock.time, 13n);
 });
 
@@ -148,7 +148,7 @@ Deno.test("Roster.leaveIntent() about ourselves is refuted while we are alive", 
   // `self_leave_refuted`
   assert.equal(roster.leaveIntent(leave(SELF, 40n)), "refute");
   intents.announceJoin();
-  assert.equal(roster.row(SELF)?.statusLTime, 41n);
+  assert.equal(roster.entry(SELF)?.statusLTime, 41n);
   assert.equal(core.clock.time, 42n);
   assert.equal(queues.depth("Intent"), 1);
   assert.equal(roster.member(SELF)?.status, "alive");
@@ -247,7 +247,7 @@ Deno.test("Roster.reap() counts from the failure, also after a forced leave", ()
   parts.roster.leaveIntent(leave("b", 5n));
   assert.deepEqual(parts.roster.leftNames(), ["b"]);
   assert.equal(parts.roster.goneForMs("b", 1_150), 150);
-  assert.equal(parts.roster.row("b")?.statusMs, 1_150);
+  assert.equal(parts.roster.entry("b")?.statusMs, 1_150);
   parts.nowMs = 1_201;
   parts.roster.reap();
   assert.equal(parts.roster.member("b"), undefined);
@@ -262,20 +262,20 @@ Deno.test("Roster knows when a member got its status", () => {
   roster.updated(nodeOf("b"));
   parts.nowMs = 30;
   roster.joined(nodeOf("b"));
-  assert.equal(roster.row("b")?.statusMs, 10);
+  assert.equal(roster.entry("b")?.statusMs, 10);
   parts.nowMs = 40;
   roster.leaveIntent(leave("b", 5n));
-  assert.equal(roster.row("b")?.statusMs, 40);
+  assert.equal(roster.entry("b")?.statusMs, 40);
   parts.nowMs = 50;
   roster.joinIntent("b", 6n);
-  assert.equal(roster.row("b")?.statusMs, 50);
+  assert.equal(roster.entry("b")?.statusMs, 50);
   parts.nowMs = 60;
   roster.gone("b");
-  assert.equal(roster.row("b")?.statusMs, 60);
+  assert.equal(roster.entry("b")?.statusMs, 60);
   parts.nowMs = 70;
   roster.joined(nodeOf("b"));
-  assert.equal(roster.row("b")?.statusMs, 70);
-  assert.equal(roster.row("c")?.statusMs, undefined);
+  assert.equal(roster.entry("b")?.statusMs, 70);
+  assert.equal(roster.entry("c")?.statusMs, undefined);
 });
 
 Deno.test("Roster lists agree with the statuses after any sequence", () => {
@@ -330,7 +330,7 @@ Deno.test("Roster lists agree with the statuses after any sequence", () => {
         withStatus("left").map(({ name }) => name),
       );
       for (const { name } of members) {
-        const ltime = roster.row(name)?.statusLTime as bigint;
+        const ltime = roster.entry(name)?.statusLTime as bigint;
         assert(ltime >= (ltimes.get(name) ?? 0n), "status times never go back");
         ltimes.set(name, ltime);
       }
