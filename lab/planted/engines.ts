@@ -17,10 +17,10 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a withdrawn seed is still tried, and joins a stranger",
     file: "lib/serf/member/finder.ts",
-    right: "if (isGone) this.#drop(place);",
+    right: "if (isGone) this.#drop(candidate);",
     wrong:
-      `const isTried = [...this.#running].some((one) => one.place === place);
-      if (isGone && !isTried) this.#drop(place);`,
+      `const isTried = [...this.#running].some((one) => one.candidate === candidate);
+      if (isGone && !isTried) this.#drop(candidate);`,
     tests: ["test/sim/faults_sweep_test.ts"],
   },
   {
@@ -216,7 +216,7 @@ const EVENTS: readonly Mistake[] = [
     effect:
       "events that arrive together are delivered in the order of the packet",
     file: "lib/serf/event_order.ts",
-    right: "this.#held.splice(this.#placeOf(held), 0, held);",
+    right: "this.#held.splice(this.#indexFor(held), 0, held);",
     wrong: "this.#held.push(held);",
     tests: ["test/serf/event_order_test.ts"],
   },

@@ -101,7 +101,7 @@ function longestZeroRun(groups: number[]): { start: number; length: number } {
 
 function parseIpv4(text: string): Uint8Array | undefined {
   const bytes = new Uint8Array(4);
-  let place = 0;
+  let index = 0;
   /** Of the digits since the last dot; -1 without any. */
   let value = -1;
   for (let i = 0; i < text.length; i++) {
@@ -112,12 +112,12 @@ function parseIpv4(text: string): Uint8Array | undefined {
       value = value < 0 ? digit : 10 * value + digit;
       if (value > 255) return undefined;
     } else {
-      if (text[i] !== "." || value < 0 || place === 3) return undefined;
-      bytes[place++] = value;
+      if (text[i] !== "." || value < 0 || index === 3) return undefined;
+      bytes[index++] = value;
       value = -1;
     }
   }
-  if (value < 0 || place !== 3) return undefined;
+  if (value < 0 || index !== 3) return undefined;
   bytes[3] = value;
   return bytes;
 }

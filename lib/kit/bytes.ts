@@ -46,7 +46,7 @@ export function hashOf(bytes: Uint8Array, start = 0x811c_9dc5): number {
 }
 
 /** From 0 to 2^32 - 1, far apart for similar texts: FNV-1a, then the end of MurmurHash3. */
-export function placeOfText(text: string): number {
+export function hashOfText(text: string): number {
   let hash = 0x811c_9dc5;
   for (let i = 0; i < text.length; i++) {
     hash = Math.imul(hash ^ text.charCodeAt(i), 0x0100_0193);

@@ -26,7 +26,7 @@ export type JsonRead =
   | ReadonlyMap<string, JsonRead>;
 
 /** Both count from 1. */
-export interface JsonPlace {
+export interface JsonPosition {
   readonly line: number;
   /** In characters. */
   readonly column: number;
@@ -35,11 +35,11 @@ export interface JsonPlace {
 /** A value, and what its text says besides. */
 export interface JsonDocument {
   readonly value: JsonRead;
-  readonly places: JsonPlaces;
+  readonly positions: JsonPositions;
   /** The keys that an object has twice, if a value is lost. */
   readonly repeats: readonly JsonRepeat[];
   /** The last character of the value. */
-  readonly end: JsonPlace;
+  readonly end: JsonPosition;
   /** The text after the value, without the space around it. */
   readonly rest: string;
 }
@@ -51,9 +51,9 @@ export interface JsonRepeat {
   readonly key: string;
   /** The outermost key that leads to it, which may be itself. */
   readonly outer: string;
-  readonly ignored: JsonPlace;
+  readonly ignored: JsonPosition;
   /** The one that counts. */
-  readonly last: JsonPlace;
+  readonly last: JsonPosition;
 }
 
 /** Most levels of nested objects and arrays. */
@@ -95,12 +95,12 @@ export function refuseRepeats({ repeats: [repeat] }: JsonDocument): void {
  * @param path of the value; if it is missing, what should have it is at fault
  */
 export function mistakeAt(
-  { places }: JsonDocument,
+  { positions }: JsonDocument,
   path: JsonPath,
   message: string,
   remedy: string,
 ): TextMistake {
-  const { line, column } = places.of(path);
+  const { line, column } = positions.of(path);
   return new TextMistake(message, line, column, remedy);
 }
 
@@ -138,7 +138,7 @@ function goNumberText(value: number): string {
 }
 
 /** Where the keys and items of a document stand. */
-export class JsonPlaces {
+export class JsonPositions {
   readonly #text: string;
   /** Indexes in the text, by object or array. */
   readonly #starts = new Map<JsonRead, Starts>();
@@ -156,7 +156,7 @@ export class JsonPlaces {
   }
 
   /** The place of the value, or else of the innermost one on its path that exists. */
-  of(path: JsonPath): JsonPlace {
+  of(path: JsonPath): JsonPosition {
     let value: JsonRead | undefined = this.#root;
     let start = 0;
     for (const key of path) {
@@ -171,7 +171,7 @@ export class JsonPlaces {
   }
 
   /** @param index in the text */
-  at(index: number): JsonPlace {
+  at(index: number): JsonPosition {
     const starts = this.#lineStarts ??= lineStartsOf(this.#text);
     let line = 0;
     for (let step = 2 ** 20; step >= 1; step /= 2) {
@@ -202,7 +202,7 @@ const LITERALS: ReadonlyMap<string, readonly [string, JsonRead]> = new Map([
 
 class Reader {
   readonly #text: string;
-  readonly #places: JsonPlaces;
+  readonly #positions: JsonPositions;
   readonly #repeats: JsonRepeat[] = [];
   /** Where the brackets and the quotation mark open that are not closed yet. */
   readonly #opened: number[] = [];
@@ -213,7 +213,7 @@ class Reader {
 
   constructor(text: string) {
     this.#text = text;
-    this.#places = new JsonPlaces(text);
+    this.#positions = new JsonPositions(text);
   }
 
   first(): JsonDocument {
@@ -234,9 +234,9 @@ class Reader {
     const value = this.#value();
     return {
       value,
-      places: this.#places,
+      positions: this.#positions,
       repeats: this.#repeats,
-      end: this.#places.at(this.#at - 1),
+      end: this.#positions.at(this.#at - 1),
       rest: this.#text.slice(this.#at).trim(),
     };
   }
@@ -288,14 +288,14 @@ class Reader {
         this.#repeats.push({
           key,
           outer: this.#outer,
-          ignored: this.#places.at(ignored),
-          last: this.#places.at(start),
+          ignored: this.#positions.at(ignored),
+          last: this.#positions.at(start),
         });
       }
       starts.set(key, start);
       entries.set(key, value);
     });
-    this.#places.note(entries, starts);
+    this.#positions.note(entries, starts);
     return entries;
   }
 
@@ -306,7 +306,7 @@ class Reader {
       starts.set(items.length, this.#at);
       items.push(this.#value());
     });
-    this.#places.note(items, starts);
+    this.#positions.note(items, starts);
     return items;
   }
 
@@ -415,7 +415,7 @@ class Reader {
   }
 
   #complain(message: string, remedy: string): never {
-    const { line, column } = this.#places.at(this.#at);
+    const { line, column } = this.#positions.at(this.#at);
     throw new TextMistake(message, line, column, remedy);
   }
 }

@@ -52,6 +52,6 @@ function distanceOf(a: string, b: string): number {
   return at(last, b.length);
 }
 
-function at(row: readonly number[], place: number): number {
-  return row[place] as number;
+function at(row: readonly number[], index: number): number {
+  return row[index] as number;
 }

@@ -230,8 +230,8 @@ export function mistakeIn(
       return `${where} has more than ${maxItems} items`;
     }
     for (const [index, item] of value.entries()) {
-      const place = `${where}[${index}]`;
-      const mistake = mistakeIn(schema.items as JsonSchema, item, place);
+      const itemPath = `${where}[${index}]`;
+      const mistake = mistakeIn(schema.items as JsonSchema, item, itemPath);
       if (mistake !== undefined) return mistake;
     }
     return undefined;

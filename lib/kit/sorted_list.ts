@@ -29,11 +29,11 @@ export class SortedList<T> {
   add(item: T): void {
     const at = this.#pieceOf(item);
     const piece = this.#pieces[at] as T[];
-    let place = piece.push(item) - 1;
-    for (; place > 0 && this.#isBefore(item, piece[place - 1] as T); place--) {
-      piece[place] = piece[place - 1] as T;
+    let index = piece.push(item) - 1;
+    for (; index > 0 && this.#isBefore(item, piece[index - 1] as T); index--) {
+      piece[index] = piece[index - 1] as T;
     }
-    piece[place] = item;
+    piece[index] = item;
     if (piece.length <= PIECE_MAX) return;
     this.#pieces.splice(at + 1, 0, piece.splice(PIECE_MAX / 2));
   }
@@ -43,11 +43,11 @@ export class SortedList<T> {
     const at = this.#pieceOf(item);
     const piece = this.#pieces[at] as T[];
     for (
-      let place = piece.lastIndexOf(item) + 1;
-      place < piece.length;
-      place++
+      let index = piece.lastIndexOf(item) + 1;
+      index < piece.length;
+      index++
     ) {
-      piece[place - 1] = piece[place] as T;
+      piece[index - 1] = piece[index] as T;
     }
     piece.pop();
     if (piece.length > 0 || this.#pieces.length === 1) return;

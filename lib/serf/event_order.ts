@@ -41,7 +41,7 @@ export class EventOrder {
   }
 
   add(held: HeldEvent): void {
-    this.#held.splice(this.#placeOf(held), 0, held);
+    this.#held.splice(this.#indexFor(held), 0, held);
     this.#heldBytes += held.event.payload.length;
   }
 
@@ -76,7 +76,7 @@ export class EventOrder {
   }
 
   /** Place behind all that come before an event. */
-  #placeOf(held: HeldEvent): number {
+  #indexFor(held: HeldEvent): number {
     let low = 0;
     let high = this.#held.length;
     while (low < high) {

@@ -16,7 +16,7 @@
  */
 
 import { formatEndpoint, formatIp, isSameIp } from "../kit/address.ts";
-import { copyBytes, equalBytes, placeOfText } from "../kit/bytes.ts";
+import { copyBytes, equalBytes, hashOfText } from "../kit/bytes.ts";
 import {
   isPacked,
   packBytes,
@@ -66,7 +66,7 @@ export class Descriptor implements NodeDescriptor {
     this.vsn = versions.get(node.vsn);
     this.ip = formatIp(this.addr);
     this.address = formatEndpoint(this.ip, this.port);
-    this.ringKey = placeOfText(this.name);
+    this.ringKey = hashOfText(this.name);
   }
 
   /** A copy that should not be kept for long. */

@@ -43,8 +43,8 @@ export function crc32(bytes: Uint8Array): number {
       (tables[crc >>> 24] as number);
   }
   for (; i < bytes.length; i++) {
-    const place = (crc ^ (bytes[i] as number)) & 0xff;
-    crc = (crc >>> 8) ^ (tables[place] as number);
+    const index = (crc ^ (bytes[i] as number)) & 0xff;
+    crc = (crc >>> 8) ^ (tables[index] as number);
   }
   return ~crc >>> 0;
 }

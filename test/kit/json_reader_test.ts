@@ -190,7 +190,7 @@ Deno.test("readFirstJson() keeps the last of repeated keys and replaces lone sur
 });
 
 Deno.test("readFirstJson() says where keys and items stand, and where the value ends", () => {
-  const { places, end, rest } = readFirstJson(
+  const { positions, end, rest } = readFirstJson(
     '{"a": {\n"in": 1},\n\n "b":\n[2, 3]} , x ',
   );
   const expected: readonly [JsonPath, number, number][] = [
@@ -204,7 +204,7 @@ Deno.test("readFirstJson() says where keys and items stand, and where the value 
     [[], 1, 1],
   ];
   for (const [path, line, column] of expected) {
-    assert.deepEqual(places.of(path), { line, column }, path.join());
+    assert.deepEqual(positions.of(path), { line, column }, path.join());
   }
   assert.deepEqual([end, rest], [{ line: 5, column: 7 }, ", x"]);
 });

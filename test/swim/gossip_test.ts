@@ -1,7 +1,7 @@
 /** When nodes gossip, and to whom. */
 
 import assert from "node:assert/strict";
-import { placeOfText } from "../../lib/kit/bytes.ts";
+import { hashOfText } from "../../lib/kit/bytes.ts";
 import { MessageType } from "../../lib/wire/messages.ts";
 import { aliveOf, Arena, feed, type Node } from "./arena.ts";
 
@@ -104,7 +104,7 @@ Deno.test("a node whose neighbours do not echo passes news on to those next to i
   const [first] = nodes as [Node];
   first.echoes = () => false;
   const ring = nodes.toSorted((a, b) =>
-    placeOfText(a.name) - placeOfText(b.name)
+    hashOfText(a.name) - hashOfText(b.name)
   );
   const place = ring.indexOf(first);
   const heard = new Set<string>();

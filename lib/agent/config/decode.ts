@@ -24,7 +24,7 @@ import {
   goValueText,
   isMap,
   type JsonDocument,
-  type JsonPlace,
+  type JsonPosition,
   type JsonRead,
   readFirstJson,
 } from "../../kit/json_reader.ts";
@@ -220,7 +220,7 @@ class Decoder {
         if (!FILE_SETTINGS.has(key.toLowerCase())) unknown.push(name);
         else if (twin === undefined) root.set(key, value);
         else {
-          const { line } = this.#document.places.of([twin]);
+          const { line } = this.#document.positions.of([twin]);
           this.#warnings.add(
             `${this.#path}, line ${line}: "${twin}" stands twice; the one in "${written}" is ignored`,
           );
@@ -366,11 +366,11 @@ class Decoder {
       );
     }
     const path = this.#writtenPath;
-    const { places } = this.#document;
+    const { positions } = this.#document;
     return value.flatMap((item, i) => {
       const read = item === null ? undefined : readItem(`${key}[${i}]`, item);
       if (read === undefined) return [];
-      this.#itemLines.set(read, places.of([...path, i]).line);
+      this.#itemLines.set(read, positions.of([...path, i]).line);
       return [read];
     });
   }
@@ -442,13 +442,13 @@ class Decoder {
   }
 
   /** @param name of a value in the key that is being decoded: `tags[role]`, `x[0].script` */
-  #placeOf(name: string): JsonPlace {
+  #placeOf(name: string): JsonPosition {
     const inner = name.slice(this.#written.length)
       .matchAll(/\[(\d+)\]|\[(.*)\]|\.(\w+)/g)
       .map(([, index, key, field]) =>
         index === undefined ? key ?? field ?? "" : Number(index)
       );
-    return this.#document.places.of([...this.#writtenPath, ...inner]);
+    return this.#document.positions.of([...this.#writtenPath, ...inner]);
   }
 
   /** Keys of inner objects are written `OUTER.INNER`. */

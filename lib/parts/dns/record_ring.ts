@@ -16,7 +16,7 @@
  * The order is that of the zone, which is one of hashes, so that a part has members of all racks.
  */
 
-import { placeOfText } from "../../kit/bytes.ts";
+import { hashOfText } from "../../kit/bytes.ts";
 import type { Random } from "../../kit/random.ts";
 import { type DnsRecord, TYPE } from "../../wire/dns/record.ts";
 import { PacketWriter } from "../../wire/dns/writer.ts";
@@ -33,7 +33,7 @@ const ROUND_MS = 7 * 86_400_000;
  * @param nowMs since 1970
  */
 export function placeOf(ip: string, nowMs: number): number {
-  return (placeOfText(ip) / 2 ** 32 + nowMs / ROUND_MS) % 1;
+  return (hashOfText(ip) / 2 ** 32 + nowMs / ROUND_MS) % 1;
 }
 
 /** Makes a ring for each priority, the first one first. */

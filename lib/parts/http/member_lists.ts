@@ -11,7 +11,7 @@
  */
 
 import { rest } from "../../net/rest.ts";
-import { placeOfText, utf8Bytes } from "../../kit/bytes.ts";
+import { hashOfText, utf8Bytes } from "../../kit/bytes.ts";
 import type { ViewMember } from "../views/member.ts";
 import { Derived } from "./derived.ts";
 import type { Pieces } from "./message.ts";
@@ -80,7 +80,7 @@ export class MemberLists<Key = void> {
 
 function endOfPiece(members: readonly ViewMember[], from: number): number {
   const last = Math.min(members.length, from + PIECE_MEMBERS_MAX);
-  const placeOf = (index: number) => placeOfText(members[index]?.name ?? "");
+  const placeOf = (index: number) => hashOfText(members[index]?.name ?? "");
   let to = from + 1;
   while (to < last && placeOf(to) >= 2 ** 32 / PIECE_MEMBERS) to++;
   return to;

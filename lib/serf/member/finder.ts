@@ -72,7 +72,7 @@ export interface SeedOptions {
 }
 
 /** An address at which a member may be. */
-interface Place {
+interface Candidate {
   readonly from: keyof typeof AT_ONCE;
   readonly target: JoinTarget;
   isUntried: boolean;
@@ -88,7 +88,7 @@ interface Place {
 
 /** A place that is being tried; once more if its earlier attempt does not count any more. */
 interface Attempt {
-  readonly place: Place;
+  readonly candidate: Candidate;
 }
 
 /** Varies a wait by a quarter, so that nodes that started together do not act together. */
@@ -102,14 +102,14 @@ export class Finder {
   readonly #snapshot: { forget(name: string): void } | undefined;
   #options: SeedOptions = { intervalMs: 0, ignoreOld: true };
   /** By source and address. */
-  readonly #places = new Map<string, Place>();
+  readonly #candidates = new Map<string, Candidate>();
   /**
    * The member that was last at a seed, by address. The roster forgets it after a while, or when
    * it moves, and a reload replaces the places.
    */
   readonly #lastNames = new Map<string, string>();
   /** Those that are due, until they can be tried. */
-  #waiting: Place[] = [];
+  #waiting: Candidate[] = [];
   readonly #running = new Set<Attempt>();
   /** Members of the snapshot that have yet to refuse, until one has answered. */
   #unanswered = 0;
@@ -136,7 +136,7 @@ export class Finder {
       for (const target of targets) this.#add("snapshot", target);
     }
     this.#forgetSnapshotMs = nowMs + config.reconnectTimeoutMs;
-    this.#waiting = [...this.#places.values()];
+    this.#waiting = [...this.#candidates.values()];
     this.#unanswered = this.#waiting.length;
     if (this.#unanswered === 0) this.#logNoAnswer();
     this.advance();
@@ -146,23 +146,23 @@ export class Finder {
   setSeeds(seeds: readonly JoinTarget[], options: SeedOptions): void {
     this.#options = options;
     const addresses = new Set(seeds.map(({ address }) => address));
-    for (const place of this.#places.values()) {
-      const isGone = place.from === "seed" &&
-        !addresses.has(place.target.address);
-      if (isGone) this.#drop(place);
+    for (const candidate of this.#candidates.values()) {
+      const isGone = candidate.from === "seed" &&
+        !addresses.has(candidate.target.address);
+      if (isGone) this.#drop(candidate);
     }
     for (const target of seeds) {
-      if (this.#places.has(keyOf({ from: "seed", target }))) continue;
-      const place = this.#add("seed", target);
-      this.#memberAt(place);
-      this.#checkAfter(QUICK_WAIT_MS / 2, place);
+      if (this.#candidates.has(keyOf({ from: "seed", target }))) continue;
+      const candidate = this.#add("seed", target);
+      this.#memberAt(candidate);
+      this.#checkAfter(QUICK_WAIT_MS / 2, candidate);
     }
   }
 
   /** Tries an address at which somebody says that there is a member. */
   discovered(address: string, ignoreOld: boolean): void {
     const target = { address };
-    const isKnown = this.#places.has(keyOf({ from: "mdns", target }));
+    const isKnown = this.#candidates.has(keyOf({ from: "mdns", target }));
     if (isKnown || this.#waiting.length >= DISCOVERED_MAX) return;
     this.#options = { ...this.#options, ignoreOld };
     this.#waiting.push(this.#add("mdns", target));
@@ -171,7 +171,7 @@ export class Finder {
 
   /** Why the seeds have not answered that were tried. */
   get seedErrors(): string[] {
-    return [...this.#places.values()].flatMap(({ from, error = "" }) =>
+    return [...this.#candidates.values()].flatMap(({ from, error = "" }) =>
       from === "seed" && error !== "" ? [error] : []
     );
   }
@@ -192,18 +192,18 @@ export class Finder {
     this.#joins.seek(this.#guarded(target, name), undefined);
   }
 
-  #due(place: Place): void {
-    if (place.from === "snapshot") {
+  #due(candidate: Candidate): void {
+    if (candidate.from === "snapshot") {
       if (this.#core.nowMs >= this.#forgetSnapshotMs) {
-        this.#snapshot?.forget(place.target.name ?? "");
-        return this.#drop(place);
+        this.#snapshot?.forget(candidate.target.name ?? "");
+        return this.#drop(candidate);
       }
       const { random } = this.#core;
       // Any one of them brings the cluster, so of very many, a few will do.
-      const isTurn = random.fraction() * this.#places.size < TRIED_OF_MANY;
-      if (!isTurn) return this.#missed(place);
+      const isTurn = random.fraction() * this.#candidates.size < TRIED_OF_MANY;
+      if (!isTurn) return this.#missed(candidate);
     }
-    this.#waiting.push(place);
+    this.#waiting.push(candidate);
     this.advance();
   }
 
@@ -214,18 +214,18 @@ export class Finder {
       const index = this.#waiting.findIndex(({ from }) =>
         this.#running.size < AT_ONCE[from]
       );
-      const place = this.#waiting[index];
-      if (place === undefined) return;
+      const candidate = this.#waiting[index];
+      if (candidate === undefined) return;
       this.#waiting.splice(index, 1);
-      const { from, target } = place;
-      if (this.#isFound(place)) {
-        if (from !== "seed") this.#drop(place);
-        else this.#checkAfter(this.#options.intervalMs, place);
+      const { from, target } = candidate;
+      if (this.#isFound(candidate)) {
+        if (from !== "seed") this.#drop(candidate);
+        else this.#checkAfter(this.#options.intervalMs, candidate);
         continue;
       }
-      this.#logTry(place);
+      this.#logTry(candidate);
       const ignoreOld = from !== "snapshot" && this.#options.ignoreOld;
-      const attempt = { place };
+      const attempt = { candidate };
       this.#running.add(attempt);
       const onEnd: JoinListener = (outcome) => this.#tried(attempt, outcome);
       const formerName = from === "snapshot"
@@ -233,7 +233,7 @@ export class Finder {
         : from === "seed"
         ? this.#lastNameAt(target.address)
         : undefined;
-      const isWanted = () => from !== "seed" || this.#isListed(place);
+      const isWanted = () => from !== "seed" || this.#isListed(candidate);
       const guarded = { ...this.#guarded(target, formerName), isWanted };
       this.#joins.seek(guarded, ignoreOld, onEnd);
     }
@@ -244,7 +244,7 @@ export class Finder {
     if (name === undefined) return target;
     const former = { name, address: target.address };
     const isSeed = (address: string) =>
-      this.#places.has(keyOf({ from: "seed", target: { address } }));
+      this.#candidates.has(keyOf({ from: "seed", target: { address } }));
     return {
       ...target,
       refusePeer: (states) =>
@@ -253,7 +253,7 @@ export class Finder {
   }
 
   /** The member that the roster has at a place. That of a seed is remembered. */
-  #memberAt({ from, target: { address } }: Place): KnownEntry | undefined {
+  #memberAt({ from, target: { address } }: Candidate): KnownEntry | undefined {
     const entry = this.#core.roster.entryAt(address);
     if (entry !== undefined && from === "seed") {
       putNewest(this.#lastNames, address, entry.node.name, LAST_NAMES_MAX);
@@ -264,110 +264,111 @@ export class Finder {
   /** The last member that we have known at a seed, in this life or in the snapshot. */
   #lastNameAt(address: string): string | undefined {
     const key = keyOf({ from: "snapshot", target: { address } });
-    return this.#lastNames.get(address) ?? this.#places.get(key)?.target.name;
+    return this.#lastNames.get(address) ??
+      this.#candidates.get(key)?.target.name;
   }
 
-  #isListed(place: Place): boolean {
-    return this.#places.get(keyOf(place)) === place;
+  #isListed(candidate: Candidate): boolean {
+    return this.#candidates.get(keyOf(candidate)) === candidate;
   }
 
-  #isFound(place: Place): boolean {
-    const { from, target: { name = "" } } = place;
+  #isFound(candidate: Candidate): boolean {
+    const { from, target: { name = "" } } = candidate;
     const { roster } = this.#core;
-    const status = this.#memberAt(place)?.status;
+    const status = this.#memberAt(candidate)?.status;
     // The roster looks after the members that it knows, whatever their status.
     if (from !== "seed") return status !== undefined || roster.has(name);
     if (status !== "alive") return false;
-    place.quickUntilMs = -Infinity;
-    place.misses = 0;
+    candidate.quickUntilMs = -Infinity;
+    candidate.misses = 0;
     return true;
   }
 
   #tried(attempt: Attempt, { contacted, errors }: JoinOutcome): void {
     if (!this.#running.delete(attempt)) return;
-    const { place } = attempt;
-    if (!this.#isListed(place)) return this.advance();
+    const { candidate } = attempt;
+    if (!this.#isListed(candidate)) return this.advance();
     if (this.#core.state !== "alive") {
-      this.#waiting.push(place);
+      this.#waiting.push(candidate);
       return;
     }
     const isReached = contacted > 0;
-    place.error = errors.join("; ");
-    if (isReached) this.#logReached(place);
-    else this.#logMissed(place, errors);
-    if (place.from === "snapshot") {
+    candidate.error = errors.join("; ");
+    if (isReached) this.#logReached(candidate);
+    else this.#logMissed(candidate, errors);
+    if (candidate.from === "snapshot") {
       if (isReached) return this.#rejoined();
-      if (place.isUntried && --this.#unanswered === 0) this.#logNoAnswer();
+      if (candidate.isUntried && --this.#unanswered === 0) this.#logNoAnswer();
     }
-    this.#missed(place);
+    this.#missed(candidate);
     this.advance();
   }
 
   /** A member of the snapshot has answered, and has brought the cluster. */
   #rejoined(): void {
     const core = this.#core;
-    const isOther = ({ from }: Place) => from !== "snapshot";
+    const isOther = ({ from }: Candidate) => from !== "snapshot";
     this.#waiting = this.#waiting.filter(isOther);
     for (const attempt of this.#running) {
-      if (!isOther(attempt.place)) this.#running.delete(attempt);
+      if (!isOther(attempt.candidate)) this.#running.delete(attempt);
     }
     this.#unanswered = 0;
     const known = new Set(core.roster.addresses());
-    for (const place of this.#places.values()) {
-      if (isOther(place)) continue;
-      place.isUntried = false;
-      place.quickUntilMs = -Infinity;
-      if (known.has(place.target.address)) this.#drop(place);
-      else this.#checkAfter(core.config.reconnectIntervalMs, place);
+    for (const candidate of this.#candidates.values()) {
+      if (isOther(candidate)) continue;
+      candidate.isUntried = false;
+      candidate.quickUntilMs = -Infinity;
+      if (known.has(candidate.target.address)) this.#drop(candidate);
+      else this.#checkAfter(core.config.reconnectIntervalMs, candidate);
     }
     this.advance();
   }
 
   /** Plans the next check of a place at which nobody was. */
-  #missed(place: Place): void {
-    if (place.from === "mdns") return this.#drop(place);
+  #missed(candidate: Candidate): void {
+    if (candidate.from === "mdns") return this.#drop(candidate);
     const { config, metrics, nowMs } = this.#core;
-    const intervalMs = place.from === "seed"
+    const intervalMs = candidate.from === "seed"
       ? this.#options.intervalMs
       : config.reconnectIntervalMs;
-    place.isUntried = false;
-    if (nowMs < place.quickUntilMs) {
+    candidate.isUntried = false;
+    if (nowMs < candidate.quickUntilMs) {
       const waitMs = Math.min(QUICK_WAIT_MS, intervalMs);
-      return this.#checkAfter(waitMs, place);
+      return this.#checkAfter(waitMs, candidate);
     }
-    const waitMs = intervalMs * 2 ** Math.min(place.misses, 30);
+    const waitMs = intervalMs * 2 ** Math.min(candidate.misses, 30);
     const isComplete =
       metrics.membersAlive.value >= (this.#options.expect ?? 0);
-    place.misses = isComplete ? place.misses + 1 : 0;
+    candidate.misses = isComplete ? candidate.misses + 1 : 0;
     const longestMs = Math.max(intervalMs, WAIT_MS_MAX);
-    this.#checkAfter(Math.min(waitMs, longestMs), place);
+    this.#checkAfter(Math.min(waitMs, longestMs), candidate);
   }
 
   /** @param waitMs 0 for never: without an interval, members are tried once */
-  #checkAfter(waitMs: number, place: Place): void {
+  #checkAfter(waitMs: number, candidate: Candidate): void {
     const { random, nowMs } = this.#core;
     const atMs = waitMs > 0 ? nowMs + spread(waitMs, random) : Infinity;
-    place.next.set(atMs);
+    candidate.next.set(atMs);
   }
 
-  #add(from: Place["from"], target: JoinTarget): Place {
+  #add(from: Candidate["from"], target: JoinTarget): Candidate {
     const { deadlines, nowMs } = this.#core;
-    const place: Place = {
+    const candidate: Candidate = {
       from,
       target,
       isUntried: true,
       quickUntilMs: nowMs + QUICK_MS,
       misses: 0,
-      next: deadlines.add(Infinity, () => this.#due(place)),
+      next: deadlines.add(Infinity, () => this.#due(candidate)),
     };
-    this.#places.set(keyOf(place), place);
-    return place;
+    this.#candidates.set(keyOf(candidate), candidate);
+    return candidate;
   }
 
-  #drop(place: Place): void {
-    this.#places.delete(keyOf(place));
-    this.#waiting = this.#waiting.filter((other) => other !== place);
-    place.next.close();
+  #drop(candidate: Candidate): void {
+    this.#candidates.delete(keyOf(candidate));
+    this.#waiting = this.#waiting.filter((other) => other !== candidate);
+    candidate.next.close();
   }
 
   /** The members in a table of the snapshot that can be dialed, without ourselves. */
@@ -394,10 +395,10 @@ export class Finder {
   // --- Log ------------------------------------------------------------------
 
   /** Quick tries are not logged, except for the first round of a snapshot. */
-  #logTry(place: Place): void {
-    const { from, target: { name, address }, isUntried } = place;
+  #logTry(candidate: Candidate): void {
+    const { from, target: { name, address }, isUntried } = candidate;
     const core = this.#core;
-    const isQuick = core.nowMs < place.quickUntilMs;
+    const isQuick = core.nowMs < candidate.quickUntilMs;
     if (from === "mdns") {
       const replay = !this.#options.ignoreOld;
       core.log("INFO", `joining: [${address}] replay: ${replay}`, "agent");
@@ -410,7 +411,7 @@ export class Finder {
     }
   }
 
-  #logReached({ from, target: { name, address } }: Place): void {
+  #logReached({ from, target: { name, address } }: Candidate): void {
     const core = this.#core;
     if (from === "mdns") {
       core.log("INFO", "joined: 1 nodes", "agent");
@@ -423,7 +424,10 @@ export class Finder {
     }
   }
 
-  #logMissed({ from, quickUntilMs }: Place, errors: readonly string[]): void {
+  #logMissed(
+    { from, quickUntilMs }: Candidate,
+    errors: readonly string[],
+  ): void {
     const core = this.#core;
     const reason = joinErrorText(errors);
     if (from === "mdns") {
@@ -438,14 +442,14 @@ export class Finder {
   #logNoAnswer(): void {
     const core = this.#core;
     core.log("WARN", "Failed to re-join any previously known node");
-    const count = this.#places.size;
+    const count = this.#candidates.size;
     if (count === 0 || core.config.reconnectIntervalMs === 0) return;
     const what = "Will keep trying to re-join";
     core.log("INFO", `${what} ${count} previously known node(s)`);
   }
 }
 
-function keyOf({ from, target }: Pick<Place, "from" | "target">): string {
+function keyOf({ from, target }: Pick<Candidate, "from" | "target">): string {
   return `${from} ${target.address}`;
 }
 

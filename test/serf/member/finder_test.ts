@@ -105,7 +105,7 @@ class Bench extends FinderBench {
 
 const INTERVAL_MS = SEEDS.intervalMs;
 const MINUTE_MS = 60_000;
-/** The quick tries of a new place last longer than this. */
+/** The quick tries of a new candidate last longer than this. */
 const NEW_MS = 25_000;
 
 /** Fails unless the waits are as expected, or up to a quarter shorter or longer. */
@@ -119,7 +119,7 @@ function assertWaits(pauses: readonly number[], expected: readonly number[]) {
   }
 }
 
-Deno.test("Finder tries a new place about every second at first, then with growing waits", () => {
+Deno.test("Finder tries a new candidate about every second at first, then with growing waits", () => {
   const bench = new Bench(["10.0.0.1:7946"]);
   bench.run(NEW_MS);
   assert.ok(bench.tries.length >= 25 && bench.tries.length <= 45);
@@ -135,7 +135,7 @@ Deno.test("Finder tries a new place about every second at first, then with growi
   ]);
 });
 
-Deno.test("Finder does not try a place where a live member is, and soon does when it is gone", () => {
+Deno.test("Finder does not try a candidate where a live member is, and soon does when it is gone", () => {
   const bench = new Bench(["10.0.0.1:7946", "10.0.0.2:7946"]);
   bench.alive.add("10.0.0.1:7946").add("10.0.0.2:7946");
   bench.run(60 * MINUTE_MS);
@@ -181,7 +181,7 @@ Deno.test("Finder never again tries a seed that is withdrawn while it is tried, 
   assert.equal(bench.tries.length, 16);
 });
 
-Deno.test("Finder tries many places a few at a time", () => {
+Deno.test("Finder tries many candidates a few at a time", () => {
   const seeds = Array.from({ length: 100 }, (_, i) => `10.0.0.${i}:7946`);
   const bench = new Bench(seeds);
   bench.parts.nowMs = 1_000;
