@@ -1,5 +1,5 @@
 /** A buffer of fixed capacity that drops its oldest item when it is full. */
-export class Ring<T> {
+export class RingBuffer<T> {
   #items: T[] = [];
   #start = 0;
 

@@ -66,7 +66,7 @@ export class SerfCore extends SerfBase {
   }
 
   /** Our keys; `undefined` when we have none, and do not encrypt. */
-  get ring(): Keyring | undefined {
+  get keyring(): Keyring | undefined {
     const { keyring } = this.swim;
     return keyring !== undefined && keyring.size > 0 ? keyring : undefined;
   }

@@ -611,7 +611,7 @@ export class SerfEngine implements Engine<Output> {
    */
   stats(): Map<string, string> {
     const { clock, eventClock, queryClock } = this.#core;
-    const { coordinates, queues, ring, roster, swim } = this.#core;
+    const { coordinates, queues, keyring, roster, swim } = this.#core;
     const stats = new Map([
       ["members", `${roster.size}`],
       ["failed", `${roster.failedCount}`],
@@ -623,7 +623,7 @@ export class SerfEngine implements Engine<Output> {
       ["intent_queue", `${queues.depth("Intent")}`],
       ["event_queue", `${queues.depth("Event")}`],
       ["query_queue", `${queues.depth("Query")}`],
-      ["encrypted", `${ring !== undefined}`],
+      ["encrypted", `${keyring !== undefined}`],
     ]);
     if (coordinates.resets !== undefined) {
       stats.set("coordinate_resets", `${coordinates.resets}`);

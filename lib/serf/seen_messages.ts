@@ -11,7 +11,7 @@ import type { Counter } from "../kit/metrics.ts";
 import type { SerfBase } from "./base.ts";
 import type { LamportClock } from "./lamport.ts";
 
-interface SeenMessagesOptions<T> extends LTimeRingOptions<T> {
+interface SeenMessagesOptions<T> extends LTimeRingBufferOptions<T> {
   readonly clock: LamportClock;
   readonly dropped: Counter;
   /** What one message, and several, are called in the log. */
@@ -27,7 +27,7 @@ export class SeenMessages<T> {
   readonly #core: SerfBase;
   readonly #options: SeenMessagesOptions<T>;
   /** What is remembered. */
-  readonly ring: LTimeRing<T>;
+  readonly buffer: LTimeRingBuffer<T>;
   /** The wraps of the clock that we have taken into account. */
   #wraps = 0;
   /** Messages before this time are silently ignored. */
@@ -36,7 +36,7 @@ export class SeenMessages<T> {
   constructor(core: SerfBase, options: SeenMessagesOptions<T>) {
     this.#core = core;
     this.#options = options;
-    this.ring = new LTimeRing(options);
+    this.buffer = new LTimeRingBuffer(options);
   }
 
   /** From now on silently ignores messages before `ltime`. For user events, see `past.ts`. */
@@ -46,7 +46,7 @@ export class SeenMessages<T> {
 
   /** The first time of which we should know all messages. */
   get firstTime(): bigint {
-    const first = this.ring.firstTime(this.#options.clock.time);
+    const first = this.buffer.firstTime(this.#options.clock.time);
     return first > this.#minTime ? first : this.#minTime;
   }
 
@@ -56,8 +56,8 @@ export class SeenMessages<T> {
     clock.witness(ltime);
     this.#followClock();
     if (ltime < this.#minTime) return false;
-    if (ltime >= this.ring.firstTime(clock.time)) {
-      return !this.ring.has(ltime, key);
+    if (ltime >= this.buffer.firstTime(clock.time)) {
+      return !this.buffer.has(ltime, key);
     }
     this.#drop(
       `received old ${noun} ${name} from time ${ltime} (current: ${clock.time})`,
@@ -67,7 +67,7 @@ export class SeenMessages<T> {
 
   /** Remembers a new message. @returns false if there are too many, and this one is dropped */
   add({ ltime, name }: Message, item: T): boolean {
-    if (this.ring.add(ltime, item)) return true;
+    if (this.buffer.add(ltime, item)) return true;
     const [, nouns] = this.#options.nouns;
     this.#drop(`too many ${nouns} at time ${ltime}, dropping ${name}`);
     return false;
@@ -83,7 +83,7 @@ export class SeenMessages<T> {
     const { wraps } = this.#options.clock;
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
-    this.ring.restart();
+    this.buffer.restart();
     this.#minTime = 0n;
   }
 }
@@ -98,7 +98,7 @@ interface Group<T> {
   weight: number;
 }
 
-interface LTimeRingOptions<T> {
+interface LTimeRingBufferOptions<T> {
   /** How many distinct times are remembered, at least 1. */
   readonly slots: number;
   readonly itemsPerTimeMax: number;
@@ -122,8 +122,8 @@ interface LTimeRingOptions<T> {
  * Items are found by a key, so that searching a full group costs no more than searching an
  * empty one. Most groups hold a single item, and need no table of keys.
  */
-export class LTimeRing<T> {
-  readonly #options: LTimeRingOptions<T>;
+export class LTimeRingBuffer<T> {
+  readonly #options: LTimeRingBufferOptions<T>;
   readonly #slotCount: bigint;
   /** The slots in order; empty ones are `undefined`. */
   readonly groups: (Group<T> | undefined)[];
@@ -131,9 +131,9 @@ export class LTimeRing<T> {
   /** Times below this were dropped; they count as old. */
   #floor = 0n;
 
-  constructor(options: LTimeRingOptions<T>) {
+  constructor(options: LTimeRingBufferOptions<T>) {
     if (!(options.slots >= 1)) {
-      throw new RangeError(`Cannot make a ring of ${options.slots} slots`);
+      throw new RangeError(`Cannot make a buffer of ${options.slots} slots`);
     }
     this.#options = options;
     this.#slotCount = BigInt(options.slots);

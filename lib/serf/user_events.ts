@@ -64,7 +64,7 @@ const EVENTS_PER_LTIME_MAX = 1_024;
 /** Longest message that names the previous event, bytes: a longer one might not fit a packet. */
 const LINKED_BYTES_MAX = 1_024;
 /** Most bytes of events remembered. A push/pull carries all, and peers refuse 20 MiB. */
-const RING_BYTES_MAX = 4 * 1_024 * 1_024;
+const BUFFER_BYTES_MAX = 4 * 1_024 * 1_024;
 /** An event that was sent longer ago has arrived everywhere, or never will, ms. */
 const LINKED_MS = 2_000;
 /** An event that came longer ago should be everywhere, ms; only those are compared. */
@@ -135,7 +135,7 @@ export class UserEvents {
       nouns: ["event", "events"],
       slots: core.config.eventBuffer,
       itemsPerTimeMax: EVENTS_PER_LTIME_MAX,
-      weightMax: RING_BYTES_MAX,
+      weightMax: BUFFER_BYTES_MAX,
       weigh: ({ name, payload }) =>
         name.length + payload.length + EVENT_OVERHEAD_BYTES,
       keyOf: ({ key }) => key,
@@ -156,7 +156,7 @@ export class UserEvents {
     const withheldKeys = new Map(
       withheld.map(({ message }) => [message.ltime, keyOf(message)]),
     );
-    return this.seen.ring.groups.map((group) => {
+    return this.seen.buffer.groups.map((group) => {
       if (group === undefined) return undefined;
       const withheldKey = withheldKeys.get(group.ltime);
       const events = group.items
@@ -207,7 +207,7 @@ export class UserEvents {
     // The times between the first and the new ones are not missing.
     this.missed.restart();
     for (const { message } of events) {
-      this.seen.ring.delete(message.ltime, keyOf(message));
+      this.seen.buffer.delete(message.ltime, keyOf(message));
     }
     return events.map(({ message: first }) => {
       const sent = this.#stamp(first);
@@ -249,7 +249,7 @@ export class UserEvents {
   handle(event: ArrivedEvent, route: Route = BY_GOSSIP): boolean {
     // An event that we have run must not be found old when a state repeats it.
     if (
-      route.via === "state" && this.seen.ring.has(event.ltime, keyOf(event))
+      route.via === "state" && this.seen.buffer.has(event.ltime, keyOf(event))
     ) {
       return false;
     }
@@ -308,7 +308,7 @@ export class UserEvents {
   /** Whether we should have an event that another one names, and do not. */
   #lacks(event: LinkedEvent): boolean {
     if (event.ltime < this.#firstTime) return false;
-    const seen = this.seen.ring.itemsAt(event.ltime);
+    const seen = this.seen.buffer.itemsAt(event.ltime);
     return !seen.some(({ id }) => id % LINK_HASH === event.hash);
   }
 
@@ -369,14 +369,14 @@ export class UserEvents {
 
   /** An empty time counts as recent: we may have missed its event. */
   #isRecent(ltime: bigint): boolean {
-    const seen = this.seen.ring.itemsAt(ltime);
+    const seen = this.seen.buffer.itemsAt(ltime);
     const { nowMs } = this.#core;
     return seen.length === 0 ||
       seen.some(({ atMs }) => nowMs - atMs <= RECENT_MS);
   }
 
   #isSettled(ltime: bigint): boolean {
-    const seen = this.seen.ring.itemsAt(ltime);
+    const seen = this.seen.buffer.itemsAt(ltime);
     const { nowMs } = this.#core;
     return seen.every(({ atMs }) => nowMs - atMs >= SETTLED_MS);
   }
@@ -386,7 +386,7 @@ export class UserEvents {
     for (let time = from; time < to; time++) {
       // A sum, because members know the events of one time in different orders.
       let sum = 0;
-      for (const { id } of this.seen.ring.itemsAt(time)) sum += id;
+      for (const { id } of this.seen.buffer.itemsAt(time)) sum += id;
       hash = Math.imul(hash ^ sum, FNV_PRIME);
     }
     return hash >>> 0;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { logLevelRank, parseLogLevel } from "../../lib/kit/log.ts";
-import { Ring } from "../../lib/kit/ring.ts";
+import { RingBuffer } from "../../lib/kit/ring.ts";
 
 Deno.test("parseLogLevel() ignores case and refuses other words", () => {
   assert.equal(parseLogLevel("info"), "INFO");
@@ -13,9 +13,9 @@ Deno.test("parseLogLevel() ignores case and refuses other words", () => {
 });
 
 Deno.test("Ring keeps the newest items, oldest first", () => {
-  const ring = new Ring<number>(3);
+  const ring = new RingBuffer<number>(3);
   assert.deepEqual(ring.toArray(), []);
   for (let i = 1; i <= 5; i++) ring.push(i);
   assert.deepEqual(ring.toArray(), [3, 4, 5]);
-  assert.throws(() => new Ring(0), { name: "RangeError" });
+  assert.throws(() => new RingBuffer(0), { name: "RangeError" });
 });

@@ -164,7 +164,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Recent intents": ["serf/member/intent.ts RECENT_INTENTS_MAX"],
   "User events of one": [
     "serf/user_events.ts EVENTS_PER_LTIME_MAX",
-    "serf/user_events.ts RING_BYTES_MAX",
+    "serf/user_events.ts BUFFER_BYTES_MAX",
   ],
   "Queries of one Lamport": [
     "serf/query/arrival.ts QUERIES_PER_LTIME_MAX",

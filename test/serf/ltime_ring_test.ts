@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { LamportClock } from "../../lib/serf/lamport.ts";
-import { LTimeRing } from "../../lib/serf/seen_messages.ts";
+import { LTimeRingBuffer } from "../../lib/serf/seen_messages.ts";
 
 const LIMITS = {
   slots: 8,
@@ -13,7 +13,7 @@ const LIMITS = {
 
 /** Judges an item as an engine does: old, seen, or new and then remembered. */
 function judge(
-  ring: LTimeRing<number>,
+  ring: LTimeRingBuffer<number>,
   clock: LamportClock,
   ltime: bigint,
   item: number,
@@ -24,13 +24,13 @@ function judge(
   return ring.add(ltime, item) ? "new" : "refused";
 }
 
-Deno.test("LTimeRing delivers nothing twice, whatever its limits", () => {
+Deno.test("LTimeRingBuffer delivers nothing twice, whatever its limits", () => {
   const arrival = fc.record({
     ltime: fc.bigInt({ min: 0n, max: 30n }),
     item: fc.integer({ min: 1, max: 6 }),
   });
   fc.assert(fc.property(fc.array(arrival, { maxLength: 200 }), (arrivals) => {
-    const ring = new LTimeRing<number>(LIMITS);
+    const ring = new LTimeRingBuffer<number>(LIMITS);
     const clock = new LamportClock();
     const delivered = new Set<string>();
     for (const { ltime, item } of arrivals) {
@@ -43,8 +43,8 @@ Deno.test("LTimeRing delivers nothing twice, whatever its limits", () => {
   }));
 });
 
-Deno.test("LTimeRing starts again when the times do", () => {
-  const ring = new LTimeRing<number>({
+Deno.test("LTimeRingBuffer starts again when the times do", () => {
+  const ring = new LTimeRingBuffer<number>({
     itemsPerTimeMax: Infinity,
     keyOf: (item) => item,
     slots: 8,

@@ -19,7 +19,7 @@
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { type LogLevel, logLevelRank } from "../../kit/log.ts";
-import { Ring } from "../../kit/ring.ts";
+import { RingBuffer } from "../../kit/ring.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { visibleEntry } from "../../kit/visible.ts";
 import { jsonLogLine, textLogLine } from "./line.ts";
@@ -76,7 +76,7 @@ class Entry {
 export class AgentLog {
   isJson: boolean;
   readonly #options: AgentLogOptions;
-  readonly #ring = new Ring<Entry>(MONITOR_LINES_MAX);
+  readonly #ring = new RingBuffer<Entry>(MONITOR_LINES_MAX);
   readonly #trouble = new RecentTrouble();
   readonly #subscribers = new Set<
     { readonly rank: number; readonly listener: LogListener }
@@ -84,7 +84,9 @@ export class AgentLog {
   #rank: number;
   #copy: ((level: LogLevel, text: string) => void) | undefined;
   /** The lines held back; absent after `open`. */
-  #gated: Ring<string> | undefined = new Ring<string>(GATED_LINES_MAX);
+  #gated: RingBuffer<string> | undefined = new RingBuffer<string>(
+    GATED_LINES_MAX,
+  );
 
   constructor(options: AgentLogOptions) {
     this.#options = options;

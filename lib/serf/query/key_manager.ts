@@ -102,9 +102,9 @@ export class KeyManager {
     if (this.#waiting.length >= WAITING_MAX) {
       throw new StateError("Too many key requests are waiting");
     }
-    const { ring, swim } = this.#core;
+    const { keyring, swim } = this.#core;
     const { verifyOutgoing, speaksBoth } = swim.encryptionRules;
-    if ("key" in request && ring && (!verifyOutgoing || speaksBoth)) {
+    if ("key" in request && keyring && (!verifyOutgoing || speaksBoth)) {
       // Without any keys, the members refuse it, as they do in the original.
       throw new StateError(
         "The key would travel in plaintext. `serf keys -encrypt` ends that",

@@ -64,7 +64,7 @@ const CHANGES = {
   "_serf_use-key": { method: "use", failure: "Failed to change primary key" },
   "_serf_remove-key": { method: "remove", failure: "Failed to remove key" },
 } as const satisfies { readonly [Name in InternalQueryName]?: unknown };
-type RingChange = typeof CHANGES[keyof typeof CHANGES];
+type KeyringChange = typeof CHANGES[keyof typeof CHANGES];
 
 export class KeyQueries {
   /** As in the configuration, until keys come later. */
@@ -109,7 +109,7 @@ export class KeyQueries {
   }
 
   #saveAgain(): void {
-    const keys = this.#core.ring?.keys();
+    const keys = this.#core.keyring?.keys();
     if (keys === undefined || !this.#saves.mustRepeat) return;
     this.#saves.begin({ keys, record: this.#record });
   }
@@ -119,11 +119,11 @@ export class KeyQueries {
     this.#saves.abandon();
   }
 
-  #change(query: QueryEvent, change: RingChange): void {
+  #change(query: QueryEvent, change: KeyringChange): void {
     const key = this.#core.read(() => decodeKeyRequest(query.payload));
     if (key === undefined) return this.#respond(query, failure(""));
-    const ring = this.#core.ring;
-    if (ring === undefined) {
+    const keyring = this.#core.keyring;
+    if (keyring === undefined) {
       const why = "No keyring to modify (encryption not enabled)";
       return this.#fail(query, why);
     }
@@ -134,9 +134,9 @@ export class KeyQueries {
       const why = `${NOT_SAVED}: too many changes wait to be written`;
       return this.#fail(query, why);
     }
-    const before = ring.keys();
+    const before = keyring.keys();
     try {
-      ring[change.method](key);
+      keyring[change.method](key);
     } catch (error) {
       if (!(error instanceof RangeError)) throw error;
       this.#core.log("ERR", `${change.failure}: ${error.message}`);
@@ -151,7 +151,7 @@ export class KeyQueries {
     );
     if (!savesKeyring) return this.#respond(query, SUCCESS);
     const record = this.#record;
-    this.#saves.begin({ before, keys: ring.keys(), record, query });
+    this.#saves.begin({ before, keys: keyring.keys(), record, query });
   }
 
   /**
@@ -164,7 +164,7 @@ export class KeyQueries {
     const isTaken = record !== undefined && this.#isProven &&
       isNewer(record, this.#record);
     if (isTaken) this.#record = record;
-    const keys = this.#core.ring?.keys();
+    const keys = this.#core.keyring?.keys();
     if (!this.savesKeyring || keys === undefined || this.#saves.isFull) {
       return this.#respondHabits(query);
     }
@@ -172,13 +172,13 @@ export class KeyQueries {
   }
 
   #respondHabits(query: QueryEvent): void {
-    const keys = this.#core.ring?.keys();
+    const keys = this.#core.keyring?.keys();
     const { savesKeyring } = this;
     const { verifyIncoming, verifyOutgoing } = this.#core.swim.encryptionRules;
     const habits: KeyHabits = {
       savesKeys: savesKeyring,
-      isEncrypting: this.#core.ring !== undefined && verifyOutgoing,
-      acceptsPlaintext: this.#core.ring === undefined || !verifyIncoming,
+      isEncrypting: this.#core.keyring !== undefined && verifyOutgoing,
+      acceptsPlaintext: this.#core.keyring === undefined || !verifyIncoming,
       takesSteps: true,
       record: this.#record,
       file: savesKeyring && keys ? this.#saves.fileFor(keys) : undefined,
@@ -213,8 +213,8 @@ export class KeyQueries {
 
   /** Answers with all our keys, or with as many as fit, in their order. */
   #list(query: QueryEvent): void {
-    const ring = this.#core.ring;
-    if (ring === undefined) {
+    const keyring = this.#core.keyring;
+    if (keyring === undefined) {
       const why = "Keyring is empty (encryption not enabled)";
       return this.#fail(query, why);
     }
@@ -223,7 +223,7 @@ export class KeyQueries {
     if (!verifyOutgoing || speaksBoth) {
       return this.#respond(query, failure(KEYS_ARE_SECRET));
     }
-    const keys = ring.keys().map(base64Text);
+    const keys = keyring.keys().map(base64Text);
     const [primaryKey = ""] = keys;
     const whole: KeyResponse = { result: true, message: "", keys, primaryKey };
     if (this.#fits(query, whole)) return this.#respond(query, whole);
@@ -243,7 +243,7 @@ export class KeyQueries {
 
   /** Whether every query that reaches us was sealed with one of our keys. */
   get #isProven(): boolean {
-    return this.#core.ring !== undefined &&
+    return this.#core.keyring !== undefined &&
       this.#core.swim.encryptionRules.verifyIncoming;
   }
 

@@ -7,7 +7,7 @@
  */
 
 import assert from "node:assert/strict";
-import { LTimeRing } from "../../../lib/serf/seen_messages.ts";
+import { LTimeRingBuffer } from "../../../lib/serf/seen_messages.ts";
 import { NO_SERF_LIMITS, NO_SWIM_LIMITS } from "../../swim/no_limits.ts";
 import { allowed, BOUNDS, CROWD } from "../../../lab/fuzz/work/bounds.ts";
 import { messageMs } from "../../../lab/fuzz/work/calibration.ts";
@@ -60,12 +60,12 @@ for (const target of WORK_TARGETS) {
  * driven there, and the rings alone keep that from doing harm.
  */
 function withLastingRings(run: () => void): void {
-  const { restart } = LTimeRing.prototype;
-  LTimeRing.prototype.restart = () => {};
+  const { restart } = LTimeRingBuffer.prototype;
+  LTimeRingBuffer.prototype.restart = () => {};
   try {
     run();
   } finally {
-    LTimeRing.prototype.restart = restart;
+    LTimeRingBuffer.prototype.restart = restart;
   }
 }
 
