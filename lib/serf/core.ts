@@ -38,7 +38,7 @@ export interface SerfSeeds extends EngineSeeds {
 }
 
 export class SerfCore extends SerfBase {
-  readonly seeds: SerfSeeds;
+  readonly dependencies: SerfSeeds;
   readonly coordinates = new Coordinates(this);
   readonly roster: Roster;
   readonly swim: SwimEngine;
@@ -51,17 +51,17 @@ export class SerfCore extends SerfBase {
   /** @param makeSwim makes the SWIM layer, after ours: so its metrics follow ours in all lists */
   constructor(
     config: SerfConfig,
-    seeds: SerfSeeds,
+    dependencies: SerfSeeds,
     metrics: Metrics,
     makeSwim: (moment: Moment) => SwimEngine,
   ) {
-    super(config, seeds.random, metrics);
-    this.seeds = seeds;
-    this.roster = new Roster(this, this.coordinates, seeds.formedRows);
+    super(config, dependencies.random, metrics);
+    this.dependencies = dependencies;
+    this.roster = new Roster(this, this.coordinates, dependencies.formedRows);
     this.swim = makeSwim(this.moment);
     this.queues = new Queues(this, this.swim.broadcastBytesMax);
     const exchange = () => this.swim.exchangeState();
-    this.past = new Past(this, seeds.formedRows !== undefined);
+    this.past = new Past(this, dependencies.formedRows !== undefined);
     this.userEvents = new UserEvents(this, this.past, exchange);
   }
 

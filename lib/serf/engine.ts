@@ -88,10 +88,10 @@ export class SerfEngine implements Engine<Output> {
    *
    * @throws {RangeError} when the tags are too long
    */
-  constructor(config: SerfConfig, seeds: SerfSeeds) {
-    const { metrics = new Metrics() } = seeds;
+  constructor(config: SerfConfig, dependencies: SerfSeeds) {
+    const { metrics = new Metrics() } = dependencies;
     this.metrics = metrics;
-    this.#node = new Node(config, seeds, metrics);
+    this.#node = new Node(config, dependencies, metrics);
     this.#core = this.#node.core;
   }
 

@@ -52,13 +52,19 @@ export class Node {
   readonly #inbox: Inbox;
   readonly #reconnect: Timer;
 
-  constructor(config: SerfConfig, seeds: SerfSeeds, metrics: Metrics) {
+  constructor(config: SerfConfig, dependencies: SerfSeeds, metrics: Metrics) {
     const core = new SerfCore(
       config,
-      seeds,
+      dependencies,
       metrics,
       (moment) =>
-        new SwimEngine(config.swim, this.#host(config), seeds, moment, metrics),
+        new SwimEngine(
+          config.swim,
+          this.#host(config),
+          dependencies,
+          moment,
+          metrics,
+        ),
     );
     this.core = core;
     this.tags = new OwnTags(core);

@@ -45,7 +45,7 @@ Deno.test("the snapshot gives back members of any name that fits into a line", (
   fc.assert(fc.property(NAMES, fc.boolean(), (given, isCompacted) => {
     const names = given.map((name) => name.toWellFormed());
     const life = new Life("", isCompacted ? { compactBytesMin: 20 } : {});
-    Object.assign(life.parts.core.seeds, { wallMs: () => 1_000 });
+    Object.assign(life.parts.core.dependencies, { wallMs: () => 1_000 });
     for (const name of names) life.member("member-join", name);
     const [alive, failed, left] = [0, 1, 2].map((rest) =>
       names.filter((_, i) => i % 3 === rest)

@@ -56,8 +56,8 @@ export class ArrivedQueries {
   constructor(parts: ArrivalParts) {
     this.#parts = parts;
     const { core } = parts;
-    const { config: { limits }, seeds } = core;
-    this.#expressions = new Expressions(limits, seeds.compileExpression);
+    const { config: { limits }, dependencies } = core;
+    this.#expressions = new Expressions(limits, dependencies.compileExpression);
     this.seen = new SeenMessages(core, {
       clock: core.queryClock,
       dropped: core.metrics.queriesDropped,

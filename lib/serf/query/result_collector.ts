@@ -373,14 +373,14 @@ export class ResultCollector {
 
   /** The result of a member that has failed or left; `undefined` if it has not. */
   #absence(name: string): WholeResult | undefined {
-    const { nowMs, roster, seeds } = this.#core;
+    const { nowMs, roster, dependencies } = this.#core;
     const status = roster.member(name)?.status;
     if (status === "left") {
       return bareResult("no-answer", "the member has left");
     }
     if (status !== "failed") return undefined;
     const result = bareResult("no-answer", "the member has failed");
-    const wallMs = seeds.wallMs?.();
+    const wallMs = dependencies.wallMs?.();
     if (wallMs === undefined) return result;
     const goneMs = roster.goneForMs(name, nowMs) ?? 0;
     return { ...result, failedSinceMs: Math.round(wallMs - goneMs) };

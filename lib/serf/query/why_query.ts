@@ -98,7 +98,7 @@ export function notesIn(answer: Uint8Array): readonly unknown[] {
 /** Makes the handler that answers, unless facts are switched off. */
 export function whyHandler(core: SerfCore, answers: Answers): InternalHandler {
   return (query) => {
-    const { swim, seeds: { wallMs } } = core;
+    const { swim, dependencies: { wallMs } } = core;
     const { facts, local } = swim;
     if (facts === undefined) return;
     const self = local?.name ?? "";

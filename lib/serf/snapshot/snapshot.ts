@@ -198,8 +198,8 @@ export class Snapshot implements EarlierMembers {
   }
 
   *awaySince(): Generator<[string, number]> {
-    const { config, nowMs, seeds } = this.#core;
-    const wallMs = seeds.wallMs?.() ?? Infinity;
+    const { config, nowMs, dependencies } = this.#core;
+    const wallMs = dependencies.wallMs?.() ?? Infinity;
     for (const [name, leftMs] of this.#left) {
       const ageMs = Math.max(0, wallMs - leftMs);
       if (ageMs <= config.tombstoneTimeoutMs) yield [name, nowMs - ageMs];
@@ -282,7 +282,7 @@ export class Snapshot implements EarlierMembers {
 
   /** Without a wall clock, the next start could not tell how long ago it was. */
   #recordLeft(name: string): void {
-    const { wallMs } = this.#core.seeds;
+    const { wallMs } = this.#core.dependencies;
     if (wallMs === undefined || name === this.#core.name) return;
     const leftMs = Math.round(wallMs());
     const line = `${LEFT_PREFIX}${name} ${leftMs}`;

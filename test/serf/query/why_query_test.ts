@@ -37,7 +37,7 @@ function answersTo(
   };
   const core = {
     swim,
-    seeds: { wallMs },
+    dependencies: { wallMs },
     nowMs: 0,
     whyNotes,
   } as unknown as SerfCore;
