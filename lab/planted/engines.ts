@@ -112,7 +112,7 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a leave that nobody has heard is reported as a success",
     file: "lib/serf/member/leave.ts",
-    right: "this.#isUnheard = true;",
+    right: "this.#isUnacked = true;",
     wrong: "",
     tests: ["test/serf/member/leave_test.ts"],
   },
@@ -458,7 +458,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "a leave from a busy cluster ends with a timeout",
     file: "lib/serf/member/leave.ts",
-    right: "(isEnough) => this.#heard(isEnough)",
+    right: "(isEnough) => this.#acked(isEnough)",
     wrong: "() => {}",
     tests: ["test/sim/leave_test.ts"],
   },

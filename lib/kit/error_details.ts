@@ -9,10 +9,10 @@ const SYSTEM_NUMBER = /\(os error \d+\)/;
  */
 export function errorDetails(error: unknown): string {
   if (!(error instanceof Error)) return String(error);
-  return isOfMachine(error) ? error.message : error.stack ?? error.message;
+  return isSystemError(error) ? error.message : error.stack ?? error.message;
 }
 
-function isOfMachine(error: Error): boolean {
+function isSystemError(error: Error): boolean {
   const causes = new Set<unknown>([error]);
   for (const each of causes) {
     if (!(each instanceof Error)) break;

@@ -18,7 +18,7 @@
 
 import type { LogLevel } from "../kit/log.ts";
 import { reportError } from "../platform/mod.ts";
-import { spread } from "../serf/member/finder.ts";
+import { withJitter } from "../serf/member/finder.ts";
 import { seededRandom } from "./entropy.ts";
 import { type Pause, pause } from "./clock.ts";
 import {
@@ -151,9 +151,9 @@ export class SeedBook {
   async #askAgain(seed: Seed, waitMs: number): Promise<void> {
     const { healthyAddresses, signal, pause: wait = pause } = this.#options;
     // Members that start together must not all ask again in the same interval.
-    const share = spread(1, this.#random);
+    const share = withJitter(1, this.#random);
     for (let turn = 1;; turn++) {
-      if (!await wait(spread(waitMs, this.#random), signal)) return;
+      if (!await wait(withJitter(waitMs, this.#random), signal)) return;
       const alive = healthyAddresses?.() ?? new Set();
       const live = seed.targets.filter(({ address }) => alive.has(address));
       // If most of its addresses have no member, we may be in the smaller part of a cluster.

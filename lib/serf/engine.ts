@@ -381,9 +381,13 @@ export class SerfEngine implements Engine<Output> {
    * Tells an asker that `wantsResult` that a handler runs, or how it has ended. `respond`
    * reports a success. Does nothing for other queries, after a result, or too late.
    */
-  report(query: QueryEvent, news: "running" | Outcome, nowMs: number): void {
+  report(
+    query: QueryEvent,
+    progress: "running" | Outcome,
+    nowMs: number,
+  ): void {
     const { kept } = this.#node.queries;
-    this.#at(nowMs, () => refusalOf(() => kept.report(query, news)));
+    this.#at(nowMs, () => refusalOf(() => kept.report(query, progress)));
   }
 
   /**

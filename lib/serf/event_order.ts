@@ -9,7 +9,7 @@ import type { MissedEvents } from "./missed_events.ts";
  * Waits that ended without the missing event, after which nothing waits for a while. Some
  * times stay empty for ever, and anyone can send events that name others which do not exist.
  */
-const VAIN_WAITS = { perSecond: 0.1, burst: 8 };
+const TIMED_OUT_WAITS = { perSecond: 0.1, burst: 8 };
 /** Most events held, and most bytes of them. Beyond this, all are delivered. */
 const HELD_MAX = 8_192;
 const HELD_BYTES_MAX = 4 * 1_024 * 1_024;
@@ -24,7 +24,7 @@ interface HeldEvent {
 
 export class EventOrder {
   readonly #missed: MissedEvents;
-  readonly #vainWaits = new Budget(VAIN_WAITS);
+  readonly #timedOutWaits = new Budget(TIMED_OUT_WAITS);
   /** In the order of delivery. */
   #held: HeldEvent[] = [];
   #heldBytes = 0;
@@ -48,9 +48,9 @@ export class EventOrder {
   /** Returns the events that may be delivered now, in order. */
   take(nowMs: number): UserEvent[] {
     if (this.#held.length === 0) return NOTHING;
-    if (this.dueMs <= nowMs) this.#vainWaits.take(1, nowMs);
+    if (this.dueMs <= nowMs) this.#timedOutWaits.take(1, nowMs);
     this.dueMs = Infinity;
-    if (!this.#vainWaits.has(1, nowMs)) return this.takeAll();
+    if (!this.#timedOutWaits.has(1, nowMs)) return this.takeAll();
     const gap = this.#missed.awaitedTime(nowMs);
     const end = this.#held.findIndex(({ event, previous }) => {
       const untilMs = Math.max(

@@ -4,7 +4,7 @@ import { forgetOldest } from "../kit/newest.ts";
 import type { LinkedEvent } from "./event_link.ts";
 
 /** Gossip has had its chances after this time, ms. */
-const PATIENCE_MS = 1_000;
+const GOSSIP_GRACE_MS = 1_000;
 /** How long we ask for an event that another one names, ms. It may be a lie. */
 const SEARCH_MS = 5_000;
 /** Longest time that later events wait, ms: the answer of another member included. */
@@ -15,7 +15,7 @@ export const WAIT_MAX_MS = 2_000;
  */
 const QUIET_INTERVALS = 2.5;
 /** Share of the remembered times after which we ask without a gap, before it is too late. */
-const UNSURE_SHARE = 0.75;
+const CHECK_AFTER_SHARE = 0.75;
 
 interface MissedEventsOptions {
   /** How many Lamport times members remember. */
@@ -95,7 +95,7 @@ export class MissedEvents {
   }
 
   /** Another event names this one, which has not arrived. */
-  isNamed(event: LinkedEvent, nowMs: number): void {
+  noteMissingLink(event: LinkedEvent, nowMs: number): void {
     const key = linkKey(event);
     if (!this.#linked.has(key)) this.#linked.set(key, nowMs);
     forgetOldest(this.#linked, this.#timesMax);
@@ -105,7 +105,7 @@ export class MissedEvents {
   exchanged(nowMs: number): void {
     this.#sharedTime = undefined;
     // Events that are missing for a shorter time may be on their way to both of us.
-    forgetOlder(this.#times, nowMs - PATIENCE_MS);
+    forgetOlder(this.#times, nowMs - GOSSIP_GRACE_MS);
     forgetOlder(this.#linked, nowMs - SEARCH_MS);
   }
 
@@ -134,20 +134,20 @@ export class MissedEvents {
   }
 
   /** Whether we may have missed an event that left no gap, and should ask now. */
-  get #isUnsure(): boolean {
+  get #needsCheck(): boolean {
     if (this.#next === undefined || this.#sharedTime === undefined) {
       return false;
     }
     const times = Number(this.#next - this.#sharedTime);
-    return times >= UNSURE_SHARE * this.#timesMax;
+    return times >= CHECK_AFTER_SHARE * this.#timesMax;
   }
 
   /** When to ask another member; `Infinity` while nothing is missing. */
   get dueMs(): number {
-    if (this.#isUnsure) return 0;
+    if (this.#needsCheck) return 0;
     const [timeMs = Infinity] = this.#times.values();
     const [linkedMs = Infinity] = this.#linked.values();
-    return Math.min(timeMs, linkedMs) + PATIENCE_MS;
+    return Math.min(timeMs, linkedMs) + GOSSIP_GRACE_MS;
   }
 }
 

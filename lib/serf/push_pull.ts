@@ -28,9 +28,9 @@ import type { OwnEvents } from "./own_events.ts";
 import { userMessage } from "./queues.ts";
 
 /** Most members of one exchange that are asked whether they are leaving. */
-const DOUBTS_MAX = 32;
+const RECHECKS_MAX = 32;
 /** Most forgotten members of one exchange that we tell the others of. */
-const REMINDERS_MAX = 256;
+const PRUNE_REPEATS_MAX = 256;
 
 /** How a state has come to us. */
 export interface Exchange {
@@ -76,12 +76,12 @@ export class PushPulls {
     const remote = yield* this.#decode(body);
     if (remote === undefined) return false;
     this.#witnessClocks(remote, isReply);
-    const doubts: LeaveIntent[] = [];
-    const mustRefute = yield* this.#mergeMembers(remote, doubts);
-    this.#remindOfPruned(remote, states);
+    const rechecks: LeaveIntent[] = [];
+    const mustRefute = yield* this.#mergeMembers(remote, rechecks);
+    this.#repeatPrunes(remote, states);
     this.#mergeEvents(remote, exchange);
     const { swim } = this.#core;
-    for (const intent of doubts) {
+    for (const intent of rechecks) {
       const { address } = swim.member(intent.node) ?? {};
       if (address === undefined) continue;
       swim.sendUserMessage(address, encodeSerfMessage(intent));
@@ -144,19 +144,21 @@ export class PushPulls {
   }
 
   /** The other side may have missed that members were forgotten on request. */
-  #remindOfPruned(
+  #repeatPrunes(
     { statusLTimes }: SerfPushPull,
     states: readonly NodeState[],
   ): void {
     const { queues, roster: { pruned } } = this.#core;
     if (pruned.size === 0) return;
-    let left = REMINDERS_MAX;
+    let left = PRUNE_REPEATS_MAX;
     const alive = new Set<string>();
     for (const { node, state } of states) {
       if (state === "alive") alive.add(node.name);
     }
     for (const [node, ltime] of statusLTimes) {
-      const intent = alive.has(node) ? undefined : pruned.reminder(node, ltime);
+      const intent = alive.has(node)
+        ? undefined
+        : pruned.missedIntent(node, ltime);
       if (intent === undefined || --left < 0) continue;
       queues.putLeave("others", userMessage(encodeSerfMessage(intent)));
     }
@@ -166,7 +168,10 @@ export class PushPulls {
    * @param doubts gets leave intents about members that are alive here, but have left according to
    * the other side. They may come from earlier lives of these members, which can refute them
    */
-  *#mergeMembers(remote: SerfPushPull, doubts: LeaveIntent[]): Chore<boolean> {
+  *#mergeMembers(
+    remote: SerfPushPull,
+    rechecks: LeaveIntent[],
+  ): Chore<boolean> {
     const { statusLTimes, leftMembers } = remote;
     let mustRefute = false;
     const core = this.#core;
@@ -179,10 +184,10 @@ export class PushPulls {
       if (isRefused(ltime)) continue;
       const verdict = core.roster.leftElsewhere(node, ltime);
       if (verdict === "refute") mustRefute = true;
-      const isDoubtful = verdict === "new" &&
+      const needsRecheck = verdict === "new" &&
         core.roster.member(node)?.status === "leaving";
-      if (isDoubtful && doubts.length < DOUBTS_MAX) {
-        doubts.push({ kind: "leave", ltime, node, prune: false });
+      if (needsRecheck && rechecks.length < RECHECKS_MAX) {
+        rechecks.push({ kind: "leave", ltime, node, prune: false });
       }
     }
     const hasLeft = new Set(leftMembers);

@@ -267,7 +267,7 @@ export class UserEvents {
     core.metrics.userEvents.add(name);
     const previous = linkedEvent(ltime, event.previous);
     const isMissing = previous !== undefined && this.#lacks(previous);
-    if (isMissing) this.missed.isNamed(previous, core.nowMs);
+    if (isMissing) this.missed.noteMissingLink(previous, core.nowMs);
     this.#order.add({
       event: { type: "user", ltime, name, payload, coalesce },
       key,

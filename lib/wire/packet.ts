@@ -111,16 +111,18 @@ export class PacketCodec {
   }
 
   /** @throws {WireError} if all of it is refused, with the texts of memberlist's log */
-  open(packet: Uint8Array): Pick<Opening, "parts" | "errors" | "clusterMark"> {
+  open(
+    packet: Uint8Array,
+  ): Pick<PacketContents, "parts" | "errors" | "clusterMark"> {
     if (packet.length === 0) {
       const why = `UDP packet too short (${PACKET_BYTES_MAX} bytes)`;
       throw new WireError("empty", why);
     }
     const sealed = this.#acceptLabel(packet);
     const content = checkCrc(this.#decrypt(sealed));
-    const opening = new Opening();
-    opening.take(content, 0, 0);
-    return opening;
+    const contents = new PacketContents();
+    contents.take(content, 0, 0);
+    return contents;
   }
 
   /**
@@ -202,7 +204,7 @@ function nestedTooDeeply(): WireError {
 }
 
 /** Splits compounds and compressed messages into single messages. */
-class Opening {
+class PacketContents {
   /** The messages in order, none of them empty; views into the packet if possible. */
   readonly parts: Uint8Array[] = [];
   /** Why parts were dropped: incomplete parts and broken inner layers. */

@@ -23,7 +23,7 @@ class Bench {
   /** @param previous an event that this one names, and that has not arrived */
   add(nowMs: number, ltime: number, name = "", previous?: LinkedEvent): void {
     this.missed.arrived({ ltime: BigInt(ltime), hash: 0 }, 1n, nowMs);
-    if (previous !== undefined) this.missed.isNamed(previous, nowMs);
+    if (previous !== undefined) this.missed.noteMissingLink(previous, nowMs);
     const event: UserEvent = {
       type: "user",
       ...{ ltime: BigInt(ltime), name, payload: NO_BYTES, coalesce: false },

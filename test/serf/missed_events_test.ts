@@ -27,8 +27,8 @@ Deno.test("MissedEvents asks for an empty time after a second, until a member ha
 
 Deno.test("MissedEvents asks for an event that another one names", () => {
   const missed = missedAfter(512, 7n, 8n);
-  missed.isNamed({ ltime: 7n, hash: 5 }, 100);
-  missed.isNamed({ ltime: 7n, hash: 6 }, 200);
+  missed.noteMissingLink({ ltime: 7n, hash: 5 }, 100);
+  missed.noteMissingLink({ ltime: 7n, hash: 6 }, 200);
   assert.equal(missed.dueMs, 1_100);
   missed.arrived({ ltime: 7n, hash: 5 }, 9n, 300);
   assert.equal(missed.dueMs, 1_200);
@@ -54,7 +54,9 @@ Deno.test("MissedEvents remembers no more times than members keep events", () =>
   assert.equal(missed.awaitedTime(0)?.ltime, 10n ** 18n - 4n);
   arrive(missed, 5, 10n ** 18n + 3n);
   assert.equal(missed.awaitedTime(5)?.ltime, 10n ** 18n - 2n);
-  for (let hash = 0; hash < 9; hash++) missed.isNamed({ ltime: 1n, hash }, 5);
+  for (let hash = 0; hash < 9; hash++) {
+    missed.noteMissingLink({ ltime: 1n, hash }, 5);
+  }
   assert.equal(missed.awaitedUntilMs({ ltime: 1n, hash: 4 }), undefined);
   assert.equal(missed.awaitedUntilMs({ ltime: 1n, hash: 5 }), 2_005);
 });

@@ -94,7 +94,7 @@ export type AddressStep =
   | { readonly kind: "lost" };
 
 /** A reason to move, and where to, the best address first. */
-interface Wish {
+interface MovePlan {
   readonly reason: MoveReason;
   readonly choices: readonly MachineAddress[];
 }
@@ -114,7 +114,7 @@ export class AddressWatch {
   /** What the last look found, as one text, and since when. */
   #seen: { readonly text: string; readonly sinceMs: number } | undefined;
   #lookMs = -Infinity;
-  #trial: (Wish & { readonly current: string }) | undefined;
+  #trial: (MovePlan & { readonly current: string }) | undefined;
   #failedTrials = 0;
   #nextTryMs = 0;
   #backoffMs = LOOK_INTERVAL_MS;
@@ -137,9 +137,9 @@ export class AddressWatch {
     // A driver that follows only with its sockets has answers, but offers no member for a trial.
     this.#hasWorked ||= isAnswered && !hasMembers && !this.#isLost;
     const needsTrial = !this.#hasWorked && this.#source.choices !== undefined;
-    const isWell = isAnswered && !needsTrial && !this.#isLost &&
+    const isHealthy = isAnswered && !needsTrial && !this.#isLost &&
       this.#home === undefined;
-    if (isWell || nowMs - this.#lookMs < LOOK_INTERVAL_MS) return undefined;
+    if (isHealthy || nowMs - this.#lookMs < LOOK_INTERVAL_MS) return undefined;
     this.#lookMs = nowMs;
     const addresses = this.#addresses();
     if (addresses === undefined) return undefined;
@@ -147,9 +147,9 @@ export class AddressWatch {
     if (this.#trial !== undefined || nowMs < this.#nextTryMs) return undefined;
     if (this.#source.choices === undefined) return this.#report();
 
-    const wish = this.#wish(addresses, situation, nowMs);
-    if (wish === undefined) return undefined;
-    const { reason, choices } = wish;
+    const plan = this.#planMove(addresses, situation, nowMs);
+    if (plan === undefined) return undefined;
+    const { reason, choices } = plan;
     const [best] = choices;
     const hosts = choices.slice(0, TRIED_MAX).map(({ address }) => address);
     if (reason === "unanswered") hosts.unshift(current);
@@ -162,7 +162,7 @@ export class AddressWatch {
     if (best !== undefined && !hasMembers) {
       return { kind: "move", host: best.address, reason, isReached: false };
     }
-    this.#trial = { ...wish, current };
+    this.#trial = { ...plan, current };
     return { kind: "try", hosts };
   }
 
@@ -222,9 +222,9 @@ export class AddressWatch {
     const text = `${hasMembers} ${hosts}`;
     if (text === this.#seen?.text) return;
     // The first look of a lone node finds what it has just chosen from.
-    const isNews = this.#seen !== undefined || hasMembers || this.#isLost;
+    const hasChanged = this.#seen !== undefined || hasMembers || this.#isLost;
     this.#seen = { text, sinceMs: nowMs };
-    this.#nextTryMs = isNews ? nowMs + SETTLE_MS : Infinity;
+    this.#nextTryMs = hasChanged ? nowMs + SETTLE_MS : Infinity;
     this.#backoffMs = LOOK_INTERVAL_MS;
   }
 
@@ -235,11 +235,11 @@ export class AddressWatch {
   }
 
   /** @returns `undefined` if there is no reason to move */
-  #wish(
+  #planMove(
     addresses: readonly MachineAddress[],
     { current, hasMembers }: AddressSituation,
     nowMs: number,
-  ): Wish | undefined {
+  ): MovePlan | undefined {
     const own = this.#own;
     const home = this.#home;
     if (this.#isLost) {

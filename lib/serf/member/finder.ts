@@ -40,7 +40,7 @@ import type { KnownEntry } from "./roster.ts";
 import { successorProblem } from "./successor.ts";
 
 /** Who has named a place, and how many may be tried at once. A silent one takes 10 s. */
-const AT_ONCE = { seed: 16, snapshot: 4, mdns: 16 } as const;
+const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
 /** Places that wait to be tried; discovery finds the others later. */
 const DISCOVERED_MAX = 1_024;
 /** Seeds whose last member we remember; beyond this, the oldest is forgotten. */
@@ -49,7 +49,7 @@ const LAST_NAMES_MAX = 4_096;
 const QUICK_MS = 30_000;
 const QUICK_WAIT_MS = 750;
 /** Longest wait between two tries, ms, unless the interval is longer. */
-const WAIT_MS_MAX = 5 * 60_000;
+const BACKOFF_MS_MAX = 5 * 60_000;
 /** How many places are tried, on average, in the time in which each is due once. */
 const TRIED_OF_MANY = 16;
 
@@ -73,7 +73,7 @@ export interface SeedOptions {
 
 /** An address at which a member may be. */
 interface Candidate {
-  readonly from: keyof typeof AT_ONCE;
+  readonly from: keyof typeof CONCURRENT_MAX;
   readonly target: JoinTarget;
   isUntried: boolean;
   /** Until then it is tried quickly, ms. */
@@ -92,7 +92,7 @@ interface Attempt {
 }
 
 /** Varies a wait by a quarter, so that nodes that started together do not act together. */
-export function spread(waitMs: number, random: Random): number {
+export function withJitter(waitMs: number, random: Random): number {
   return waitMs * (0.75 + random.fraction() / 2);
 }
 
@@ -212,7 +212,7 @@ export class Finder {
     const core = this.#core;
     while (core.state === "alive") {
       const index = this.#waiting.findIndex(({ from }) =>
-        this.#running.size < AT_ONCE[from]
+        this.#running.size < CONCURRENT_MAX[from]
       );
       const candidate = this.#waiting[index];
       if (candidate === undefined) return;
@@ -340,14 +340,14 @@ export class Finder {
     const isComplete =
       metrics.membersAlive.value >= (this.#options.expect ?? 0);
     candidate.misses = isComplete ? candidate.misses + 1 : 0;
-    const longestMs = Math.max(intervalMs, WAIT_MS_MAX);
+    const longestMs = Math.max(intervalMs, BACKOFF_MS_MAX);
     this.#checkAfter(Math.min(waitMs, longestMs), candidate);
   }
 
   /** @param waitMs 0 for never: without an interval, members are tried once */
   #checkAfter(waitMs: number, candidate: Candidate): void {
     const { random, nowMs } = this.#core;
-    const atMs = waitMs > 0 ? nowMs + spread(waitMs, random) : Infinity;
+    const atMs = waitMs > 0 ? nowMs + withJitter(waitMs, random) : Infinity;
     candidate.next.set(atMs);
   }
 

@@ -34,7 +34,7 @@ import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
 
 /** Upstream's words; 0.9.4 ends a leave with them, later releases only log them. */
-const UNHEARD_TEXT = "timeout while waiting for graceful leave";
+const UNACKED_TEXT = "timeout while waiting for graceful leave";
 
 /**
  * Least and most time between the acks for the intent and the departure, ms: twice as long as
@@ -58,7 +58,7 @@ export class Departures {
   /** The intent of our own leave, once there is somebody to be told. */
   #intent: Uint8Array | undefined;
   /** Whether our leave has yet to be acknowledged. */
-  #isUnheard = false;
+  #isUnacked = false;
   /** What follows our leave if we return. */
   #comeBack: (() => void) | undefined;
 
@@ -118,7 +118,7 @@ export class Departures {
         this.#intent = this.#intents.announceLeave(name, false, spread);
         if (this.#intent === undefined) spread();
         else {
-          this.#isUnheard = true;
+          this.#isUnacked = true;
           this.#end.set(nowMs + broadcastTimeoutMs);
           this.#seekReceipt(this.#intent);
         }
@@ -148,7 +148,7 @@ export class Departures {
     const leave = this.#leave;
     if (leave === undefined) return;
     if (leave.step === "propagating") return this.#propagated(leave);
-    if (leave.step === "spreadingIntent") this.#core.log("WARN", UNHEARD_TEXT);
+    if (leave.step === "spreadingIntent") this.#core.log("WARN", UNACKED_TEXT);
     this.#intentSpread(leave);
   }
 
@@ -187,10 +187,10 @@ export class Departures {
   }
 
   /** A member has acknowledged our leave; whether that is enough for this step. */
-  #heard(isEnough: boolean): void {
+  #acked(isEnough: boolean): void {
     const { nowMs } = this.#core;
     const leave = this.#leave;
-    this.#isUnheard = false;
+    this.#isUnacked = false;
     if (!isEnough) return;
     if (leave?.step === "spreadingIntent") {
       const [leastMs, mostMs] = INTENT_LEAD_MS;
@@ -209,7 +209,7 @@ export class Departures {
     if (comeBack !== undefined) {
       this.#comeBack = undefined;
       this.#intent = undefined;
-      this.#isUnheard = false;
+      this.#isUnacked = false;
       this.#core.state = "alive";
       this.#core.finish(operation);
       return comeBack();
@@ -218,12 +218,12 @@ export class Departures {
     // The application gets our own departure now, since it may be about to end.
     this.#core.events.userEvents.flush();
     this.#core.events.members.flush();
-    if (!this.#isUnheard) return this.#core.finish(operation);
+    if (!this.#isUnacked) return this.#core.finish(operation);
     this.#core.log("WARN", "No member has acknowledged our leave");
-    this.#core.finish(operation, { error: UNHEARD_TEXT });
+    this.#core.finish(operation, { error: UNACKED_TEXT });
   }
 
   #seekReceipt(intent: Uint8Array): void {
-    this.#core.swim.receipts.start(intent, (isEnough) => this.#heard(isEnough));
+    this.#core.swim.receipts.start(intent, (isEnough) => this.#acked(isEnough));
   }
 }

@@ -55,7 +55,7 @@ export class PrunedNames {
   }
 
   /** What a member must hear that lists this name, with a status of that time. */
-  reminder(node: string, ltime: bigint): LeaveIntent | undefined {
+  missedIntent(node: string, ltime: bigint): LeaveIntent | undefined {
     const pruned = this.#byName.get(node);
     if (pruned === undefined || pruned.ltime <= ltime) return undefined;
     return { kind: "leave", node, ltime: pruned.ltime, prune: true };

@@ -479,7 +479,7 @@ export class Roster {
     this.#reapOf("left", config.tombstoneTimeoutMs);
     this.intents.expire(config.recentIntentTimeoutMs, nowMs);
     this.pruned.expire(config.tombstoneTimeoutMs, nowMs);
-    this.#mendLeaving();
+    this.#resetStuckLeaves();
   }
 
   /**
@@ -487,7 +487,7 @@ export class Roster {
    * come back in an exchange of state, and the member may not hear of it, and so not refute.
    * But the SWIM layer says when a member is gone, and a real leave takes seconds.
    */
-  #mendLeaving(): void {
+  #resetStuckLeaves(): void {
     const core = this.#core;
     if (core.metrics.membersLeaving.value === 0) return;
     for (const entry of this.#entries.values()) {

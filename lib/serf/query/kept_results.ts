@@ -115,16 +115,16 @@ export class KeptResults {
   }
 
   /** @throws {StateError} if the query has a result already, or its time is over */
-  report(query: QueryEvent, news: "running" | Outcome): void {
+  report(query: QueryEvent, progress: "running" | Outcome): void {
     if (!query.wantsResult || this.#core.state === "shutdown") return;
     this.#answers.checkOpen(query);
     // It may have been forgotten to make room.
     const entry = this.open(query);
-    if (news === "running") {
-      entry.progress = news;
+    if (progress === "running") {
+      entry.progress = progress;
       return;
     }
-    const result = resultOf(news, this.#core.nowMs - entry.arrivedMs);
+    const result = resultOf(progress, this.#core.nowMs - entry.arrivedMs);
     entry.progress = result;
     this.#bytes += result.body.length;
     this.#makeRoom(entry);

@@ -128,7 +128,7 @@ export class KeyQueries {
       return this.#fail(query, why);
     }
     this.#logReceived(query);
-    if (!this.#isProven) return this.#fail(query, KEYS_ARE_OPEN);
+    if (!this.#isAuthenticated) return this.#fail(query, KEYS_ARE_OPEN);
     const { savesKeyring } = this;
     if (savesKeyring && this.#saves.isFull) {
       const why = `${NOT_SAVED}: too many changes wait to be written`;
@@ -161,7 +161,7 @@ export class KeyQueries {
   #tellHabits(query: QueryEvent): void {
     const bytes = this.#core.read(() => decodeKeyRequest(query.payload));
     const record = bytes && decodeRecord(utf8Text(bytes));
-    const isTaken = record !== undefined && this.#isProven &&
+    const isTaken = record !== undefined && this.#isAuthenticated &&
       isNewer(record, this.#record);
     if (isTaken) this.#record = record;
     const keys = this.#core.keyring?.keys();
@@ -242,7 +242,7 @@ export class KeyQueries {
   }
 
   /** Whether every query that reaches us was sealed with one of our keys. */
-  get #isProven(): boolean {
+  get #isAuthenticated(): boolean {
     return this.#core.keyring !== undefined &&
       this.#core.swim.encryptionRules.verifyIncoming;
   }

@@ -38,7 +38,7 @@ export interface MemberQuery {
   readonly isQuiet?: true;
 }
 
-const LOOK = {
+const READ_ONLY = {
   needsKey: "never",
   budget: "internalReplies",
   changes: "nothing",
@@ -51,9 +51,12 @@ const KEY_CHANGE = {
 
 /** By name. */
 export const MEMBER_QUERIES = {
-  [PING_QUERY]: { ...LOOK, costs: "nothing" },
-  [CONFLICT_QUERY]: { ...LOOK, costs: "one look at the list of members" },
-  [WHY_QUERY]: { ...LOOK, costs: "one search in what it saw lately, 0.1 ms" },
+  [PING_QUERY]: { ...READ_ONLY, costs: "nothing" },
+  [CONFLICT_QUERY]: { ...READ_ONLY, costs: "one look at the list of members" },
+  [WHY_QUERY]: {
+    ...READ_ONLY,
+    costs: "one search in what it saw lately, 0.1 ms",
+  },
   "_serf_list-keys": {
     needsKey: "always",
     budget: "keyReplies",
@@ -68,8 +71,15 @@ export const MEMBER_QUERIES = {
     needsKey: "to change",
     changes: "what it remembers of a change of the key",
   },
-  "serf-checks": { ...LOOK, costs: "one look at its checks", isQuiet: true },
-  "serf-config": { ...LOOK, costs: "one look at a pushed file on its disk" },
+  "serf-checks": {
+    ...READ_ONLY,
+    costs: "one look at its checks",
+    isQuiet: true,
+  },
+  "serf-config": {
+    ...READ_ONLY,
+    costs: "one look at a pushed file on its disk",
+  },
   "serf-drain": {
     needsKey: "never",
     budget: "rolloutReplies",
