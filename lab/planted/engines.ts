@@ -91,7 +91,7 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a prune that is heard late removes the member's next life",
     file: "lib/serf/member/roster.ts",
-    right: "const isNew = !this.pruned.isKnown(name, ltime) &&",
+    right: "const isNew = !this.#pruned.isKnown(name, ltime) &&",
     wrong: "const isNew =",
     tests: ["test/serf/member/leave_test.ts"],
   },
@@ -479,7 +479,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "a member that returns after days is shown as leaving",
     file: "lib/serf/member/roster.ts",
-    right: "this.intents.expire(config.recentIntentTimeoutMs, nowMs);",
+    right: "this.#intents.expire(config.recentIntentTimeoutMs, nowMs);",
     wrong: "",
     tests: ["test/sim/stories/day_test.ts"],
   },
@@ -500,7 +500,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "`serf keys -encrypt` loses the members that have no key yet",
     file: "lib/wire/packet.ts",
-    right: "if (this.#config.speaksBoth) this.otherKey = PLAINTEXT;",
+    right: "if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;",
     wrong: "",
     tests: ["test/sim/stories/encryption_on_test.ts"],
   },

@@ -89,15 +89,19 @@ export class Counter {
 /** A value that goes up and down. */
 export class Gauge {
   readonly #audience: Audience;
-  /** The value set last; 0 before that. */
-  value = 0;
+  #value = 0;
 
   constructor(readonly metric: Metric, audience: Audience) {
     this.#audience = audience;
   }
 
+  /** The value set last; 0 before that. */
+  get value(): number {
+    return this.#value;
+  }
+
   set(value: number): void {
-    this.value = value;
+    this.#value = value;
     this.#audience.report(this.metric, value);
   }
 }

@@ -5,16 +5,20 @@ import { concatBytes, EMPTY_BYTES } from "./bytes.ts";
 export class OutputTail {
   readonly #bytesMax: number;
   #kept = EMPTY_BYTES;
-  /** Bytes ever pushed. */
-  bytesTotal = 0;
+  #bytesTotal = 0;
 
   /** @param bytesMax number of bytes to keep, at least 1 */
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
   }
 
+  /** Bytes ever pushed. */
+  get bytesTotal(): number {
+    return this.#bytesTotal;
+  }
+
   push(chunk: Uint8Array): void {
-    this.bytesTotal += chunk.length;
+    this.#bytesTotal += chunk.length;
     const max = this.#bytesMax;
     const surplus = this.#kept.length + chunk.length - max;
     this.#kept = concatBytes([

@@ -50,9 +50,8 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   readonly clock: LamportClock;
   readonly eventClock: LamportClock;
   readonly queryClock: LamportClock;
-  /** Notes that an event must not come again after a restart; `Snapshot` does it. */
-  record: (event: SerfEvent) => void = () => {};
-  state: SerfState = "alive";
+  #recorder: ((event: SerfEvent) => void) | undefined;
+  #state: SerfState = "alive";
   /** All our tags, even if our protocol version announces only the role. */
   tags: ReadonlyMap<string, string>;
   /** The requests under way, and what each says besides an error if we shut down. */
@@ -79,8 +78,28 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
     }
   }
 
+  /** Whether this node is alive, leaving, left or shut down. */
+  get state(): SerfState {
+    return this.#state;
+  }
+
   get name(): string {
     return this.config.swim.name;
+  }
+
+  /** Changes the state of this node. Only a leave and a shutdown do so. */
+  become(state: SerfState): void {
+    this.#state = state;
+  }
+
+  /** Sets the function that `record` calls. The snapshot does this, if there is one. */
+  setRecorder(recorder: (event: SerfEvent) => void): void {
+    this.#recorder = recorder;
+  }
+
+  /** Records an event in the snapshot, so that it is not delivered again after a restart. */
+  record(event: SerfEvent): void {
+    this.#recorder?.(event);
   }
 
   /** A request begins. @param ifCutShort what it says besides an error if we shut down */

@@ -100,16 +100,21 @@ function hasReturnedChanged(last: HeldMember, held: HeldMember): boolean {
 export class UserEventCoalescer implements Coalescer<UserEvent> {
   /** By event name; all events of one entry have the same time. */
   readonly #held = new Map<string, UserEvent[]>();
-  size = 0;
+  #size = 0;
+
+  /** How many events are held. */
+  get size(): number {
+    return this.#size;
+  }
 
   add(event: UserEvent): void {
     const held = this.#held.get(event.name);
     const newest = held?.[0]?.ltime;
     if (held === undefined || newest === undefined || event.ltime > newest) {
-      this.size += 1 - (held?.length ?? 0);
+      this.#size += 1 - (held?.length ?? 0);
       this.#held.set(event.name, [event]);
     } else if (event.ltime === newest) {
-      this.size++;
+      this.#size++;
       held.push(event);
     }
   }
@@ -127,7 +132,7 @@ export class UserEventCoalescer implements Coalescer<UserEvent> {
     const events = [...this.#held.values()].flat()
       .sort((a, b) => Number(a.ltime - b.ltime));
     this.#held.clear();
-    this.size = 0;
+    this.#size = 0;
     return events;
   }
 }
@@ -174,8 +179,8 @@ class CoalesceWindow<E> {
 /** Every event passes through here on its way to the application. */
 export class EventPipeline {
   readonly #deliver: (event: SerfEvent) => void;
-  readonly members: CoalesceWindow<MemberEvent>;
-  readonly userEvents: CoalesceWindow<UserEvent>;
+  readonly #members: CoalesceWindow<MemberEvent>;
+  readonly #userEvents: CoalesceWindow<UserEvent>;
   readonly #heldUserEvents = new UserEventCoalescer();
 
   constructor(
@@ -184,14 +189,14 @@ export class EventPipeline {
     deliver: (event: SerfEvent) => void,
   ) {
     this.#deliver = deliver;
-    this.members = new CoalesceWindow<MemberEvent>({
+    this.#members = new CoalesceWindow<MemberEvent>({
       coalescer: new MemberCoalescer(),
       coalescePeriodMs: config.coalescePeriodMs,
       quiescentPeriodMs: config.quiescentPeriodMs,
       deadlines,
       deliver,
     });
-    this.userEvents = new CoalesceWindow<UserEvent>({
+    this.#userEvents = new CoalesceWindow<UserEvent>({
       coalescer: this.#heldUserEvents,
       coalescePeriodMs: config.userCoalescePeriodMs,
       quiescentPeriodMs: config.userQuiescentPeriodMs,
@@ -202,11 +207,22 @@ export class EventPipeline {
 
   deliver(event: SerfEvent, nowMs: number): void {
     if (event.type === "query") this.#deliver(event);
-    else if (event.type !== "user") this.members.hold(event, nowMs);
-    else if (event.coalesce) this.userEvents.hold(event, nowMs);
+    else if (event.type !== "user") this.#members.hold(event, nowMs);
+    else if (event.coalesce) this.#userEvents.hold(event, nowMs);
     else {
-      if (this.#heldUserEvents.wouldOvertake(event)) this.userEvents.flush();
+      if (this.#heldUserEvents.wouldOvertake(event)) this.#userEvents.flush();
       this.#deliver(event);
     }
+  }
+
+  /** Delivers the user events that are held for coalescing. */
+  flushUserEvents(): void {
+    this.#userEvents.flush();
+  }
+
+  /** Delivers all held events, the user events first. */
+  flush(): void {
+    this.#userEvents.flush();
+    this.#members.flush();
   }
 }

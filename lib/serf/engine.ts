@@ -115,7 +115,7 @@ export class SerfEngine implements Engine<Output> {
   /** Handles a datagram. @param from `ip:port` of the sender */
   handlePacket(from: string, bytes: Uint8Array, nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
-    this.#node.queries.arrived.beginPacket();
+    this.#node.queries.beginPacket();
     this.#core.swim.handlePacket(from, bytes);
     this.#node.settle();
   }
@@ -128,7 +128,7 @@ export class SerfEngine implements Engine<Output> {
   /** Handles bytes from the peer of a stream, split in any way. */
   handleStreamData(id: StreamId, bytes: Uint8Array, nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
-    this.#node.queries.arrived.beginPacket();
+    this.#node.queries.beginPacket();
     this.#core.swim.handleStreamData(id, bytes);
     this.#node.settle();
   }
@@ -244,7 +244,7 @@ export class SerfEngine implements Engine<Output> {
       if (this.#core.state === "alive" || departures.isReturning) {
         // User events that are held must be recorded before, or a rejoining node gets them again.
         this.#core.userEvents.deliverAll();
-        this.#core.events.userEvents.flush();
+        this.#core.events.flushUserEvents();
         snapshot?.leave();
       }
       return departures.leave();
@@ -386,8 +386,8 @@ export class SerfEngine implements Engine<Output> {
     progress: "running" | Outcome,
     nowMs: number,
   ): void {
-    const { kept } = this.#node.queries;
-    this.#at(nowMs, () => refusalOf(() => kept.report(query, progress)));
+    const { queries } = this.#node;
+    this.#at(nowMs, () => refusalOf(() => queries.report(query, progress)));
   }
 
   /**
@@ -397,12 +397,12 @@ export class SerfEngine implements Engine<Output> {
    * @throws {StateError} after a shutdown, and when too many key requests wait
    */
   changeKeys(params: KeyRequestParams, nowMs: number): OperationId {
-    const { keyManager } = this.#node.queries;
+    const { queries } = this.#node;
     // The request may wait for an earlier one, and the caller may wipe its key meanwhile.
     const own = "key" in params
       ? { ...params, key: copyBytes(params.key) }
       : params;
-    return this.#request("change keys", nowMs, () => keyManager.start(own));
+    return this.#request("change keys", nowMs, () => queries.changeKeys(own));
   }
 
   /**
@@ -431,13 +431,13 @@ export class SerfEngine implements Engine<Output> {
    */
   keyringSaved(saveId: number, error: string | undefined, nowMs: number): void {
     if (this.#core.state === "shutdown") return;
-    this.#at(nowMs, () => this.#node.queries.keyQueries.saved(saveId, error));
+    this.#at(nowMs, () => this.#node.queries.keyringSaved(saveId, error));
   }
 
   /** Answers `compilerWanted`, and handles the queries that have waited. */
   provideCompiler(compile: CompileExpression, nowMs: number): void {
     if (this.#core.state === "shutdown") return;
-    this.#at(nowMs, () => this.#node.queries.arrived.provideCompiler(compile));
+    this.#at(nowMs, () => this.#node.queries.provideCompiler(compile));
   }
 
   /**
@@ -478,12 +478,12 @@ export class SerfEngine implements Engine<Output> {
     { isSaved }: { readonly isSaved: boolean },
   ): void {
     this.#core.swim.provideKeyring(keyring);
-    this.#node.queries.keyQueries.savesKeyring = isSaved;
+    this.#node.queries.setSavesKeyring(isSaved);
   }
 
   /** Why this node may be alone. */
   get obstacles(): Obstacles {
-    const { namesake } = this.#node.queries.conflicts;
+    const { namesake } = this.#node.queries;
     return { namesake, seedErrors: this.#node.finder.seedErrors };
   }
 
@@ -561,7 +561,7 @@ export class SerfEngine implements Engine<Output> {
 
   /** Whether a member was forgotten because an operator removed it, and not by time. */
   isPruned(name: string): boolean {
-    return this.#core.roster.pruned.has(name);
+    return this.#core.roster.isPruned(name);
   }
 
   /** The Lamport time that our next query gets, if none of another member comes first. */

@@ -28,11 +28,15 @@ export class EventOrder {
   /** In the order of delivery. */
   #held: HeldEvent[] = [];
   #heldBytes = 0;
-  /** When the first one held has waited long enough; `Infinity` if none is held. */
-  dueMs = Infinity;
+  #dueMs = Infinity;
 
   constructor(missed: MissedEvents) {
     this.#missed = missed;
+  }
+
+  /** When the first held event stops waiting; `Infinity` if no event is held. */
+  get dueMs(): number {
+    return this.#dueMs;
   }
 
   /** Whether it holds so many events that they must be taken now. */
@@ -48,8 +52,8 @@ export class EventOrder {
   /** Returns the events that may be delivered now, in order. */
   take(nowMs: number): UserEvent[] {
     if (this.#held.length === 0) return NOTHING;
-    if (this.dueMs <= nowMs) this.#timedOutWaits.take(1, nowMs);
-    this.dueMs = Infinity;
+    if (this.#dueMs <= nowMs) this.#timedOutWaits.take(1, nowMs);
+    this.#dueMs = Infinity;
     if (!this.#timedOutWaits.has(1, nowMs)) return this.takeAll();
     const gap = this.#missed.awaitedTime(nowMs);
     const end = this.#held.findIndex(({ event, previous }) => {
@@ -57,14 +61,14 @@ export class EventOrder {
         gap !== undefined && gap.ltime < event.ltime ? gap.untilMs : nowMs,
         (previous && this.#missed.awaitedUntilMs(previous)) ?? nowMs,
       );
-      if (untilMs > nowMs) this.dueMs = untilMs;
+      if (untilMs > nowMs) this.#dueMs = untilMs;
       return untilMs > nowMs;
     });
     return this.#takeFirst(end < 0 ? this.#held.length : end);
   }
 
   takeAll(): UserEvent[] {
-    this.dueMs = Infinity;
+    this.#dueMs = Infinity;
     return this.#takeFirst(this.#held.length);
   }
 

@@ -124,7 +124,7 @@ export class Inbox {
         this.#packetQueries.push({ query: message, received, from });
         return;
       case "queryResponse":
-        return this.#queries.running.handleResponse(message);
+        return this.#queries.handleResponse(message);
       case "relay":
         return this.#onRelay(message);
       default:
@@ -143,7 +143,7 @@ export class Inbox {
     const arrived = this.#packetQueries.splice(0)
       .sort((a, b) => Number(a.query.ltime - b.query.ltime));
     for (const { query, received, from } of arrived) {
-      const isNew = this.#queries.arrived.handle(query, from);
+      const isNew = this.#queries.handleQuery(query, from);
       this.#passOn("Query", isNew, query, received, from);
     }
     return true;
@@ -166,7 +166,7 @@ export class Inbox {
 
   /** A query that we have missed is handled and passed on as if gossip had brought it. */
   #onReminder(reminder: QueryMessage, from: string): void {
-    const missed = this.#queries.kept.handleReminder(reminder);
+    const missed = this.#queries.handleReminder(reminder);
     if (missed !== undefined) this.handle(encodeSerfMessage(missed), from);
   }
 

@@ -80,7 +80,7 @@ export class Node {
     this.joins = new Joins(core, this.intents);
     this.departures = new Departures(core, this.intents);
     this.snapshot = config.snapshot &&
-      new Snapshot(core, config.snapshot, this.queries.arrived.seen);
+      new Snapshot(core, config.snapshot, this.queries);
     this.finder = new Finder(core, this.joins, this.snapshot);
     this.#reconnect = core.deadlines.add(Infinity, () => {
       this.finder.reconnect();
@@ -93,7 +93,7 @@ export class Node {
     const hasMemory = (config.snapshot?.restored.clock ?? 0n) > 0n;
     swim.facts?.add(FactKind.started, nowMs, name, "", Number(hasMemory));
     this.core.past.started();
-    this.queries.kept.start();
+    this.queries.start();
     swim.start();
     if (config.reapIntervalMs > 0) {
       this.#repeat(config.reapIntervalMs, () => roster.reap());
@@ -112,15 +112,14 @@ export class Node {
     const core = this.core;
     if (core.state === "shutdown") return;
     if (core.state !== "left") core.log("WARN", "Shutdown without a Leave");
-    core.state = "shutdown";
+    core.become("shutdown");
     this.core.swim.shutdown();
     this.settle();
     this.snapshot?.writeClock();
     this.queries.abandon(SHUTDOWN_TEXT);
     core.abandon(SHUTDOWN_TEXT);
     this.core.userEvents.deliverAll();
-    core.events.userEvents.flush();
-    core.events.members.flush();
+    core.events.flush();
     core.deadlines.close();
   }
 
@@ -163,7 +162,7 @@ export class Node {
         const digest = this.core.userEvents.digest();
         return concatBytes([coordinate, digest], transient);
       },
-      isPruned: (name) => this.core.roster.pruned.has(name),
+      isPruned: (name) => this.core.roster.isPruned(name),
       clusterMark: clusterMarkOf(config.clusterName),
       marksPackets: ({ meta }) => marksPackets(meta),
       refuseCluster: (nodes) => clusterProblem(nodes, config.clusterName),
@@ -183,7 +182,7 @@ export class Node {
       case "memberUpdate":
         return this.core.roster.updated(event.member.node);
       case "conflict":
-        return this.queries.conflicts.handleConflict(
+        return this.queries.handleConflict(
           event.existing,
           event.other,
         );

@@ -113,7 +113,7 @@ export class PushPulls {
         userEvents.handle(event, { via: "state", ageMs });
       }
     }
-    userEvents.missed.exchanged(core.nowMs);
+    userEvents.stateMerged();
   }
 
   /** @returns `undefined` if the state cannot be decoded, which is logged */
@@ -148,8 +148,8 @@ export class PushPulls {
     { statusLTimes }: SerfPushPull,
     states: readonly NodeState[],
   ): void {
-    const { queues, roster: { pruned } } = this.#core;
-    if (pruned.size === 0) return;
+    const { queues, roster } = this.#core;
+    if (!roster.hasPruned) return;
     let left = PRUNE_REPEATS_MAX;
     const alive = new Set<string>();
     for (const { node, state } of states) {
@@ -158,7 +158,7 @@ export class PushPulls {
     for (const [node, ltime] of statusLTimes) {
       const intent = alive.has(node)
         ? undefined
-        : pruned.missedIntent(node, ltime);
+        : roster.missedPrune(node, ltime);
       if (intent === undefined || --left < 0) continue;
       queues.putLeave("others", userMessage(encodeSerfMessage(intent)));
     }

@@ -26,8 +26,7 @@ interface Message {
 export class SeenMessages<T> {
   readonly #core: SerfBase;
   readonly #options: SeenMessagesOptions<T>;
-  /** What is remembered. */
-  readonly buffer: LTimeRingBuffer<T>;
+  readonly #buffer: LTimeRingBuffer<T>;
   /** The wraps of the clock that we have taken into account. */
   #wraps = 0;
   /** Messages before this time are silently ignored. */
@@ -36,7 +35,7 @@ export class SeenMessages<T> {
   constructor(core: SerfBase, options: SeenMessagesOptions<T>) {
     this.#core = core;
     this.#options = options;
-    this.buffer = new LTimeRingBuffer(options);
+    this.#buffer = new LTimeRingBuffer(options);
   }
 
   /** From now on silently ignores messages before `ltime`. For user events, see `past.ts`. */
@@ -46,7 +45,7 @@ export class SeenMessages<T> {
 
   /** The first time of which we should know all messages. */
   get firstTime(): bigint {
-    const first = this.buffer.firstTime(this.#options.clock.time);
+    const first = this.#buffer.firstTime(this.#options.clock.time);
     return first > this.#minTime ? first : this.#minTime;
   }
 
@@ -56,8 +55,8 @@ export class SeenMessages<T> {
     clock.witness(ltime);
     this.#followClock();
     if (ltime < this.#minTime) return false;
-    if (ltime >= this.buffer.firstTime(clock.time)) {
-      return !this.buffer.has(ltime, key);
+    if (ltime >= this.#buffer.firstTime(clock.time)) {
+      return !this.#buffer.has(ltime, key);
     }
     this.#drop(
       `received old ${noun} ${name} from time ${ltime} (current: ${clock.time})`,
@@ -67,10 +66,30 @@ export class SeenMessages<T> {
 
   /** Remembers a new message. @returns false if there are too many, and this one is dropped */
   add({ ltime, name }: Message, item: T): boolean {
-    if (this.buffer.add(ltime, item)) return true;
+    if (this.#buffer.add(ltime, item)) return true;
     const [, nouns] = this.#options.nouns;
     this.#drop(`too many ${nouns} at time ${ltime}, dropping ${name}`);
     return false;
+  }
+
+  /** The remembered messages, grouped by Lamport time. Empty slots are `undefined`. */
+  get groups(): LTimeRingBuffer<T>["groups"] {
+    return this.#buffer.groups;
+  }
+
+  /** Whether a message is remembered. Unlike `isNew`, this does not move the clock. */
+  has(ltime: bigint, key: Key): boolean {
+    return this.#buffer.has(ltime, key);
+  }
+
+  /** The remembered messages that have this Lamport time. */
+  itemsAt(ltime: bigint): readonly T[] {
+    return this.#buffer.itemsAt(ltime);
+  }
+
+  /** Forgets one message, so that it would be new again. */
+  delete(ltime: bigint, key: Key): void {
+    this.#buffer.delete(ltime, key);
   }
 
   #drop(why: string): void {
@@ -83,7 +102,7 @@ export class SeenMessages<T> {
     const { wraps } = this.#options.clock;
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
-    this.buffer.restart();
+    this.#buffer.restart();
     this.#minTime = 0n;
   }
 }
@@ -125,9 +144,8 @@ interface LTimeRingBufferOptions<T> {
 export class LTimeRingBuffer<T> {
   readonly #options: LTimeRingBufferOptions<T>;
   readonly #slotCount: bigint;
-  /** The slots in order; empty ones are `undefined`. */
-  readonly groups: (Group<T> | undefined)[];
-  weight = 0;
+  readonly #groups: (Group<T> | undefined)[];
+  #weight = 0;
   /** Times below this were dropped; they count as old. */
   #floor = 0n;
 
@@ -137,7 +155,17 @@ export class LTimeRingBuffer<T> {
     }
     this.#options = options;
     this.#slotCount = BigInt(options.slots);
-    this.groups = new Array(options.slots).fill(undefined);
+    this.#groups = new Array(options.slots).fill(undefined);
+  }
+
+  /** The slots in order; empty ones are `undefined`. */
+  get groups(): readonly (Readonly<Group<T>> | undefined)[] {
+    return this.#groups;
+  }
+
+  /** The total weight of the remembered items. */
+  get weight(): number {
+    return this.#weight;
   }
 
   /** The first time that is not too far behind the clock to know what was seen with it. */
@@ -148,13 +176,13 @@ export class LTimeRingBuffer<T> {
 
   /** Whether an item with this time and key was seen. */
   has(ltime: bigint, key: Key): boolean {
-    const group = this.groups[this.#slotOf(ltime)];
+    const group = this.#groups[this.#slotOf(ltime)];
     if (group?.ltime !== ltime) return false;
     return group.keys?.has(key) ?? this.#keyOfFirst(group) === key;
   }
 
   itemsAt(ltime: bigint): readonly T[] {
-    const group = this.groups[this.#slotOf(ltime)];
+    const group = this.#groups[this.#slotOf(ltime)];
     return group?.ltime === ltime ? group.items : [];
   }
 
@@ -169,8 +197,8 @@ export class LTimeRingBuffer<T> {
 
   /** Forgets everything, because times start again at 0. */
   restart(): void {
-    this.groups.fill(undefined);
-    this.weight = 0;
+    this.#groups.fill(undefined);
+    this.#weight = 0;
     this.#floor = 0n;
   }
 
@@ -184,17 +212,17 @@ export class LTimeRingBuffer<T> {
     const slot = this.#slotOf(ltime);
     const weight = weigh(item);
     if (weight > weightMax) return false;
-    const held = this.groups[slot];
+    const held = this.#groups[slot];
     const isSameTime = held?.ltime === ltime;
     if (isSameTime && held.items.length >= itemsPerTimeMax) return false;
     if (!isSameTime) this.#clear(slot);
-    while (this.weight + weight > weightMax) {
+    while (this.#weight + weight > weightMax) {
       if (!this.#dropOldest(ltime)) return false;
     }
-    this.weight += weight;
-    const group = this.groups[slot];
+    this.#weight += weight;
+    const group = this.#groups[slot];
     if (group === undefined) {
-      this.groups[slot] = { ltime, items: [item], keys: undefined, weight };
+      this.#groups[slot] = { ltime, items: [item], keys: undefined, weight };
       return true;
     }
     group.keys ??= new Set([this.#keyOfFirst(group)]);
@@ -213,14 +241,14 @@ export class LTimeRingBuffer<T> {
   }
 
   #clear(slot: number): void {
-    this.weight -= this.groups[slot]?.weight ?? 0;
-    this.groups[slot] = undefined;
+    this.#weight -= this.#groups[slot]?.weight ?? 0;
+    this.#groups[slot] = undefined;
   }
 
   /** Drops the group with the lowest time if it is below `ltime`. */
   #dropOldest(ltime: bigint): boolean {
     let oldest: Group<T> | undefined;
-    for (const group of this.groups) {
+    for (const group of this.#groups) {
       if (group === undefined) continue;
       if (oldest === undefined || group.ltime < oldest.ltime) oldest = group;
     }

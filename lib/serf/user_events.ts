@@ -111,8 +111,8 @@ export class UserEvents {
   readonly #core: SerfBase;
   readonly #past: Past;
   readonly #exchange: () => void;
-  readonly seen: SeenMessages<SeenEvent>;
-  readonly missed: MissedEvents;
+  readonly #seen: SeenMessages<SeenEvent>;
+  readonly #missed: MissedEvents;
   readonly #order: EventOrder;
   /** The last event that we have sent. */
   #sent: { ltime: bigint; id: number; atMs: number } | undefined;
@@ -129,7 +129,7 @@ export class UserEvents {
     this.#core = core;
     this.#exchange = exchange;
     this.#past = past;
-    this.seen = new SeenMessages(core, {
+    this.#seen = new SeenMessages(core, {
       clock: core.eventClock,
       dropped: core.metrics.eventsDropped,
       nouns: ["event", "events"],
@@ -140,11 +140,11 @@ export class UserEvents {
         name.length + payload.length + EVENT_OVERHEAD_BYTES,
       keyOf: ({ key }) => key,
     });
-    this.missed = new MissedEvents({
+    this.#missed = new MissedEvents({
       timesMax: core.config.eventBuffer,
       gossipIntervalMs: core.config.swim.profile.gossipIntervalMs,
     });
-    this.#order = new EventOrder(this.missed);
+    this.#order = new EventOrder(this.#missed);
     const { deadlines } = core;
     this.#search = deadlines.add(Infinity, () => this.#missedDue());
     this.#wait = deadlines.add(Infinity, () => this.deliver());
@@ -156,7 +156,7 @@ export class UserEvents {
     const withheldKeys = new Map(
       withheld.map(({ message }) => [message.ltime, keyOf(message)]),
     );
-    return this.seen.buffer.groups.map((group) => {
+    return this.#seen.groups.map((group) => {
       if (group === undefined) return undefined;
       const withheldKey = withheldKeys.get(group.ltime);
       const events = group.items
@@ -205,9 +205,9 @@ export class UserEvents {
     if (events.length === 0) return [];
     this.#sent = undefined;
     // The times between the first and the new ones are not missing.
-    this.missed.restart();
+    this.#missed.restart();
     for (const { message } of events) {
-      this.seen.buffer.delete(message.ltime, keyOf(message));
+      this.#seen.delete(message.ltime, keyOf(message));
     }
     return events.map(({ message: first }) => {
       const sent = this.#stamp(first);
@@ -249,12 +249,17 @@ export class UserEvents {
   handle(event: ArrivedEvent, route: Route = BY_GOSSIP): boolean {
     // An event that we have run must not be found old when a state repeats it.
     if (
-      route.via === "state" && this.seen.buffer.has(event.ltime, keyOf(event))
+      route.via === "state" && this.#seen.has(event.ltime, keyOf(event))
     ) {
       return false;
     }
     if (!this.#past.admits(event, route)) return false;
     return this.#accept(event, route.via === "state" ? route.ageMs : 0);
+  }
+
+  /** Call this after the events of a push/pull were handled. It ends the search for older gaps. */
+  stateMerged(): void {
+    this.#missed.exchanged(this.#core.nowMs);
   }
 
   /** Lines an event up for delivery, unless it is a copy. @returns whether it did */
@@ -267,7 +272,7 @@ export class UserEvents {
     core.metrics.userEvents.add(name);
     const previous = linkedEvent(ltime, event.previous);
     const isMissing = previous !== undefined && this.#lacks(previous);
-    if (isMissing) this.missed.noteMissingLink(previous, core.nowMs);
+    if (isMissing) this.#missed.noteMissingLink(previous, core.nowMs);
     this.#order.add({
       event: { type: "user", ltime, name, payload, coalesce },
       key,
@@ -286,21 +291,21 @@ export class UserEvents {
     const { eventClock: { time: clockTime }, nowMs } = this.#core;
     const { ltime, name, previous } = event;
     const key = keyOf(event);
-    if (!this.seen.isNew(event, key)) return undefined;
+    if (!this.#seen.isNew(event, key)) return undefined;
     const payload = copyOf(event.payload);
     const id = eventId(name, payload);
     const atMs = nowMs - (ageMs ?? 0);
     const hasAge = ageMs !== undefined;
     const seen = { name, payload, key, id, atMs, hasAge, previous };
-    if (!this.seen.add(event, seen)) return undefined;
+    if (!this.#seen.add(event, seen)) return undefined;
     this.#arrivedMs = nowMs;
-    this.missed.arrived({ ltime, hash: id % LINK_HASH }, clockTime, nowMs);
+    this.#missed.arrived({ ltime, hash: id % LINK_HASH }, clockTime, nowMs);
     return seen;
   }
 
   /** The first Lamport time of which we should know all events. */
   get #firstTime(): bigint {
-    const { firstTime } = this.seen;
+    const { firstTime } = this.#seen;
     const { boundaryTime } = this.#past;
     return firstTime > boundaryTime ? firstTime : boundaryTime;
   }
@@ -308,7 +313,7 @@ export class UserEvents {
   /** Whether we should have an event that another one names, and do not. */
   #lacks(event: LinkedEvent): boolean {
     if (event.ltime < this.#firstTime) return false;
-    const seen = this.seen.buffer.itemsAt(event.ltime);
+    const seen = this.#seen.itemsAt(event.ltime);
     return !seen.some(({ id }) => id % LINK_HASH === event.hash);
   }
 
@@ -353,7 +358,7 @@ export class UserEvents {
     }
     const to = from + BigInt(count);
     if (hash === this.#hashOfTimes(from, to)) {
-      this.missed.confirmed(from, to);
+      this.#missed.confirmed(from, to);
       return false;
     }
     for (let time = from; time < to; time++) {
@@ -369,14 +374,14 @@ export class UserEvents {
 
   /** An empty time counts as recent: we may have missed its event. */
   #isRecent(ltime: bigint): boolean {
-    const seen = this.seen.buffer.itemsAt(ltime);
+    const seen = this.#seen.itemsAt(ltime);
     const { nowMs } = this.#core;
     return seen.length === 0 ||
       seen.some(({ atMs }) => nowMs - atMs <= RECENT_MS);
   }
 
   #isSettled(ltime: bigint): boolean {
-    const seen = this.seen.buffer.itemsAt(ltime);
+    const seen = this.#seen.itemsAt(ltime);
     const { nowMs } = this.#core;
     return seen.every(({ atMs }) => nowMs - atMs >= SETTLED_MS);
   }
@@ -386,7 +391,7 @@ export class UserEvents {
     for (let time = from; time < to; time++) {
       // A sum, because members know the events of one time in different orders.
       let sum = 0;
-      for (const { id } of this.seen.buffer.itemsAt(time)) sum += id;
+      for (const { id } of this.#seen.itemsAt(time)) sum += id;
       hash = Math.imul(hash ^ sum, FNV_PRIME);
     }
     return hash >>> 0;
@@ -396,14 +401,14 @@ export class UserEvents {
   #missedDue(): void {
     const { nowMs } = this.#core;
     const mayAsk = this.#exchanges.has(1, nowMs);
-    const isDue = mayAsk && this.missed.dueMs <= nowMs;
+    const isDue = mayAsk && this.#missed.dueMs <= nowMs;
     if (isDue) this.#exchanges.take(1, nowMs);
     this.#awaitMissed(mayAsk && !isDue ? 0 : nowMs + RETRY_MS);
     if (isDue) this.#exchange();
   }
 
   #awaitMissed(fromMs = 0): void {
-    const { dueMs } = this.missed;
+    const { dueMs } = this.#missed;
     if (this.#search.isSet) return;
     this.#search.set(Math.max(dueMs, fromMs));
   }

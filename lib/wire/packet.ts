@@ -57,11 +57,7 @@ export interface LayerOptions {
 }
 
 export class PacketCodec {
-  /**
-   * The key of the last packet that was opened, if that was not the primary one. For
-   * plaintext this is `PLAINTEXT` if we speak both.
-   */
-  otherKey: Uint8Array | undefined;
+  #otherKey: Uint8Array | undefined;
   readonly #config: CodecConfig;
   readonly #label: Uint8Array;
   readonly #labelHeaderBytes: number;
@@ -70,6 +66,14 @@ export class PacketCodec {
     this.#config = config;
     this.#label = utf8Bytes(config.label);
     this.#labelHeaderBytes = addLabel(this.#label, EMPTY_BYTES).length;
+  }
+
+  /**
+   * The key of the last packet that was opened, if that was not the primary one. For
+   * plaintext this is `PLAINTEXT` if we speak both.
+   */
+  get otherKey(): Uint8Array | undefined {
+    return this.#otherKey;
   }
 
   /**
@@ -160,17 +164,17 @@ export class PacketCodec {
 
   #decrypt(bytes: Uint8Array): Uint8Array {
     const { keyring, verifyIncoming } = this.#config;
-    this.otherKey = undefined;
+    this.#otherKey = undefined;
     if (keyring === undefined || keyring.size === 0) return bytes;
     try {
       const message = keyring.open(bytes, this.#label);
-      this.otherKey = keyring.lastOpenedOther;
+      this.#otherKey = keyring.lastOpenedOther;
       return message;
     } catch (cause) {
       if (!(cause instanceof WireError) || verifyIncoming) {
         throw inContext("Decrypt packet failed", cause);
       }
-      if (this.#config.speaksBoth) this.otherKey = PLAINTEXT;
+      if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;
       return bytes;
     }
   }

@@ -109,11 +109,7 @@ type Phase =
   | { readonly kind: "done" };
 
 export class StreamReader {
-  /**
-   * The key of the message, if that was not the primary one. For plaintext this is
-   * `PLAINTEXT` if we speak both.
-   */
-  otherKey: Uint8Array | undefined;
+  #otherKey: Uint8Array | undefined;
   readonly #config: CodecConfig;
   readonly #role: StreamRole;
   readonly #label: Uint8Array;
@@ -125,6 +121,14 @@ export class StreamReader {
     this.#role = role;
     this.#label = utf8Bytes(config.label);
     this.#phase = this.#start;
+  }
+
+  /**
+   * The key of the message, if that was not the primary one. For plaintext this is
+   * `PLAINTEXT` if we speak both.
+   */
+  get otherKey(): Uint8Array | undefined {
+    return this.#otherKey;
   }
 
   get #start(): Phase {
@@ -236,7 +240,7 @@ export class StreamReader {
       const why = "encryption is configured but remote state is not encrypted";
       throw new WireError("notEncrypted", why);
     }
-    if (this.#config.speaksBoth) this.otherKey = PLAINTEXT;
+    if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;
     if (type === MessageType.compress) {
       const scanner = new MsgpackScanner({
         bytesMax: STREAM_BYTES_MAX + COMPRESS_SLACK_BYTES,
@@ -266,7 +270,7 @@ export class StreamReader {
       held.subarray(FRAME_HEADER_BYTES, end),
       concatBytes([held.subarray(0, FRAME_HEADER_BYTES), this.#label]),
     );
-    this.otherKey = keyring.lastOpenedOther;
+    this.#otherKey = keyring.lastOpenedOther;
     if (content.length === 0) {
       throw new WireError("empty", "missing message type byte");
     }

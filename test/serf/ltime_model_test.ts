@@ -192,7 +192,7 @@ Deno.test("ArrivedQueries agrees with the model for all times", () => {
           } else {
             const { ltime, id } = step;
             isNew = model.arrived(ltime, `${id}`);
-            assert.equal(queries.arrived.handle(query(ltime, id), ""), isNew);
+            assert.equal(queries.handleQuery(query(ltime, id), ""), isNew);
           }
           assert.equal(core.queryClock.time, model.clock.time);
           assert.equal(parts.takeEvents().length, isNew ? 1 : 0);

@@ -88,7 +88,7 @@ class Stage extends Parts {
     const event = this.take("event").at(-1)?.event;
     assert.ok(event?.type === "query");
     for (const text of replies) {
-      this.queries.running.handleResponse(reply(event, "b", text));
+      this.queries.handleResponse(reply(event, "b", text));
     }
   }
 
@@ -145,21 +145,21 @@ const ONE_ENGINE: readonly Situation<Stage>[] = [
     "three queries arrive, one of them repeated",
     "queries=2 queries.load queries._serf_ping",
     ({ queries }) => {
-      queries.arrived.handle(query(5n, 1), "");
-      queries.arrived.handle(query(5n, 1), "");
-      queries.arrived.handle(query(5n, 2, { name: "_serf_ping" }), "");
+      queries.handleQuery(query(5n, 1), "");
+      queries.handleQuery(query(5n, 1), "");
+      queries.handleQuery(query(5n, 2, { name: "_serf_ping" }), "");
     },
   ],
   ["a query is too old", "query_dropped refused", ({ core, queries }) => {
     core.queryClock.witness(1_000n);
-    queries.arrived.handle(query(5n, 1), "");
+    queries.handleQuery(query(5n, 1), "");
   }],
   ["there are too many queries", "query_dropped refused", (s) => {
     s.before(({ queries }) => {
       for (let id = 0; id < 1_024; id++) {
-        queries.arrived.handle(query(5n, id), "");
+        queries.handleQuery(query(5n, id), "");
       }
-    }).queries.arrived.handle(query(5n, 9_999), "");
+    }).queries.handleQuery(query(5n, 9_999), "");
   }],
   ["clocks of a push/pull are impossible", "ltime_refused=3 refused=3", (s) => {
     const far = 2n ** 64n - 1n;
@@ -173,11 +173,11 @@ const ONE_ENGINE: readonly Situation<Stage>[] = [
     "the filters of queries are too much work",
     "queries=9 queries.load=9 query_filter_refused refused",
     ({ queries }) => {
-      queries.arrived.provideCompiler(() => () => true);
+      queries.provideCompiler(() => () => true);
       for (let id = 0; id < 9; id++) {
         const expr = `x${id}{999}`;
         const filters = [encodeFilter({ kind: "tag", tag: "role", expr })];
-        queries.arrived.handle(query(5n, id, { filters }), "");
+        queries.handleQuery(query(5n, id, { filters }), "");
       }
     },
   ],

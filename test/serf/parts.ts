@@ -67,7 +67,7 @@ export function room(
 export class Parts {
   readonly metrics = new Metrics();
   readonly core: SerfCore;
-  readonly recent: RecentIntents;
+  readonly recent: Pick<RecentIntents, "get">;
   readonly coordinates: Coordinates;
   readonly roster: Roster;
   readonly queues: Queues;

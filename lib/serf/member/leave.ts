@@ -105,7 +105,7 @@ export class Departures {
       case "shutdown":
         throw new StateError("Leave called after Shutdown");
       case "alive": {
-        core.state = "leaving";
+        core.become("leaving");
         const operation = core.begin();
         const { name, nowMs, config: { broadcastTimeoutMs } } = core;
         const leave: Leave = {
@@ -210,14 +210,13 @@ export class Departures {
       this.#comeBack = undefined;
       this.#intent = undefined;
       this.#isUnacked = false;
-      this.#core.state = "alive";
+      this.#core.become("alive");
       this.#core.finish(operation);
       return comeBack();
     }
-    this.#core.state = "left";
+    this.#core.become("left");
     // The application gets our own departure now, since it may be about to end.
-    this.#core.events.userEvents.flush();
-    this.#core.events.members.flush();
+    this.#core.events.flush();
     if (!this.#isUnacked) return this.#core.finish(operation);
     this.#core.log("WARN", "No member has acknowledged our leave");
     this.#core.finish(operation, { error: UNACKED_TEXT });

@@ -86,10 +86,10 @@ export type KnownEntry = Readonly<RosterEntry>;
 export class Roster {
   readonly #core: SerfBase;
   readonly #coordinates: Coordinates;
-  readonly intents = new RecentIntents();
-  readonly pruned = new PrunedNames();
+  readonly #intents = new RecentIntents();
+  readonly #pruned = new PrunedNames();
   /** Absent without a snapshot. */
-  earlier: EarlierMembers | undefined;
+  #earlier: EarlierMembers | undefined;
   readonly #entries: Map<string, KnownEntry>;
   /** Exactly the rows with these statuses, and since when each is gone, in that order. */
   readonly #gone = {
@@ -104,8 +104,7 @@ export class Roster {
   #list: WeakRef<readonly Member[]> | undefined;
   /** The wraps of the member clock that we have taken into account. */
   #wraps = 0;
-  /** Counts every change of a member, also those without an event. */
-  changes = 0;
+  #changes = 0;
   /** See `takeChanged`; absent before its first call. */
   #changed: Set<string> | undefined;
 
@@ -122,6 +121,16 @@ export class Roster {
     if (entries.size > 0) core.metrics.membersAlive.set(entries.size);
     this.#core = core;
     this.#coordinates = coordinates;
+  }
+
+  /** The intents about members that we have not met yet. */
+  get intents(): Pick<RecentIntents, "get"> {
+    return this.#intents;
+  }
+
+  /** Counts every change of a member, also those without an event. */
+  get changes(): number {
+    return this.#changes;
   }
 
   // --- Views ----------------------------------------------------------------
@@ -226,9 +235,28 @@ export class Roster {
     }
     if (status === "failed") return;
     // These count as left, which keeps the wait short: they may have been retired meanwhile.
-    for (const [name, goneMs] of this.earlier?.awaySince() ?? []) {
+    for (const [name, goneMs] of this.#earlier?.awaySince() ?? []) {
       if (!this.#entries.has(name)) yield [name, goneMs];
     }
+  }
+
+  /** Tells the roster which members the snapshot remembers from before our start. */
+  setEarlierMembers(earlier: EarlierMembers): void {
+    this.#earlier = earlier;
+  }
+
+  /** Whether a member was removed by a forced leave with `prune`. */
+  isPruned(name: string): boolean {
+    return this.#pruned.has(name);
+  }
+
+  get hasPruned(): boolean {
+    return this.#pruned.size > 0;
+  }
+
+  /** The intent that pruned a member, if a peer that lists it with this status time missed it. */
+  missedPrune(name: string, statusLTime: bigint): LeaveIntent | undefined {
+    return this.#pruned.missedIntent(name, statusLTime);
   }
 
   hasOthersAlive(): boolean {
@@ -276,12 +304,12 @@ export class Roster {
   /** A member has joined, for the first time or again. */
   joined(node: NodeDescriptor): void {
     const core = this.#core;
-    this.pruned.delete(node.name);
+    this.#pruned.delete(node.name);
     const known = this.#change(node.name);
     const entry = known ?? new RosterEntry(node);
     if (known === undefined) {
       this.#entries.set(node.name, entry);
-      const intent = this.intents.get(node.name);
+      const intent = this.#intents.get(node.name);
       entry.statusLTime = intent?.ltime ?? 0n;
       this.#become(entry, intent?.type === "leave" ? "leaving" : "alive");
     } else {
@@ -348,7 +376,7 @@ export class Roster {
   #applyJoin(name: string, ltime: bigint): boolean {
     const known = this.#entries.get(name);
     if (known === undefined) {
-      return this.intents.upsert(name, "join", ltime, this.#core.nowMs);
+      return this.#intents.upsert(name, "join", ltime, this.#core.nowMs);
     }
     if (ltime <= known.statusLTime) return false;
     const entry = this.#change(name) as RosterEntry;
@@ -365,7 +393,7 @@ export class Roster {
     // A member that is gone sends nothing, so this intent is from another one.
     if (wasGone && verdict === "new") {
       if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
-      this.earlier?.forcedOut(intent.node);
+      this.#earlier?.forcedOut(intent.node);
     }
     return verdict;
   }
@@ -383,8 +411,8 @@ export class Roster {
     const entry = this.#change(name);
     if (entry === undefined) {
       // Copies of the intent that has removed a member say nothing about its next life.
-      const isNew = !this.pruned.isKnown(name, ltime) &&
-        this.intents.upsert(name, "leave", ltime, core.nowMs);
+      const isNew = !this.#pruned.isKnown(name, ltime) &&
+        this.#intents.upsert(name, "leave", ltime, core.nowMs);
       return isNew ? "new" : "known";
     }
     if (ltime <= entry.statusLTime) return "known";
@@ -426,8 +454,8 @@ export class Roster {
       return this.#takeLeave({ ltime, node, prune: false });
     }
     this.#core.clock.witness(ltime);
-    this.earlier?.leftElsewhere(node);
-    this.intents.upsert(node, "left", ltime, this.#core.nowMs);
+    this.#earlier?.leftElsewhere(node);
+    this.#intents.upsert(node, "left", ltime, this.#core.nowMs);
     this.#followClock();
     return "known";
   }
@@ -440,8 +468,8 @@ export class Roster {
     for (const name of this.#entries.keys()) {
       (this.#change(name) as RosterEntry).statusLTime = 0n;
     }
-    this.intents.clear();
-    this.pruned.clear();
+    this.#intents.clear();
+    this.#pruned.clear();
   }
 
   // --- Forgetting -----------------------------------------------------------
@@ -468,7 +496,7 @@ export class Roster {
 
   #pruneNow(entry: KnownEntry): void {
     this.#log("EventMemberReap (forced)", entry);
-    this.pruned.add(entry.node.name, entry.statusLTime, this.#core.nowMs);
+    this.#pruned.add(entry.node.name, entry.statusLTime, this.#core.nowMs);
     this.#erase(entry);
   }
 
@@ -477,8 +505,8 @@ export class Roster {
     const { config, nowMs } = this.#core;
     this.#reapOf("failed", config.reconnectTimeoutMs);
     this.#reapOf("left", config.tombstoneTimeoutMs);
-    this.intents.expire(config.recentIntentTimeoutMs, nowMs);
-    this.pruned.expire(config.tombstoneTimeoutMs, nowMs);
+    this.#intents.expire(config.recentIntentTimeoutMs, nowMs);
+    this.#pruned.expire(config.tombstoneTimeoutMs, nowMs);
     this.#resetStuckLeaves();
   }
 
@@ -539,7 +567,7 @@ export class Roster {
   }
 
   #noteChange({ node }: KnownEntry): void {
-    this.changes++;
+    this.#changes++;
     this.#changed?.add(node.name);
     this.#list = undefined;
   }

@@ -16,12 +16,17 @@ import { type SerfCore, StateError } from "../core.ts";
 
 export class OwnTags {
   readonly #core: SerfCore;
-  meta: Uint8Array;
+  #meta: Uint8Array;
 
   /** @throws {RangeError} when the configured tags are too long */
   constructor(core: SerfCore) {
     this.#core = core;
-    this.meta = this.#encode(core.config.tags);
+    this.#meta = this.#encode(core.config.tags);
+  }
+
+  /** Our tags as the SWIM layer announces them. */
+  get meta(): Uint8Array {
+    return this.#meta;
   }
 
   /** Throws if the tags cannot be announced now; see `SerfEngine.setTags`. */
@@ -36,7 +41,7 @@ export class OwnTags {
   set(tags: ReadonlyMap<string, string>): OperationId {
     const core = this.#core;
     this.check(tags);
-    this.meta = this.#encode(tags);
+    this.#meta = this.#encode(tags);
     core.tags = new Map(tags);
     const operation = core.begin();
     const { broadcastTimeoutMs } = core.config;

@@ -49,7 +49,7 @@ interface WaitingQuery {
 
 export class ArrivedQueries {
   readonly #parts: ArrivalParts;
-  readonly seen: SeenMessages<number>;
+  readonly #seen: SeenMessages<number>;
   readonly #expressions: Expressions;
   #waiting: WaitingQuery[] = [];
 
@@ -58,7 +58,7 @@ export class ArrivedQueries {
     const { core } = parts;
     const { config: { limits }, dependencies } = core;
     this.#expressions = new Expressions(limits, dependencies.compileExpression);
-    this.seen = new SeenMessages(core, {
+    this.#seen = new SeenMessages(core, {
       clock: core.queryClock,
       dropped: core.metrics.queriesDropped,
       nouns: ["query", "queries"],
@@ -70,6 +70,11 @@ export class ArrivedQueries {
     });
   }
 
+  /** From now on, silently ignores queries with a lower Lamport time. */
+  ignoreBefore(ltime: bigint): void {
+    this.#seen.ignoreBefore(ltime);
+  }
+
   /** The queries of others that follow came in another packet. */
   beginPacket(): void {
     this.#expressions.beginPacket();
@@ -77,8 +82,8 @@ export class ArrivedQueries {
 
   /** @returns whether the query is new and may be passed on */
   handle(query: QueryMessage, source: QuerySource): boolean {
-    const isNew = this.seen.isNew(query, query.id) &&
-      this.seen.add(query, query.id);
+    const isNew = this.#seen.isNew(query, query.id) &&
+      this.#seen.add(query, query.id);
     if (!isNew) return false;
     this.#parts.core.metrics.queries.add(query.name);
     this.#evaluate({

@@ -52,11 +52,15 @@ export class NameConflicts {
   readonly #parts: ConflictParts;
   #isVoting = false;
   #nextVoteMs = Number.NEGATIVE_INFINITY;
-  /** Address of the last other node that claimed our name. */
-  namesake: string | undefined;
+  #namesake: string | undefined;
 
   constructor(parts: ConflictParts) {
     this.#parts = parts;
+  }
+
+  /** Address of the last other node that claimed our name. */
+  get namesake(): string | undefined {
+    return this.#namesake;
   }
 
   /** Another node claims the name of a member, from another address. */
@@ -70,7 +74,7 @@ export class NameConflicts {
         `Name conflict for '${name}' both ${existing.address} and ${address} are claiming`;
       return core.logLimited("WARN", text);
     }
-    this.namesake = address;
+    this.#namesake = address;
     const isResolved = core.config.enableNameConflictResolution;
     const text =
       `Node name conflicts with another node at ${address}. Names must be unique! (Resolution enabled: ${isResolved})`;

@@ -67,8 +67,7 @@ const CHANGES = {
 type KeyringChange = typeof CHANGES[keyof typeof CHANGES];
 
 export class KeyQueries {
-  /** As in the configuration, until keys come later. */
-  savesKeyring: boolean;
+  #savesKeyring: boolean;
   readonly #core: SerfCore;
   readonly #answers: Answers;
   readonly #saves: KeySaves;
@@ -80,7 +79,12 @@ export class KeyQueries {
     this.#answers = answers;
     this.#saves = new KeySaves(core, () => this.#saveAgain());
     this.#record = core.config.keyRecord;
-    this.savesKeyring = core.config.savesKeyring;
+    this.#savesKeyring = core.config.savesKeyring;
+  }
+
+  /** Replaces the configured `savesKeyring` when a node gets its first keys while it runs. */
+  setSavesKeyring(savesKeyring: boolean): void {
+    this.#savesKeyring = savesKeyring;
   }
 
   handlers(): Map<string, InternalHandler> {
@@ -129,7 +133,7 @@ export class KeyQueries {
     }
     this.#logReceived(query);
     if (!this.#isAuthenticated) return this.#fail(query, KEYS_ARE_OPEN);
-    const { savesKeyring } = this;
+    const savesKeyring = this.#savesKeyring;
     if (savesKeyring && this.#saves.isFull) {
       const why = `${NOT_SAVED}: too many changes wait to be written`;
       return this.#fail(query, why);
@@ -165,7 +169,7 @@ export class KeyQueries {
       isNewer(record, this.#record);
     if (isTaken) this.#record = record;
     const keys = this.#core.keyring?.keys();
-    if (!this.savesKeyring || keys === undefined || this.#saves.isFull) {
+    if (!this.#savesKeyring || keys === undefined || this.#saves.isFull) {
       return this.#respondHabits(query);
     }
     this.#saves.begin({ keys, record: this.#record, query });
@@ -173,7 +177,7 @@ export class KeyQueries {
 
   #respondHabits(query: QueryEvent): void {
     const keys = this.#core.keyring?.keys();
-    const { savesKeyring } = this;
+    const savesKeyring = this.#savesKeyring;
     const { verifyIncoming, verifyOutgoing } = this.#core.swim.encryptionRules;
     const habits: KeyHabits = {
       savesKeys: savesKeyring,

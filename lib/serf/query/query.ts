@@ -19,6 +19,10 @@
  * Source: serf `serf.go` (Query), `query.go`, `internal_query.go`.
  */
 
+import type { CompileExpression } from "../../kit/expression.ts";
+import type { SwimMember } from "../../swim/member.ts";
+import type { NodeDescriptor } from "../../wire/messages.ts";
+import type { QueryMessage, QueryResponse } from "../../wire/serf_messages.ts";
 import type { OperationId } from "../../swim/output.ts";
 import { RESULTS_TIMEOUT_MS } from "../../wire/query_results.ts";
 import { Answers } from "./answer.ts";
@@ -31,13 +35,13 @@ import {
   WHY_QUERY,
 } from "./member_queries.ts";
 import type { QueryEvent } from "../event.ts";
-import { KeptResults } from "./kept_results.ts";
+import { KeptResults, type Outcome } from "./kept_results.ts";
 import {
   askedMembers,
   type HeldOutput,
   ResultCollector,
 } from "./result_collector.ts";
-import { KeyManager } from "./key_manager.ts";
+import { KeyManager, type KeyRequestParams } from "./key_manager.ts";
 import { KeyQueries } from "./key_query.ts";
 import { whyHandler } from "./why_query.ts";
 import { ArrivedQueries } from "./arrival.ts";
@@ -50,13 +54,13 @@ import {
 } from "./running_query.ts";
 
 export class Queries {
-  readonly running: RunningQueries;
-  readonly answers: Answers;
-  readonly arrived: ArrivedQueries;
-  readonly kept: KeptResults;
-  readonly conflicts: NameConflicts;
-  readonly keyQueries: KeyQueries;
-  readonly keyManager: KeyManager;
+  readonly #running: RunningQueries;
+  readonly #answers: Answers;
+  readonly #arrived: ArrivedQueries;
+  readonly #kept: KeptResults;
+  readonly #conflicts: NameConflicts;
+  readonly #keyQueries: KeyQueries;
+  readonly #keyManager: KeyManager;
   readonly #core: SerfCore;
   /** Lamport times of the application's running queries. */
   readonly #ltimes = new Map<OperationId, bigint>();
@@ -65,35 +69,112 @@ export class Queries {
   /** @param onNameLost called when the cluster has given our name to another node */
   constructor(core: SerfCore, onNameLost: () => void) {
     this.#core = core;
-    this.running = new RunningQueries(core);
-    this.answers = new Answers(
+    this.#running = new RunningQueries(core);
+    this.#answers = new Answers(
       core,
-      (response) => this.running.handleResponse(response),
+      (response) => this.#running.handleResponse(response),
     );
     const ask = (request: QueryRequest) =>
-      this.#send(this.running.start(request));
-    this.conflicts = new NameConflicts({
+      this.#send(this.#running.start(request));
+    this.#conflicts = new NameConflicts({
       core,
-      answers: this.answers,
+      answers: this.#answers,
       ask,
       onLost: onNameLost,
     });
-    this.keyQueries = new KeyQueries(core, this.answers);
-    this.keyManager = new KeyManager(core, ask);
+    this.#keyQueries = new KeyQueries(core, this.#answers);
+    this.#keyManager = new KeyManager(core, ask);
     const internal = new Map<string, InternalHandler>([
       // It only asks for an ack, which has been sent.
       [PING_QUERY, () => {}],
-      [CONFLICT_QUERY, (query) => this.conflicts.answer(query)],
-      [WHY_QUERY, whyHandler(core, this.answers)],
-      ...this.keyQueries.handlers(),
+      [CONFLICT_QUERY, (query) => this.#conflicts.answer(query)],
+      [WHY_QUERY, whyHandler(core, this.#answers)],
+      ...this.#keyQueries.handlers(),
     ]);
-    this.arrived = new ArrivedQueries({
+    this.#arrived = new ArrivedQueries({
       core,
-      answers: this.answers,
+      answers: this.#answers,
       internal,
-      onResultWanted: (query) => this.kept.open(query),
+      onResultWanted: (query) => this.#kept.open(query),
     });
-    this.kept = new KeptResults(core, this.answers);
+    this.#kept = new KeptResults(core, this.#answers);
+  }
+
+  /** Call this when the node starts. */
+  start(): void {
+    this.#kept.start();
+  }
+
+  /** From now on, silently ignores queries with a lower Lamport time. */
+  ignoreBefore(ltime: bigint): void {
+    this.#arrived.ignoreBefore(ltime);
+  }
+
+  /** The address of the last other node that claimed our name. */
+  get namesake(): string | undefined {
+    return this.#conflicts.namesake;
+  }
+
+  // --- Inputs -----------------------------------------------------------------
+
+  /** Call this before each packet, because the work for filters is limited per packet. */
+  beginPacket(): void {
+    this.#arrived.beginPacket();
+  }
+
+  /**
+   * Handles a query of another member.
+   *
+   * @returns whether the query is new and may be gossiped
+   */
+  handleQuery(query: QueryMessage, from: string): boolean {
+    return this.#arrived.handle(query, from);
+  }
+
+  /** Handles an ack or an answer to one of our queries. */
+  handleResponse(response: QueryResponse): void {
+    this.#running.handleResponse(response);
+  }
+
+  /**
+   * Answers a reminder of a query for results.
+   *
+   * @returns the query inside the reminder, if we may have missed it
+   */
+  handleReminder(reminder: QueryMessage): QueryMessage | undefined {
+    return this.#kept.handleReminder(reminder);
+  }
+
+  /** Handles a node that claims the name of a member from another address. */
+  handleConflict(existing: SwimMember, other: NodeDescriptor): void {
+    this.#conflicts.handleConflict(existing, other);
+  }
+
+  /** See `SerfEngine.provideCompiler`. */
+  provideCompiler(compile: CompileExpression): void {
+    this.#arrived.provideCompiler(compile);
+  }
+
+  /** See `SerfEngine.keyringSaved`. */
+  keyringSaved(saveId: number, error: string | undefined): void {
+    this.#keyQueries.saved(saveId, error);
+  }
+
+  // --- Requests ---------------------------------------------------------------
+
+  /** Sets whether changes of the keyring are saved; see `SerfEngine.provideKeyring`. */
+  setSavesKeyring(savesKeyring: boolean): void {
+    this.#keyQueries.setSavesKeyring(savesKeyring);
+  }
+
+  /** Starts a key request; see `SerfEngine.changeKeys`. */
+  changeKeys(params: KeyRequestParams): OperationId {
+    return this.#keyManager.start(params);
+  }
+
+  /** Tells the asker how the handlers of a query are doing; see `SerfEngine.report`. */
+  report(query: QueryEvent, progress: "running" | Outcome): void {
+    this.#kept.report(query, progress);
   }
 
   /** Asks the cluster; see `SerfEngine.query`. */
@@ -108,7 +189,7 @@ export class Queries {
       },
     };
     const hasAnswers = params.name !== PING_QUERY;
-    const query = this.running.start({ params, sink, hasAnswers });
+    const query = this.#running.start({ params, sink, hasAnswers });
     const operation = core.begin();
     this.#ltimes.set(operation, query.message.ltime);
     this.#send(query);
@@ -121,7 +202,7 @@ export class Queries {
     if (timeoutMs < 0) {
       throw new RangeError(`Cannot wait ${timeoutMs} ms for results`);
     }
-    const asked = askedMembers(core, given, this.arrived.compiler);
+    const asked = askedMembers(core, given, this.#arrived.compiler);
     const params = {
       ...given,
       requestAck: true,
@@ -136,18 +217,18 @@ export class Queries {
         core.finish(operation, error === undefined ? {} : { error });
       },
     };
-    const query = this.running.start({ params, sink });
+    const query = this.#running.start({ params, sink });
     const { message } = query;
     const operation = core.begin();
     this.#ltimes.set(operation, message.ltime);
     const collector = new ResultCollector({
       core,
       query: message,
-      patienceMs: this.running.timeoutMs(timeoutMs),
+      patienceMs: this.#running.timeoutMs(timeoutMs),
       held: this.#heldOutput,
       reply: sink.reply,
-      remindSelf: (reminder) => void this.kept.handleReminder(reminder),
-      onComplete: () => this.running.complete(message.ltime),
+      remindSelf: (reminder) => void this.#kept.handleReminder(reminder),
+      onComplete: () => this.#running.complete(message.ltime),
     });
     // If no live member matches, nothing is sent.
     if (collector.begin(asked)) this.#send(query);
@@ -156,27 +237,27 @@ export class Queries {
 
   /** Answers a query; see `SerfEngine.respond`. */
   respond(query: QueryEvent, payload: Uint8Array): void {
-    if (!query.wantsResult) return this.answers.respond(query, payload);
-    this.kept.report(query, { state: "ok", output: payload });
+    if (!query.wantsResult) return this.#answers.respond(query, payload);
+    this.#kept.report(query, { state: "ok", output: payload });
   }
 
   /** Ends a query early; see `SerfEngine.giveUpQuery`. */
   giveUp(operation: OperationId): void {
     const ltime = this.#ltimes.get(operation);
-    if (ltime !== undefined) this.running.giveUp(ltime);
+    if (ltime !== undefined) this.#running.giveUp(ltime);
   }
 
   /** Ends everything that is running with an error, because we shut down. */
   abandon(error: string): void {
     // This comes first, so that the end of one key request does not start another.
-    this.keyManager.abandon();
-    this.keyQueries.abandon();
-    this.running.abandon(error);
+    this.#keyManager.abandon();
+    this.#keyQueries.abandon();
+    this.#running.abandon(error);
   }
 
   /** Queues a query of our own first, because our own answer may complete it. */
   #send({ message, broadcast }: StartedQuery): void {
     this.#core.queues.putQuery(broadcast, "own", message);
-    this.arrived.handle(message, undefined);
+    this.#arrived.handle(message, undefined);
   }
 }

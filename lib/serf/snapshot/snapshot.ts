@@ -121,14 +121,14 @@ export class Snapshot implements EarlierMembers {
     queries: { ignoreBefore(ltime: bigint): void },
   ) {
     this.#core = core;
-    core.record = (event) => this.record(event);
+    core.setRecorder((event) => this.record(event));
     this.#clockTimer = core.deadlines.add(Infinity, () => this.writeClock());
     const { restored, compactBytesMin = COMPACT_BYTES_MIN } = config;
     this.#compactBytesMin = compactBytesMin;
     this.#alive = new Map(restored.members);
     this.#failed = new Map(restored.failed);
     this.#left = new Map(restored.left);
-    core.roster.earlier = this;
+    core.roster.setEarlierMembers(this);
     this.#bytes = restored.bytes;
     for (const { level, text } of restored.complaints) core.log(level, text);
     const clockOf = (name: ClockName) =>

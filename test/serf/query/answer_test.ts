@@ -12,7 +12,7 @@ const PREFIX = "failed to respond to key query: ";
 
 /** A query as the application gets it. */
 function asked(parts: Parts, changes: Partial<QueryMessage> = {}): QueryEvent {
-  parts.queries.arrived.handle(query(5n, 7, changes), "");
+  parts.queries.handleQuery(query(5n, 7, changes), "");
   const [event] = parts.take("event").map((output) => output.event);
   assert.equal(event?.type, "query");
   return event as QueryEvent;
@@ -31,7 +31,7 @@ Deno.test("Answers.respond() sends the answer to the asker", () => {
   const parts = new Parts();
   const event = asked(parts);
   parts.nowMs = 1_000;
-  parts.queries.answers.respond(event, utf8Bytes("up 3 days"));
+  parts.queries.respond(event, utf8Bytes("up 3 days"));
   assert.equal(parts.answersSent.length, 1);
   assert.equal(parts.answersSent[0]?.to, ASKER);
   const answer = decodeSerfMessage(parts.answersSent[0]?.body as Uint8Array);
@@ -50,7 +50,7 @@ Deno.test("Answers.respond() refuses a second, late or long answer", () => {
   const event = asked(parts);
   const respond = (bytes: number, nowMs: number) => {
     parts.nowMs = nowMs;
-    parts.queries.answers.respond(event, new Uint8Array(bytes));
+    parts.queries.respond(event, new Uint8Array(bytes));
   };
   // 39 bytes are spent on the names of the fields and their values.
   assert.throws(() => respond(1_000, 0), {
@@ -77,7 +77,7 @@ Deno.test("Answers sends as many relayed copies as requested", () => {
   const event = asked(parts, { flags: 1, relayFactor: 3 });
   assert.equal(parts.answersSent.length, 4, "the ack, straight and relayed");
   parts.answersSent.length = 0;
-  parts.queries.answers.respond(event, utf8Bytes("x"));
+  parts.queries.respond(event, utf8Bytes("x"));
   const [straight, ...relayed] = parts.answersSent;
   assert.equal(straight?.to, ASKER);
   assert.equal(relayed.length, 3);
@@ -100,7 +100,7 @@ Deno.test("Answers relays only through live members that support it", () => {
   parts.roster.updated(old);
   parts.takeEvents();
   const event = asked(parts, { relayFactor: 4 });
-  parts.queries.answers.respond(event, utf8Bytes("x"));
+  parts.queries.respond(event, utf8Bytes("x"));
   const relays = parts.answersSent.slice(1).map(({ to }) => to).sort();
   assert.deepEqual(relays, ["10.0.0.3:7946", "10.0.0.4:7946"]);
 });
@@ -109,11 +109,11 @@ Deno.test("Answers.respond() can be repeated if the relayed copy was too long", 
   const parts = knowing(3);
   const event = asked(parts, { relayFactor: 1 });
   assert.throws(
-    () => parts.queries.answers.respond(event, new Uint8Array(960)),
+    () => parts.queries.respond(event, new Uint8Array(960)),
     { message: `${PREFIX}relayed response exceeds limit of 1024 bytes` },
   );
   assert.equal(parts.answersSent.length, 1, "the straight one has left");
-  parts.queries.answers.respond(event, utf8Bytes("less"));
+  parts.queries.respond(event, utf8Bytes("less"));
   assert.equal(parts.answersSent.length, 3);
 });
 
@@ -126,10 +126,10 @@ Deno.test("Answers sends nothing to unusable addresses", () => {
       { port: 0 },
     ].entries()
   ) {
-    parts.queries.arrived.handle(query(5n, id, { ...changes, flags: 1 }), "");
+    parts.queries.handleQuery(query(5n, id, { ...changes, flags: 1 }), "");
     const [event] = parts.take("event").map((output) => output.event);
     assert.throws(
-      () => parts.queries.answers.respond(event as QueryEvent, utf8Bytes("x")),
+      () => parts.queries.respond(event as QueryEvent, utf8Bytes("x")),
       { message: `${PREFIX}no such address` },
     );
   }
@@ -142,7 +142,7 @@ Deno.test("Answers understands the longer form of an IPv4 address", () => {
   const parts = new Parts();
   const addr = new Uint8Array(16);
   addr.set([0xff, 0xff, 10, 0, 0, 9], 10);
-  parts.queries.arrived.handle(query(5n, 1, { addr, flags: 1 }), "");
+  parts.queries.handleQuery(query(5n, 1, { addr, flags: 1 }), "");
   assert.equal(parts.answersSent[0]?.to, ASKER);
 });
 
@@ -151,17 +151,17 @@ Deno.test("Answers sends no more than the budgets allow", () => {
   const changes = { flags: 1, relayFactor: 3 };
   parts.refusedReplies.add("queryCopies");
   const event = asked(parts, changes);
-  parts.queries.answers.respond(event, utf8Bytes("x"));
+  parts.queries.respond(event, utf8Bytes("x"));
   assert.equal(parts.answersSent.length, 2, "ack and answer, straight");
   parts.refusedReplies.add("queryReplies");
   parts.takeLog();
-  parts.queries.arrived.handle(query(6n, 8, changes), "");
+  parts.queries.handleQuery(query(6n, 8, changes), "");
   assert.deepEqual(parts.takeLog(), [
     `[ERR] serf: failed to send ack: too many go to ${ASKER}`,
   ]);
   const [next] = parts.take("event").map((output) => output.event);
   const respond = () =>
-    parts.queries.answers.respond(next as QueryEvent, utf8Bytes("x"));
+    parts.queries.respond(next as QueryEvent, utf8Bytes("x"));
   assert.throws(respond, {
     name: "StateError",
     message: `${PREFIX}too many go to ${ASKER}`,

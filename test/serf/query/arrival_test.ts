@@ -13,15 +13,15 @@ const byRole = (expr: string) => [
 
 Deno.test("ArrivedQueries does not pass on a query that forbids it", () => {
   const { queries, core } = new Parts();
-  assert.equal(queries.arrived.handle(query(5n, 1, { flags: 2 }), ""), false);
-  assert.equal(queries.arrived.handle(query(5n, 2, { flags: 1 }), ""), true);
-  assert.equal(queries.arrived.handle(query(5n, 3, { flags: 3 }), ""), false);
+  assert.equal(queries.handleQuery(query(5n, 1, { flags: 2 }), ""), false);
+  assert.equal(queries.handleQuery(query(5n, 2, { flags: 1 }), ""), true);
+  assert.equal(queries.handleQuery(query(5n, 3, { flags: 3 }), ""), false);
   assert.equal(core.metrics.queries.total.value, 3);
 });
 
 Deno.test("ArrivedQueries acks a query for us before delivering it", () => {
   const parts = new Parts();
-  parts.queries.arrived.handle(query(5n, 7, { flags: 1 }), "");
+  parts.queries.handleQuery(query(5n, 7, { flags: 1 }), "");
   const [sent, ...others] = parts.answersSent;
   assert.deepEqual(others, []);
   assert.equal(sent?.to, ASKER);
@@ -44,7 +44,7 @@ Deno.test("ArrivedQueries silently passes on queries for others", () => {
   const parts = new Parts();
   parts.core.tags = new Map([["role", "db"]]);
   const other = query(5n, 7, { flags: 1, filters: byRole("web") });
-  assert.equal(parts.queries.arrived.handle(other, ""), true);
+  assert.equal(parts.queries.handleQuery(other, ""), true);
   assert.deepEqual(parts.answersSent, []);
   assert.deepEqual(parts.takeEvents(), []);
   assert.deepEqual(parts.takeLog(), []);
@@ -56,21 +56,21 @@ Deno.test("ArrivedQueries holds queries that need a compiler until there is one"
   for (let id = 0; id < 70; id++) {
     const filters = byRole(id % 2 === 0 ? "w.b" : "d.b");
     parts.nowMs = 1_000;
-    parts.queries.arrived.handle(query(5n, id, { filters, flags: 1 }), "");
+    parts.queries.handleQuery(query(5n, id, { filters, flags: 1 }), "");
   }
-  parts.queries.arrived.handle(query(6n, 0, { filters: byRole("we") }), "");
+  parts.queries.handleQuery(query(6n, 0, { filters: byRole("we") }), "");
   assert.deepEqual(parts.takeEvents(), ["query: load@6="]);
   assert.equal(parts.take("compilerWanted").length, 1, "is asked for once");
   assert.equal(parts.takeLog().length, 6, "64 wait, the others do not match");
   parts.nowMs = 1_500;
-  parts.queries.arrived.provideCompiler(compileExpression);
+  parts.queries.provideCompiler(compileExpression);
   const events = parts.take("event").flatMap(({ event }) =>
     event.type === "query" ? [event.deadlineMs] : []
   );
   assert.deepEqual(events, new Array(32).fill(2_000), "the wait counts");
   assert.equal(parts.answersSent.length, 32);
   parts.nowMs = 2_000;
-  parts.queries.arrived.handle(query(7n, 0, { filters: byRole("w.b") }), "");
+  parts.queries.handleQuery(query(7n, 0, { filters: byRole("w.b") }), "");
   assert.equal(parts.takeEvents().length, 1);
   assert.deepEqual(parts.take("compilerWanted"), []);
 });
@@ -80,7 +80,7 @@ Deno.test("ArrivedQueries accepts any duration of a query", () => {
   const timeouts = [-1n, -(2n ** 63n), 2n ** 63n - 1n, 0n];
   for (const [id, timeoutNs] of timeouts.entries()) {
     parts.nowMs = 1_000;
-    parts.queries.arrived.handle(query(5n, id, { timeoutNs, flags: 1 }), "");
+    parts.queries.handleQuery(query(5n, id, { timeoutNs, flags: 1 }), "");
   }
   const events = parts.take("event").flatMap(({ event }) =>
     event.type === "query" ? [event] : []
@@ -88,7 +88,7 @@ Deno.test("ArrivedQueries accepts any duration of a query", () => {
   const outcomes = events.map((event) => {
     try {
       parts.nowMs = 1_000;
-      parts.queries.answers.respond(event, new Uint8Array(0));
+      parts.queries.respond(event, new Uint8Array(0));
       return "answered";
     } catch (error) {
       return (error as Error).message;

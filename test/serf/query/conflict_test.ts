@@ -25,7 +25,7 @@ function knowing(others: number): Parts {
 
 /** Finds a conflict about our name, and returns how to vote on it. */
 function voting(parts: Parts): (from: string, payload: Uint8Array) => void {
-  parts.queries.conflicts.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
+  parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
   const [body] = parts.queues.take(room(1_400)).map(bodyOf);
   const message = decodeSerfMessage(body as Uint8Array);
   assert.ok(message.kind === "query");
@@ -34,7 +34,7 @@ function voting(parts: Parts): (from: string, payload: Uint8Array) => void {
   assert.equal(message.flags, 0);
   const { ltime, id } = message;
   return (from, payload) =>
-    parts.queries.running.handleResponse({
+    parts.queries.handleResponse({
       kind: "queryResponse",
       ltime,
       id,
@@ -145,7 +145,7 @@ Deno.test("NameConflicts counts only members, each once, and what it can read", 
 Deno.test("NameConflicts does not stop a node that is leaving", () => {
   const parts = knowing(1);
   voting(parts)("n0", THEM);
-  parts.core.state = "leaving";
+  parts.core.become("leaving");
   parts.nowMs = 3_200;
   parts.core.handleDue();
   assert.deepEqual(parts.lostAtMs, []);
@@ -155,7 +155,7 @@ Deno.test("NameConflicts holds one vote at a time, and pauses after it", () => {
   const parts = knowing(1);
   const vote = voting(parts);
   parts.nowMs = 10;
-  parts.queries.conflicts.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
+  parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
   assert.equal(parts.queues.depth("Query"), 1);
   const line =
     "[ERR] serf: Node name conflicts with another node at 10.0.0.9:7946. Names must be unique! (Resolution enabled: true)";
@@ -164,10 +164,10 @@ Deno.test("NameConflicts holds one vote at a time, and pauses after it", () => {
   parts.nowMs = 3_200;
   parts.core.handleDue();
   parts.nowMs = 33_199;
-  parts.queries.conflicts.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
+  parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
   assert.equal(parts.queues.depth("Query"), 1);
   parts.nowMs = 33_200;
-  parts.queries.conflicts.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
+  parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
   assert.equal(parts.queues.depth("Query"), 2);
 });
 
@@ -176,8 +176,8 @@ Deno.test("NameConflicts limits its log lines during a flood of conflicts", () =
   const other = { name: "b", address: "10.0.0.2:7946" } as SwimMember;
   for (let i = 0; i < 500; i++) {
     parts.nowMs = i;
-    parts.queries.conflicts.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
-    parts.queries.conflicts.handleConflict(other, nodeOf("b", 9));
+    parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
+    parts.queries.handleConflict(other, nodeOf("b", 9));
   }
   assert.equal(parts.takeLog().length, 10);
 });
@@ -191,7 +191,7 @@ Deno.test("NameConflicts only logs a conflict if there can be no vote", () => {
   ] as const;
   for (const [options, lines] of cases) {
     const parts = new Parts(options);
-    parts.queries.conflicts.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
+    parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
     const log = parts.takeLog();
     assert.equal(log.length, lines.length);
     for (const [i, line] of lines.entries()) {
@@ -208,7 +208,7 @@ Deno.test("NameConflicts answers which member has a name, except for its own", (
   const answersTo = (about: string, id: number) => {
     parts.answersSent.length = 0;
     const payload = utf8Bytes(about);
-    parts.queries.arrived.handle(query(5n, id, { name, payload }), "");
+    parts.queries.handleQuery(query(5n, id, { name, payload }), "");
     return parts.answersSent.map(({ body }) => {
       const message = decodeSerfMessage(body);
       assert.ok(message.kind === "queryResponse");

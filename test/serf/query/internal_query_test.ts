@@ -6,7 +6,7 @@ Deno.test("internal queries never reach the application, but are acked", () => {
   const parts = new Parts();
   for (const [id, name] of ["_serf_ping", "_serf_nope", "_serf_"].entries()) {
     assert.ok(
-      parts.queries.arrived.handle(query(5n, id, { name, flags: 1 }), ""),
+      parts.queries.handleQuery(query(5n, id, { name, flags: 1 }), ""),
     );
   }
   assert.deepEqual(parts.takeEvents(), []);

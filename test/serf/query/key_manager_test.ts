@@ -54,7 +54,7 @@ class Asker {
   }
 
   start(params: KeyRequestParams): number {
-    return this.parts.queries.keyManager.start(params);
+    return this.parts.queries.changeKeys(params);
   }
 
   /** The queries begun since the last call; older ones are still gossiped. */
@@ -73,7 +73,7 @@ class Asker {
   reply(query: QueryMessage, from: string, payload: Uint8Array): void {
     const { ltime, id } = query;
     this.parts.nowMs = 1;
-    this.parts.queries.running.handleResponse(
+    this.parts.queries.handleResponse(
       { kind: "queryResponse", ltime, id, from, flags: 0, payload },
     );
   }
@@ -239,7 +239,7 @@ Deno.test("KeyManager waits until the deadline for a member that does not answer
 
 Deno.test("KeyManager reports at the end why it could not ask", () => {
   const parts = new Parts({ protocolVersion: 3 });
-  parts.queries.keyManager.start({ kind: "list" });
+  parts.queries.changeKeys({ kind: "list" });
   const asker = new Asker();
   asker.start({ kind: "install", key: new Uint8Array(2_000) });
   asker.start({ kind: "list", relayFactor: 256 });

@@ -36,7 +36,7 @@ class Asked {
 
   ask(what: string, payload: Uint8Array, nowMs = 0): void {
     this.parts.nowMs = nowMs;
-    this.parts.queries.arrived.handle(
+    this.parts.queries.handleQuery(
       query(5n, ++this.#lastId, { name: `_serf_${what}`, payload }),
       "",
     );
@@ -199,7 +199,7 @@ Deno.test("KeyQueries lists as many keys as Serf does, in answers of the same le
       { queryResponseBytesMax: vector.limit },
       { keyring: new Keyring(keys), name: "alpha" },
     );
-    parts.queries.arrived.handle(
+    parts.queries.handleQuery(
       query(5n, 1_234, { name: "_serf_list-keys" }),
       "",
     );
@@ -257,13 +257,13 @@ Deno.test("KeyQueries answers a change once it was saved", () => {
     [[text(1), text(2)], [text(2), text(1)], [text(2)]],
     "each with the keys of its moment",
   );
-  node.parts.queries.keyQueries.saved(1, undefined);
+  node.parts.queries.keyringSaved(1, undefined);
   assert.deepEqual(node.answers(), [OK]);
-  node.parts.queries.keyQueries.saved(1, undefined);
-  node.parts.queries.keyQueries.saved(99, "disk full");
+  node.parts.queries.keyringSaved(1, undefined);
+  node.parts.queries.keyringSaved(99, "disk full");
   assert.deepEqual(node.answers(), [], "each is answered once");
   node.parts.takeLog();
-  node.parts.queries.keyQueries.saved(2, "open keys: permission denied");
+  node.parts.queries.keyringSaved(2, "open keys: permission denied");
   const why = "Failed to write keyring file: open keys: permission denied";
   assert.deepEqual(node.answers(), [no(why)]);
   assert.deepEqual(node.parts.takeLog(), [`[ERR] serf: ${why}`]);
@@ -275,7 +275,7 @@ function toldFile(node: Asked, error?: string): unknown {
   node.ask("key-habits", encodeKeyRequest(key(0)));
   const [save] = node.parts.take("saveKeyring");
   assert.equal(save?.isRepeated, true);
-  node.parts.queries.keyQueries.saved(save?.saveId ?? 0, error);
+  node.parts.queries.keyringSaved(save?.saveId ?? 0, error);
   return decodeHabits(node.answers()[0]?.message ?? "")?.file;
 }
 
@@ -286,7 +286,7 @@ Deno.test("KeyQueries tells which keys the file has, and why it lacks others", (
   node.ask("use-key", encodeKeyRequest(key(2)));
   const saves = node.parts.take("saveKeyring");
   for (const { saveId } of saves) {
-    node.parts.queries.keyQueries.saved(saveId, "disk full");
+    node.parts.queries.keyringSaved(saveId, "disk full");
   }
   assert.equal(node.answers().length, 2);
   // The first key is the second one now.
@@ -304,11 +304,11 @@ Deno.test("KeyQueries tells which keys the file has, and why it lacks others", (
 Deno.test("KeyQueries saves again after 30 s what could not be saved", () => {
   const node = new Asked(new Keyring([key(1)]), { savesKeyring: true });
   const { deadlines } = node.parts.core;
-  const { keyQueries } = node.parts.queries;
+  const { queries } = node.parts;
   node.ask("install-key", encodeKeyRequest(key(2)));
   assert.equal(node.parts.take("saveKeyring").length, 1);
   node.parts.nowMs = 10;
-  keyQueries.saved(1, "disk full");
+  queries.keyringSaved(1, "disk full");
   for (const [atMs, error] of [[30_010, "disk full"], [60_010, undefined]]) {
     assert.equal(deadlines.nextMs(), atMs);
     node.parts.nowMs = Number(atMs);
@@ -316,7 +316,7 @@ Deno.test("KeyQueries saves again after 30 s what could not be saved", () => {
     const [save] = node.parts.take("saveKeyring");
     assert.equal(save?.keys.length, 2);
     const reason = error as string | undefined;
-    keyQueries.saved(save?.saveId ?? 0, reason);
+    queries.keyringSaved(save?.saveId ?? 0, reason);
   }
   assert.match(node.parts.takeLog().join(), /The keyring file has all keys/);
   assert.equal(deadlines.takeDue(1e6), undefined);
@@ -327,7 +327,7 @@ Deno.test("KeyQueries does not answer a change that was saved too late", () => {
   node.ask("install-key", encodeKeyRequest(key(2)));
   node.parts.takeLog();
   node.parts.nowMs = 1_001;
-  node.parts.queries.keyQueries.saved(1, undefined);
+  node.parts.queries.keyringSaved(1, undefined);
   assert.deepEqual(node.answers(), []);
   assert.deepEqual(node.parts.takeLog(), [
     "[ERR] serf: Failed to respond to key query: " +
@@ -339,7 +339,7 @@ Deno.test("KeyQueries does not answer a change that was saved too late", () => {
 Deno.test("KeyQueries cuts the reason of a failed save so that it fits", () => {
   const node = new Asked(new Keyring([key(1)]), { savesKeyring: true });
   node.ask("install-key", encodeKeyRequest(key(2)));
-  node.parts.queries.keyQueries.saved(1, "x".repeat(5_000));
+  node.parts.queries.keyringSaved(1, "x".repeat(5_000));
   const [answer] = node.answers();
   assert.equal(
     answer?.message,
@@ -358,7 +358,7 @@ Deno.test("KeyQueries refuses changes while 64 wait to be saved", () => {
     no("Failed to write keyring file: too many changes wait to be written"),
   );
   assert.deepEqual(node.keys, [text(1), text(2)]);
-  node.parts.queries.keyQueries.saved(1, undefined);
+  node.parts.queries.keyringSaved(1, undefined);
   assert.deepEqual(node.answers(), [OK]);
   node.ask("install-key", encodeKeyRequest(key(3)));
   assert.deepEqual(node.keys, [text(1), text(2), text(3)]);

@@ -98,11 +98,11 @@ Deno.test("RunningQueries reports each ack and answer of a member once", () => {
   parts.takeEvents();
   const { queries } = parts;
   parts.nowMs = 10;
-  queries.running.handleResponse(reply(message, "b", "1"));
-  queries.running.handleResponse(reply(message, "b"));
+  queries.handleResponse(reply(message, "b", "1"));
+  queries.handleResponse(reply(message, "b"));
   parts.nowMs = 20;
-  queries.running.handleResponse(reply(message, "b", "2"));
-  queries.running.handleResponse(reply(message, "b"));
+  queries.handleResponse(reply(message, "b", "2"));
+  queries.handleResponse(reply(message, "b"));
   assert.deepEqual(parts.takeReplies(), [`ack ${SELF}`, "b: 1", "ack b"]);
   const { metrics } = parts.core;
   assert.equal(metrics.queryAcks.value, 2);
@@ -117,12 +117,12 @@ Deno.test("RunningQueries drops replies that belong to no query", () => {
   const message = ask(parts);
   const { ltime, id } = message;
   const { queries } = parts;
-  queries.running.handleResponse(reply({ ltime: 9n, id: 4 }, "b", "x"));
-  queries.running.handleResponse(reply({ ltime, id: id ^ 1 }, "b", "x"));
-  queries.running.handleResponse(reply(message, "b"));
-  queries.running.handleResponse(reply(message, "b".repeat(513), "x"));
+  queries.handleResponse(reply({ ltime: 9n, id: 4 }, "b", "x"));
+  queries.handleResponse(reply({ ltime, id: id ^ 1 }, "b", "x"));
+  queries.handleResponse(reply(message, "b"));
+  queries.handleResponse(reply(message, "b".repeat(513), "x"));
   parts.nowMs = 3_201;
-  queries.running.handleResponse(reply(message, "b", "late"));
+  queries.handleResponse(reply(message, "b", "late"));
   assert.deepEqual(parts.takeReplies(), []);
   assert.deepEqual(parts.takeLog(), [
     "[WARN] serf: reply for non-running query (LTime: 9, ID: 4) From: b",
@@ -136,7 +136,7 @@ Deno.test("RunningQueries limits the number of replies", () => {
   const parts = knowing(["b"]);
   const message = ask(parts);
   for (let i = 0; i < 300; i++) {
-    parts.queries.running.handleResponse(reply(message, `x${i}`, ""));
+    parts.queries.handleResponse(reply(message, `x${i}`, ""));
   }
   assert.equal(parts.takeReplies().length, 2 + 256);
 });
@@ -151,18 +151,18 @@ Deno.test("RunningQueries ends once all members have sent what they owe", () => 
   const message = ask(parts, { requestAck: true });
   const { queries } = parts;
   parts.nowMs = 1;
-  queries.running.handleResponse(reply(message, "c"));
+  queries.handleResponse(reply(message, "c"));
   for (const name of ["b", "c", SELF]) {
-    queries.running.handleResponse(reply(message, name, ""));
+    queries.handleResponse(reply(message, name, ""));
   }
   assert.ok(!parts.takeReplies().includes("done"), "an ack is missing");
   parts.nowMs = 2;
-  queries.running.handleResponse(reply(message, "b"));
+  queries.handleResponse(reply(message, "b"));
   assert.deepEqual(parts.takeReplies(), ["ack b", "done"]);
   // Copies that were relayed come late, and are no mistake of anybody.
   parts.nowMs = 3;
-  queries.running.handleResponse(reply(message, "b"));
-  queries.running.handleResponse(reply(message, "gone", "back"));
+  queries.handleResponse(reply(message, "b"));
+  queries.handleResponse(reply(message, "gone", "back"));
   assert.deepEqual(parts.takeLog(), []);
   parts.nowMs = 3_200;
   parts.core.handleDue();
@@ -176,24 +176,24 @@ Deno.test("RunningQueries waits for members that join meanwhile", () => {
   parts.roster.joined(nodeOf("new", 7));
   for (const name of [SELF, "b"]) {
     parts.nowMs = 10;
-    parts.queries.running.handleResponse(reply(message, name, ""));
+    parts.queries.handleResponse(reply(message, name, ""));
   }
   assert.ok(!parts.takeReplies().includes("done"));
   parts.nowMs = 20;
-  parts.queries.running.handleResponse(reply(message, "new", ""));
+  parts.queries.handleResponse(reply(message, "new", ""));
   assert.deepEqual(parts.takeReplies(), ["new: ", "done"]);
 });
 
 Deno.test("RunningQueries with a filter for nodes waits for these nodes, known or not", () => {
   const parts = knowing(["b", "c"]);
   const known = ask(parts, { filterNodes: ["b"] });
-  parts.queries.running.handleResponse(reply(known, "b", "1"));
+  parts.queries.handleResponse(reply(known, "b", "1"));
   assert.deepEqual(parts.takeReplies(), ["b: 1", "done"]);
   const partly = ask(parts, { filterNodes: ["b", "stranger"] });
-  parts.queries.running.handleResponse(reply(partly, "b", "1"));
-  parts.queries.running.handleResponse(reply(partly, "c", "not asked"));
+  parts.queries.handleResponse(reply(partly, "b", "1"));
+  parts.queries.handleResponse(reply(partly, "c", "not asked"));
   assert.deepEqual(parts.takeReplies(), ["b: 1", "c: not asked"]);
-  parts.queries.running.handleResponse(reply(partly, "stranger", "2"));
+  parts.queries.handleResponse(reply(partly, "stranger", "2"));
   assert.deepEqual(parts.takeReplies(), ["stranger: 2", "done"]);
 });
 
@@ -253,7 +253,7 @@ Deno.test("RunningQueries ends early only if everything owed has arrived", () =>
       parts.takeReplies();
       for (const { from, isAck } of arrivals) {
         parts.nowMs = 1;
-        parts.queries.running.handleResponse(
+        parts.queries.handleResponse(
           isAck ? reply(message, from) : reply(message, from, ""),
         );
         seen.add(isAck ? `ack ${from}` : from);

@@ -97,7 +97,7 @@ Deno.test("Finder gives up when failed members would be forgotten, and at a leav
   assert.equal(bench.parts.core.deadlines.nextMs(), undefined);
   const leaving = new FinderBench(members(1));
   leaving.failAll();
-  leaving.parts.core.state = "leaving";
+  leaving.parts.core.become("leaving");
   leaving.run(MINUTE_MS);
   assert.equal(leaving.tried.length, 1);
   assert.equal(leaving.parts.core.deadlines.nextMs(), undefined);
@@ -147,7 +147,7 @@ Deno.test("SerfEngine: two halves that start apart with their snapshots meet", (
 Deno.test("Finder ends when we leave or shut down", () => {
   for (const state of ["leaving", "left", "shutdown"] as const) {
     const bench = new FinderBench(members(30));
-    bench.parts.core.state = state;
+    bench.parts.core.become(state);
     bench.parts.takeLog();
     for (let i = 1; i <= 4; i++) bench.end(i, i % 2);
     assert.equal(bench.tried.length, 4);

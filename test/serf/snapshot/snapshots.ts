@@ -73,7 +73,7 @@ export class Life {
     const config = { restored, ...rest };
     this.parts = new Parts({ snapshot: config });
     const { core, queries } = this.parts;
-    this.snapshot = new Snapshot(core, config, queries.arrived.seen);
+    this.snapshot = new Snapshot(core, config, queries);
     this.take();
   }
 
