@@ -106,7 +106,9 @@ export class EngineCore<
     const omitted = this.#windowLines - LINES_MAX;
     this.#windowLines = 0;
     if (omitted <= 0) return;
-    const text = `${omitted} more messages were refused in the last second`;
-    this.log("WARN", text);
+    this.log(
+      "WARN",
+      `${omitted} more messages were refused in the last second`,
+    );
   }
 }

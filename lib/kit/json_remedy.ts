@@ -61,8 +61,7 @@ function ofCharacter(char: string): string | undefined {
     return 'JSON has no single quotes; type " instead';
   }
   if (INVISIBLE.test(char)) {
-    return "an invisible character, such as the no-break space of a web page; " +
-      "delete it and type a space";
+    return "an invisible character, such as the no-break space of a web page; delete it and type a space";
   }
   return char === "/" || char === "#"
     ? "JSON has no comments; remove this one"

@@ -145,9 +145,10 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   refusesTime(clock: LamportClock, ltime: bigint, what: string): boolean {
     if (!clock.isFarAhead(ltime)) return false;
     this.metrics.timesRefused.add();
-    const text =
-      `ignoring ${what} from time ${ltime}, which is too far ahead (current: ${clock.time})`;
-    this.refuse("WARN", text);
+    this.refuse(
+      "WARN",
+      `ignoring ${what} from time ${ltime}, which is too far ahead (current: ${clock.time})`,
+    );
     return true;
   }
 }

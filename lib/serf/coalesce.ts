@@ -157,8 +157,8 @@ class CoalesceWindow<E> {
   }
 
   hold(event: E, nowMs: number): void {
-    const { coalescePeriodMs, quiescentPeriodMs } = this.#options;
-    const { coalescer, deliver } = this.#options;
+    const { coalescer, coalescePeriodMs, quiescentPeriodMs, deliver } =
+      this.#options;
     if (coalescePeriodMs <= 0 || quiescentPeriodMs <= 0) return deliver(event);
     coalescer.add(event);
     if (coalescer.size >= HELD_MAX) return this.flush();

@@ -301,9 +301,8 @@ export function serfConfig(
   }
   const { name } = given.swim;
   if (name === "" || name.length > NAME_LENGTH_MAX) {
-    const range = `between 1 and ${NAME_LENGTH_MAX} characters`;
     throw new RangeError(
-      `Node name is ${name.length} characters. Valid length is ${range}`,
+      `Node name is ${name.length} characters. Valid length is between 1 and ${NAME_LENGTH_MAX} characters`,
     );
   }
   const problem = config.validateNodeNames ? nodeNameProblem(name) : undefined;

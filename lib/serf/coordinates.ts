@@ -85,8 +85,7 @@ export class Coordinates {
       if (error instanceof WireError) core.refuse("ERR", error.detail);
       else if (error instanceof CoordinateError) {
         core.metrics.coordinateRejected.add();
-        const text = `Rejected coordinate from ${peer}: ${error.message}`;
-        core.log("TRACE", text);
+        core.log("TRACE", `Rejected coordinate from ${peer}: ${error.message}`);
       } else throw error;
     }
   }

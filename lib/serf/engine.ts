@@ -614,16 +614,16 @@ export class SerfEngine implements Engine<Output> {
    * Statistics for operators, under the keys of HashiCorp's Serf. Source: serf `serf.go` (Stats).
    */
   stats(): Map<string, string> {
-    const { clock, eventClock, queryClock } = this.#core;
-    const { coordinates, queues, keyring, roster, swim } = this.#core;
+    const core = this.#core;
+    const { coordinates, keyring, queues, roster, swim } = core;
     const stats = new Map([
       ["members", `${roster.size}`],
       ["failed", `${roster.failedCount}`],
       ["left", `${roster.leftCount}`],
       ["health_score", `${swim.healthScore}`],
-      ["member_time", `${clock.time}`],
-      ["event_time", `${eventClock.time}`],
-      ["query_time", `${queryClock.time}`],
+      ["member_time", `${core.clock.time}`],
+      ["event_time", `${core.eventClock.time}`],
+      ["query_time", `${core.queryClock.time}`],
       ["intent_queue", `${queues.depth("Intent")}`],
       ["event_queue", `${queues.depth("Event")}`],
       ["query_queue", `${queues.depth("Query")}`],

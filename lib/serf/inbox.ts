@@ -204,17 +204,29 @@ export class Inbox {
     const address = datagramAddress(relay.dest);
     if (address === undefined) {
       const { addr, port } = relay.dest;
-      const text = `Error forwarding message to ${formatIp(addr)}:${port}`;
-      return core.refuse("ERR", `${text}: no such address`);
+      const ip = formatIp(addr);
+      core.refuse(
+        "ERR",
+        `Error forwarding message to ${ip}:${port}: no such address`,
+      );
+      return;
     }
-    const refusal = `Not forwarding message to ${address}`;
+
     // Members relay nothing else. Another relay inside would run through many members.
     if (relay.body[0] !== SerfMessageType.queryResponse) {
-      return core.refuse("WARN", `${refusal}: no query response`);
+      core.refuse(
+        "WARN",
+        `Not forwarding message to ${address}: no query response`,
+      );
+      return;
     }
     const to = { name: relay.destName, address };
     if (!core.swim.mayReply("forwards", to)) {
-      return core.refuse("WARN", `${refusal}: too many go there`);
+      core.refuse(
+        "WARN",
+        `Not forwarding message to ${address}: too many go there`,
+      );
+      return;
     }
     core.log("DEBUG", `Relaying response to addr: ${address}`);
     core.swim.sendUserMessage(address, relay.body);

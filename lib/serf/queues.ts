@@ -221,8 +221,10 @@ export class Queues {
       }
       if (dropped === 0) continue;
       this.#dropped[name] = 0;
-      const text = `${name} queue depth (${depth}) exceeds limit (${depthMax})`;
-      core.log("WARN", `${text}, dropping messages!`);
+      core.log(
+        "WARN",
+        `${name} queue depth (${depth}) exceeds limit (${depthMax}), dropping messages!`,
+      );
     }
   }
 

@@ -85,12 +85,16 @@ export function open(
   }
   if (version !== 0 && version !== 1) {
     // Most plaintext messages end up here: their first byte is a type.
-    const why = `unsupported encryption version ${version}`;
-    throw new WireError("notEncrypted", why);
+    throw new WireError(
+      "notEncrypted",
+      `unsupported encryption version ${version}`,
+    );
   }
   if (sealed.length < sealedLength(version, 0)) {
-    const why = `payload is too small to decrypt: ${sealed.length}`;
-    throw new WireError("truncated", why);
+    throw new WireError(
+      "truncated",
+      `payload is too small to decrypt: ${sealed.length}`,
+    );
   }
   for (const key of keys) {
     const message = openWith(key, sealed, associated);

@@ -51,8 +51,10 @@ export function* decompress(
 ): Chore<Uint8Array> {
   const { algorithm, buffer } = decode(COMPRESS, message, 1);
   if (algorithm !== LZW) {
-    const why = `cannot decompress unknown algorithm ${algorithm}`;
-    throw new WireError("badCompression", why);
+    throw new WireError(
+      "badCompression",
+      `cannot decompress unknown algorithm ${algorithm}`,
+    );
   }
   return yield* lzwDecode(buffer, lengthMax);
 }

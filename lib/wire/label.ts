@@ -43,8 +43,10 @@ export function peelLabel(
   const length = bytes[1];
   if (length === undefined) return undefined;
   if (length === 0) {
-    const why = "label header cannot be empty when present";
-    throw new WireError("badLabel", why);
+    throw new WireError(
+      "badLabel",
+      "label header cannot be empty when present",
+    );
   }
   const end = HEADER_BYTES + length;
   if (bytes.length < end) return undefined;
@@ -61,7 +63,9 @@ export function checkLabel(
   carrier: "packet" | "stream",
 ): void {
   if (equalBytes(label, ours)) return;
-  const what = `${carrier} with unacceptable label`;
-  const why = `discarding ${what} ${quoteText(utf8Text(label))}:`;
-  throw new WireError("badLabel", why);
+  const quoted = quoteText(utf8Text(label));
+  throw new WireError(
+    "badLabel",
+    `discarding ${carrier} with unacceptable label ${quoted}:`,
+  );
 }

@@ -93,14 +93,18 @@ export class MsgpackScanner {
         }
       }
       if (offset - this.#start + size + items > bytesMax) {
-        const why = `value is larger than limit (${bytesMax})`;
-        throw msgpackError(why, "oversized");
+        throw msgpackError(
+          `value is larger than limit (${bytesMax})`,
+          "oversized",
+        );
       }
       if (offset + size > available) break;
       offset += size;
       if (++this.#values > valuesMax) {
-        const why = `more values than limit (${valuesMax})`;
-        throw msgpackError(why, "oversized");
+        throw msgpackError(
+          `more values than limit (${valuesMax})`,
+          "oversized",
+        );
       }
       if (items > 0) {
         if (this.#depth === DEPTH_MAX) {

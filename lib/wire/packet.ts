@@ -119,8 +119,10 @@ export class PacketCodec {
     packet: Uint8Array,
   ): Pick<PacketContents, "parts" | "errors" | "clusterMark"> {
     if (packet.length === 0) {
-      const why = `UDP packet too short (${PACKET_BYTES_MAX} bytes)`;
-      throw new WireError("empty", why);
+      throw new WireError(
+        "empty",
+        `UDP packet too short (${PACKET_BYTES_MAX} bytes)`,
+      );
     }
     const sealed = this.#acceptLabel(packet);
     const content = checkCrc(this.#decrypt(sealed));
@@ -155,8 +157,10 @@ export class PacketCodec {
   #acceptLabel(packet: Uint8Array): Uint8Array {
     const labelled = peelLabel(packet);
     if (labelled === undefined) {
-      const why = "cannot decode label; packet has been truncated";
-      throw new WireError("badLabel", why);
+      throw new WireError(
+        "badLabel",
+        "cannot decode label; packet has been truncated",
+      );
     }
     checkLabel(labelled.label, this.#label, "packet");
     return labelled.rest;
@@ -199,8 +203,10 @@ function checkCrc(bytes: Uint8Array): Uint8Array {
   const computed = crc32(message);
   if (computed === received) return message;
   const sums = `${computed.toString(16)}, ${received.toString(16)}`;
-  const why = `Got invalid checksum for UDP packet: ${sums}`;
-  throw new WireError("badChecksum", why);
+  throw new WireError(
+    "badChecksum",
+    `Got invalid checksum for UDP packet: ${sums}`,
+  );
 }
 
 function nestedTooDeeply(): WireError {
@@ -222,13 +228,18 @@ class PacketContents {
     const taken = this.parts.length + this.errors.length;
     if (taken > PARTS_MAX) return;
     if (taken === PARTS_MAX) {
-      const why = `packet holds more than ${PARTS_MAX} messages`;
-      return this.#refuse(new WireError("oversized", why));
+      return this.#refuse(
+        new WireError(
+          "oversized",
+          `packet holds more than ${PARTS_MAX} messages`,
+        ),
+      );
     }
     switch (message[0]) {
       case undefined: {
-        const why = "missing message type byte";
-        return this.#refuse(new WireError("empty", why));
+        return this.#refuse(
+          new WireError("empty", "missing message type byte"),
+        );
       }
       case MessageType.compress:
         return this.#open("Failed to decompress payload", () => {
@@ -241,8 +252,12 @@ class PacketContents {
           const { parts, truncated, end } = decodeCompound(message);
           if (compounds === 0) this.clusterMark = readClusterMark(message, end);
           if (truncated > 0) {
-            const why = `Compound request had ${truncated} truncated messages`;
-            this.#refuse(new WireError("truncated", why));
+            this.#refuse(
+              new WireError(
+                "truncated",
+                `Compound request had ${truncated} truncated messages`,
+              ),
+            );
           }
           for (const part of parts) {
             this.take(part, compressions, compounds + 1);

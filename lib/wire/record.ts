@@ -129,8 +129,9 @@ function readNatural(
 ): number | bigint {
   const integer = readInteger(bytes, offset, name, "unsigned integer");
   if (integer < 0) {
-    const what = `assigning negative signed value: ${integer}`;
-    throw msgpackError(`${what}, to unsigned type`);
+    throw msgpackError(
+      `assigning negative signed value: ${integer}, to unsigned type`,
+    );
   }
   if (integer > max) throw msgpackError(`uint64 overflow: ${integer}`);
   return integer;
@@ -491,9 +492,10 @@ class Struct<T> implements Type<T> {
     const kind = kindAt(bytes, offset);
     if (kind === "nil") return;
     if (kind !== "map" && kind !== "array") {
-      const why =
-        `msgpack decode error [pos ${offset}]: only encoded map or array can be decoded into a struct`;
-      throw new WireError("badValue", why);
+      throw new WireError(
+        "badValue",
+        `msgpack decode error [pos ${offset}]: only encoded map or array can be decoded into a struct`,
+      );
     }
     const size = sizeAt(bytes, offset);
     let at = contentAt(bytes, offset);

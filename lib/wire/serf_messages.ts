@@ -229,8 +229,10 @@ export function encodeSerfMessage(message: SerfMessage): Uint8Array {
 export function decodeSerfMessage(bytes: Uint8Array): SerfMessage {
   const message = codec.decode(bytes);
   if (message !== undefined) return message;
-  const why = `Received message of unknown type: ${bytes[0]}`;
-  throw new WireError("badType", why);
+  throw new WireError(
+    "badType",
+    `Received message of unknown type: ${bytes[0]}`,
+  );
 }
 
 /** All events with the same time of the event clock. */
@@ -289,8 +291,10 @@ export function* decodePushPull(bytes: Uint8Array): Chore<SerfPushPull> {
     throw new WireError("empty", "Remote state is zero bytes");
   }
   if (bytes[0] !== SerfMessageType.pushPull) {
-    const why = `Remote state has bad type prefix: ${bytes[0]}`;
-    throw new WireError("badType", why);
+    throw new WireError(
+      "badType",
+      `Remote state has bad type prefix: ${bytes[0]}`,
+    );
   }
   try {
     const state = decode(ENCODED_PUSH_PULL, bytes, 1, PUSH_PULL_LIMITS);

@@ -160,8 +160,10 @@ export function decodeFilter(bytes: Uint8Array): Filter {
     case undefined:
       throw new WireError("empty", "query has an empty filter");
     default: {
-      const why = `query has unrecognized filter type: ${type}`;
-      throw new WireError("badType", why);
+      throw new WireError(
+        "badType",
+        `query has unrecognized filter type: ${type}`,
+      );
     }
   }
 }

@@ -229,16 +229,19 @@ export class StreamReader {
     if (type === undefined) return false;
     if (type === MessageType.encrypt) {
       if (!isEncrypting(this.#config)) {
-        const why =
-          "remote state is encrypted and encryption is not configured";
-        throw new WireError("notConfigured", why);
+        throw new WireError(
+          "notConfigured",
+          "remote state is encrypted and encryption is not configured",
+        );
       }
       this.#phase = { kind: "frame" };
       return true;
     }
     if (isEncrypting(this.#config) && this.#config.verifyIncoming) {
-      const why = "encryption is configured but remote state is not encrypted";
-      throw new WireError("notEncrypted", why);
+      throw new WireError(
+        "notEncrypted",
+        "encryption is configured but remote state is not encrypted",
+      );
     }
     if (this.#config.speaksBoth) this.#otherKey = PLAINTEXT;
     if (type === MessageType.compress) {
@@ -259,8 +262,10 @@ export class StreamReader {
     if (held.length < FRAME_HEADER_BYTES) return undefined;
     const length = new DataView(held.buffer, held.byteOffset).getUint32(1);
     if (length > STREAM_BYTES_MAX) {
-      const why = `remote node state is larger than limit (${length})`;
-      throw new WireError("oversized", why);
+      throw new WireError(
+        "oversized",
+        `remote node state is larger than limit (${length})`,
+      );
     }
     const end = FRAME_HEADER_BYTES + length;
     if (held.length < end) return undefined;
@@ -311,8 +316,13 @@ export class StreamReader {
     const end = this.#scan(held, scanner);
     if (end !== undefined) return this.#decode(held.slice(0, end));
     if (held.length < BODY_BYTES_MAX) return undefined;
-    const why = `remote node state is larger than limit (${held.length})`;
-    throw this.#bodyError(held, new WireError("oversized", why));
+    throw this.#bodyError(
+      held,
+      new WireError(
+        "oversized",
+        `remote node state is larger than limit (${held.length})`,
+      ),
+    );
   }
 
   #scan(body: Uint8Array, scanner: BodyScanner): number | undefined {
@@ -352,8 +362,9 @@ export class StreamReader {
     const isAnswered = this.#role === "accepting" && cause instanceof WireError;
     if (!isAnswered) return cause;
     const { code, detail } = cause;
-    const text = `failed to receive: ${detail}`;
-    return new StreamError(code, text, detail, { cause });
+    return new StreamError(code, `failed to receive: ${detail}`, detail, {
+      cause,
+    });
   }
 
   #truncated(body: Uint8Array, scanner: BodyScanner): unknown {

@@ -183,7 +183,8 @@ export class Finder {
     const failed = roster.failedTargets();
     if (failed.length === 0) return;
     if (core.random.fraction() > failed.length / Math.max(1, roster.upCount)) {
-      return core.log("DEBUG", "forgoing reconnect for random throttling");
+      core.log("DEBUG", "forgoing reconnect for random throttling");
+      return;
     }
     const target = failed[core.random.below(failed.length)] as JoinTarget;
     const { name, address } = target;
@@ -385,9 +386,11 @@ export class Finder {
         others.push({ name, address });
         continue;
       }
-      const problem = `whose address in the snapshot is ${quoteText(text)}`;
-      const line = `Cannot re-join ${quoteText(name)}, ${problem}`;
-      core.refuse("WARN", line);
+      const [quotedName, quotedAddress] = [quoteText(name), quoteText(text)];
+      core.refuse(
+        "WARN",
+        `Cannot re-join ${quotedName}, whose address in the snapshot is ${quotedAddress}`,
+      );
     }
     return others;
   }
@@ -403,11 +406,16 @@ export class Finder {
       const replay = !this.#options.ignoreOld;
       core.log("INFO", `joining: [${address}] replay: ${replay}`, "agent");
     } else if (from === "snapshot" && (isUntried || !isQuick)) {
-      const what = "Attempting re-join to previously known node";
-      core.log(isUntried ? "INFO" : "DEBUG", `${what}: ${name}: ${address}`);
+      core.log(
+        isUntried ? "INFO" : "DEBUG",
+        `Attempting re-join to previously known node: ${name}: ${address}`,
+      );
     } else if (from === "seed" && !isQuick) {
-      const what = "Seeds are not alive members, joining";
-      core.log("DEBUG", `${what}: [${address}]`, "agent");
+      core.log(
+        "DEBUG",
+        `Seeds are not alive members, joining: [${address}]`,
+        "agent",
+      );
     }
   }
 
@@ -417,8 +425,10 @@ export class Finder {
       core.log("INFO", "joined: 1 nodes", "agent");
       core.log("INFO", "Joined 1 hosts", "agent.mdns");
     } else if (from === "snapshot") {
-      const what = "Re-joined to previously known node";
-      core.log("INFO", `${what}: ${name}: ${address}`);
+      core.log(
+        "INFO",
+        `Re-joined to previously known node: ${name}: ${address}`,
+      );
     } else {
       core.log("INFO", `Reached 1 seeds of [${address}]`, "agent");
     }
@@ -434,8 +444,11 @@ export class Finder {
       core.log("WARN", `error joining: ${reason}`, "agent");
       core.log("ERR", `Failed to join: ${reason}`, "agent.mdns");
     } else if (from === "seed" && core.nowMs >= quickUntilMs) {
-      const text = `Seeds cannot be reached: ${reason.trimEnd()}`;
-      core.log("DEBUG", text, "agent");
+      core.log(
+        "DEBUG",
+        `Seeds cannot be reached: ${reason.trimEnd()}`,
+        "agent",
+      );
     }
   }
 
@@ -444,8 +457,10 @@ export class Finder {
     core.log("WARN", "Failed to re-join any previously known node");
     const count = this.#candidates.size;
     if (count === 0 || core.config.reconnectIntervalMs === 0) return;
-    const what = "Will keep trying to re-join";
-    core.log("INFO", `${what} ${count} previously known node(s)`);
+    core.log(
+      "INFO",
+      `Will keep trying to re-join ${count} previously known node(s)`,
+    );
   }
 }
 

@@ -62,8 +62,9 @@ export class Joins {
     const core = this.#core;
     if (core.state !== "alive") throw new StateError(JOIN_AFTER_LEAVE_TEXT);
     if (this.#waiting.length >= WAITING_MAX) {
-      const problem = `${WAITING_MAX} joins are waiting already`;
-      throw new StateError(`Cannot join: ${problem}`);
+      throw new StateError(
+        `Cannot join: ${WAITING_MAX} joins are waiting already`,
+      );
     }
     const operation = core.begin({ contacted: 0, errors: [] });
     this.#waiting.push({ operation, targets, ignoreOld });

@@ -67,6 +67,7 @@ export function metaOf(
 ): Uint8Array {
   const meta = encodeTags(tags, protocolVersion);
   if (meta.length <= META_BYTES_MAX) return meta;
-  const limit = `limit of ${META_BYTES_MAX} bytes`;
-  throw new RangeError(`Encoded length of tags exceeds ${limit}`);
+  throw new RangeError(
+    `Encoded length of tags exceeds limit of ${META_BYTES_MAX} bytes`,
+  );
 }

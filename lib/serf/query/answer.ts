@@ -63,7 +63,8 @@ export class Answers {
     const message = this.#message(query, flags, EMPTY_BYTES);
     const problem = this.#send(query, message);
     if (problem !== undefined) {
-      return core.refuse("ERR", `failed to send ack: ${problem}`);
+      core.refuse("ERR", `failed to send ack: ${problem}`);
+      return;
     }
     const error = this.#relay(query, message);
     if (error !== undefined) {

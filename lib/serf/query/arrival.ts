@@ -119,12 +119,15 @@ export class ArrivedQueries {
         return this.#deliver(query);
       case "noMatch":
         if (verdict.complaint === undefined) return;
-        return core.refuse("WARN", verdict.complaint);
+        core.refuse("WARN", verdict.complaint);
+        return;
       case "overBudget": {
         core.metrics.filtersRefused.add();
-        const text =
-          `the filters of recent queries are too much work, not answering ${query.event.name}`;
-        return core.refuse("WARN", text);
+        core.refuse(
+          "WARN",
+          `the filters of recent queries are too much work, not answering ${query.event.name}`,
+        );
+        return;
       }
       case "needsCompiler":
         return this.#wait(query);
@@ -134,7 +137,8 @@ export class ArrivedQueries {
   #wait(query: WaitingQuery): void {
     const { core } = this.#parts;
     if (this.#waiting.length >= WAITING_MAX) {
-      return core.refuse("WARN", "too many queries with expressions");
+      core.refuse("WARN", "too many queries with expressions");
+      return;
     }
     if (this.#waiting.length === 0) core.emit({ kind: "compilerWanted" });
     // The filters are views into a packet, and the query is kept longer than that.

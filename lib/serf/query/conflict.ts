@@ -70,9 +70,11 @@ export class NameConflicts {
     const address = nodeAddress(other);
     // Every packet of such a node is a conflict, so the lines are limited.
     if (name !== core.name) {
-      const text =
-        `Name conflict for '${name}' both ${existing.address} and ${address} are claiming`;
-      return core.logLimited("WARN", text);
+      core.logLimited(
+        "WARN",
+        `Name conflict for '${name}' both ${existing.address} and ${address} are claiming`,
+      );
+      return;
     }
     this.#namesake = address;
     const isResolved = core.config.enableNameConflictResolution;

@@ -202,10 +202,13 @@ function keyOf({ ltime, id, sourceNode }: QueryEvent): string {
 }
 
 function resultOf(outcome: Outcome, ms: number): Result {
-  const { state, exitCode } = outcome;
-  const { error = state === "no-handler" ? NO_HANDLER : "" } = outcome;
-  const { output: allOutput = EMPTY_BYTES } = outcome;
-  const { stderr: allStderr = EMPTY_BYTES } = outcome;
+  const {
+    state,
+    exitCode,
+    error = state === "no-handler" ? NO_HANDLER : "",
+    output: allOutput = EMPTY_BYTES,
+    stderr: allStderr = EMPTY_BYTES,
+  } = outcome;
   const output = allOutput.subarray(-RESULT_OUTPUT_BYTES_MAX);
   const stderr = allStderr.subarray(-RESULT_STDERR_BYTES_MAX);
   const head: ResultHead = {

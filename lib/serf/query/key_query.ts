@@ -53,8 +53,8 @@ const LISTED_KEY_BYTES_MIN = 25;
 const AWAY_NAMES_MAX = 32;
 
 /** Why we do not change our keys while we accept plaintext: any stranger could do it. */
-const KEYS_ARE_OPEN = "Keys are changed only while plaintext is refused: " +
-  "`serf keys -encrypt` sees to that";
+const KEYS_ARE_OPEN =
+  "Keys are changed only while plaintext is refused: `serf keys -encrypt` sees to that";
 /** Why we do not list our keys while what we send is plaintext for some members. */
 const KEYS_ARE_SECRET = "Keys are told only when all members encrypt";
 
@@ -128,15 +128,16 @@ export class KeyQueries {
     if (key === undefined) return this.#respond(query, failure(""));
     const keyring = this.#core.keyring;
     if (keyring === undefined) {
-      const why = "No keyring to modify (encryption not enabled)";
-      return this.#fail(query, why);
+      return this.#fail(query, "No keyring to modify (encryption not enabled)");
     }
     this.#logReceived(query);
     if (!this.#isAuthenticated) return this.#fail(query, KEYS_ARE_OPEN);
     const savesKeyring = this.#savesKeyring;
     if (savesKeyring && this.#saves.isFull) {
-      const why = `${NOT_SAVED}: too many changes wait to be written`;
-      return this.#fail(query, why);
+      return this.#fail(
+        query,
+        `${NOT_SAVED}: too many changes wait to be written`,
+      );
     }
     const before = keyring.keys();
     try {
@@ -219,8 +220,7 @@ export class KeyQueries {
   #list(query: QueryEvent): void {
     const keyring = this.#core.keyring;
     if (keyring === undefined) {
-      const why = "Keyring is empty (encryption not enabled)";
-      return this.#fail(query, why);
+      return this.#fail(query, "Keyring is empty (encryption not enabled)");
     }
     this.#logReceived(query);
     const { verifyOutgoing, speaksBoth } = this.#core.swim.encryptionRules;
@@ -241,8 +241,10 @@ export class KeyQueries {
       this.#core.log("WARN", message);
       return this.#respond(query, part);
     }
-    const text = "Failed to truncate response so that it fits into message";
-    this.#core.refuse("ERR", text);
+    this.#core.refuse(
+      "ERR",
+      "Failed to truncate response so that it fits into message",
+    );
   }
 
   /** Whether every query that reaches us was sealed with one of our keys. */

@@ -166,7 +166,11 @@ function recordIn(value: unknown): RotationRecord | undefined {
 function normalized(record: RotationRecord): RotationRecord {
   const { revision, to, from, startedMs, keepOldMs, keepLeftMs } = record;
   return {
-    ...{ revision, to, from, startedMs, keepOldMs },
+    revision,
+    to,
+    from,
+    startedMs,
+    keepOldMs,
     ...(keepLeftMs !== undefined && { keepLeftMs }),
     isDone: record.isDone,
   };

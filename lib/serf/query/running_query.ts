@@ -176,7 +176,8 @@ export class RunningQueries {
       const text = query === undefined
         ? `reply for non-running query (LTime: ${ltime}, ID: ${id}) From: ${from}`
         : `query reply ID mismatch (Local: ${query.id}, Response: ${id})`;
-      return core.refuse("WARN", text);
+      core.refuse("WARN", text);
+      return;
     }
     if (query.hasEnded || core.nowMs > query.timer.atMs) return;
     const { sink } = query.request;

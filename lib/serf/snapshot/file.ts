@@ -75,7 +75,10 @@ const latin1 = new TextDecoder("latin1");
 
 /** How the lines begin that a snapshot has and other files lack. */
 const RECORDS: readonly string[] = [
-  ...[ALIVE_PREFIX, NOT_ALIVE_PREFIX, FAILED_PREFIX, LEFT_PREFIX],
+  ALIVE_PREFIX,
+  NOT_ALIVE_PREFIX,
+  FAILED_PREFIX,
+  LEFT_PREFIX,
   COORDINATE_PREFIX,
   ...CLOCK_NAMES.map((name) => CLOCK_LINES[name].prefix),
 ];
@@ -233,8 +236,10 @@ class Reader {
   line(bytes: Uint8Array): void {
     this.#lineNumber++;
     if (bytes.length > LINE_BYTES_MAX) {
-      const text = `Snapshot line of ${bytes.length} bytes is too long`;
-      return this.#complain("WARN", text);
+      return this.#complain(
+        "WARN",
+        `Snapshot line of ${bytes.length} bytes is too long`,
+      );
     }
     const text = decodeText(bytes);
     // No member has such a name, because the SWIM layer refuses it.

@@ -72,9 +72,10 @@ class RecordedClock {
     const isRefused = this.clock.isFarAhead(restored);
     if (isRefused) {
       core.metrics.timesRefused.add();
-      const text =
-        `Ignoring the ${noun} of the snapshot, ${restored}, which is too far ahead`;
-      core.log("WARN", text);
+      core.log(
+        "WARN",
+        `Ignoring the ${noun} of the snapshot, ${restored}, which is too far ahead`,
+      );
     } else {
       this.clock.witness(restored);
     }
@@ -298,8 +299,9 @@ export class Snapshot implements EarlierMembers {
       this.#hasComplained = true;
       this.#core.log(
         "WARN",
-        `Cannot record members with a name like ${quoteText(name)} in the ` +
-          "snapshot",
+        `Cannot record members with a name like ${
+          quoteText(name)
+        } in the snapshot`,
       );
     }
     return false;
