@@ -102,7 +102,7 @@ function longestZeroRun(groups: number[]): { start: number; length: number } {
 function parseIpv4(text: string): Uint8Array | undefined {
   const bytes = new Uint8Array(4);
   let index = 0;
-  /** Of the digits since the last dot; -1 without any. */
+  /** The value of the digits since the last dot; -1 if there are none. */
   let value = -1;
   for (let i = 0; i < text.length; i++) {
     const digit = text.charCodeAt(i) - 0x30;

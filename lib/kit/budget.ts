@@ -47,7 +47,11 @@ export class Budget {
     return amount <= this.available(nowMs);
   }
 
-  /** Spends `amount`, or nothing. @returns whether it was spent */
+  /**
+   * Spends `amount` if the budget has that much, and otherwise nothing.
+   *
+   * @returns whether it was spent
+   */
   take(amount: number, nowMs: number): boolean {
     if (!this.has(amount, nowMs)) return false;
     this.#tokens -= amount;
@@ -76,7 +80,11 @@ export class SourceBudgets {
       amount <= this.#rate.burst;
   }
 
-  /** Spends `amount` from the budget of `source`, or nothing. @returns whether it was spent */
+  /**
+   * Spends `amount` from the budget of `source` if it has that much, and otherwise nothing.
+   *
+   * @returns whether it was spent
+   */
   take(source: string, amount: number, nowMs: number): boolean {
     const budget = this.#budgets.get(source) ?? new Budget(this.#rate);
     putNewest(this.#budgets, source, budget, this.#sourcesMax);

@@ -45,7 +45,9 @@ export function hashOf(bytes: Uint8Array, start = 0x811c_9dc5): number {
   return hash >>> 0;
 }
 
-/** From 0 to 2^32 - 1, far apart for similar texts: FNV-1a, then the end of MurmurHash3. */
+/**
+ * A 32-bit hash that differs widely for similar texts: FNV-1a with the finalizer of MurmurHash3.
+ */
 export function hashOfText(text: string): number {
   let hash = 0x811c_9dc5;
   for (let i = 0; i < text.length; i++) {
@@ -56,7 +58,11 @@ export function hashOfText(text: string): number {
   return (hash ^ (hash >>> 16)) >>> 0;
 }
 
-/** Joins byte arrays into one. @param buffer makes it; without one it has a buffer of its own */
+/**
+ * Joins byte arrays into one.
+ *
+ * @param buffer provides the memory; without it, the result has a buffer of its own
+ */
 export function concatBytes(
   parts: readonly Uint8Array[],
   buffer?: SharedBuffer,
@@ -72,7 +78,7 @@ export function concatBytes(
   return whole;
 }
 
-// `Uint8Array` has these itself, but not in Node 24.
+// Deno's `Uint8Array` has methods for hex and base64, but that of Node 24 does not.
 
 /** Two hex digits for each byte. */
 export function hexText(bytes: Uint8Array): string {
@@ -87,7 +93,11 @@ export function base64Text(bytes: Uint8Array): string {
   return btoa(text);
 }
 
-/** @throws {DOMException} if it is no base64; `base64.ts` says where */
+/**
+ * Decodes base64 leniently. `base64.ts` has a strict decoder, whose errors name the position.
+ *
+ * @throws {DOMException} if the text is not base64
+ */
 export function base64Bytes(text: string): Uint8Array {
   const characters = atob(text);
   const bytes = new Uint8Array(characters.length);
@@ -96,17 +106,19 @@ export function base64Bytes(text: string): Uint8Array {
 }
 
 /**
- * Gives the memory of a long array back at once, not with the next collection of garbage. Neither
- * it nor another view of its buffer may be used any more. One that shares its buffer stays.
+ * Frees the memory of a large array at once, without waiting for the garbage collector. The array
+ * and all other views of its buffer must not be used afterwards. Does nothing if the array covers
+ * only a part of its buffer.
  */
 export function release(bytes: Uint8Array): void {
   if (fillsBuffer(bytes)) resized(bytes, 0);
 }
 
 /**
- * An array in another size. The old one may not be used any more.
+ * Returns the same bytes in an array of another size. The old array must not be used afterwards.
  *
- * Copies only one that shares its buffer, and on Node 20, which cannot do without.
+ * The buffer is transferred if possible. It is copied if the array covers only a part of it, and on
+ * Node 20, which cannot transfer.
  */
 export function resized(
   bytes: Uint8Array,
@@ -121,7 +133,10 @@ export function resized(
   return copy;
 }
 
-/** The array if it has a buffer of its own, or else a copy that has: for other programs. */
+/**
+ * The array itself if it covers its whole buffer, otherwise a copy. Use it for bytes that leave the
+ * engine, so that other code cannot see the remainder of a shared buffer.
+ */
 export function unshared(bytes: Uint8Array): Uint8Array {
   return fillsBuffer(bytes) ? bytes : copyBytes(bytes);
 }

@@ -1,10 +1,11 @@
 /**
- * Long work, done in pieces. Between them, the node answers others, who would otherwise take it
- * for dead.
+ * Incremental tasks, called *chores*: long work, such as merging a large push/pull, that is done in
+ * slices. Between two slices the node answers probes, so that other members do not suspect it.
  *
- * A chore is a generator. It yields how many bytes it has just encoded or decoded; other work
- * counts as the bytes that take as long. `atOnce` does a chore without a pause. `Chores` pauses
- * after each piece, and does one chore after the other.
+ * A chore is a generator. It yields the cost of the work that it has just done, measured in bytes
+ * encoded or decoded; other work is converted to the number of bytes that take as long. `atOnce`
+ * runs a chore without a pause. `Chores` runs chores one after the other, and pauses after each
+ * slice.
  */
 
 import type { Deadlines } from "./deadlines.ts";
@@ -12,15 +13,18 @@ import type { Moment } from "./engine_core.ts";
 
 export type Chore<Result = void> = Generator<number, Result, unknown>;
 
-/** What a member counts that is new to us, and one about which nothing is new. */
+/** The cost of merging a member that is new to us, and one about which nothing has changed. */
 export const NEW_MEMBER = 1_024;
 export const KNOWN_MEMBER = 64;
 
-/** Most of one piece: some 10 ms if all members are new to us. */
+/** The cost of one slice. It takes about 10 ms if all members are new to us. */
 const PIECE = 128 * NEW_MEMBER;
-/** Pause between two pieces, ms. */
+/** The pause between two slices, ms. */
 const PAUSE_MS = 1;
-/** Chores that may wait. Each holds the state of a peer, so further ones are done without a pause. */
+/**
+ * The most chores that may wait. Each holds the state of a peer in memory, so beyond this number
+ * they run without pauses.
+ */
 const WAITING_MAX = 16;
 
 /** Does a chore without a pause. */
@@ -41,13 +45,16 @@ export class Chores {
     this.#moment = moment;
   }
 
-  /** Does a short chore before it returns. A chore may start others, which follow it. */
+  /**
+   * Queues a chore. If no other is queued, its first slice runs before this returns, so a short
+   * chore is then complete. A chore may start other chores, which run after it.
+   */
   start(chore: Chore<unknown>): void {
     this.#waiting.push(chore);
     if (this.#waiting.length === 1) this.#work();
   }
 
-  /** Calls a function when everything is done that has begun before. */
+  /** Calls a function when all chores that were started before have ended. */
   follow(task: () => void): void {
     this.start(function* (): Chore {
       yield 0;
@@ -56,9 +63,9 @@ export class Chores {
   }
 
   /**
-   * Does the next piece, and plans the one after it.
+   * Runs the next slice, and schedules the one after it.
    *
-   * @throws what a chore throws. That chore is over, and the others go on after a pause
+   * @throws the error of a chore. That chore is dropped, and the others continue after a pause
    */
   #work(): void {
     let left = PIECE;

@@ -82,7 +82,11 @@ export class Deadlines<T = Task> {
     return this.#heap.entries[0]?.atMs;
   }
 
-  /** @param atMs `Infinity` for a timer that is set later */
+  /**
+   * Creates a timer.
+   *
+   * @param atMs when it fires; `Infinity` for a timer that is set later
+   */
   add(atMs: number, value: T): Timer<T> {
     const timer = new Entry(this.#heap, value);
     timer.set(atMs);

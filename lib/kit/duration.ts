@@ -78,7 +78,10 @@ const UNIT_WORDS: readonly (readonly [form: RegExp, unit: string])[] = [
   [/^d(ays?)?$/i, "d"],
 ];
 
-/** What somebody probably meant: `5s` by `5 s`, `5S` and `5 sec`, `48h` by `2d`. */
+/**
+ * Suggests Go's notation for a misspelled duration: `5s` for `5 s`, `5S` or `5 sec`, `48h` for
+ * `2d`.
+ */
 export function meantDuration(text: string): string | undefined {
   const form = /^\s*(\d{1,9})\s*([a-z]+)\.?\s*$/i;
   const [, digits = "", word = ""] = form.exec(text) ?? [];

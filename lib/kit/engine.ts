@@ -1,8 +1,8 @@
 /**
- * What an engine and its driver promise each other.
+ * The contract between an engine and its driver.
  *
- * An engine is a piece of the program as a value: it has no socket, timer, clock or random
- * source. A driver feeds it what has happened, and does what it asks for:
+ * An engine is a state machine without input or output of its own ("sans-IO"): it has no socket,
+ * timer, clock or random source. A driver tells it what has happened, and performs its outputs:
  *
  *     input, request, time ──▶ engine ──drain──▶ outputs, which are performed in order
  *              ▲                  └──nextDeadlineMs──▶ the only timer
@@ -20,7 +20,7 @@ export interface Engine<Output> extends Timed {
   drain(): Output[];
 }
 
-/** What has work at some instants. */
+/** Something that has deadlines, and must be called when they are due. */
 export interface Timed {
   /** Does everything that is due. */
   handleTimeout(nowMs: number): void;

@@ -1,17 +1,15 @@
 /**
- * What the cores of both engines have in common: the deadline table, outputs in
- * order, and log lines that a peer cannot multiply.
+ * What both engines share: the table of timers, the queue of outputs, and a rate-limited log.
  *
- * Lines about input are limited to a few a second. The rest are counted, and one
- * line tells how many they were, so that a flood of garbage does not become a
- * flood of log lines.
+ * Log lines that a peer can cause are limited to ten a second. Further ones are only counted, and
+ * one line reports their number, so that a flood of garbage does not become a flood of log lines.
  */
 
 import { Deadlines } from "./deadlines.ts";
 import { type LogLevel, logLevelRank } from "./log.ts";
 import type { Counter } from "./metrics.ts";
 
-/** Limited lines that are logged per window. */
+/** The most rate-limited lines that are logged in one window. */
 const LINES_MAX = 10;
 const WINDOW_MS = 1_000;
 
@@ -22,7 +20,7 @@ export interface LogOutput {
   readonly text: string;
 }
 
-/** When the present input came. All that it causes in a node happens at that time. */
+/** The time of the current input, shared by both engines. All its effects happen at this time. */
 export interface Moment {
   nowMs: number;
 }
@@ -37,7 +35,7 @@ export class EngineCore<
   readonly #component: string;
   readonly #logRank: number;
   #outputs: (Output | LogOutput)[] = [];
-  /** Limited lines of this window, logged or not. */
+  /** The number of rate-limited lines in this window, whether logged or not. */
   #windowLines = 0;
 
   /** @param component starts each log line, as in `serf: ...` */
@@ -57,6 +55,7 @@ export class EngineCore<
     return this.moment.nowMs;
   }
 
+  /** Runs the tasks of all timers that are due, earliest first. */
   handleDue(): void {
     const { nowMs } = this;
     for (let task; (task = this.deadlines.takeDue(nowMs)) !== undefined;) {
@@ -80,7 +79,11 @@ export class EngineCore<
     return logLevelRank(level) >= this.#logRank;
   }
 
-  /** @param component starts the line; that of the constructor unless given */
+  /**
+   * Emits a log line, unless its level is too low.
+   *
+   * @param component starts the line; the default is the component of this engine
+   */
   log(level: LogLevel, text: string, component = this.#component): void {
     if (!this.isLogged(level)) return;
     this.#outputs.push({ kind: "log", level, text: `${component}: ${text}` });

@@ -1,11 +1,11 @@
-/** What people are told about an error that no code has expected. */
+/** Formats an unexpected error for the log or the terminal. */
 
-/** How the runtime ends the words of the system. */
+/** The suffix with which Deno marks an error of the operating system. */
 const SYSTEM_NUMBER = /\(os error \d+\)/;
 
 /**
- * The message, if the machine is at fault: it lacks something, or refuses. Any other error is
- * a bug of ours, and has its stack.
+ * Returns only the message if the system has caused the error, as with a missing file or a refused
+ * permission. Any other error is a bug in this program, so its stack is included.
  */
 export function errorDetails(error: unknown): string {
   if (!(error instanceof Error)) return String(error);

@@ -1,5 +1,5 @@
 /**
- * Reads a text of others so that it can be written back byte for byte.
+ * Decodes a file that belongs to another program, so that it can be written back byte for byte.
  *
  * A file such as /etc/hosts may have a comment in ISO 8859-1, which is no UTF-8. Each such
  * byte becomes half of a surrogate pair, U+DC80 to U+DCFF, which no text has otherwise:
@@ -18,7 +18,7 @@ const LINE_FEED = 0x0a;
 const ESCAPE = 0xdc00;
 const REPLACEMENT = "\ufffd";
 
-/** Keeps a byte-order mark. */
+/** Decodes UTF-8, and keeps invalid bytes as lone surrogates. A byte-order mark is kept too. */
 export function foreignText(bytes: Uint8Array): string {
   const whole = utf8Text(bytes);
   if (!whole.includes(REPLACEMENT)) return whole;
@@ -31,7 +31,7 @@ export function foreignText(bytes: Uint8Array): string {
   return text;
 }
 
-/** The bytes from which `foreignText` has made a text, with any changes of it. */
+/** The reverse of `foreignText`. The text may have been edited in between. */
 export function foreignBytes(text: string): Uint8Array {
   if (text.isWellFormed()) return utf8Bytes(text);
   return concatBytes(

@@ -25,18 +25,18 @@ export type JsonRead =
   | readonly JsonRead[]
   | ReadonlyMap<string, JsonRead>;
 
-/** Both count from 1. */
+/** A position in a text. Line and column count from 1. */
 export interface JsonPosition {
   readonly line: number;
   /** In characters. */
   readonly column: number;
 }
 
-/** A value, and what its text says besides. */
+/** A parsed value, with the positions of its parts and what else the parser noticed. */
 export interface JsonDocument {
   readonly value: JsonRead;
   readonly positions: JsonPositions;
-  /** The keys that an object has twice, if a value is lost. */
+  /** The repeated keys for which an earlier value is lost. */
   readonly repeats: readonly JsonRepeat[];
   /** The last character of the value. */
   readonly end: JsonPosition;
@@ -49,10 +49,10 @@ export type JsonPath = readonly (string | number)[];
 
 export interface JsonRepeat {
   readonly key: string;
-  /** The outermost key that leads to it, which may be itself. */
+  /** The top-level key under which the repeated key stands, or the key itself. */
   readonly outer: string;
   readonly ignored: JsonPosition;
-  /** The one that counts. */
+  /** The last occurrence, whose value is used. */
   readonly last: JsonPosition;
 }
 
@@ -77,7 +77,11 @@ export function readJson(text: string): JsonDocument {
   return new Reader(text).whole();
 }
 
-/** @throws {TextMistake} if an object has a key twice, as one of the values would be lost */
+/**
+ * Refuses a document with a repeated key, because one of its values would be lost.
+ *
+ * @throws {TextMistake} for the first such key
+ */
 export function refuseRepeats({ repeats: [repeat] }: JsonDocument): void {
   if (repeat === undefined) return;
   const { key, ignored, last } = repeat;
@@ -90,9 +94,9 @@ export function refuseRepeats({ repeats: [repeat] }: JsonDocument): void {
 }
 
 /**
- * A mistake in a value, with its place.
+ * Creates the error for an invalid value, with its position.
  *
- * @param path of the value; if it is missing, what should have it is at fault
+ * @param path leads to the value. If the value is missing, the error points to its parent
  */
 export function mistakeAt(
   { positions }: JsonDocument,
@@ -104,7 +108,7 @@ export function mistakeAt(
   return new TextMistake(message, line, column, remedy);
 }
 
-/** What Go says of a value that does not have the type that it should have. */
+/** Go's error text for a value of the wrong type. */
 export function wrongTypeText(value: JsonRead, type: string): string {
   const found = Array.isArray(value) ? "array" : typeof value;
   const name = found === "boolean" ? "bool" : found;
@@ -137,7 +141,7 @@ function goNumberText(value: number): string {
   return `${mantissa}e${exponent < 0 ? "-" : "+"}${digits}`;
 }
 
-/** Where the keys and items of a document stand. */
+/** The positions of the keys and items of a document. */
 export class JsonPositions {
   readonly #text: string;
   /** Indexes in the text, by object or array. */
@@ -155,7 +159,9 @@ export class JsonPositions {
     this.#root = value;
   }
 
-  /** The place of the value, or else of the innermost one on its path that exists. */
+  /**
+   * The position of a value or, if it is missing, of the innermost value on its path that exists.
+   */
   of(path: JsonPath): JsonPosition {
     let value: JsonRead | undefined = this.#root;
     let start = 0;
@@ -170,7 +176,7 @@ export class JsonPositions {
     return this.at(start);
   }
 
-  /** @param index in the text */
+  /** Converts an index in the text to a line and a column. */
   at(index: number): JsonPosition {
     const starts = this.#lineStarts ??= lineStartsOf(this.#text);
     let line = 0;
@@ -204,7 +210,7 @@ class Reader {
   readonly #text: string;
   readonly #positions: JsonPositions;
   readonly #repeats: JsonRepeat[] = [];
-  /** Where the brackets and the quotation mark open that are not closed yet. */
+  /** The indexes of the brackets and the quotation mark that are still open. */
   readonly #opened: number[] = [];
   #lastText = "";
   #outer = "";
@@ -420,7 +426,9 @@ class Reader {
   }
 }
 
-/** Whether the first value of a key says something that the last one does not. */
+/**
+ * Whether a repeated key loses information: its first value is neither empty nor equal to the last.
+ */
 function isLost(first: JsonRead = null, last: JsonRead): boolean {
   const text = renderJson(first);
   return !NOTHING.includes(text) && text !== renderJson(last);

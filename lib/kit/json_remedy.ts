@@ -4,14 +4,14 @@
  * It never quotes the text, which may have secrets.
  */
 
-/** Where a text cannot be read on, and what the reader expected. */
+/** Where the parser has stopped, and what it expected there. */
 export interface JsonTrouble {
   readonly text: string;
   /** Index of the character that does not fit. */
   readonly at: number;
   /** As Go says it: `after object key`; empty at the end of the text. */
   readonly context: string;
-  /** Where the brackets and quotation marks open that are not closed. */
+  /** The indexes of the brackets and quotation marks that are still open. */
   readonly opened: readonly number[];
   /** The last text between quotation marks, as it is written. */
   readonly lastText: string;
@@ -27,7 +27,11 @@ const IN_QUOTES = "put the text between double quotes";
 const WORD_MARK =
   'a quotation mark of a word processor or web page; type " instead';
 
-/** @returns what would be right, as the end of a sentence */
+/**
+ * Suggests how to correct a syntax error.
+ *
+ * @returns the advice, as the end of a sentence
+ */
 export function jsonRemedy(trouble: JsonTrouble): string {
   const { text, at, context, opened } = trouble;
   if (context === "") return ofEnd(trouble);
@@ -70,7 +74,7 @@ function ofCharacter(char: string): string | undefined {
 
 const AFTER_ALL = "after top-level value";
 
-/** By what the reader expected. */
+/** The advice for each of Go's descriptions of what the parser expected. */
 const REMEDIES: Readonly<Record<string, (trouble: JsonTrouble) => string>> = {
   "in string literal": ({ text, at, opened }) => {
     const char = text.charAt(at);

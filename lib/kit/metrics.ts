@@ -5,9 +5,9 @@
  *                                          |
  *                                          +-----subscribe()--> sinks that push
  *
- * Each node has one `Metrics`. A room of the code defines its metrics once, as a
- * `MetricSet`; `Metrics.of` gives a node its own instruments for them as typed
- * fields, so that code can say `metrics.memberJoin.add()`.
+ * Each node has one `Metrics`. Each layer defines its metrics once, as a `MetricSet`; `Metrics.of`
+ * gives a node its own instruments for them as typed fields, so that code can say
+ * `metrics.memberJoin.add()`.
  *
  * An instrument is created when it is first used: a simulation has thousands of
  * nodes, and most of them never use most metrics.
@@ -59,7 +59,7 @@ export const FAMILY_NAMES_MAX = 256;
 /** Longest name of a part with its own counter, UTF-16 units. */
 export const FAMILY_NAME_LENGTH_MAX = 128;
 
-/** Who listens to a node; all its instruments share one. */
+/** The listeners of a node's metrics. All its instruments share this list. */
 export class Audience {
   listeners: readonly MetricListener[] = [];
 
@@ -79,7 +79,11 @@ export class Counter {
     this.#audience = audience;
   }
 
-  /** @param n not negative */
+  /**
+   * Increases the counter.
+   *
+   * @param n must not be negative
+   */
   add(n = 1): void {
     this.value += n;
     this.#audience.report(this.metric, n);
@@ -273,7 +277,7 @@ class InstrumentSet {
 export type InstrumentsOf<S> = S extends MetricSet<infer D> ? Instruments<D>
   : never;
 
-/** The metrics of one room of the code. Create it once; all nodes share it. */
+/** The definitions of one layer's metrics. Create a set once; all nodes share it. */
 export class MetricSet<D extends Definitions = Definitions> {
   readonly definitions: readonly Definition[];
   /** Has a getter for each key. */
@@ -353,7 +357,7 @@ export class Metrics {
    * @returns unsubscribes; may be called more than once
    */
   subscribe(listener: MetricListener): () => void {
-    // A function of its own, as the same listener may subscribe twice.
+    // Wrap the listener, so that two subscriptions of the same function can be ended separately.
     const entry: MetricListener = (metric, value) => listener(metric, value);
     const audience = this.#audience;
     audience.listeners = [...audience.listeners, entry];

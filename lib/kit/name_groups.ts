@@ -5,7 +5,9 @@ import { utf8Bytes } from "./bytes.ts";
 /** Room for names in a query, beside its payload, bytes. */
 export const NAMES_BYTES = 800;
 
-/** Groups of names that have at most this length in JSON, but at least one name. */
+/**
+ * Splits names into groups that take at most `bytesMax` as JSON. Each group has at least one name.
+ */
 export function groupsOf(
   names: readonly string[],
   bytesMax = NAMES_BYTES,

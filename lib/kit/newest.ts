@@ -1,7 +1,7 @@
 /**
- * Puts an entry into a map as the newest one.
+ * Inserts an entry at the end of a map that serves as a bounded cache.
  *
- * @param most if there are more entries then, the oldest are forgotten
+ * @param most the largest size; beyond it, the oldest entries are removed
  */
 export function putNewest<K, V>(
   map: Map<K, V>,
@@ -14,7 +14,7 @@ export function putNewest<K, V>(
   if (map.size > most) forgetOldest(map, most);
 }
 
-/** Forgets the oldest entries, until at most so many are left. */
+/** Removes the oldest entries of a map until at most `most` are left. */
 export function forgetOldest<K>(map: Map<K, unknown>, most: number): void {
   for (const oldest of map.keys()) {
     if (map.size <= most) return;

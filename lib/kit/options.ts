@@ -25,13 +25,13 @@ export interface OptionSpec<V = OptionValue | undefined> {
   readonly type: OptionType;
   /** For people, in one line: what it does. */
   readonly about: string;
-  /** Absent: the option is required, unless `isOptional`. */
+  /** Without a default, the option is required, unless `isOptional` is set. */
   readonly default?: V;
   /** Whether the option may be absent without having a default. */
   readonly isOptional?: true;
 }
 
-/** For each type of an option, what its value must be, and whether it is. */
+/** For each type of option: how errors describe a valid value, and the test for one. */
 const TYPES = {
   text: ["a text", isText],
   path: ['an absolute path, such as "/etc/serf/web.conf"', isAbsolutePath],
@@ -111,9 +111,9 @@ export interface ReadingOptions {
 }
 
 /**
- * Checks what somebody has written, and adds the defaults.
+ * Validates the options of an entry, and adds the defaults.
  *
- * @throws {SyntaxError} if one is unknown, missing or of the wrong type
+ * @throws {SyntaxError} if an option is unknown, missing or of the wrong type
  */
 export function readOptions(
   table: OptionTable,
@@ -141,7 +141,7 @@ export function readOptions(
   return options;
 }
 
-/** Names the values that are valid, but probably not what their author meant. */
+/** Returns warnings for values that are valid, but probably not what their author meant. */
 export function optionDoubts(
   table: OptionTable,
   options: Readonly<Record<string, OptionValue | undefined>>,
@@ -206,7 +206,11 @@ export function rangesIn(text: string): [from: number, to: number][] {
   });
 }
 
-/** @param text the value of a `range` */
+/**
+ * Whether a number is within one of the ranges.
+ *
+ * @param text the value of a `range`
+ */
 export function isInRange(number: number, text: string): boolean {
   return rangesIn(text).some(([from, to]) => number >= from && number <= to);
 }

@@ -42,8 +42,8 @@ function quoteChar(char: string): string {
 }
 
 /**
- * Go's IsPrint: letters, marks, numbers, punctuation, symbols and the space. The table for them
- * takes a millisecond, which most programs never need.
+ * Go's IsPrint: letters, marks, numbers, punctuation, symbols and the space. The expression is not
+ * a constant, because compiling it takes a millisecond and most runs never need it.
  */
 function isPrintable(char: string): boolean {
   return /^[\p{L}\p{M}\p{N}\p{P}\p{S} ]$/u.test(char);

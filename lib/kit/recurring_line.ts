@@ -1,6 +1,6 @@
 /**
- * Limits a log line that comes again as long as its cause lasts, such as a cable that is
- * unplugged for a night.
+ * Rate-limits a log line that repeats as long as its cause lasts, such as a cable that is unplugged
+ * for a night. The interval grows exponentially:
  *
  *     a line ──▶ logged; none for 1 s, then for 2 s, 4 s ... 60 s
  *     60 s without any ──▶ back to 1 s
@@ -17,7 +17,11 @@ export class RecurringLine {
   #lastMs = -Infinity;
   #held = 0;
 
-  /** @returns what to log now, if anything */
+  /**
+   * Notes one occurrence of the line.
+   *
+   * @returns the text to log; `undefined` if this occurrence is left out
+   */
   next(text: string, nowMs: number): string | undefined {
     const [leastMs, mostMs] = INTERVAL_MS;
     const isNew = nowMs - this.#lastMs >= mostMs;

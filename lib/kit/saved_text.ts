@@ -48,7 +48,11 @@ export function inOneLine(text: string): string {
   return text.replaceAll("\n    ", "; ");
 }
 
-/** @throws {TextMistake} for the first byte that belongs to another encoding */
+/**
+ * Decodes a text file, and converts CRLF to line feeds.
+ *
+ * @throws {TextMistake} for the first byte that belongs to another encoding
+ */
 export function savedText(bytes: Uint8Array): string {
   const encoding = encodingOf(bytes);
   try {
@@ -64,7 +68,7 @@ export function savedText(bytes: Uint8Array): string {
   }
 }
 
-/** Text has no NUL, so one beside another byte is half of a character. */
+/** Guesses the encoding from the first two bytes. Text contains no NUL, so a NUL means UTF-16. */
 export function encodingOf([first, second]: Uint8Array): string {
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";
@@ -76,7 +80,7 @@ function invalidByte(bytes: Uint8Array): TextMistake {
   const text = utf8Text(bytes);
   let end = text.indexOf("\ufffd");
   let at = utf8Bytes(text.slice(0, end)).length;
-  // The file may have this character itself.
+  // Skip replacement characters that the file really contains.
   while (isReplacement(bytes, at)) {
     const next = text.indexOf("\ufffd", end + 1);
     at += utf8Bytes(text.slice(end, next)).length;

@@ -67,7 +67,11 @@ export type FieldValues<F extends Fields> =
   & { readonly [K in Exclude<keyof F, OptionalKeys<F>>]: ValueOf<F[K]> }
   & { readonly [K in OptionalKeys<F>]?: ValueOf<F[K]> };
 
-/** @param about what the value means, without a period at the end */
+/**
+ * The schema of a string.
+ *
+ * @param about what the value means, without a period at the end
+ */
 export function text(
   about: string,
   options: Pick<JsonSchema, "minLength" | "maxLength" | "pattern"> = {},
@@ -182,7 +186,11 @@ export function parseJson(text: string): ReturnType<typeof JSON.parse> {
   );
 }
 
-/** Reads the JSON of another program. @returns `undefined` for anything invalid */
+/**
+ * Parses and validates JSON from another program.
+ *
+ * @returns `undefined` if it is not JSON, or does not fit the schema
+ */
 export function decodeJson<T>(
   { json }: Schema<T>,
   source: Uint8Array | string,

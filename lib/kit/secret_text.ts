@@ -5,11 +5,12 @@
  *     curl -H 'X-Key: a1b2' http://10.0.0.1/?t=c3     curl -H 'X-Key: ***' http://10.0.0.1/?***
  *     PGPASSWORD=a1b2 backup --token c3               PGPASSWORD=*** backup --token ***
  *
- * The name before a secret shows that it is one. So this is no guard: callers without the
- * right to see a command line get only its program (`lib/parts/access/command_line.ts`).
+ * Secrets are recognized only by the name before them, so this is not access control. Callers
+ * without the right to see a command line get only its program
+ * (`lib/parts/access/command_line.ts`).
  */
 
-/** How headers, arguments and parameters of a URL with a secret are called. */
+/** Matches the names of headers, arguments and URL parameters that usually hold a secret. */
 export const SECRET_NAME =
   /authorization|cookie|passw|secret|token|api[-_]?key/i;
 
@@ -30,7 +31,11 @@ const SECRETS: readonly RegExp[] = [
   new RegExp(`((?:^|\\s)--?${NAME}\\s+)(?:${VALUE})`, "gi"),
 ];
 
-/** @param text such as a command line, or a URL */
+/**
+ * Replaces probable secrets by `***`.
+ *
+ * @param text such as a command line or a URL
+ */
 export function withoutSecrets(text: string): string {
   return SECRETS.reduce(
     (shown, secret) => shown.replace(secret, `$1${HIDDEN}`),
@@ -38,7 +43,10 @@ export function withoutSecrets(text: string): string {
   );
 }
 
-/** The same for all texts in a value, and for those whose key has such a name. */
+/**
+ * Like `withoutSecrets`, for all strings in a value. A string under a secret key is hidden
+ * entirely.
+ */
 export function withoutSecretsIn(value: unknown, key = ""): unknown {
   if (typeof value === "string") {
     return SECRET_NAME.test(key) ? HIDDEN : withoutSecrets(value);

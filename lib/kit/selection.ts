@@ -32,8 +32,8 @@ import {
 const TOO_LARGE = "error parsing regexp: expression too large";
 
 /**
- * Largest expressions of a selection that is kept, in units of `expressionSize`: some ms for
- * each member at worst. A list of fifty names fits.
+ * The largest total size of the expressions in a long-lived selection, in units of
+ * `expressionSize`. It costs a few milliseconds per member at worst. A list of fifty names fits.
  */
 const KEPT_SIZE_MAX = 512;
 
@@ -77,10 +77,10 @@ export function needsCompiler({ name, status, tags }: Selection): boolean {
 }
 
 /**
- * For a selection that is kept, since members change.
+ * Compiles a long-lived selection, which is applied again whenever a member changes.
  *
  * @param compile may be `undefined` unless `needsCompiler`
- * @throws {SyntaxError} for a bad expression
+ * @throws {SyntaxError} for an invalid expression
  */
 export function compileSelection(
   selection: Selection,
@@ -90,7 +90,7 @@ export function compileSelection(
   return selectorOf(selection, matcherOf);
 }
 
-/** Says so if a selection asks for a status that no member can have. */
+/** Returns a warning if a selection asks for a status that no member can have. */
 export function statusDoubt(
   { status }: Selection,
   selector: Selector,

@@ -8,18 +8,21 @@ import { quoteText } from "./quote.ts";
 
 /** The name of a host. Programs take a leading "-" for a flag. */
 const HOST = /^\w[\w.-]{0,252}$/;
-/** As people write them. */
+/** The accepted spellings of yes and no. */
 const YES = ["yes", "true", "1", "on"];
 const NO = ["no", "false", "0", "off", ""];
 /** The largest port, and the largest weight of a DNS record. */
 const UINT16_MAX = 65_535;
 
-/** Whether a tag such as `drain` says so. */
+/** Whether the value of a tag such as `drain` means yes. */
 export function isYes(text: string | undefined): boolean {
   return text !== undefined && YES.includes(text.trim().toLowerCase());
 }
 
-/** The tags `backup` and `drain` that say yes in other words, for a log line; empty if none does. */
+/**
+ * Lists the tags `backup` and `drain` whose value means yes but is not spelled `yes`, for a log
+ * line. Empty if there are none.
+ */
 export function looseYesTags(tags: ReadonlyMap<string, string>): string {
   return ["backup", "drain"].flatMap((tag) => {
     const value = tags.get(tag);
@@ -27,15 +30,15 @@ export function looseYesTags(tags: ReadonlyMap<string, string>): string {
   }).join(" and ");
 }
 
-/** Whether readers take it for the address of a service. */
+/** Whether a text is a host name or an IP address, as the tag `addr` requires. */
 export function isAddress(text: string): boolean {
   return HOST.test(text) || parseIp(text) !== undefined;
 }
 
 /**
- * Tags that say something about a service, but not in a way that readers take.
+ * Returns warnings for service tags whose values load balancers and DNS will ignore.
  *
- * @returns a sentence for each, without its period
+ * @returns a sentence for each such tag, without its period
  */
 export function serviceTagDoubts(tags: ReadonlyMap<string, string>): string[] {
   return [...tags].flatMap(([tag, value]) => {

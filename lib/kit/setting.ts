@@ -1,9 +1,9 @@
 /**
- * What a row of a table of settings says. Types, defaults, files, flags, help, checks and
- * documentation follow from it.
+ * The declaration of a setting, a *row* in a table of settings. Types, defaults, keys in files,
+ * flags, help, validation and documentation are all derived from it.
  *
- * The rows stand beside the code that they are for: `lib/serf/config.ts` has those of the
- * engine. `lib/agent/config/table.ts` puts them together.
+ * Each table is next to the code that uses it: `lib/serf/config.ts` has the settings of the engine.
+ * `lib/agent/config/table.ts` combines the tables.
  */
 
 import type { JsonRead } from "./json_reader.ts";
@@ -58,14 +58,14 @@ export type SettingRow<Values = PlainValues> =
     /** The part of the agent that a reload closes and opens again to apply a new value. */
     readonly reopens?: string;
     /**
-     * Whether it decides who can reach, read or use the agent. A reload that cannot apply
-     * it has failed: somebody may have meant to close a door.
+     * Whether it decides who can reach, read or use the agent. A reload that cannot apply it counts
+     * as failed, because the operator may have meant to withdraw access.
      */
     readonly limitsAccess?: true;
     readonly isIgnored?: true;
   };
 
-/** What a setting takes that names a file. */
+/** The value of `takes` for a setting that names a file. */
 export const PATH = "a path";
 
 /** A row of an engine, which needs a value even if no user has given one. */

@@ -8,7 +8,11 @@
 /** Longer than the name of any member, and than the address of any machine, characters. */
 const LENGTH_MAX = 512;
 
-/** The beginning of a text. @param lengthMax UTF-16 units */
+/**
+ * The beginning of a text, without splitting a surrogate pair.
+ *
+ * @param lengthMax in UTF-16 units
+ */
 export function cutText(text: string, lengthMax: number): string {
   const dividesPair = (text.codePointAt(lengthMax - 1) ?? 0) > 0xffff;
   return text.slice(0, dividesPair ? lengthMax - 1 : lengthMax);

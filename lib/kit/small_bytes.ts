@@ -1,16 +1,16 @@
 /**
- * Short byte strings in little memory, for an agent that keeps some of every member.
+ * Compact storage for short byte strings, of which an agent keeps several for each member.
  *
- * A `Uint8Array` with a buffer of its own takes 400 bytes besides its content, and time whenever
- * the garbage is collected. A view into a buffer that many share takes 100, and a text 16.
+ * A `Uint8Array` with a buffer of its own takes 400 bytes besides its content, and slows every
+ * garbage collection. A view into a shared buffer takes 100 bytes, and a string 16.
  */
 
-/** One character for each byte, of which there are at most some thousands. */
+/** Stores bytes as a string with one character for each. Only for up to a few thousand bytes. */
 export function packBytes(bytes: Uint8Array): string {
   return String.fromCharCode.apply(null, bytes as unknown as number[]);
 }
 
-/** Whether a text has been made of these bytes, or of some of them. */
+/** Whether a string equals `packBytes` of the bytes from `start` to `end`. */
 export function isPacked(
   text: string,
   bytes: Uint8Array,
@@ -25,8 +25,8 @@ export function isPacked(
 }
 
 /**
- * Makes byte arrays that share a buffer. Its memory is free when all of them are garbage, so
- * they should live about equally long.
+ * Allocates byte arrays from a shared buffer. Memory is never reused: a full buffer is replaced,
+ * and is freed when all its arrays are garbage. So the arrays should live about equally long.
  */
 export class SharedBuffer {
   readonly #size: number;
@@ -65,7 +65,8 @@ export class SharedBuffer {
 }
 
 /**
- * For what is sent or read, and then forgotten. An array with a buffer of its own takes twenty
- * times as long to make, and a packet goes through several. To keep one, copy it with `slice`.
+ * Memory for short-lived arrays, such as the layers of a packet. An array with a buffer of its own
+ * takes twenty times as long to allocate. To keep such an array, copy it with `copyBytes`;
+ * otherwise it keeps the whole buffer alive.
  */
 export const transient: SharedBuffer = new SharedBuffer(8_192);

@@ -54,7 +54,11 @@ export class SortedList<T> {
     this.#pieces.splice(at, 1);
   }
 
-  /** @param accepts if it accepts an item, then also all before it */
+  /**
+   * Finds the last item that passes a test, by binary search.
+   *
+   * @param accepts if it accepts an item, it must also accept all items before it
+   */
   findLast(accepts: (item: T) => boolean): T | undefined {
     const pieces = this.#pieces;
     const at = pieces.length === 1
@@ -81,7 +85,7 @@ function countWhile<T>(
 ): number {
   let low = 0;
   let high = items.length - 1;
-  // Mostly it is all of them.
+  // Usually all items pass, so test the last one first.
   if (high < 0 || passes(items[high] as T)) return items.length;
   while (low < high) {
     const middle = (low + high) >> 1;

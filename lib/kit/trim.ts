@@ -1,8 +1,8 @@
 /**
  * Strips characters from both ends of a text, in linear time.
  *
- * An expression for the end, such as `/ +$/`, begins anew at each character of each run
- * inside the text. With texts of strangers, that can take minutes.
+ * A regular expression such as `/ +$/` starts again at each character of each run inside the text.
+ * With untrusted input, that can take minutes.
  */
 export function trimWhere(
   text: string,

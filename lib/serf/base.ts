@@ -1,4 +1,8 @@
-/** What the member table and the queues of the Serf engine need: settings, clocks and events. */
+/**
+ * The lowest layer of the Serf engine's shared state: settings, Lamport clocks, running requests
+ * and the delivery of events. The roster and the queues need only this; `core.ts` adds them and the
+ * SWIM layer.
+ */
 
 import { EngineCore } from "../kit/engine_core.ts";
 import { Metrics } from "../kit/metrics.ts";
@@ -26,7 +30,11 @@ export class StateError extends Error {
   override name = "StateError";
 }
 
-/** Carries out a request. @returns why it was refused; `undefined` if it was not */
+/**
+ * Runs a request, and returns its refusal as a text instead of throwing it.
+ *
+ * @returns the message of a `RangeError` or `StateError`; `undefined` if the request succeeded
+ */
 export function refusalOf(request: () => void): string | undefined {
   try {
     request();
@@ -39,7 +47,7 @@ export function refusalOf(request: () => void): string | undefined {
   }
 }
 
-/** What a request ends with. */
+/** The fields of a `done` output that depend on the request. */
 type Result = Omit<OperationResult, "kind" | "operation">;
 
 export class SerfBase extends EngineCore<Output, SerfMetrics> {
@@ -54,7 +62,7 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   #state: SerfState = "alive";
   /** All our tags, even if our protocol version announces only the role. */
   tags: ReadonlyMap<string, string>;
-  /** The requests under way, and what each says besides an error if we shut down. */
+  /** The running requests, each with the result that it reports if a shutdown interrupts it. */
   readonly #operations = new Map<OperationId, Result>();
   #lastOperation = 0;
 
@@ -64,7 +72,8 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
     this.random = random;
     this.tags = config.tags;
     this.events = new EventPipeline(config, this.deadlines, (event) => {
-      // One that is still held when the process dies must count as never received.
+      // A user event is recorded only on delivery. If the process dies while the event is held for
+      // coalescing, the next start must accept it again.
       if (event.type === "user") this.record(event);
       this.emit({ kind: "event", event });
     });
@@ -102,13 +111,17 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
     this.#recorder?.(event);
   }
 
-  /** A request begins. @param ifCutShort what it says besides an error if we shut down */
+  /**
+   * Registers a request, which must end with `finish`.
+   *
+   * @param ifCutShort the result that goes with the error if a shutdown interrupts the request
+   */
   begin(ifCutShort: Result = {}): OperationId {
     this.#operations.set(++this.#lastOperation, ifCutShort);
     return this.#lastOperation;
   }
 
-  /** Ends a request, unless it has ended. */
+  /** Ends a request with a `done` output. Does nothing if the request has already ended. */
   finish(operation: OperationId, result: Result = {}): void {
     if (!this.#operations.delete(operation)) return;
     this.emit({ kind: "done", operation, ...result });
@@ -127,7 +140,11 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
     this.events.deliver(event, this.nowMs);
   }
 
-  /** Reads bytes of a peer. @returns `undefined` if that fails, which is logged */
+  /**
+   * Runs a decoder on the bytes of a peer.
+   *
+   * @returns `undefined` if the bytes are invalid, which is counted and logged
+   */
   read<T>(decode: () => T): T | undefined {
     try {
       return decode();
@@ -139,8 +156,11 @@ export class SerfBase extends EngineCore<Output, SerfMetrics> {
   }
 
   /**
-   * Refuses a Lamport time from a peer that is impossibly far ahead of our clock. @param what
-   * names the message in the log line @returns whether it was refused
+   * Checks a Lamport time from a peer. A time that is impossibly far ahead of our clock is counted
+   * and logged, and the caller must drop its message.
+   *
+   * @param what names the message in the log line
+   * @returns whether the time was refused
    */
   refusesTime(clock: LamportClock, ltime: bigint, what: string): boolean {
     if (!clock.isFarAhead(ltime)) return false;

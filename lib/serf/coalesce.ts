@@ -9,9 +9,9 @@
  *   last one delivered. Updates are always delivered. A member that fails and comes back within
  *   a window is not mentioned, unless its address or its tags have changed. For one that joins
  *   and sets its tags, the join comes first, so that handlers for joins hear of it.
- * - User events that allow it: of each name, those with the newest Lamport time, by their times.
- *   A newer event that must not be held ends the window, whatever its name: the order of events
- *   matters more than saving runs of a handler.
+ * - User events that allow coalescing: of each name, only the events with the newest Lamport time
+ *   are delivered, sorted by time. A newer event that does not allow coalescing ends the window,
+ *   whatever its name, because the order of events matters more than saving runs of a handler.
  *
  * Source: serf `coalesce.go`, `coalesce_member.go`, `coalesce_user.go`.
  */
@@ -26,7 +26,7 @@ import type {
 } from "./event.ts";
 import { isSameTags, type Member } from "./member/member.ts";
 
-/** Most records held in a window. When it is full, it ends. */
+/** The most events that a window holds. A full window ends at once. */
 const HELD_MAX = 8_192;
 
 /** Decides what to hold and what to deliver, regardless of time. */
@@ -44,7 +44,7 @@ interface HeldMember {
 
 export class MemberCoalescer implements Coalescer<MemberEvent> {
   readonly #held = new Map<string, HeldMember>();
-  /** By name. An entry is removed with its member, so the size follows the cluster. */
+  /** The last delivered event of each member, by name. A reap removes the entry. */
   readonly #lastDelivered = new Map<string, HeldMember>();
 
   get size(): number {
@@ -84,7 +84,7 @@ export class MemberCoalescer implements Coalescer<MemberEvent> {
   }
 }
 
-/** Whether the application takes a member for present, after the last event about it. */
+/** Whether the application believes that a member is present, given the last event about it. */
 function isPresent(last: HeldMember | undefined): boolean {
   return last?.type === "member-join" || last?.type === "member-update";
 }
@@ -127,7 +127,7 @@ export class UserEventCoalescer implements Coalescer<UserEvent> {
     return false;
   }
 
-  /** All events held, by their times; those of one time are in order of arrival. */
+  /** Returns all held events, sorted by Lamport time and then by arrival. */
   flush(): UserEvent[] {
     const events = [...this.#held.values()].flat()
       .sort((a, b) => Number(a.ltime - b.ltime));
@@ -139,13 +139,14 @@ export class UserEventCoalescer implements Coalescer<UserEvent> {
 
 interface WindowOptions<E> {
   readonly coalescer: Coalescer<E>;
-  /** If this or the next one is 0, nothing is held. */
+  /** If this or `quiescentPeriodMs` is 0, events are delivered at once. */
   readonly coalescePeriodMs: number;
   readonly quiescentPeriodMs: number;
   readonly deadlines: Deadlines;
   deliver(event: E): void;
 }
 
+/** Decides when a coalescer is flushed: after the coalesce period, or after a quiet period. */
 class CoalesceWindow<E> {
   readonly #options: WindowOptions<E>;
   readonly #end: Timer;

@@ -103,10 +103,10 @@ export interface SerfConfig {
   /**
    * Whether the driver saves the keyring. If so, each change is a `saveKeyring`
    * output, and is confirmed to the asker after it was saved. If not, changes last
-   * as long as the engine. The ring itself is `swim.keyring`.
+   * as long as the engine. The keyring itself is `swim.keyring`.
    */
   readonly savesKeyring: boolean;
-  /** What we knew about a change of the cluster's key in an earlier run. */
+  /** The last key rotation that this node knew of before its restart. */
   readonly keyRecord?: RotationRecord;
   /**
    * Whether names with unusual characters are refused: our own at the start, and
@@ -126,8 +126,8 @@ export interface SerfConfig {
    */
   readonly snapshot?: SnapshotConfig;
   /**
-   * Whether a node without a snapshot gets the user events that were sent before it came, if
-   * others find it. A join says so itself. Default not.
+   * Whether a node without a snapshot delivers the user events from before its arrival when other
+   * members join it. A join of our own has the option `ignoreOld` instead. The default is false.
    */
   readonly replaysPast?: boolean;
   /** Limits on the work that peers can cause. */
@@ -233,7 +233,7 @@ export const SERF_SETTINGS = {
 
 const DEFAULTS = defaultsOf(SERF_SETTINGS);
 
-/** What may change while an engine runs. */
+/** The settings that `SerfEngine.reconfigure` can change while the engine runs. */
 export type LiveSettings =
   & Pick<
     SerfConfig,

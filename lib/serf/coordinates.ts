@@ -1,8 +1,8 @@
 /**
  * Network coordinates of the members: our own, and those that others have told us.
  *
- * An ack to a direct ping carries the coordinate of the member that answers. With the round
- * trip time, Vivaldi needs nothing else, so coordinates need no packets of their own:
+ * An ack to a direct ping carries the coordinate of the member that answers. Vivaldi needs only
+ * this coordinate and the round-trip time, so coordinates cost no extra packets:
  *
  *     ping --> ackPayload: our coordinate
  *     ack  --> pingCompleted: theirs, and the time --> our new coordinate
@@ -90,6 +90,7 @@ export class Coordinates {
     }
   }
 
+  /** Drops the coordinate of a member that was removed from the roster. */
   forget(peer: string): void {
     this.#vivaldi?.forget(peer);
     this.#peers.delete(peer);

@@ -18,7 +18,10 @@ import { UserEvents } from "./user_events.ts";
 
 export { refusalOf, type SerfState, StateError } from "./base.ts";
 
-/** What the engine needs from outside. */
+/**
+ * The dependencies of an engine, such as its random source and wall clock. They have nothing to do
+ * with the seeds of `setSeeds`, which are addresses to join.
+ */
 export interface SerfSeeds extends EngineSeeds {
   /**
    * For the filters of queries. If absent, the output `compilerWanted` asks for it
@@ -27,10 +30,13 @@ export interface SerfSeeds extends EngineSeeds {
   readonly compileExpression?: CompileExpression;
   /** Where to count; new metrics unless given. */
   readonly metrics?: Metrics;
-  /** The wall clock, ms since 1970. Others are told it if they ask; absent without one. */
+  /**
+   * The wall clock, ms since 1970. Answers to `_serf_why` and the snapshot use it, if it is given.
+   */
   readonly wallMs?: () => number;
   /**
-   * What this layer knows of the members in `formed`, which it does not report as joined.
+   * The roster entries of the members in `formed`, for a simulated node that starts inside a
+   * cluster. No join events are delivered for them.
    *
    * @internal
    */
@@ -48,7 +54,10 @@ export class SerfCore extends SerfBase {
   /** See `SerfEngine.setWhyNotes`. */
   whyNotes: ((subject: string) => readonly unknown[]) | undefined;
 
-  /** @param makeSwim makes the SWIM layer, after ours: so its metrics follow ours in all lists */
+  /**
+   * @param makeSwim creates the SWIM layer. It is called after the metrics of Serf are registered,
+   * so that lists of metrics show those first
+   */
   constructor(
     config: SerfConfig,
     dependencies: SerfSeeds,

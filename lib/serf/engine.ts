@@ -1,5 +1,5 @@
 /**
- * The Serf engine: one node of a cluster, as a value.
+ * The Serf engine: one node of a cluster, as a state machine without input or output of its own.
  *
  * It contains a SWIM engine and adds what users see: statuses that distinguish a
  * leave from a failure, tags, user events, queries, and a common order of them in
@@ -51,7 +51,7 @@ export type { KeyRequestParams } from "./query/key_manager.ts";
 export type { QueryParams } from "./query/running_query.ts";
 export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";
 
-/** The part of an engine that needs neither the time nor a `drain` afterwards. */
+/** The methods of an engine that need neither the current time nor a `drain` afterwards. */
 export type SerfView = Pick<
   SerfEngine,
   | "awaySince"
@@ -76,7 +76,7 @@ export type SerfView = Pick<
   | "testimony"
 >;
 
-/** One node of a cluster as a value. */
+/** One node of a cluster. It owns no socket, timer or clock; a driver provides them. */
 export class SerfEngine implements Engine<Output> {
   /** Everything that this node counts, with the SWIM layer. The driver may count here too. */
   readonly metrics: Metrics;
@@ -112,7 +112,11 @@ export class SerfEngine implements Engine<Output> {
 
   // --- Inputs ---------------------------------------------------------------
 
-  /** Handles a datagram. @param from `ip:port` of the sender */
+  /**
+   * Handles a datagram.
+   *
+   * @param from `ip:port` of the sender
+   */
   handlePacket(from: string, bytes: Uint8Array, nowMs: number): void {
     this.#core.moment.nowMs = nowMs;
     this.#node.queries.beginPacket();
@@ -133,21 +137,21 @@ export class SerfEngine implements Engine<Output> {
     this.#node.settle();
   }
 
-  /** The peer has ended its side, or the connection broke. */
+  /** Reports that the peer has closed its side of a stream, or that the connection broke. */
   handleStreamClosed(id: StreamId, nowMs: number): void {
     this.#at(nowMs, () => this.#core.swim.handleStreamClosed(id));
   }
 
-  /** A stream that an output asked for is connected. */
+  /** Reports that a dial has succeeded. */
   handleDialed(id: StreamId, nowMs: number): void {
     this.#at(nowMs, () => this.#core.swim.handleDialed(id));
   }
 
   /**
-   * A stream that an output asked for could not be connected.
+   * Reports that a dial has failed.
    *
-   * @param failure a text alone, as drivers of earlier releases give it, says nothing about
-   * a refusal
+   * @param failure drivers of earlier releases pass only a text, which never counts as a refused
+   * connection
    */
   handleDialFailed(
     id: StreamId,
@@ -201,11 +205,11 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Looks for members at some addresses, as long as this node is alive. An address at which a
-   * live member is costs nothing; the others are joined again and again, more and more
-   * seldom.
+   * Sets the addresses at which this node keeps looking for members while it is alive. An address
+   * that belongs to a live member causes no traffic. The others are joined repeatedly, with
+   * exponential backoff.
    *
-   * @param seeds instead of those of an earlier call
+   * @param seeds replace the seeds of an earlier call
    */
   setSeeds(
     seeds: readonly JoinTarget[],
@@ -217,8 +221,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Joins an address at which somebody says that there is a member, unless we know it. One that
-   * does not answer is forgotten.
+   * Joins an address that multicast discovery has found, unless a member has it. The address is
+   * tried once.
    *
    * @param options `ignoreOld`: past user events are not delivered
    */
@@ -258,10 +262,10 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Finds out at which addresses of our machine members reach us, in three probe timeouts at
-   * most. Changes nothing. The result has `isReached`.
+   * Asks members to reach us at several addresses of our machine, and reports in `isReached` which
+   * addresses work. Takes at most three probe timeouts, and changes nothing.
    *
-   * @param addresses 4 or 16 bytes each. The trial ends when the first of them is reached
+   * @param addresses 4 or 16 bytes each, the best first. The test ends when the first one works
    * @throws {StateError} after a shutdown
    */
   tryAddresses(addresses: readonly Uint8Array[], nowMs: number): OperationId {
@@ -281,8 +285,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Our machine has another address. The node leaves the cluster at the old one and joins it at
-   * the new one, which takes a moment. Does nothing unless the node is alive.
+   * Moves the node to another address of its machine. The node leaves the cluster at the old
+   * address and joins at the new one, which takes a moment. Does nothing unless the node is alive.
    *
    * @param address 4 or 16 bytes
    */
@@ -291,14 +295,14 @@ export class SerfEngine implements Engine<Output> {
     this.#at(nowMs, () => {
       const { config, swim } = this.#core;
       const { departures, finder, intents } = this.#node;
-      // Those who have called us dead in the meantime would not believe that we leave.
+      // Raise our incarnation first: members that have declared us dead would ignore our leave.
       swim.updateMeta(config.broadcastTimeoutMs);
       swim.setAddress(copyBytes(address));
       departures.leaveAndReturn(() => {
         swim.comeBack();
         intents.announceJoin();
         finder.advance();
-        // After a long time without any address, all others have failed for us.
+        // If the machine had no address for a long time, we list all other members as failed.
         finder.reconnect();
       });
     });
@@ -334,7 +338,8 @@ export class SerfEngine implements Engine<Output> {
     options: { readonly coalesce: boolean },
     nowMs: number,
   ): void {
-    // Gossip replaces a lone surrogate, and would bring the event back as another one.
+    // Encoding replaces lone surrogates. Without this, our own event would come back by gossip
+    // under a different name, and be delivered twice.
     const event = {
       name: name.toWellFormed(),
       payload,
@@ -378,8 +383,9 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Tells an asker that `wantsResult` that a handler runs, or how it has ended. `respond`
-   * reports a success. Does nothing for other queries, after a result, or too late.
+   * Tells the asker of a query with `wantsResult` that a handler is running, or how it has ended.
+   * `respond` reports a success. Does nothing for other queries, after a result was reported, or
+   * after the deadline.
    */
   report(
     query: QueryEvent,
@@ -406,8 +412,8 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Finds out which ways to a member work, in two seconds at most. Changes nothing. The
-   * result is missing for an unknown one.
+   * Tests the network paths to a member, for two seconds at most, and changes nothing. The `done`
+   * output has no `trial` if the member is unknown.
    *
    * @throws {StateError} after a shutdown
    */
@@ -450,7 +456,10 @@ export class SerfEngine implements Engine<Output> {
     return this.#at(nowMs, () => this.#node.tags.set(tags));
   }
 
-  /** Changes settings that are read at each use, also in the configuration given. */
+  /**
+   * Changes settings while the engine runs. This also writes to the object that the constructor
+   * got.
+   */
   reconfigure(settings: LiveSettings, nowMs: number): void {
     const { config } = this.#core;
     const { crashEvidence, ...changes } = settings;
@@ -469,9 +478,9 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
-   * Brings keys to a node that was started without.
+   * Gives a keyring to a node that was started without encryption.
    *
-   * @param options.isSaved as `savesKeyring` in the configuration
+   * @param options.isSaved replaces `savesKeyring` of the configuration
    */
   provideKeyring(
     keyring: Keyring,
@@ -481,7 +490,7 @@ export class SerfEngine implements Engine<Output> {
     this.#node.queries.setSavesKeyring(isSaved);
   }
 
-  /** Why this node may be alone. */
+  /** The known reasons why this node may have failed to find its cluster. */
   get obstacles(): Obstacles {
     const { namesake } = this.#node.queries;
     return { namesake, seedErrors: this.#node.finder.seedErrors };
@@ -518,12 +527,12 @@ export class SerfEngine implements Engine<Output> {
     return [...this.#core.roster.members()];
   }
 
-  /** The same, for all who only read it: the same array until a member changes. */
+  /** Like `members`, but without a copy: the array stays the same until a member changes. */
   get memberList(): readonly Member[] {
     return this.#core.roster.members();
   }
 
-  /** Has grown whenever `members` returns something new. */
+  /** A counter that grows whenever the result of `members` changes. */
   get memberChanges(): number {
     return this.#core.roster.changes;
   }
@@ -541,7 +550,7 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.roster.member(name);
   }
 
-  /** Members that are gone and were not forced to leave, each with the time when it went, ms. */
+  /** The failed or left members that may come back, each with the time when it went away, ms. */
   awaySince(status: "failed" | "left"): Iterable<[string, number]> {
     return this.#core.roster.awaySince(status);
   }
@@ -564,7 +573,7 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.roster.isPruned(name);
   }
 
-  /** The Lamport time that our next query gets, if none of another member comes first. */
+  /** The Lamport time of our next query, unless a query of another member arrives first. */
   get nextQueryTime(): bigint {
     return this.#core.queryClock.time;
   }
@@ -590,20 +599,21 @@ export class SerfEngine implements Engine<Output> {
     return this.#core.swim;
   }
 
-  /** What we saw lately; `undefined` if that is switched off. */
+  /** This node's recent observations, for `serf why`; `undefined` if recording is switched off. */
   get facts(): FactRing | undefined {
     return this.#core.swim.facts;
   }
 
-  /** What we saw of a member lately, as other nodes are told that ask `_serf_why`. */
+  /** Our recent observations of one member, as we would answer a `_serf_why` query. */
   testimony(name: string, nowMs: number): Testimony {
     return testimonyOf(this.#core.swim, name, nowMs);
   }
 
   /**
-   * Adds notes to the answers to `_serf_why`. Those that do not fit are left out, the last first.
+   * Sets the source of the notes that are added to answers to `_serf_why`. If the notes do not fit,
+   * the last ones are left out.
    *
-   * @param notesOn gets the name of a member, or an empty one for this node as a whole
+   * @param notesOn gets the name of a member, or an empty name for this node as a whole
    * @internal
    */
   setWhyNotes(notesOn: (subject: string) => readonly unknown[]): void {
@@ -635,7 +645,11 @@ export class SerfEngine implements Engine<Output> {
     return stats;
   }
 
-  /** Carries out a request that a shutdown forbids. @param what names it in the error */
+  /**
+   * Like `#at`, for a request that is not allowed after a shutdown.
+   *
+   * @param what names the request in the error
+   */
   #request<T>(what: string, nowMs: number, run: () => T): T {
     if (this.#core.state === "shutdown") {
       throw new StateError(`Cannot ${what} after Shutdown`);
@@ -643,7 +657,9 @@ export class SerfEngine implements Engine<Output> {
     return this.#at(nowMs, run);
   }
 
-  /** Carries out a request, and then what follows from it. */
+  /**
+   * Sets the current time, runs an input or request, and handles the SWIM outputs that it causes.
+   */
   #at<T>(nowMs: number, run: () => T): T {
     this.#core.moment.nowMs = nowMs;
     const result = run();

@@ -1,28 +1,36 @@
-/** How a user event names the one that its sender sent before; see `user_events.ts`. */
+/**
+ * Links between user events. When a member sends two events in quick succession, the second one
+ * carries a link to the first, so that receivers can notice that they missed it. See
+ * `user_events.ts`.
+ */
 
 import { hashOf, utf8Bytes } from "../kit/bytes.ts";
 
-/** A user event as another one names it. */
+/** The event that a link points to. */
 export interface LinkedEvent {
   readonly ltime: bigint;
   /** The low 16 bits of its id. */
   readonly hash: number;
 }
 
+/** The number of distinct hashes in a link, 2^16. */
 export const LINK_HASH = 0x1_0000;
 const DISTANCE_MAX = 0xffffn;
 
-/** What other members compare: name and payload, in 32 bits. */
+/** A 32-bit hash of name and payload, by which members compare their events. */
 export function eventId(name: string, payload: Uint8Array): number {
   return hashOf(payload, hashOf(utf8Bytes(name)));
 }
 
 /**
- * Names an event in another one: how many times earlier it is, times 2^16, plus 16 bits of its
- * id. Two events of one time are confused with a chance of one in 65,536; then the later one
- * does not wait.
+ * Encodes a link to an earlier event: the distance in Lamport time, times 2^16, plus 16 bits of the
+ * event's id. Two events with the same time collide with a chance of one in 65,536; the only harm
+ * is that the later event does not wait.
  *
- * @returns `undefined` if it is not earlier, or too far away
+ * @param ltime the time of the earlier event
+ * @param id its `eventId`
+ * @param fromTime the time of the event that carries the link
+ * @returns `undefined` if the event is not earlier, or is too far back
  */
 export function linkTo(
   ltime: bigint,
@@ -34,7 +42,7 @@ export function linkTo(
   return Number(distance) * LINK_HASH + id % LINK_HASH;
 }
 
-/** The event that the link of one at `ltime` names; `undefined` if there is none. */
+/** Decodes the link in an event with the time `ltime`; `undefined` if it is absent or invalid. */
 export function linkedEvent(
   ltime: bigint,
   link: number | undefined,

@@ -6,17 +6,18 @@ import type { LinkedEvent } from "./event_link.ts";
 import type { MissedEvents } from "./missed_events.ts";
 
 /**
- * Waits that ended without the missing event, after which nothing waits for a while. Some
- * times stay empty for ever, and anyone can send events that name others which do not exist.
+ * The budget for waits that end without the missing event. When it is used up, events are delivered
+ * without waiting. Some Lamport times are never used, and anybody can send links to events that do
+ * not exist, so waits must not delay events without limit.
  */
 const TIMED_OUT_WAITS = { perSecond: 0.1, burst: 8 };
-/** Most events held, and most bytes of them. Beyond this, all are delivered. */
+/** The most events and payload bytes that are held. Beyond this, all held events are delivered. */
 const HELD_MAX = 8_192;
 const HELD_BYTES_MAX = 4 * 1_024 * 1_024;
 
 interface HeldEvent {
   readonly event: UserEvent;
-  /** Puts events with the same time into an order. */
+  /** Orders events that have the same Lamport time. */
   readonly key: string;
   /** The previous event of its sender, if it has not arrived. */
   readonly previous: LinkedEvent | undefined;
@@ -39,7 +40,7 @@ export class EventOrder {
     return this.#dueMs;
   }
 
-  /** Whether it holds so many events that they must be taken now. */
+  /** Whether a limit is reached, so that the caller must call `takeAll`. */
   get isFull(): boolean {
     return this.#held.length >= HELD_MAX || this.#heldBytes >= HELD_BYTES_MAX;
   }
@@ -67,6 +68,7 @@ export class EventOrder {
     return this.#takeFirst(end < 0 ? this.#held.length : end);
   }
 
+  /** Returns all held events in order, without waiting for missing ones. */
   takeAll(): UserEvent[] {
     this.#dueMs = Infinity;
     return this.#takeFirst(this.#held.length);
@@ -79,7 +81,7 @@ export class EventOrder {
     return events;
   }
 
-  /** Place behind all that come before an event. */
+  /** The index at which an event must be inserted to keep the order. */
   #indexFor(held: HeldEvent): number {
     let low = 0;
     let high = this.#held.length;

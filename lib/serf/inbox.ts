@@ -27,11 +27,11 @@ import type { Queries } from "./query/query.ts";
 import { type QueueName, userMessage } from "./queues.ts";
 import { datagramAddress } from "./query/answer.ts";
 
-/** A message from the network, and what is made of it once for all its copies. */
+/** A decoded message. Gossip brings each message many times, and all copies share this object. */
 interface Received {
   readonly message: SerfMessage;
   readonly body: Uint8Array;
-  /** What we gossip; absent until the message is new to an engine. */
+  /** The bytes that we gossip. They are made when an engine first finds the message new. */
   copy: Uint8Array | undefined;
   logLine: string | undefined;
 }
@@ -55,8 +55,8 @@ function passedOn(received: Received): Uint8Array {
 }
 
 /**
- * Whether a new message may be passed on. One with the last time makes clocks wrap, and would
- * then be new again at each arrival.
+ * Whether a new message may be gossiped on. A message with the highest Lamport time makes clocks
+ * wrap, so it would look new at each arrival and circulate for ever.
  */
 function mayPassOn({ ltime }: { readonly ltime: bigint }): boolean {
   return ltime !== LAST_LTIME;
@@ -150,9 +150,11 @@ export class Inbox {
   }
 
   /**
-   * Refuses a message whose time cannot be right, and returns whether it did. If a member has
-   * passed it on, that member believes the time, as HashiCorp's agents do. So we ask it for its
-   * clocks.
+   * Refuses a message whose Lamport time is impossibly far ahead. If a member gossiped it, that
+   * member believes the time, as HashiCorp's agents do. We then start a push/pull with it, so that
+   * our clocks can follow (see `lamport.ts`).
+   *
+   * @returns whether the message was refused
    */
   #isFarAhead(message: SerfMessage, from: string): boolean {
     const core = this.#core;
@@ -164,7 +166,9 @@ export class Inbox {
     return true;
   }
 
-  /** A query that we have missed is handled and passed on as if gossip had brought it. */
+  /**
+   * If a reminder carries a query that we missed, handles that query as if gossip had brought it.
+   */
   #onReminder(reminder: QueryMessage, from: string): void {
     const missed = this.#queries.handleReminder(reminder);
     if (missed !== undefined) this.handle(encodeSerfMessage(missed), from);
@@ -179,7 +183,10 @@ export class Inbox {
     if (verdict === "refute") this.#intents.refuteLeave();
   }
 
-  /** Queues a new message for others; a copy of one that waits there counts. */
+  /**
+   * Queues a new message for gossip. For a message that is already queued, notes who else has it,
+   * which can end its retransmission early.
+   */
   #passOn(
     queue: QueueName,
     isNew: boolean,
@@ -212,7 +219,7 @@ export class Inbox {
       return;
     }
 
-    // Members relay nothing else. Another relay inside would run through many members.
+    // Members relay only query responses. Nested relays could send one packet through many members.
     if (relay.body[0] !== SerfMessageType.queryResponse) {
       core.refuse(
         "WARN",
@@ -245,7 +252,7 @@ export class Inbox {
   }
 }
 
-/** As HashiCorp's agents log a message: `messageJoinType: web1`. */
+/** The log line for a message, in the form of HashiCorp's agents: `messageJoinType: web1`. */
 function logLineOf(message: Exclude<SerfMessage, Relay>): string {
   const { kind } = message;
   const subject = "node" in message

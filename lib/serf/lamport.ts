@@ -1,15 +1,16 @@
 /**
  * Lamport clocks: which of two messages is newer, without wall clocks.
  *
- * A node has three of them, for members, user events and queries. A clock shows the time that
- * our next message will carry. The time of another node's message moves it past that.
+ * A node has three clocks: for members, user events and queries. A clock shows the time that our
+ * next message will carry. Witnessing the time of another node's message moves the clock past it.
  *
- * Times are unsigned 64-bit numbers and wrap to zero. Anything remembered by its time would
- * then make all later messages look old, so those memories start again at each wrap. A single
- * message must not be able to bring a clock there, so times from 2^63 on are believed only if
- * they are close to ours. HashiCorp's Serf believes any time. We follow such a member when it
- * shows us its clock in an exchange of state that we have started, so that a mixed cluster
- * stays together.
+ * Times are unsigned 64-bit numbers and wrap to zero. After a wrap, remembered times would make all
+ * new messages look old, so every table of times is cleared (see `wraps`).
+ *
+ * A single forged message must not be able to cause a wrap. No honest cluster reaches 2^63, so
+ * times from there on are accepted only if they are close to our clock. HashiCorp's Serf accepts
+ * any time and continues from it. We follow such a member when it shows its clock in a push/pull
+ * that we have started, because a stranger cannot answer that. This keeps a mixed cluster together.
  *
  * Source: Lamport, "Time, Clocks, and the Ordering of Events in a Distributed System" (1978);
  * serf `lamport.go`.
@@ -26,7 +27,10 @@ export function nextLTime(ltime: bigint): bigint {
 
 /** Times below this are always believed. */
 export const FAR_LTIME = 1n << 63n;
-/** How far ahead such a time may be: a thousand messages a second for 49 days. */
+/**
+ * How far a time above `FAR_LTIME` may be ahead of our clock. To exceed this, a cluster would have
+ * to send a thousand messages a second for 49 days while we hear none.
+ */
 const FAR_WINDOW = 1n << 32n;
 
 export class LamportClock {

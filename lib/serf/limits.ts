@@ -35,8 +35,8 @@ export const SERF_LIMITS: SerfLimits = {
   // Gossip comes from few members at a time, so one of them must be able to bring two
   // queries with filters of the largest size, 4,096.
   filterWorkPerSource: { perSecond: 2_048, burst: 8_192 },
-  // As many as one query may have. A packet of 1,400 bytes holds 12 queries, and few of
-  // them have even one.
+  // One query may have this many. A packet of 1,400 bytes holds 12 queries, and most queries have
+  // no expression.
   expressionsPerPacket: 64,
   farLTime: FAR_LTIME,
 };

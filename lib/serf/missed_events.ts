@@ -1,20 +1,30 @@
-/** Which user events are missing, and how long others wait for them; see `user_events.ts`. */
+/**
+ * Tracks which user events are missing, and how long later events wait for them; see
+ * `user_events.ts`.
+ */
 
 import { forgetOldest } from "../kit/newest.ts";
 import type { LinkedEvent } from "./event_link.ts";
 
-/** Gossip has had its chances after this time, ms. */
+/** How long gossip gets to bring a missing event before we ask a member for it, ms. */
 const GOSSIP_GRACE_MS = 1_000;
-/** How long we ask for an event that another one names, ms. It may be a lie. */
+/**
+ * How long we ask one member after another for an event that a link points to, ms. The search is
+ * limited because the link may be forged.
+ */
 const SEARCH_MS = 5_000;
-/** Longest time that later events wait, ms: the answer of another member included. */
+/** The longest wait of later events for a missing one, ms. It leaves time for one push/pull. */
 export const WAIT_MAX_MS = 2_000;
 /**
- * Later events wait no longer for an empty time if no missing event has come for this many
- * intervals of gossip. Senders repeat an event in each.
+ * Later events stop waiting for a gap if no missing event has arrived for this many gossip
+ * intervals. Senders repeat an event in each interval, so two intervals without it show that there
+ * is none.
  */
 const QUIET_INTERVALS = 2.5;
-/** Share of the remembered times after which we ask without a gap, before it is too late. */
+/**
+ * When this share of the remembered Lamport times is unconfirmed, we ask a member even without a
+ * gap. The remainder leaves time for the push/pull to begin before members forget the events.
+ */
 const CHECK_AFTER_SHARE = 0.75;
 
 interface MissedEventsOptions {
@@ -23,7 +33,7 @@ interface MissedEventsOptions {
   readonly gossipIntervalMs: number;
 }
 
-/** Something that later events wait for. */
+/** A missing Lamport time, and until when later events wait for it. */
 interface Awaited {
   readonly ltime: bigint;
   readonly untilMs: number;
@@ -32,22 +42,23 @@ interface Awaited {
 /**
  * Notices events that should be here already.
  *
- * A time that is still empty after an exchange of state was never used. Members that send
- * within a few milliseconds use the same time, and a missed event then leaves no gap. So after
- * events with one time, we ask once in a while even if nothing seems to be missing.
+ * A *gap* is a Lamport time for which we have no event. A gap that remains after a push/pull was
+ * never used. Members that send within a few milliseconds use the same time, and a missed event
+ * then leaves no gap. So after we have seen two events with one time, we ask a member now and then
+ * even if nothing seems to be missing, before the members forget the events of that time.
  */
 export class MissedEvents {
   readonly #timesMax: number;
   readonly #quietMs: number;
-  /** When we noticed that each time is empty, lowest time first. */
+  /** When we noticed each gap, lowest Lamport time first. */
   readonly #times = new Map<bigint, number>();
-  /** When we noticed that each event is missing that others name, by `linkKey`. */
+  /** When we noticed each missing event that a link points to, by `linkKey`. */
   readonly #linked = new Map<string, number>();
   /** When a missing event last came. */
   #filledMs = Number.NEGATIVE_INFINITY;
   /** The time that we expect next; none before the first event. */
   #next: bigint | undefined;
-  /** From here on, nobody has confirmed the times with several events. */
+  /** The first Lamport time that had several events and that no member has confirmed yet. */
   #sharedTime: bigint | undefined;
 
   constructor({ timesMax, gossipIntervalMs }: MissedEventsOptions) {
@@ -56,10 +67,10 @@ export class MissedEvents {
   }
 
   /**
-   * An event has arrived.
+   * Notes the arrival of a new event, and the gaps that it reveals or fills.
    *
-   * @param event its time, and its hash as others name it
-   * @param clockTime what our clock showed before
+   * @param event its Lamport time, and its hash as a link would carry it
+   * @param clockTime the time of our event clock before the event arrived
    */
   arrived(event: LinkedEvent, clockTime: bigint, nowMs: number): void {
     const { ltime } = event;
@@ -68,7 +79,7 @@ export class MissedEvents {
       this.#filledMs = nowMs;
     }
     let next = this.#next ?? clockTime;
-    // A time so low is refused as old, unless the clock has wrapped.
+    // Such a low time would have been refused as old, so the clock must have wrapped.
     if (ltime + BigInt(this.#timesMax) < next) {
       this.restart();
       next = ltime;
@@ -86,7 +97,7 @@ export class MissedEvents {
     forgetOldest(this.#times, this.#timesMax);
   }
 
-  /** Forgets what is missing, because the Lamport times go on somewhere else. */
+  /** Forgets all missing events. Call this when the event clock has jumped or wrapped. */
   restart(): void {
     this.#times.clear();
     this.#linked.clear();
@@ -94,22 +105,26 @@ export class MissedEvents {
     this.#next = undefined;
   }
 
-  /** Another event names this one, which has not arrived. */
+  /** Notes that a link points to an event that has not arrived. */
   noteMissingLink(event: LinkedEvent, nowMs: number): void {
     const key = linkKey(event);
     if (!this.#linked.has(key)) this.#linked.set(key, nowMs);
     forgetOldest(this.#linked, this.#timesMax);
   }
 
-  /** Another member has given us the events that it remembers. */
+  /**
+   * Call this after a push/pull. Events that are still missing after it are no longer searched for.
+   */
   exchanged(nowMs: number): void {
     this.#sharedTime = undefined;
-    // Events that are missing for a shorter time may be on their way to both of us.
+    // An event that went missing only recently may still be on its way to both members.
     forgetOlder(this.#times, nowMs - GOSSIP_GRACE_MS);
     forgetOlder(this.#linked, nowMs - SEARCH_MS);
   }
 
-  /** Another member knows the same events of the times from one to before another. */
+  /**
+   * Notes that another member has the same events as we do, from `from` up to but excluding `to`.
+   */
   confirmed(from: bigint, to: bigint): void {
     const first = this.#sharedTime;
     if (first !== undefined && from <= first && first < to) {
@@ -117,7 +132,7 @@ export class MissedEvents {
     }
   }
 
-  /** The lowest empty time that later events still wait for. */
+  /** The lowest gap that later events still wait for. */
   awaitedTime(nowMs: number): Awaited | undefined {
     for (const [ltime, sinceMs] of this.#times) {
       const quietMs = Math.max(sinceMs, this.#filledMs) + this.#quietMs;
@@ -127,7 +142,7 @@ export class MissedEvents {
     return undefined;
   }
 
-  /** Until when those wait that name this event; `undefined` if it is not missing. */
+  /** Until when an event with a link to this one waits; `undefined` if this one is not missing. */
   awaitedUntilMs(event: LinkedEvent): number | undefined {
     const sinceMs = this.#linked.get(linkKey(event));
     return sinceMs === undefined ? undefined : sinceMs + WAIT_MAX_MS;
@@ -151,7 +166,7 @@ export class MissedEvents {
   }
 }
 
-/** Forgets what was missing at `sinceMs` or before. */
+/** Removes the entries that were noticed at `sinceMs` or earlier. */
 function forgetOlder<K>(missing: Map<K, number>, sinceMs: number): void {
   for (const [key, noticedMs] of missing) {
     if (noticedMs > sinceMs) break;

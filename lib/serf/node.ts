@@ -1,5 +1,5 @@
 /**
- * One Serf node from inside: its mechanisms, and how they follow the SWIM layer.
+ * The inside of a Serf node. It creates the mechanisms and connects them to the SWIM layer.
  *
  *     SwimEngine ──output──▶ roster, inbox, push_pull, joins, leave
  *         ▲                    │
@@ -123,7 +123,9 @@ export class Node {
     core.deadlines.close();
   }
 
-  /** Handles the outputs of the SWIM engine, and those that follow from them. */
+  /**
+   * Handles the outputs of the SWIM engine until none is left. Call this at the end of each input.
+   */
   settle(): void {
     let isSettled: boolean;
     do {
@@ -157,7 +159,7 @@ export class Node {
       localState: (request) => this.#pushPulls.localState(request),
       ackPayload: () => {
         const coordinate = this.core.coordinates.ackPayload;
-        // The digest has a place only behind a coordinate.
+        // Receivers look for the digest behind the coordinate, so it cannot be sent alone.
         if (coordinate.length === 0) return coordinate;
         const digest = this.core.userEvents.digest();
         return concatBytes([coordinate, digest], transient);
@@ -213,7 +215,7 @@ export class Node {
     });
   }
 
-  /** Plans the next try to reach failed members, if there is to be one. */
+  /** Sets the timer for the next attempt to reach failed members, unless the interval is 0. */
   planReconnect(): void {
     const { config: { reconnectIntervalMs }, nowMs } = this.core;
     const atMs = reconnectIntervalMs > 0

@@ -14,9 +14,9 @@ export interface OperationResult {
   readonly errors?: readonly string[];
   /** Key requests only, even failed ones: the answers of the members. */
   readonly keys?: KeyReport;
-  /** Trials of a member only: which ways to it work; absent if it is unknown. */
+  /** Only for `tryMember`: which network paths to the member work; absent if it is unknown. */
   readonly trial?: TrialResult;
-  /** Trials of our addresses only: for each one, whether a member has reached us there. */
+  /** Only for `tryAddresses`: for each address, whether a member has reached us there. */
   readonly isReached?: readonly boolean[];
   /** Why it failed; absent on success. */
   readonly error?: string;
@@ -84,11 +84,12 @@ export type Output =
     readonly saveId: number;
     readonly keys: readonly Uint8Array[];
     /**
-     * The keys have not changed. They must be saved if the last save has failed. But if
-     * somebody else has changed them, they stay so, and that is the error.
+     * True if the keys have not changed since the last save. The driver writes them only if that
+     * save failed. If somebody else has changed the stored keys, the driver leaves them alone and
+     * reports an error.
      */
     readonly isRepeated?: boolean;
-    /** Save this as well: what we know about a change of the cluster's key. */
+    /** The state of the current key rotation, to be saved together with the keys. */
     readonly record?: RotationRecord;
   }
   /** The engine has shut itself down after losing a vote about our name. */

@@ -8,9 +8,9 @@
  *
  * - If we come to a cluster, or a cluster that knows us finds us again, the event gets a new
  *   Lamport time and is gossiped.
- * - If another node comes to us, the event is from before its time. It stays as it is, and our
- *   state carries it like any other, for a node that replays.
- * - The same holds for an event that has waited longer than `EARLY_MS_MAX`. Its age in our state
+ * - If another node joins us, the event is older than that node's arrival. It keeps its time, and
+ *   our state carries it like any other event, for a node that replays.
+ * - An event that has waited longer than `EARLY_MS_MAX` also keeps its time. Its age in our state
  *   tells the members whether they were there when it was sent.
  *
  * HashiCorp's agents gossip an early event with its first time, however long it has waited.
@@ -22,14 +22,14 @@ import { userMessage } from "./queues.ts";
 import type { SentEvent } from "./user_events.ts";
 
 /**
- * Longest wait of an early event for the first join, ms: two tries of `-retry-join`. Members take
- * it for new then, even one that has started in the meantime.
+ * The longest time that an early event waits for the first join, ms: two attempts of `-retry-join`.
+ * Within this time all members treat it as new, even a member that started after it was sent.
  */
 export const EARLY_MS_MAX = 60_000;
 
 export class OwnEvents {
   readonly #core: SerfCore;
-  /** Oldest first, and at most as many as may wait for gossip. */
+  /** The early events, oldest first. At most `queueDepthMax` are kept. */
   #early: SentEvent[] = [];
 
   constructor(core: SerfCore) {
@@ -42,7 +42,11 @@ export class OwnEvents {
     return this.#early.filter(({ atMs }) => nowMs - atMs <= EARLY_MS_MAX);
   }
 
-  /** @throws {RangeError} when the event is too long; nothing has changed */
+  /**
+   * Delivers an event here, and gossips it now or after the first join.
+   *
+   * @throws {RangeError} when the event is too long; nothing has changed
+   */
   send(event: Pick<UserEvent, "name" | "payload" | "coalesce">): void {
     const { config, past, swim, userEvents } = this.#core;
     const { isSynced, awaitsState } = past;
@@ -51,16 +55,17 @@ export class OwnEvents {
       if (this.#early.push(sent) > config.queueDepthMax) this.#early.shift();
       return;
     }
-    // With new times, earlier events would follow this one.
+    // Early events must not get new times after this one, or they would be delivered after it.
     this.#early = [];
     if (isSynced) past.runs(sent.message.ltime);
     this.#gossip(sent);
   }
 
   /**
-   * A state has set our clock. Call this before its events are merged.
+   * Sends the early events once the state of a peer has set our event clock. Call this before the
+   * events of that state are merged.
    *
-   * @param comesToUs whether its sender comes to us, and has got our early events in our state
+   * @param comesToUs whether the peer is joining us; it has then got our early events in our state
    */
   stateArrived(comesToUs: boolean): void {
     const { past, userEvents } = this.#core;

@@ -1,7 +1,7 @@
 /**
  * Decides whether a user event is old. A node runs no event that was sent before it came to the
- * cluster, and no event that it has run before a restart. `judge` has the whole table; whether an
- * event is a copy of one that we remember is the business of `seen_messages.ts`.
+ * cluster, and no event that it has run before a restart. `judge` has the whole table. Duplicates
+ * are detected elsewhere, in `seen_messages.ts`.
  *
  *     alone ──learns of another member──▶ met ──its first state──▶ synced
  *
@@ -9,7 +9,7 @@
  *
  * - **Its Lamport time.** The first state of another member sets a *boundary*: all events that
  *   this member knows are old. A snapshot sets one, too, behind the last event that we have run.
- * - **Its age.** In an exchange of state, our agents say how long ago they got each event. Gossip
+ * - **Its age.** In a push/pull, our agents say how long ago they got each event. Gossip
  *   and HashiCorp's agents do not.
  *
  * The age counts for more, because both sides of a partition use the same Lamport times, and a
@@ -29,7 +29,10 @@ import { eventId } from "./event_link.ts";
 import { nextLTime } from "./lamport.ts";
 import { hasOthers } from "./snapshot/file.ts";
 
-/** Old members should have found us after this many reconnect intervals, or this time, ms. */
+/**
+ * After we restart, the older members should have found us within two reconnect intervals, and
+ * within 60 s at most. Until then, an event of unknown age counts as old.
+ */
 const RECONNECTS = 2;
 const FOUND_MS_MAX = 60_000;
 /** Longest wait for the first state, ms. If no peer answers, others may still send events. */
@@ -39,20 +42,22 @@ const FIRST_STATE_MS = 3_000;
  * before the restart, ms. Its age then proves nothing.
  */
 const GOSSIP_MS = 10_000;
-/** Most old events that are remembered. Beyond this, the one told longest ago is forgotten. */
+/** The most old events that are remembered. Beyond this, the least recently seen is forgotten. */
 const OLD_EVENTS_MAX = 4_096;
 /** What an event clock shows before the first event. */
 const FIRST_LTIME = 1n;
 
-/** How far a node has come into its cluster. `sinceMs` is when it learned of another member. */
+/**
+ * How far a node has got in joining its cluster. `sinceMs` is when it first learned of a member.
+ */
 type Phase =
   | { readonly kind: "alone" }
   | { readonly kind: "met" | "synced"; readonly sinceMs: number };
 
-/** What a node knows about where its past ends. */
+/** Everything that a node needs to tell old events from new ones. */
 export interface Horizon {
   readonly phase: Phase;
-  /** Whether it wants the events from before it came: with `-replay`, or with a snapshot. */
+  /** Whether the node wants events from before its arrival: with `-replay`, or with a snapshot. */
   readonly replays: boolean;
   /** An event with a lower Lamport time is old, unless it was sent after `atMs`. */
   readonly boundary: { readonly ltime: bigint; readonly atMs: number };
@@ -113,7 +118,10 @@ function newIf(isNew: boolean): Verdict {
   return isNew ? "new" : "old";
 }
 
-/** The peer of a join may tell others of us before its state arrives here. */
+/**
+ * Whether gossiped events must wait for our first state. The peer of a join may tell others about
+ * us, so their gossip can arrive before its state does.
+ */
 function awaitsState(horizon: Horizon, nowMs: number): boolean {
   const { phase, replays, stateByMs } = horizon;
   return phase.kind !== "synced" && !replays && nowMs < stateByMs;
@@ -121,11 +129,11 @@ function awaitsState(horizon: Horizon, nowMs: number): boolean {
 
 const NO_BOUNDARY = { ltime: 0n, atMs: Number.NEGATIVE_INFINITY };
 
-/** The state of another member, as far as it concerns the past. */
+/** The parts of a peer's push/pull state that move the horizon. */
 export interface ArrivedState {
   /** What its event clock shows. */
   readonly eventLTime: bigint;
-  /** What the join that has brought it asks for; `undefined` if it is no join of ours. */
+  /** The option of our join that brought the state; `undefined` if no join of ours did. */
   readonly ignoreOld: boolean | undefined;
   /** Whether it lists us as a member that has not left. */
   readonly isMember: boolean;
@@ -159,7 +167,7 @@ export class Past {
     };
   }
 
-  /** We may lack events with a lower Lamport time, because they are old. */
+  /** Events with a lower Lamport time are old, so we may lack them without having missed them. */
   get boundaryTime(): bigint {
     this.#followClock();
     return this.#horizon.boundary.ltime;
@@ -175,25 +183,27 @@ export class Past {
     return awaitsState(this.#horizon, this.#core.nowMs);
   }
 
-  /** The snapshot says that we have run the events below a Lamport time, or found them old. */
+  /**
+   * Sets the boundary from the snapshot: events below this time were delivered or found old before.
+   */
   restored(ltime: bigint): void {
     this.#raiseBoundary(ltime, Number.NEGATIVE_INFINITY);
   }
 
-  /** The node starts. */
+  /** Call this when the node starts. After a restart, ages prove nothing for `GOSSIP_MS`. */
   started(): void {
     const { ltime } = this.#horizon.boundary;
     if (ltime <= FIRST_LTIME) return;
     this.#raiseBoundary(ltime, this.#core.nowMs + GOSSIP_MS);
   }
 
-  /** We have learned of another member. */
+  /** Call this whenever another member joins. Only the first call changes the phase. */
   met(): void {
     if (this.#horizon.phase.kind !== "alone") return;
     this.#horizon.phase = { kind: "met", sinceMs: this.#core.nowMs };
   }
 
-  /** A requested join begins that ignores old events. */
+  /** Call this when a join with `ignoreOld` begins. Gossiped events then wait for its state. */
   joinStarted(): void {
     this.#horizon.stateByMs = this.#core.nowMs + FIRST_STATE_MS;
   }
@@ -221,7 +231,10 @@ export class Past {
     this.#raiseBoundary(eventLTime, this.#core.nowMs);
   }
 
-  /** Whether an event is not old, and so is to be delivered unless it is a copy. */
+  /**
+   * Whether an event may be delivered, unless it is a duplicate. An old event in a state is
+   * remembered as old, and raises the boundary.
+   */
   admits(
     event: { ltime: bigint; name: string; payload: Uint8Array },
     route: Route,

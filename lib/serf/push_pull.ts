@@ -2,9 +2,9 @@
  * What Serf adds to the full exchange of state: the three clocks, the status time of every
  * member, who has left, and recent user events.
  *
- * It implies intents: a member on the other side's left list left after its status time, and
- * every other one joined then. These are never gossiped on, because a member that misses one
- * learns it from its own push/pull.
+ * The state implies intents. A member that the peer lists as left has left just after its status
+ * time; every other member joined at its status time. These intents are not gossiped, because each
+ * member learns them from its own push/pulls.
  *
  * Times that are too far ahead to be right are refused (`lamport.ts`). Only the clocks of a
  * member that we have asked ourselves are always believed, so that we stay in step with it.
@@ -27,9 +27,9 @@ import { type LamportClock, nextLTime } from "./lamport.ts";
 import type { OwnEvents } from "./own_events.ts";
 import { userMessage } from "./queues.ts";
 
-/** Most members of one exchange that are asked whether they are leaving. */
+/** The most members per push/pull to which we send a leave intent so that they can refute it. */
 const RECHECKS_MAX = 32;
-/** Most forgotten members of one exchange that we tell the others of. */
+/** The most prune intents per push/pull that we gossip again because the peer has missed them. */
 const PRUNE_REPEATS_MAX = 256;
 
 /** How a state has come to us. */
@@ -38,7 +38,7 @@ export interface Exchange {
   readonly isReply: boolean;
   /** What the SWIM layer of the other side knows. */
   readonly states: readonly NodeState[];
-  /** What the join that has brought it asks for; `undefined` if it is no join of ours. */
+  /** The option of our join that brought the state; `undefined` if no join of ours did. */
   readonly ignoreOld: boolean | undefined;
 }
 
@@ -51,7 +51,11 @@ export class PushPulls {
     this.#ownEvents = ownEvents;
   }
 
-  /** @param request the members that the peer lists, if it has begun the exchange */
+  /**
+   * Encodes our state. Early events that will get a new time are left out (see `own_events.ts`).
+   *
+   * @param request the members that the peer lists, if the peer began the push/pull
+   */
   localState(request?: readonly NodeState[]): Uint8Array {
     const { waiting } = this.#ownEvents;
     const isWithheld = waiting.length > 0 && !this.#comesToUs(request);
@@ -89,7 +93,7 @@ export class PushPulls {
     return mustRefute;
   }
 
-  /** Whether a peer that does not know us has begun the exchange. Otherwise we come to it. */
+  /** Whether the peer began the push/pull and does not know us yet, so that it is joining us. */
   #comesToUs(request: readonly NodeState[] | undefined): boolean {
     const { name } = this.#core;
     return request?.every(({ node }) => node.name !== name) ?? false;
@@ -127,7 +131,9 @@ export class PushPulls {
     }
   }
 
-  /** A clock shows the next time, so the other side has seen the one before. */
+  /**
+   * Advances our clocks. A clock shows the time of the next message, so we witness the time before.
+   */
   #witnessClocks(remote: SerfPushPull, isReply: boolean): void {
     const core = this.#core;
     const shown: [LamportClock, bigint][] = [
@@ -143,7 +149,7 @@ export class PushPulls {
     }
   }
 
-  /** The other side may have missed that members were forgotten on request. */
+  /** Gossips a prune intent again if the peer still lists the member that it removed. */
   #repeatPrunes(
     { statusLTimes }: SerfPushPull,
     states: readonly NodeState[],
@@ -165,8 +171,12 @@ export class PushPulls {
   }
 
   /**
-   * @param doubts gets leave intents about members that are alive here, but have left according to
-   * the other side. They may come from earlier lives of these members, which can refute them
+   * Applies the intents that the peer's state implies.
+   *
+   * @param rechecks collects leave intents about members that are alive here but have left
+   * according to the peer. The leave may belong to an earlier process of the member, so we send it
+   * to the member, which can refute it
+   * @returns whether the peer wrongly believes that we have left
    */
   *#mergeMembers(
     remote: SerfPushPull,

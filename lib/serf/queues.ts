@@ -1,21 +1,21 @@
 /**
  * The three queues of messages to gossip: intents, queries, user events.
  *
- * Queries and events get room in a packet first. Intents always keep a quarter: while many
- * nodes join, they say little that the SWIM layer does not say too.
+ * Queries and events get room in a packet first, but a quarter is reserved for intents. They need
+ * no more: while many nodes join, join intents say little that the SWIM layer does not say too.
  *
- * Leave intents are urgent: a leaving node waits for its own, and one that arrives after its
- * member is gone finds it called failed. Their queues get room even before the broadcasts of
- * the SWIM layer: first our own leaves, including forced ones, then a limited share for those
- * of others, so that the SWIM layer can still report the departures. All figures count them as
- * intents.
+ * Leave intents are urgent. A leaving node waits for its own intent to spread, and a member that
+ * gets the intent too late shows the node as failed. So leave intents have queues of their own,
+ * which come even before the broadcasts of the SWIM layer: first the leaves that we announce,
+ * including forced ones, then the leaves of others. Those get a limited share, so that the SWIM
+ * layer can still report the departures. Metrics and statistics count all of them as intents.
  *
  * Beyond `queueDepthMax`, the most-sent message is dropped, and its sender learns that it is
  * finished.
  *
- * Queries and events do not wait for a member that may come some day, which would take them for
- * new. A query expires at its deadline. Events expire as soon as there is no member to send them
- * to: an exchange of state still carries them, together with their age.
+ * Queries and events do not wait for a future member, which would mistake them for new ones. A
+ * query expires at its deadline. Events expire as soon as there is no member to send them to; a
+ * push/pull still carries them, together with their age.
  *
  * Source: serf `delegate.go` (GetBroadcasts), `serf.go` (checkQueueDepth).
  */
@@ -36,7 +36,7 @@ import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
 import type { QueryMessage } from "../wire/serf_messages.ts";
 import type { SerfBase } from "./base.ts";
 
-/** What makes a Serf message a user message of the SWIM layer, bytes. */
+/** The type byte that wraps a Serf message as a user message of the SWIM layer. */
 const TYPE_BYTES = 1;
 /** A queue at least this deep is worth a warning. */
 const DEPTH_WARNING = 128;
@@ -62,7 +62,7 @@ export class Queues {
   /** Longest message that fits the share of the leaves of others, bytes. */
   readonly #sharedBytesMax: number;
   readonly #named: Readonly<Record<QueueName, BroadcastQueue>>;
-  /** All but those of the intents to join. */
+  /** The queues of leaves, queries and events: all except that of join intents. */
   readonly #pressing: readonly BroadcastQueue[];
   /** Messages pushed out by newer ones since the last check. */
   readonly #dropped = { Intent: 0, Query: 0, Event: 0 };
@@ -88,12 +88,12 @@ export class Queues {
     this.#pressing = [...Object.values(this.#leaves), Query, Event];
   }
 
-  /** Whether an event, a query or a leave was never sent. */
+  /** Whether an event, a query or a leave waits for its first transmission. */
   get hasPressing(): boolean {
     return this.#pressing.some((queue) => queue.hasFresh);
   }
 
-  /** Where members stand that may lack a message; see `Echoes`. */
+  /** The sides of the hash ring from which no copy of a queued message has come; see `Echoes`. */
   get silentSides(): Sides {
     return this.#echoes.silentSides;
   }
@@ -104,9 +104,9 @@ export class Queues {
   }
 
   /**
-   * Queues a message. One too long for any packet is done at once.
+   * Queues a message for gossip. A message that is too long for any packet is dropped at once.
    *
-   * @param message a whole user message, as `userMessage` makes it; kept
+   * @param message a whole user message, as `userMessage` makes it. The queue keeps this array
    */
   put(
     name: QueueName,
@@ -119,7 +119,11 @@ export class Queues {
     queue.queue(message, origin, options);
   }
 
-  /** Queues a query until its deadline. @param message as for `put` */
+  /**
+   * Queues a query until its deadline.
+   *
+   * @param message as for `put`
+   */
   putQuery(
     message: Uint8Array,
     origin: Origin,
@@ -131,7 +135,11 @@ export class Queues {
     this.put("Query", message, origin, { ltime, expiresMs });
   }
 
-  /** Stops gossiping a query. @param message the very array that was queued */
+  /**
+   * Stops gossiping a query.
+   *
+   * @param message the same array that was queued, not a copy
+   */
   withdrawQuery(message: Uint8Array): void {
     this.#named.Query.withdraw(message);
   }
@@ -143,15 +151,21 @@ export class Queues {
     if (Event.size > 0 && !swim.hasGossipTargets) Event.prune(0);
   }
 
-  /** A message that we pass on came from another member. @param sides where it stands */
+  /**
+   * Notes that another member has sent us a copy of a message that we gossip.
+   *
+   * @param sides where that member is on the hash ring, seen from us
+   */
   heard(name: QueueName, message: Uint8Array, sides: Sides): void {
     this.#echoes.heard(message, sides);
     this.#named[name].heard(message);
   }
 
   /**
-   * Queues a leave intent. One of others that is too long for their share is in no hurry.
-   * @param onSpread called when it was gossiped or dropped
+   * Queues a leave intent. If it is from another member and too long for the share of such leaves,
+   * it goes into the ordinary queue of intents.
+   *
+   * @param onSpread called when the intent was gossiped or dropped
    */
   putLeave(origin: Origin, message: Uint8Array, onSpread?: () => void): void {
     if (origin === "others" && message.length > this.#sharedBytesMax) {
@@ -169,8 +183,8 @@ export class Queues {
     const taken = own.take(options);
     const freeBytes = options.roomBytes - sizeInPacket(taken);
     const roomBytes = Math.min(freeBytes, options.roomBytes * OTHERS_SHARE);
-    // They ride along with other news too: that a member is gone must not be heard
-    // before its reason.
+    // Leaves of others also go into packets with any other update, so that a member does not hear
+    // of a departure before the leave intent that explains it.
     const which = options.which === "others" ? "any" : options.which;
     taken.push(...others.take({ ...options, which, roomBytes }));
     this.#countSent(taken, options.copies);
@@ -195,7 +209,7 @@ export class Queues {
     return taken;
   }
 
-  /** Each packet with the message counts, as if it had been packed by itself. */
+  /** Records each message once for every packet that carries it. */
   #countSent(messages: readonly Uint8Array[], copies: number): void {
     const { msgsSent } = this.#core.metrics;
     for (const { length } of messages) {
@@ -203,12 +217,15 @@ export class Queues {
     }
   }
 
-  /** What to do about the leaves that were gossiped or dropped since the last call. */
+  /**
+   * Returns the `onSpread` callbacks of the leaves that were gossiped or dropped since the last
+   * call.
+   */
   drainFinished(): readonly (() => void)[] {
     return this.#leaves.own.drainFinished();
   }
 
-  /** Records how deep the queues are, and says which are too deep. */
+  /** Records the depth of each queue, and logs a warning for those that are too deep. */
   check(): void {
     const core = this.#core;
     const depthMax = core.config.queueDepthMax;

@@ -1,7 +1,8 @@
 /**
- * Tells new user events and queries from those that have been here before, by their Lamport
- * time and a key. Messages that are older than the ring remembers, or beyond its limits, are
- * dropped, counted and logged.
+ * Detects duplicates among user events and queries. Gossip brings each message many times; it is
+ * recognized by its Lamport time and a key. A message that is older than the buffer remembers may
+ * or may not have been seen, so it is dropped, counted and logged. So is a message beyond the
+ * limits of the buffer.
  *
  * Source: serf `serf.go` (handleUserEvent, handleQuery, eventBuffer, queryBuffer). The limits
  * on content are ours.
@@ -14,7 +15,7 @@ import type { LamportClock } from "./lamport.ts";
 interface SeenMessagesOptions<T> extends LTimeRingBufferOptions<T> {
   readonly clock: LamportClock;
   readonly dropped: Counter;
-  /** What one message, and several, are called in the log. */
+  /** The singular and plural for the log, such as "event" and "events". */
   readonly nouns: readonly [string, string];
 }
 
@@ -64,7 +65,11 @@ export class SeenMessages<T> {
     return false;
   }
 
-  /** Remembers a new message. @returns false if there are too many, and this one is dropped */
+  /**
+   * Remembers a new message.
+   *
+   * @returns false if a limit is reached; the caller must then drop the message
+   */
   add({ ltime, name }: Message, item: T): boolean {
     if (this.#buffer.add(ltime, item)) return true;
     const [, nouns] = this.#options.nouns;
@@ -128,15 +133,17 @@ interface LTimeRingBufferOptions<T> {
 }
 
 /**
- * Remembers the messages of the last so many Lamport times.
+ * A ring buffer that remembers the messages of the last `slots` Lamport times.
  *
- * Slot i holds the group of one time t with t mod slots = i; a newer time takes the slot over.
- * So of a time too far behind the clock, we cannot tell whether the item was seen: it is *old*.
+ * Slot i holds the group of one time t with t mod slots = i; a newer time takes the slot over. A
+ * time that is too far behind the clock is *old*: its slot may have been taken over, so we cannot
+ * tell whether an item was seen.
  *
- * Peers choose the times, and how much they send with each. So a group holds at most
- * `itemsPerTimeMax` items, and all groups together weigh at most `weightMax`. Beyond that, the
- * group with the lowest time is dropped, and its time and all below are old from then on. If
- * the new item has the lowest time, it is refused.
+ * Peers choose the times, and how much they send with each, so there are two more limits. A group
+ * holds at most `itemsPerTimeMax` items, and all groups together weigh at most `weightMax`. Beyond
+ * that weight, the group with the lowest time is dropped. Its time and all lower times count as old
+ * from then on, so that nothing is delivered twice. If the new item itself has the lowest time, it
+ * is refused.
  *
  * Items are found by a key, so that searching a full group costs no more than searching an
  * empty one. Most groups hold a single item, and need no table of keys.
@@ -168,7 +175,7 @@ export class LTimeRingBuffer<T> {
     return this.#weight;
   }
 
-  /** The first time that is not too far behind the clock to know what was seen with it. */
+  /** The lowest Lamport time that is not old, given the time of the clock. */
   firstTime(clockTime: bigint): bigint {
     const first = clockTime - this.#slotCount;
     return first > this.#floor ? first : this.#floor;
@@ -203,7 +210,8 @@ export class LTimeRingBuffer<T> {
   }
 
   /**
-   * Remembers an item, whose time is not old, and which is not known.
+   * Remembers an item. The caller must have checked that its time is not old and the item not
+   * known.
    *
    * @returns false if a limit forbids it; older groups may have been dropped even then
    */

@@ -4,25 +4,26 @@
  *     arrived ──> new ──> held, in order ──> nothing before it is missing ──> delivered
  *                                       └──> it has waited long enough ─────┘
  *
- * **New** is an event that is not old (`past.ts`), and that we do not remember, by Lamport time,
- * name and payload.
+ * **New events.** An event is new if it is not old (`past.ts`) and we remember no event with the
+ * same Lamport time, name and payload.
  *
- * **In order.** Gossip brings events in any order, and a handler of "open" and "shut" must not
- * end with the wrong one. So events are delivered by their Lamport times, and one that has
- * overtaken another waits for it. Those of one time come from different members, and are sorted
- * by name and payload, as everywhere.
+ * **Order.** Gossip brings events in any order, but a handler of "open" and "close" must not end
+ * with the wrong one. So events are delivered by Lamport time, and an event that has overtaken
+ * another waits for it. Events with the same time come from different members; all members sort
+ * them by name and payload.
  *
- * **Missed** events show in three ways. If they do not come, we ask another member for them: an
- * exchange of state carries the events of the last `eventBuffer` times.
+ * **Missed events.** We notice them in three ways. If gossip does not bring them, we start a
+ * push/pull, which carries the events of the last `eventBuffer` times.
  *
- * - Each event takes the next Lamport time, so a time that stays empty belongs to one that we
- *   have missed. (Or to none: a HashiCorp agent with two clients skips a time now and then.)
- * - A member that sends two events within `LINKED_MS` names the first in the second, because
- *   others may have used the same time.
- * - An ack to a ping carries a hash of the events of the last times. If ours is another, one of
- *   us has missed an event, perhaps the last of all.
+ * - Each event takes the next Lamport time, so a gap in the times shows a missed event. (A
+ *   HashiCorp agent with two clients also skips a time now and then.)
+ * - A member that sends two events within `LINKED_MS` puts a link to the first into the second,
+ *   because other members may have filled the gap with events of the same time.
+ * - An ack to a ping carries a digest, a hash of the recent events. If it differs from ours, one of
+ *   us has missed an event. This also finds the very last event, which leaves no gap.
  *
- * Queries have no such order: who needs it can wait for the answers before the next query.
+ * Queries are not ordered in this way. A caller that needs an order can wait for the answers before
+ * it sends the next query.
  *
  * Source of the recognition: serf `serf.go` (UserEvent, handleUserEvent). The rest is our own;
  * HashiCorp's agents ignore links and hashes, and send none.
@@ -53,23 +54,31 @@ import type { Past, Route } from "./past.ts";
 import { SeenMessages } from "./seen_messages.ts";
 
 /**
- * Exchanges of state to get missed events, which anybody can fake. One in five seconds is
- * enough for 100 events a second.
+ * The budget for push/pulls that fetch missed events. It is needed because anybody can fake a gap.
+ * One push/pull in five seconds is enough for 100 events a second.
  */
 const EXCHANGE_RATE = { perSecond: 0.2, burst: 3 };
 /** Time until we ask again, or until the budget is checked again, ms. */
 const RETRY_MS = 1_000;
 /** Most events remembered with one Lamport time; more are dropped and logged. */
 const EVENTS_PER_LTIME_MAX = 1_024;
-/** Longest message that names the previous event, bytes: a longer one might not fit a packet. */
+/**
+ * The longest message that gets a link to the previous event, bytes. A longer one might not fit
+ * into a packet.
+ */
 const LINKED_BYTES_MAX = 1_024;
 /** Most bytes of events remembered. A push/pull carries all, and peers refuse 20 MiB. */
 const BUFFER_BYTES_MAX = 4 * 1_024 * 1_024;
-/** An event that was sent longer ago has arrived everywhere, or never will, ms. */
+/**
+ * An event links to the previous one only within this time, ms. By then, gossip has either
+ * delivered the previous event or given up.
+ */
 const LINKED_MS = 2_000;
-/** An event that came longer ago should be everywhere, ms; only those are compared. */
+/** After this time an event should have reached all members, ms. Digests cover only such events. */
 const SETTLED_MS = 700;
-/** Acks carry a hash for so long after the last event, ms: enough for several pings. */
+/**
+ * Acks carry a digest for this long after the last event, ms, which is enough for several pings.
+ */
 const QUIET_MS = 10_000;
 /**
  * The hash covers the events of this time, ms. A member that has joined lately lacks earlier
@@ -89,7 +98,7 @@ interface SeenEvent {
   readonly payload: Uint8Array;
   readonly key: string;
   readonly id: number;
-  /** When it arrived, or when the member that told us of it had got it. */
+  /** When the event arrived here or, if a state brought it, at the member that sent the state. */
   readonly atMs: number;
   /** False if a state has brought it without an age. We then tell others no age either. */
   readonly hasAge: boolean;
@@ -124,7 +133,7 @@ export class UserEvents {
   /** When events held back for missing ones have waited long enough. */
   readonly #wait: Timer;
 
-  /** @param exchange exchanges state with another member */
+  /** @param exchange starts a push/pull with another member */
   constructor(core: SerfBase, past: Past, exchange: () => void) {
     this.#core = core;
     this.#exchange = exchange;
@@ -150,7 +159,11 @@ export class UserEvents {
     this.#wait = deadlines.add(Infinity, () => this.deliver());
   }
 
-  /** The events that we remember, for other members. @param withheld events to leave out */
+  /**
+   * The remembered events, in the form for a push/pull.
+   *
+   * @param withheld events of our own to leave out
+   */
   groups(withheld: readonly SentEvent[] = []): (EventGroup | undefined)[] {
     const { nowMs } = this.#core;
     const withheldKeys = new Map(
@@ -262,7 +275,11 @@ export class UserEvents {
     this.#missed.exchanged(this.#core.nowMs);
   }
 
-  /** Lines an event up for delivery, unless it is a copy. @returns whether it did */
+  /**
+   * Queues an event for delivery, unless it is a duplicate.
+   *
+   * @returns whether the event was queued
+   */
   #accept(event: ArrivedEvent, ageMs: number | undefined): boolean {
     const seen = this.#remember(event, ageMs);
     if (seen === undefined) return false;
@@ -283,7 +300,11 @@ export class UserEvents {
     return true;
   }
 
-  /** @returns `undefined` if the event is a copy, or cannot be remembered */
+  /**
+   * Adds an event to the seen events, and notes the gaps that it reveals or fills.
+   *
+   * @returns `undefined` if the event is a duplicate, or a limit is reached
+   */
   #remember(
     event: ArrivedEvent,
     ageMs: number | undefined,
@@ -310,7 +331,7 @@ export class UserEvents {
     return firstTime > boundaryTime ? firstTime : boundaryTime;
   }
 
-  /** Whether we should have an event that another one names, and do not. */
+  /** Whether the event that a link points to is missing, although it is not old. */
   #lacks(event: LinkedEvent): boolean {
     if (event.ltime < this.#firstTime) return false;
     const seen = this.#seen.itemsAt(event.ltime);
@@ -330,8 +351,8 @@ export class UserEvents {
   }
 
   /**
-   * The hash of what we know, for the payload of an ack; empty if there was no event for a
-   * while. It ends before the first time with an event that may be on its way to others.
+   * The digest of our recent events, for the payload of an ack; empty if there was no event for a
+   * while. It stops before the first event that may still be on its way to other members.
    */
   digest(): Uint8Array {
     if (this.#core.nowMs - this.#arrivedMs > QUIET_MS) return EMPTY_BYTES;
@@ -348,7 +369,12 @@ export class UserEvents {
     return encodeEventDigest({ from, count: Number(to - from), hash });
   }
 
-  /** Compares what we know with the payload of an ack. @returns whether to exchange states */
+  /**
+   * Compares our events with the digest in the payload of an ack.
+   *
+   * @returns whether they differ and the budget allows a push/pull, which the caller must then
+   * start
+   */
   isDifferent(payload: Uint8Array): boolean {
     const digest = this.#core.read(() => decodeEventDigest(payload));
     if (digest === undefined) return false;
@@ -367,12 +393,18 @@ export class UserEvents {
     return this.#exchanges.take(1, this.#core.nowMs);
   }
 
-  /** Half of the times that members remember, so that they can differ in their clocks. */
+  /**
+   * The most Lamport times that a digest covers: half the buffer, because the clocks of members
+   * differ.
+   */
   get #comparedTimes(): bigint {
     return BigInt(this.#core.config.eventBuffer >> 1);
   }
 
-  /** An empty time counts as recent: we may have missed its event. */
+  /**
+   * Whether a Lamport time has a recent event. A gap counts as recent: we may have missed its
+   * event.
+   */
   #isRecent(ltime: bigint): boolean {
     const seen = this.#seen.itemsAt(ltime);
     const { nowMs } = this.#core;
@@ -380,6 +412,7 @@ export class UserEvents {
       seen.some(({ atMs }) => nowMs - atMs <= RECENT_MS);
   }
 
+  /** Whether all events of a Lamport time should have reached all members by now. */
   #isSettled(ltime: bigint): boolean {
     const seen = this.#seen.itemsAt(ltime);
     const { nowMs } = this.#core;
@@ -414,7 +447,7 @@ export class UserEvents {
   }
 }
 
-/** Even an empty array takes 200 bytes, and hundreds of events are remembered. */
+/** Copies a payload. Empty ones share an array, because each array takes 200 bytes of its own. */
 function copyOf(payload: Uint8Array): Uint8Array {
   return payload.length === 0 ? EMPTY_BYTES : copyBytes(payload);
 }
@@ -422,8 +455,8 @@ function copyOf(payload: Uint8Array): Uint8Array {
 const latin1 = new TextDecoder("latin1");
 
 /**
- * Name and payload as one text. Otherwise a sender could make us compare a payload with up to a
- * thousand events of the same time.
+ * Joins name and payload into a key for a set. Without a key, a sender could make us compare each
+ * payload with up to a thousand events of the same time.
  */
 function keyOf({ name, payload }: Pick<UserEvent, "name" | "payload">): string {
   const text = payload.length === 0 ? "" : latin1.decode(payload);

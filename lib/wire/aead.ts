@@ -46,6 +46,7 @@ export interface SealOptions {
   readonly associated: Uint8Array;
 }
 
+/** Encrypts a message. The result is in `transient` memory; copy it to keep it. */
 export function seal(message: Uint8Array, options: SealOptions): Uint8Array {
   const { version, key, nonce, associated } = options;
   assert(nonce.length === NONCE_BYTES, `a nonce has ${nonce.length} bytes`);

@@ -1,5 +1,5 @@
 /**
- * The mark with which a node of a named cluster tells whose packets these are.
+ * The cluster mark, which a node with a `cluster_name` appends to each packet.
  *
  *     compound message │ c1 │ CRC-32 of the name, 4 bytes
  *
@@ -25,7 +25,11 @@ export function clusterMarkOf(name: string): number | undefined {
   return name === "" ? undefined : crc32(utf8Bytes(name));
 }
 
-/** @param message a message or a compound, type byte included */
+/**
+ * Appends the mark. A single message is first wrapped in a compound.
+ *
+ * @param message a message or a compound, type byte included
+ */
 export function addClusterMark(message: Uint8Array, mark: number): Uint8Array {
   const compound = message[0] === MessageType.compound
     ? message
@@ -35,6 +39,8 @@ export function addClusterMark(message: Uint8Array, mark: number): Uint8Array {
 }
 
 /**
+ * Reads the mark behind a compound.
+ *
  * @param end where the last part of the compound ends
  * @returns `undefined` if no mark follows
  */

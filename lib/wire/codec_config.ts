@@ -16,7 +16,9 @@ export interface EncryptionRules {
   speaksBoth?: boolean;
 }
 
-/** Stands for a key: the peer sends plaintext, and may lack the key. */
+/**
+ * A placeholder that is passed instead of a key for a peer that sends plaintext, and may lack keys.
+ */
 export const PLAINTEXT: Uint8Array = new Uint8Array(0);
 
 export interface CodecConfig extends EncryptionRules {

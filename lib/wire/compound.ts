@@ -24,8 +24,10 @@ export const COMPOUND_HEADER_BYTES = 2;
 export const COMPOUND_PART_BYTES = 2;
 
 /**
- * @param parts 1 to 127 messages of 1 to 65,535 bytes each; an empty part would
- * crash memberlist 0.2
+ * Joins messages into a compound, in `transient` memory.
+ *
+ * @param parts 1 to 127 messages of 1 to 65,535 bytes each; an empty part would crash memberlist
+ * 0.2
  */
 export function encodeCompound(parts: readonly Uint8Array[]): Uint8Array {
   assert(

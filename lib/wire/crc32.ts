@@ -11,7 +11,7 @@
 /** Four tables of 256 entries, to process four bytes at a time ("slicing by four"). */
 const TABLES = makeTables();
 
-/** Signed, because V8 keeps larger numbers on its heap. */
+/** Builds the tables. The entries are signed, because V8 allocates larger numbers on its heap. */
 function makeTables(): Int32Array {
   const tables = new Int32Array(4 * 256);
   for (let byte = 0; byte < 256; byte++) {
@@ -28,7 +28,7 @@ function makeTables(): Int32Array {
   return tables;
 }
 
-/** @returns an unsigned 32-bit number */
+/** The checksum of the bytes, as an unsigned 32-bit number. */
 export function crc32(bytes: Uint8Array): number {
   const tables = TABLES;
   const aligned = bytes.length & ~3;

@@ -5,7 +5,7 @@
  * what we receive, so a key can be replaced while members still use the old one:
  * install the new key everywhere, use it everywhere, remove the old one.
  *
- * Encryption goes through the ring, so only a node with keys loads the ciphers.
+ * All encryption goes through the keyring, so only a node with keys loads the ciphers.
  *
  * Source: memberlist `keyring.go`. The errors have its texts, because Serf shows
  * them to the user.
@@ -61,7 +61,11 @@ export class Keyring {
     return this.#keys.indexOf(key, 1) > 0;
   }
 
-  /** @param key one of `keys`; the primary unless given */
+  /**
+   * Encrypts a message.
+   *
+   * @param key one of `keys`; the primary unless given
+   */
   seal(
     message: Uint8Array,
     options: Omit<SealOptions, "key">,

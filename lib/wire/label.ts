@@ -56,7 +56,11 @@ export function peelLabel(
   };
 }
 
-/** @throws {WireError} if something has another label than ours */
+/**
+ * Checks the label of a packet or stream.
+ *
+ * @throws {WireError} if it differs from ours
+ */
 export function checkLabel(
   label: Uint8Array,
   ours: Uint8Array,

@@ -16,7 +16,7 @@ export class MessageCodec<M extends { readonly kind: string }> {
   readonly #byKind: Readonly<Record<string, MessageSpec<M>>>;
   readonly #byType: (MessageSpec<M> | undefined)[] = [];
 
-  /** @param failure begins the errors, before the name of the message */
+  /** @param failure the beginning of error texts, before the name of the message */
   constructor(
     readonly failure: string,
     specs: { readonly [K in M["kind"]]: MessageSpec<Extract<M, { kind: K }>> },
@@ -32,7 +32,12 @@ export class MessageCodec<M extends { readonly kind: string }> {
     return encodeStruct(spec[0], spec[1], message);
   }
 
-  /** @returns `undefined` for another type of message. Bytes after its struct are ignored */
+  /**
+   * Decodes a message. Bytes after its struct are ignored.
+   *
+   * @returns `undefined` if the type byte belongs to none of this codec's messages
+   * @throws {WireError} if the bytes are empty or invalid
+   */
   decode(bytes: Uint8Array): M | undefined {
     if (bytes.length === 0) {
       throw new WireError("empty", "missing message type byte");
@@ -45,6 +50,7 @@ export class MessageCodec<M extends { readonly kind: string }> {
 
 const writer = new MsgpackWriter();
 
+/** Encodes a type byte and a struct, in `transient` memory. */
 export function encodeStruct<T>(
   typeByte: number,
   struct: Type<T>,
@@ -71,7 +77,7 @@ export function decodeStruct<T>(
   }
 }
 
-/** An error of a decoder whose text begins with `context`; any other as it is. */
+/** Puts `context` before the text of a `WireError`. Any other error is returned unchanged. */
 export function inContext(context: string, cause: unknown): unknown {
   if (!(cause instanceof WireError)) return cause;
   return new WireError(cause.code, `${context}: ${cause.detail}`, { cause });

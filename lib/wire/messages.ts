@@ -45,7 +45,9 @@ export const MessageType = {
   nack: 11,
   crc: 12,
   error: 13,
-  /** Ours, as memberlist counts on from the last one. */
+  /**
+   * Our own type. It is numbered from the top, because memberlist adds its types from the bottom.
+   */
   released: 243,
   label: 244,
 } as const;
@@ -68,7 +70,7 @@ export const PING = message("ping", {
 }, {
   /** Only makes the ping longer. */
   padding: ["Padding", bytes],
-  /** Over a stream: whether both sides should keep it open, see `swim/lines.ts`. */
+  /** Over a stream: asks to keep it open as a watch connection, see `swim/lines.ts`. */
   hold: ["Hold", bool],
   /** Over a stream: the mark of a named cluster, see `cluster_mark.ts`. */
   clusterMark: ["Cluster", u32],
@@ -150,7 +152,7 @@ const ALIVE: Type<Alive> = converted(
     meta: ["Meta", bytesOrNil],
     vsn: ["Vsn", bytesOrNil],
   }),
-  // Written out, which takes a fifth less time than to spread the node.
+  // The fields are written out, because that takes a fifth less time than spreading `node`.
   ({ incarnation, node: { name, addr, port, meta, vsn } }) => ({
     incarnation,
     name,
@@ -193,7 +195,7 @@ const codec = new MessageCodec<StructMessage>("Failed to decode", {
 });
 
 const USER_TYPE = Uint8Array.of(MessageType.user);
-/** Most of them wait in a queue for some time. */
+/** User messages wait in a queue for some time, so they must not keep `transient` buffers alive. */
 const userMessages = new SharedBuffer(2_048);
 
 /** Encodes a message, type byte included. */
@@ -224,11 +226,11 @@ const STATES = ["alive", "suspect", "dead", "left"] as const;
 /** A state of SWIM. */
 export type NodeStateName = "alive" | "suspect" | "dead" | "left";
 
-/** One row of a push/pull: what the sender knows about a member. */
+/** One entry of a push/pull: what the sender knows about a member. */
 export interface NodeState {
   readonly node: NodeDescriptor;
   readonly incarnation: number;
-  /** `undefined` for an unknown state number; such rows are skipped. */
+  /** `undefined` for an unknown state number; such entries are skipped. */
   readonly state: NodeStateName | undefined;
 }
 
@@ -270,7 +272,9 @@ export interface PushPull {
 /** Answers a stream whose outer layers could not be read. */
 export const ERROR = message("error", { text: ["Error", anyText] });
 
-/** Ends a stream that both sides have kept open. Without it, the sender's process has ended. */
+/**
+ * Ends a watch connection on purpose. A close without it means that the sender's process has ended.
+ */
 export const RELEASED = message("released", {});
 
 /** Everything that a stream can carry inside its layers. */

@@ -94,6 +94,7 @@ export function contentAt(bytes: Uint8Array, offset: number): number {
     : offset + 1 + (LENGTH_BYTES[head - 0xc0] as number);
 }
 
+/** The offset after the value that begins at `offset`. */
 export function endAt(bytes: Uint8Array, offset: number): number {
   let end = offset;
   for (let left = 1; left > 0; left--) {

@@ -228,7 +228,8 @@ export class MsgpackWriter {
   #reserve(more: number): void {
     const needed = this.length + more;
     if (needed <= this.#bytes.length) return;
-    // Gives the old buffer back at once: several of megabytes would wait for the next collection.
+    // `resized` frees the old buffer at once. Otherwise megabytes would wait for the garbage
+    // collector.
     this.#use(resized(this.#bytes, Math.max(needed, 2 * this.#bytes.length)));
   }
 

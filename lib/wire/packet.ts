@@ -69,14 +69,16 @@ export class PacketCodec {
   }
 
   /**
-   * The key of the last packet that was opened, if that was not the primary one. For
-   * plaintext this is `PLAINTEXT` if we speak both.
+   * The key that decrypted the last packet, if it was not the primary. For a plaintext packet this
+   * is `PLAINTEXT` if `speaksBoth` is set.
    */
   get otherKey(): Uint8Array | undefined {
     return this.#otherKey;
   }
 
   /**
+   * Adds all layers to a message, and returns the packet.
+   *
    * @param message a message or compound, type byte included, not empty
    * @param options.crc whether the receiver is known to speak protocol 5 or later
    */
@@ -114,7 +116,11 @@ export class PacketCodec {
     }, key);
   }
 
-  /** @throws {WireError} if all of it is refused, with the texts of memberlist's log */
+  /**
+   * Removes all layers of a packet, and returns its messages. Invalid parts are listed in `errors`.
+   *
+   * @throws {WireError} if the whole packet is refused, with the texts of memberlist's log
+   */
   open(
     packet: Uint8Array,
   ): Pick<PacketContents, "parts" | "errors" | "clusterMark"> {

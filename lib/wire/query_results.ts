@@ -70,7 +70,7 @@ export type ResultState =
   | "no-answer"
   | "unknown";
 
-/** A later release may have more states. None of them is taken for a success. */
+/** A later release may have more states. They are read as `unknown`, never as a success. */
 const STATE: Type<ResultState> = converted(
   text,
   (state: ResultState): string => state,
@@ -100,7 +100,7 @@ const HEAD = record({
 }, OUTCOME_OPTIONS);
 export type ResultHead = Of<typeof HEAD>;
 
-/** Piece 0 comes with the head. Without a head, it says that there is no result yet. */
+/** One piece of a result. Piece 0 comes with the head; without a head, it means "no result yet". */
 const REPORT = record({
   index: ["Index", u16],
   piece: ["Piece", bytesOrNil],
@@ -108,7 +108,7 @@ const REPORT = record({
 export type Report = Of<typeof REPORT>;
 
 const REMINDER = record({
-  /** Of the query that it is about. */
+  /** `ltime` and `id` identify the query that the reminder is about. */
   ltime: ["LTime", u64],
   id: ["ID", u32],
   /** The indexes of the pieces that are wanted. */
@@ -132,7 +132,7 @@ const RESULT = record({
 });
 export type WholeResult = Of<typeof RESULT>;
 
-/** A result of which nothing is known but its state. */
+/** A result that has only a state and an error, without output. */
 export function bareResult(state: ResultState, error: string): WholeResult {
   return {
     state,

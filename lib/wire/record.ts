@@ -399,7 +399,7 @@ export function message<
   return atFirstUse(() => new Struct(kind, fields, optional));
 }
 
-/** Makes a type when it is needed. A command declares a hundred, and uses five. */
+/** Builds a type when it is first used. A command declares a hundred types, but uses about five. */
 function atFirstUse<T>(make: () => Type<T>): Type<T> {
   let made: Type<T> | undefined;
   return {
@@ -411,7 +411,7 @@ function atFirstUse<T>(make: () => Type<T>): Type<T> {
 interface StructField {
   /** Position in Go's declaration. */
   readonly index: number;
-  /** Of the property. */
+  /** The name of the property in our value; `key` is the name on the wire. */
   readonly name: string;
   readonly key: string;
   readonly encodedKey: Uint8Array;
@@ -435,7 +435,7 @@ class Struct<T> implements Type<T> {
   /** How many values a struct has that is sent as an array. */
   readonly #arrayLength: number;
   readonly #kind: string | undefined;
-  /** Where each row's value is in the bytes that are being read, or `ABSENT`. */
+  /** Where each field's value is in the bytes that are being read, or `ABSENT`. */
   readonly #offsets: number[];
 
   constructor(kind: string | undefined, fields: Fields, optional: Fields = {}) {
@@ -536,7 +536,7 @@ class Struct<T> implements Type<T> {
     if (kind !== "text" && kind !== "bin") {
       throw msgpackError("invalid byte descriptor for decoding bytes");
     }
-    // It may be encoded in another way.
+    // The key may be a known one in a longer encoding, so compare it as text.
     const key = decodeText(rawAt(bytes, offset));
     return fields.findIndex((field) => field.key === key);
   }

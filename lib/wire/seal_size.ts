@@ -9,7 +9,11 @@
 /** Key lengths of AES-128, AES-192 and AES-256, bytes. */
 const KEY_BYTES: readonly number[] = [16, 24, 32];
 
-/** @throws {RangeError} with memberlist's texts */
+/**
+ * Checks the length of a key.
+ *
+ * @throws {RangeError} with memberlist's texts
+ */
 export function checkKeySize(key: Uint8Array, isPrimary = false): void {
   if (isPrimary && key.length === 0) {
     throw new RangeError("empty primary key not allowed");
@@ -30,7 +34,7 @@ export const BLOCK_BYTES = 16;
 /** Length of everything before the ciphertext. */
 export const SEAL_HEADER_BYTES = VERSION_BYTES + NONCE_BYTES;
 
-/** For an empty message, it is the most that sealing adds to any. */
+/** The length of a sealed message. For an empty message, this is the largest possible overhead. */
 export function sealedLength(
   version: EncryptionVersion,
   messageBytes: number,

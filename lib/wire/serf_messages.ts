@@ -244,7 +244,7 @@ const EVENT_GROUP = record({
     list(
       record(
         { name: ["Name", anyName], payload: ["Payload", bytesOrNil] },
-        // How long ago the sender of the state got it, ms. Only we say so.
+        // `ageMs` is how long ago the sender of the state got the event. Only our agents send it.
         { ...PREVIOUS, ageMs: ["Age", u32] },
       ),
     ),

@@ -4,8 +4,9 @@
  * Since protocol 3, meta is the byte ff and a map from text to text. In protocol 2,
  * which has only the tag `role`, meta is its value. The first byte tells them apart.
  *
- * After the map, our agents add a mark: they echo news, see `lib/swim/ring.ts`. Serf
- * ignores what follows the map.
+ * After the map, our agents append marks that announce what they support: that they *echo*, which
+ * means that they forward each new broadcast at once to their neighbours on the hash ring
+ * (`lib/swim/ring.ts`), and that they send the cluster mark. Serf ignores what follows the map.
  *
  * Source: serf `serf.go` (`encodeTags`, `decodeTags`) and `query.go`.
  */
@@ -101,13 +102,13 @@ function readTags(meta: Uint8Array, tags: Map<string, string>): void {
   throw msgpackError(`${unreadable} is not valid UTF-8`);
 }
 
-/** Adds the mark of a node that echoes news, if the meta has room for it. */
+/** Appends the mark of a node that echoes, if the meta has room for it. */
 export function markEcho(meta: Uint8Array, bytesMax: number): Uint8Array {
   const hasRoom = meta[0] === TAGS_MAGIC && meta.length < bytesMax;
   return hasRoom ? Uint8Array.of(...meta, ECHO_MARK) : meta;
 }
 
-/** Whether the node with that meta echoes news. */
+/** Whether the node with this meta forwards new broadcasts to its neighbours on the hash ring. */
 export function echoes(meta: Uint8Array): boolean {
   return meta[0] === TAGS_MAGIC && meta.at(-1) === ECHO_MARK;
 }

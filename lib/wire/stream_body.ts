@@ -1,10 +1,10 @@
 /**
  * The message that a stream carries inside its layers, and how to find its end.
  *
- * A stream body has no outer length, so the end is found by scanning. A ping, an ack,
- * an error and a release are one struct. A user message is a struct with the number of bytes
- * that follow. A push/pull is a struct with the number of rows and the length of the
- * user state, then the rows (a struct each), then the user state.
+ * A stream body has no outer length, so the end is found by scanning. A ping, an ack, an error and
+ * a release are one struct. A user message is a struct with the number of bytes that follow. A
+ * push/pull is a struct with the number of node states and the length of the user state, then the
+ * node states (a struct each), then the user state.
  *
  * `stream_frame.ts` removes the layers.
  *
@@ -33,7 +33,7 @@ import { bool, decode, int, type Of, record } from "./record.ts";
 import { WireError } from "./wire_error.ts";
 
 /**
- * Most rows of a push/pull: twice the limit of the member table. Reading that many
+ * The most node states in a push/pull: twice the limit of the member table. Reading that many
  * blocks the node for about a second.
  */
 export const NODES_MAX = 131_072;
@@ -42,7 +42,7 @@ export const STREAM_BYTES_MAX = 20_971_520;
 /** Longest body without layers, bytes. */
 export const BODY_BYTES_MAX = 41_943_040;
 
-/** What precedes the rows and the user state. */
+/** The header of a push/pull, before the node states and the user state. */
 const PUSH_PULL = record({
   nodes: ["Nodes", int],
   userStateBytes: ["UserStateLen", int],
@@ -73,9 +73,10 @@ export function encodeStreamMessage(message: StreamMessage): Uint8Array {
 }
 
 /**
- * Encodes a state in pieces. Its rows may change meanwhile, but not their number.
+ * Encodes a push/pull incrementally. The node states may change between two steps, but not their
+ * number.
  *
- * @param latest finds the present row of a member if another one can take its place
+ * @param latest returns the current state of a member, in case its object was replaced meanwhile
  */
 export function* encodePushPull(
   { join, states, userState }: PushPull,
@@ -102,7 +103,7 @@ export function isStreamType(type: number): boolean {
 /** Finds the end of a body that arrives in pieces. */
 export class BodyScanner {
   readonly #scanner = new MsgpackScanner(STRUCT_LIMITS);
-  /** Structs left to scan; the first one tells how many rows follow. */
+  /** The structs left to scan. The first one, the header, tells how many node states follow. */
   #structsLeft = 1;
   /** Offset after the last scanned struct. */
   #offset = 1;

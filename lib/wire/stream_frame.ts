@@ -13,7 +13,7 @@
  *     (accepting only)  +--> compressed --> (opened)--+
  *                       +--> body --------------------+
  *
- * A line between neighbours carries more than one message, each with all its layers.
+ * A watch connection carries more than one message, each with all its layers.
  *
  * The content of a frame or a compress message is complete, so it is decoded without
  * further input. Each layer may occur once, in this order.
@@ -75,6 +75,8 @@ export class StreamError extends WireError {
 }
 
 /**
+ * Adds all layers to the message of a stream.
+ *
  * @param body a message from `encodeStreamMessage`
  * @param key one of the keyring, or `PLAINTEXT`; the primary unless given
  */
@@ -124,8 +126,8 @@ export class StreamReader {
   }
 
   /**
-   * The key of the message, if that was not the primary one. For plaintext this is
-   * `PLAINTEXT` if we speak both.
+   * The key that decrypted the message, if it was not the primary. For a plaintext message this is
+   * `PLAINTEXT` if `speaksBoth` is set.
    */
   get otherKey(): Uint8Array | undefined {
     return this.#otherKey;
@@ -136,12 +138,12 @@ export class StreamReader {
   }
 
   /**
-   * Adds bytes that have arrived.
+   * Adds bytes that have arrived. Bytes after the message are ignored.
    *
    * Byte fields of the message may be views into `bytes`; copy them to keep them.
-   * Bytes after the message are ignored.
    *
-   * @returns decodes the message when it is complete, and throws what is wrong with it
+   * @returns `undefined` while the message is incomplete; then a chore that decodes it, and throws
+   * a `WireError` if it is invalid
    * @throws {WireError} if the stream is refused; don't call `add` again
    */
   add(bytes: Uint8Array): Chore<StreamMessage> | undefined {
@@ -163,8 +165,8 @@ export class StreamReader {
   }
 
   /**
-   * Ends the input. Like memberlist, it says nothing if a peer has gone before or within
-   * the outer layers.
+   * Reports the end of the input. As in memberlist, it is no error if a peer that dialed us goes
+   * away without sending anything, or within the encryption or compression layer.
    *
    * @throws {WireError} if the message is incomplete
    */
@@ -342,7 +344,7 @@ export class StreamReader {
     }
   }
 
-  /** Refuses unknown types, and replies if we accepted the connection. */
+  /** Refuses unknown message types. An ack or error is also refused if the peer dialed us. */
   #checkType(type: number): void {
     const isReply = type === MessageType.ack || type === MessageType.error;
     if (isStreamType(type) && !(isReply && this.#role === "accepting")) return;

@@ -13,20 +13,24 @@
  *     unanswered   no member has ever reached us here, as on a VPN that was up before DHCP
  *     better       the same for a node without members: a start would now choose another address
  *
- * A node tries its own address once it has members. Answers to probes would not prove it: a member
- * that lists us elsewhere answers to where the ping came from. It then stays there for as long as
- * the machine has the address, unless it is only there because it lost another one. So an outage
- * of the network moves nobody.
+ * Once a node has members, it runs a *trial* of its own address: it asks members to reach it there.
+ * Acks to probes would not prove the address, because a member that lists us elsewhere still
+ * answers to where the ping came from. After a successful trial, the node keeps the address for as
+ * long as the machine has it, unless it moved there only because it lost another one. So a network
+ * outage causes no move.
  *
- * Two moves need no answer. A node without members has nobody to ask; it replaces a lost address
- * only by one of the same interface and family. And if no member answers anywhere for a long time,
- * a node follows a new lease of its interface: all members may have new addresses, and then could
- * not ask each other.
+ * Two moves need no trial. A node without members has no member to ask; it replaces a lost address
+ * only by one of the same interface and family. And if no member answers at any address for a long
+ * time, a node follows a new DHCP lease of its interface, because all members may have new
+ * addresses and be unable to ask each other.
  */
 
-/** Least time between two looks at the addresses of the machine, ms. */
+/** The shortest time between two checks of the machine's addresses, ms. */
 const LOOK_INTERVAL_MS = 1_000;
-/** How long the addresses must stay the same before we act: many come back at once, ms. */
+/**
+ * How long the addresses must stay the same before we act, ms. A lost address often returns at
+ * once.
+ */
 const SETTLE_MS = 2_000;
 /** Trials in a row that an address must fail before we leave it, if it has never worked. */
 const FAILED_TRIALS_MIN = 3;
@@ -35,15 +39,15 @@ const FAILED_TRIALS_MIN = 3;
  * Two moves in quick succession leave the handlers of HashiCorp's agents with the first address.
  */
 const STOPGAP_MS = 30_000;
-/** How long a new lease waits for the answer of a member, ms. */
+/** How long we wait for a successful trial before we move to a new DHCP lease without one, ms. */
 const NEW_LEASE_MS = 30_000;
 /** Longest wait between two trials, ms. It doubles, and begins anew when the addresses change. */
 const BACKOFF_MAX_MS = 16_000;
-/** Most addresses in one trial; the others are worse. */
+/** The most addresses in one trial. Only the best ones are tried. */
 const TRIED_MAX = 4;
 
 export interface MachineAddress {
-  /** Of the interface. */
+  /** The name of the network interface. */
   readonly name: string;
   readonly address: string;
 }
@@ -51,22 +55,24 @@ export interface MachineAddress {
 export interface AddressChoice extends MachineAddress {
   /** Lower is better. */
   readonly rank: number;
-  /** False if it seems to serve only this machine and its guests. */
+  /**
+   * False if the address seems to be reachable only from this machine and its containers or VMs.
+   */
   readonly isForOthers: boolean;
 }
 
-/** Where a node has its address from. */
+/** The source of the machine's addresses: the operating system, or the simulator. */
 export interface AddressSource {
   /** The addresses of the machine. May throw if the system refuses to list them. */
   addresses(): readonly MachineAddress[];
   /**
-   * The addresses that the node may take, the best one first. This may cost more, and is asked
-   * only for a reason. Absent if the user has given the address.
+   * The addresses that the node may move to, the best first. This may be expensive, so it is called
+   * only when there is a reason to move. Absent if the user has configured the address.
    */
   choices?(): readonly AddressChoice[];
 }
 
-/** What the node knows of itself. */
+/** What the driver tells `look` about the node. */
 export interface AddressSituation {
   readonly current: string;
   /** See `SwimView.isAnswered`. */
@@ -77,7 +83,7 @@ export interface AddressSituation {
 
 export type MoveReason = "lost" | "returned" | "unanswered" | "better";
 
-/** Move there, and then call `moved`. */
+/** Tells the driver to move the node to `host`, and then to call `moved`. */
 export interface Move {
   readonly kind: "move";
   readonly host: string;
@@ -93,7 +99,7 @@ export type AddressStep =
   /** The machine has lost an address that the user has given. */
   | { readonly kind: "lost" };
 
-/** A reason to move, and where to, the best address first. */
+/** A reason to move, and the addresses to move to, the best first. */
 interface MovePlan {
   readonly reason: MoveReason;
   readonly choices: readonly MachineAddress[];
@@ -111,7 +117,7 @@ export class AddressWatch {
   #isReported = false;
   /** Whether a member has reached us at our address. */
   #hasWorked = false;
-  /** What the last look found, as one text, and since when. */
+  /** A summary of the last check, to notice changes, and since when it has been the same. */
   #seen: { readonly text: string; readonly sinceMs: number } | undefined;
   #lookMs = -Infinity;
   #trial: (MovePlan & { readonly current: string }) | undefined;
@@ -123,14 +129,20 @@ export class AddressWatch {
     this.#source = source;
   }
 
-  /** When to look at the latest; `Infinity` if the node's own timers are enough. */
+  /**
+   * The latest time for the next `look`; `Infinity` if the node's own timers wake the driver
+   * enough.
+   */
   get nextMs(): number {
     return this.#isLost ? this.#lookMs + LOOK_INTERVAL_MS : Infinity;
   }
 
   /**
-   * Call it about once a second, or more often. While members answer a node whose address has worked and that has not moved,
-   * it asks the source nothing.
+   * Checks the addresses of the machine. Call this at least once a second. It asks the source
+   * nothing while the node is healthy: its address has worked, members answer, and it has not
+   * moved.
+   *
+   * @returns the step that the driver must take, if any
    */
   look(situation: AddressSituation, nowMs: number): AddressStep | undefined {
     const { current, isAnswered, hasMembers } = situation;
@@ -154,7 +166,8 @@ export class AddressWatch {
     const hosts = choices.slice(0, TRIED_MAX).map(({ address }) => address);
     if (reason === "unanswered") hosts.unshift(current);
     if (hosts.length === 0) {
-      // An interface can come up later than its address, but only members wait for that.
+      // An interface can come up later than its address appears. Only a node with members retries
+      // for that; a lone node waits until the addresses change.
       if (hasMembers) this.#backOff(nowMs);
       else this.#nextTryMs = Infinity;
       return undefined;
@@ -166,7 +179,12 @@ export class AddressWatch {
     return { kind: "try", hosts };
   }
 
-  /** Ends a trial. @param reached the addresses at which a member has reached us */
+  /**
+   * Ends a trial.
+   *
+   * @param reached the addresses at which a member has reached us
+   * @returns the move that the driver must make, if any
+   */
   tried(reached: readonly string[], nowMs: number): Move | undefined {
     const trial = this.#trial;
     if (trial === undefined) return undefined;
@@ -181,7 +199,7 @@ export class AddressWatch {
         return undefined;
       }
     }
-    // It may have come back during the trial.
+    // The lost address may have come back during the trial.
     const isThere = this.#addresses()?.some(({ address }) =>
       address === current
     );
@@ -193,7 +211,9 @@ export class AddressWatch {
     return { kind: "move", host: chosen.address, reason, isReached };
   }
 
-  /** The node has made a move. If it could not, a later look asks for it again. */
+  /**
+   * Call this after a successful move. After a failed one, a later `look` asks for the move again.
+   */
   moved({ host, reason, isReached }: Move): void {
     if (reason === "lost") this.#home ??= this.#own;
     if (host === this.#home?.address) this.#home = undefined;
@@ -221,7 +241,7 @@ export class AddressWatch {
     }
     const text = `${hasMembers} ${hosts}`;
     if (text === this.#seen?.text) return;
-    // The first look of a lone node finds what it has just chosen from.
+    // On the first check of a lone node, the addresses are those that it has just chosen from.
     const hasChanged = this.#seen !== undefined || hasMembers || this.#isLost;
     this.#seen = { text, sinceMs: nowMs };
     this.#nextTryMs = hasChanged ? nowMs + SETTLE_MS : Infinity;
@@ -234,7 +254,7 @@ export class AddressWatch {
     return { kind: "lost" };
   }
 
-  /** @returns `undefined` if there is no reason to move */
+  /** Finds a reason to move, and the addresses to try; `undefined` if there is no reason. */
   #planMove(
     addresses: readonly MachineAddress[],
     { current, hasMembers }: AddressSituation,
@@ -278,7 +298,7 @@ export class AddressWatch {
     return { reason: "better", choices };
   }
 
-  /** An address that has taken the place of ours on its interface, a long time ago. */
+  /** An address that replaced ours on the same interface at least `NEW_LEASE_MS` ago. */
   #newLease(
     choices: readonly MachineAddress[],
     nowMs: number,
@@ -294,7 +314,9 @@ export class AddressWatch {
     this.#backoffMs = Math.min(2 * this.#backoffMs, BACKOFF_MAX_MS);
   }
 
-  /** `undefined` if the system does not tell them, because we may have lost the right to ask. */
+  /**
+   * The addresses of the machine; `undefined` if the system refuses, as after dropping privileges.
+   */
   #addresses(): readonly MachineAddress[] | undefined {
     try {
       return this.#source.addresses();

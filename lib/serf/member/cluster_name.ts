@@ -10,11 +10,12 @@ import { nodeFacts } from "./member.ts";
 export const CLUSTER_TAG = "cluster";
 
 /**
- * Why a member, or the members that a peer knows, are not ours; `undefined` if they may be.
- * Most of them decide: an agent of the original may already have met a few members of another
- * cluster.
+ * Checks whether some nodes belong to another cluster. The majority of the tagged nodes decides,
+ * because a HashiCorp agent of our cluster may already have met a few members of another one.
  *
- * @param clusterName empty to accept all
+ * @param nodes one member, or all members that a peer lists
+ * @param clusterName our cluster; empty to accept all
+ * @returns why the nodes are refused; `undefined` if they are accepted
  */
 export function clusterProblem(
   nodes: readonly NodeDescriptor[],

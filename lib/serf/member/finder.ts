@@ -1,23 +1,26 @@
 /**
  * Looks for members that this node does not know, and for those that have failed.
  *
- * Seeds, the snapshot and discovery by multicast name places where members may be. To join
- * through one of them is not enough: a node may be its own seed, and if two halves of a cluster
- * start apart, neither knows a member of the other. So each place is checked again and again:
+ * Seeds, the snapshot and multicast discovery provide *candidates*: addresses at which members may
+ * be. Joining one of them is not enough. A node may be its own seed, and if two halves of a cluster
+ * start apart, neither knows a member of the other to reconnect to. So each candidate is checked
+ * repeatedly:
  *
  *     due ──a member is there──▶ seed: due again after one interval; snapshot: forgotten
  *      └──otherwise──▶ try to join it ──▶ due again after 1, 2, 4 ... intervals
  *
- * Nodes that start together are often a moment too early for each other, so the first tries
- * follow quickly. Of very many places, each is tried more seldom.
+ * Nodes that start together are often a moment too early for each other, so the first attempts
+ * follow quickly, before the backoff begins. If a snapshot has very many members, only a random few
+ * are tried in each round.
  *
- * The members in the snapshot are first tried in random order until one answers, those that had
- * failed last. We look for the others for as long as for a failed member. Discovered addresses
- * are tried once, since anybody on the network can name some. Of the failed members in the
- * roster, one is tried in each reconnect interval, at most.
+ * The members in the snapshot are first tried in random order until one answers; those that had
+ * failed come last. We look for the others for as long as for a failed member. A discovered address
+ * is tried once each time it is found, because anybody on the network can announce addresses. At
+ * most one failed member of the roster is tried in each reconnect interval.
  *
- * An address is not an identity. A seed that is withdrawn is never joined again, even if a dial
- * to it is under way. Where a member of ours used to be, `successor.ts` decides whom we join.
+ * An address is not an identity. A seed that is removed from the list is never joined again, even
+ * if a dial to it is under way. At the address of a former member, `successor.ts` decides whether
+ * we join the node that answers.
  *
  * Source: serf `serf.go` (reconnect, and handleRejoin, which tries one member after the other).
  */
@@ -39,21 +42,24 @@ import { joinErrorText, type Joins } from "./join.ts";
 import type { KnownEntry } from "./roster.ts";
 import { successorProblem } from "./successor.ts";
 
-/** Who has named a place, and how many may be tried at once. A silent one takes 10 s. */
+/**
+ * By source of a candidate: it is tried only while fewer joins than this are running. A join to a
+ * silent address takes 10 s.
+ */
 const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
-/** Places that wait to be tried; discovery finds the others later. */
+/** Discovered addresses are ignored while this many candidates wait. Discovery finds them again. */
 const DISCOVERED_MAX = 1_024;
-/** Seeds whose last member we remember; beyond this, the oldest is forgotten. */
+/** For this many seeds we remember the name of their last member. The oldest is forgotten first. */
 const LAST_NAMES_MAX = 4_096;
-/** How long a new place is tried quickly, and the wait between those tries, ms. */
+/** How long a new candidate is tried without backoff, and the wait between those attempts, ms. */
 const QUICK_MS = 30_000;
 const QUICK_WAIT_MS = 750;
-/** Longest wait between two tries, ms, unless the interval is longer. */
+/** The longest wait between two attempts, ms, unless the configured interval is longer. */
 const BACKOFF_MS_MAX = 5 * 60_000;
-/** How many places are tried, on average, in the time in which each is due once. */
+/** How many members of a large snapshot are tried in each round, on average. */
 const TRIED_OF_MANY = 16;
 
-/** What keeps a node from finding others. */
+/** The known reasons why a node may have failed to find its cluster. */
 export interface Obstacles {
   /** Address of the last other node that claimed our name. */
   readonly namesake: string | undefined;
@@ -76,22 +82,25 @@ interface Candidate {
   readonly from: keyof typeof CONCURRENT_MAX;
   readonly target: JoinTarget;
   isUntried: boolean;
-  /** Until then it is tried quickly, ms. */
+  /** Until this time the candidate is tried without backoff, ms. */
   quickUntilMs: number;
-  /** Tries after that, in a row, that found nobody. */
+  /** The number of consecutive failed attempts since then. It is the exponent of the backoff. */
   misses: number;
-  /** Why the last try found nobody; empty if somebody was there, or before it. */
+  /** Why the last attempt failed; empty after a success, absent before the first attempt. */
   error?: string;
-  /** Its next check, unless it waits for a try, or is being tried. */
+  /** The timer for its next check. It is not set while the candidate waits or is being tried. */
   readonly next: Timer;
 }
 
-/** A place that is being tried; once more if its earlier attempt does not count any more. */
+/**
+ * One running join. It is an object of its own, so that the result of a cancelled join is not
+ * mistaken for that of a later join to the same candidate.
+ */
 interface Attempt {
   readonly candidate: Candidate;
 }
 
-/** Varies a wait by a quarter, so that nodes that started together do not act together. */
+/** Varies a wait by up to 25 %, so that nodes that started together do not act together. */
 export function withJitter(waitMs: number, random: Random): number {
   return waitMs * (0.75 + random.fraction() / 2);
 }
@@ -104,14 +113,14 @@ export class Finder {
   /** By source and address. */
   readonly #candidates = new Map<string, Candidate>();
   /**
-   * The member that was last at a seed, by address. The roster forgets it after a while, or when
-   * it moves, and a reload replaces the places.
+   * The name of the member that was last at each seed, by address. It is kept here because the
+   * roster forgets members that failed or moved, and a reload replaces the candidates.
    */
   readonly #lastNames = new Map<string, string>();
-  /** Those that are due, until they can be tried. */
+  /** The candidates that are due, and wait until fewer joins are running. */
   #waiting: Candidate[] = [];
   readonly #running = new Set<Attempt>();
-  /** Members of the snapshot that have yet to refuse, until one has answered. */
+  /** How many members of the snapshot have not had their first attempt; 0 once one has answered. */
   #unanswered = 0;
   #forgetSnapshotMs = Infinity;
 
@@ -142,7 +151,7 @@ export class Finder {
     this.advance();
   }
 
-  /** Replaces the seeds. Those that stay keep their waits; new ones are tried soon. */
+  /** Replaces the seeds. Seeds that stay keep their backoff; new ones are tried soon. */
   setSeeds(seeds: readonly JoinTarget[], options: SeedOptions): void {
     this.#options = options;
     const addresses = new Set(seeds.map(({ address }) => address));
@@ -159,7 +168,7 @@ export class Finder {
     }
   }
 
-  /** Tries an address at which somebody says that there is a member. */
+  /** Tries an address that multicast discovery has found. */
   discovered(address: string, ignoreOld: boolean): void {
     const target = { address };
     const isKnown = this.#candidates.has(keyOf({ from: "mdns", target }));
@@ -169,14 +178,17 @@ export class Finder {
     this.advance();
   }
 
-  /** Why the seeds have not answered that were tried. */
+  /** The errors of the seeds whose last attempt failed. */
   get seedErrors(): string[] {
     return [...this.#candidates.values()].flatMap(({ from, error = "" }) =>
       from === "seed" && error !== "" ? [error] : []
     );
   }
 
-  /** Tries a failed member or none: the fewer have failed, the less often, as others try too. */
+  /**
+   * Tries to reach one random failed member, with a probability of failed / live members. All
+   * members do this, so each failed member is tried about once in an interval.
+   */
   reconnect(): void {
     const core = this.#core;
     const { roster } = core;
@@ -189,7 +201,7 @@ export class Finder {
     const target = failed[core.random.below(failed.length)] as JoinTarget;
     const { name, address } = target;
     core.log("INFO", `attempting reconnect to ${name} ${address}`);
-    // The exchange of state is all we want, so nobody waits for the result.
+    // Only the push/pull matters, so the result is ignored.
     this.#joins.seek(this.#guarded(target, name), undefined);
   }
 
@@ -200,7 +212,7 @@ export class Finder {
         return this.#drop(candidate);
       }
       const { random } = this.#core;
-      // Any one of them brings the cluster, so of very many, a few will do.
+      // Any one member brings the whole cluster, so a few of a large snapshot are enough.
       const isTurn = random.fraction() * this.#candidates.size < TRIED_OF_MANY;
       if (!isTurn) return this.#missed(candidate);
     }
@@ -208,7 +220,10 @@ export class Finder {
     this.advance();
   }
 
-  /** Tries those that are due, except where a member is by now. A node that leaves tries none. */
+  /**
+   * Starts joins to the waiting candidates, except those at which a member is by now. Does nothing
+   * unless the node is alive.
+   */
   advance(): void {
     const core = this.#core;
     while (core.state === "alive") {
@@ -240,7 +255,7 @@ export class Finder {
     }
   }
 
-  /** Adds the check of whoever answers, if a member of ours used to be at the address. */
+  /** Adds the check of `successor.ts` to a target, if a member of this name used to be there. */
   #guarded(target: JoinTarget, name: string | undefined): JoinTarget {
     if (name === undefined) return target;
     const former = { name, address: target.address };
@@ -253,7 +268,7 @@ export class Finder {
     };
   }
 
-  /** The member that the roster has at a place. That of a seed is remembered. */
+  /** The roster entry at the address of a candidate. For a seed, its name is also remembered. */
   #memberAt({ from, target: { address } }: Candidate): KnownEntry | undefined {
     const entry = this.#core.roster.entryAt(address);
     if (entry !== undefined && from === "seed") {
@@ -262,7 +277,7 @@ export class Finder {
     return entry;
   }
 
-  /** The last member that we have known at a seed, in this life or in the snapshot. */
+  /** The name of the last member at a seed's address, from this run or from the snapshot. */
   #lastNameAt(address: string): string | undefined {
     const key = keyOf({ from: "snapshot", target: { address } });
     return this.#lastNames.get(address) ??
@@ -273,11 +288,12 @@ export class Finder {
     return this.#candidates.get(keyOf(candidate)) === candidate;
   }
 
+  /** Whether a candidate needs no join. For a seed with a live member, this resets the backoff. */
   #isFound(candidate: Candidate): boolean {
     const { from, target: { name = "" } } = candidate;
     const { roster } = this.#core;
     const status = this.#memberAt(candidate)?.status;
-    // The roster looks after the members that it knows, whatever their status.
+    // A member that the roster knows is no candidate: if it has failed, `reconnect` tries it.
     if (from !== "seed") return status !== undefined || roster.has(name);
     if (status !== "alive") return false;
     candidate.quickUntilMs = -Infinity;
@@ -305,7 +321,9 @@ export class Finder {
     this.advance();
   }
 
-  /** A member of the snapshot has answered, and has brought the cluster. */
+  /**
+   * Ends the first round, because a member of the snapshot has answered and brought the cluster.
+   */
   #rejoined(): void {
     const core = this.#core;
     const isOther = ({ from }: Candidate) => from !== "snapshot";
@@ -325,7 +343,7 @@ export class Finder {
     this.advance();
   }
 
-  /** Plans the next check of a place at which nobody was. */
+  /** Schedules the next check of a candidate at which no member was found, with backoff. */
   #missed(candidate: Candidate): void {
     if (candidate.from === "mdns") return this.#drop(candidate);
     const { config, metrics, nowMs } = this.#core;
@@ -345,7 +363,11 @@ export class Finder {
     this.#checkAfter(Math.min(waitMs, longestMs), candidate);
   }
 
-  /** @param waitMs 0 for never: without an interval, members are tried once */
+  /**
+   * Sets the timer of a candidate.
+   *
+   * @param waitMs 0 for never: with an interval of 0, each candidate is tried once
+   */
   #checkAfter(waitMs: number, candidate: Candidate): void {
     const { random, nowMs } = this.#core;
     const atMs = waitMs > 0 ? nowMs + withJitter(waitMs, random) : Infinity;
@@ -397,7 +419,7 @@ export class Finder {
 
   // --- Log ------------------------------------------------------------------
 
-  /** Quick tries are not logged, except for the first round of a snapshot. */
+  /** Logs an attempt. Quick attempts are not logged, except for the first round of a snapshot. */
   #logTry(candidate: Candidate): void {
     const { from, target: { name, address }, isUntried } = candidate;
     const core = this.#core;

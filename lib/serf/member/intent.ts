@@ -15,7 +15,7 @@
 
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
 
-/** "left" is no message: another member says that this one is gone. */
+/** "left" is not a message: it means that a peer's push/pull state lists the member as left. */
 export type IntentType = "join" | "leave" | "left";
 
 export interface RecentIntent {
@@ -37,8 +37,9 @@ export class RecentIntents {
   }
 
   /**
-   * Remembers an intent if it is newer than the known one for the name, of either type.
-   * @returns whether it did, and the intent may be passed on
+   * Remembers an intent if it is newer than the known intent for that name, whatever its type.
+   *
+   * @returns whether the intent was stored, and so may be gossiped on
    */
   upsert(
     name: string,

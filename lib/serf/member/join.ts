@@ -1,5 +1,5 @@
 /**
- * Joins requested by the application, one after the other, and what follows every join.
+ * Runs the joins that the application requests, one at a time, and those of the finder.
  *
  * A join says whether the events of the past are wanted, see `past.ts`. We cannot tell which join
  * a state belongs to, so one join runs at a time.
@@ -26,7 +26,7 @@ interface Join {
   readonly ignoreOld: boolean;
 }
 
-/** A join that nobody has requested, and whether it ignores old events, if it says. */
+/** A join that the finder has started. `ignoreOld` is `undefined` for a reconnect. */
 interface Search {
   readonly ignoreOld: boolean | undefined;
 }
@@ -46,8 +46,8 @@ export class Joins {
   /**
    * Whether the join that has brought a state ignores old events.
    *
-   * @param exchange whether somebody joins with it, and whether we have asked for it
-   * @returns `undefined` if no join of ours says so
+   * @param exchange whether the push/pull is part of a join, and whether we began it
+   * @returns `undefined` if the state belongs to no join of ours that has this option
    */
   ignoresOld(
     exchange: { readonly isJoin: boolean; readonly isReply: boolean },
@@ -57,7 +57,11 @@ export class Joins {
     return this.#running?.ignoreOld ?? search?.ignoreOld;
   }
 
-  /** @throws {StateError} when we are not alive, or too many joins wait */
+  /**
+   * Queues a join; see `SerfEngine.join`.
+   *
+   * @throws {StateError} when we are not alive, or too many joins wait
+   */
   start(targets: readonly JoinTarget[], ignoreOld: boolean): OperationId {
     const core = this.#core;
     if (core.state !== "alive") throw new StateError(JOIN_AFTER_LEAVE_TEXT);
@@ -73,10 +77,10 @@ export class Joins {
   }
 
   /**
-   * Joins a place where the finder expects a member, beside the requested joins. Does not
-   * wait for its state (see `past.ts`): a silent place would cost us events of others.
+   * Joins a candidate of the finder, concurrently with the requested joins. Gossiped events do not
+   * wait for its state (see `past.ts`), or a silent address would make us drop them.
    *
-   * @param ignoreOld `undefined` for a member that we know
+   * @param ignoreOld `undefined` for a reconnect to a member that we know
    */
   seek(
     target: JoinTarget,
@@ -92,18 +96,20 @@ export class Joins {
     });
   }
 
-  /** @param onEnd called when the states that have come are merged as well */
+  /** @param onEnd called when the join has ended and the states that it brought are merged */
   #join(targets: readonly JoinTarget[], onEnd: JoinListener): void {
     const { swim } = this.#core;
     swim.join(targets, (outcome) => swim.chores.follow(() => onEnd(outcome)));
   }
 
-  /** Whether to announce us to others. While we are leaving, that would refute our leave. */
+  /**
+   * Whether to announce ourselves after a join. While we are leaving, that would refute our leave.
+   */
   #hasMet({ contacted }: JoinOutcome): boolean {
     return contacted > 0 && this.#core.state === "alive";
   }
 
-  /** The running join is over: starts the next one. */
+  /** Reports the result of the running join, and starts the next one. */
   #ended(join: Join, outcome: JoinOutcome): void {
     if (join !== this.#running) return;
     const { contacted, errors } = outcome;

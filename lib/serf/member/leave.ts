@@ -1,6 +1,5 @@
 /**
- * Leaving in good order, and telling the cluster that another member is gone. Our own leave is a
- * sequence:
+ * Graceful leaves of this node, and forced leaves of other members. Our own leave has two steps:
  *
  *     leave intent ──▶ departure of the SWIM layer ──▶ left
  *
@@ -9,19 +8,20 @@
  * acks, a step ends when the message was gossiped as often as it may be, after the broadcast
  * timeout at the latest, and the second one after the propagate delay.
  *
- * The intent goes first because it makes the others call us left rather than failed once the
- * SWIM layer reports us gone. It goes out again in front of the departure, in one packet.
- * HashiCorp's members handle the newest message that waits first, so one that is busy needs the
- * moment between the steps.
+ * The intent goes first, so that the others show us as left rather than failed when the SWIM layer
+ * reports us gone. It goes out again in the same packet as the departure, in front of it, for
+ * members that missed it. HashiCorp's agents handle the newest waiting message first, so a busy
+ * agent must have handled the intent before the departure arrives. The pause between the steps
+ * gives it time for that.
  *
  * If no member has acknowledged the leave, it ends with an error: the others may call us failed.
  *
- * A node whose machine has another address leaves at the old one, and returns at the new one:
- * members take the new address of a live member for a second one with the same name, but believe
- * one that has left.
+ * A node that moves to another address leaves at the old one and returns at the new one. Members
+ * would take a live member at a new address for a name conflict, but they accept a new address from
+ * a member that has left.
  *
- * A forced leave is the same first step on behalf of another member, which refutes if it is
- * alive.
+ * A forced leave is only the first step, on behalf of another member. It does not check whether the
+ * member exists or is alive; a live member refutes it.
  *
  * Source: serf `serf.go` (Leave, forceLeave); the acks are our own.
  */
@@ -33,12 +33,16 @@ import type { OperationId } from "../../swim/output.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
 
-/** Upstream's words; 0.9.4 ends a leave with them, later releases only log them. */
+/**
+ * The text of HashiCorp's Serf. Its 0.9.4 fails a leave with this error; later releases only log
+ * it.
+ */
 const UNACKED_TEXT = "timeout while waiting for graceful leave";
 
 /**
- * Least and most time between the acks for the intent and the departure, ms: twice as long as
- * the acks took, since others may be as busy.
+ * The shortest and longest pause between the acks for the intent and the departure, ms. Within this
+ * range the pause is twice as long as the acks took, because other members may be as busy as those
+ * that sent them.
  */
 const INTENT_LEAD_MS = [50, 200] as const;
 
@@ -53,13 +57,13 @@ export class Departures {
   readonly #core: SerfCore;
   readonly #intents: OwnIntents;
   #leave: Leave | undefined;
-  /** When this step ends if nothing else ends it. */
+  /** The timeout of the current step. */
   readonly #end: Timer;
-  /** The intent of our own leave, once there is somebody to be told. */
+  /** The encoded intent of our own leave; `undefined` if no other member was alive. */
   #intent: Uint8Array | undefined;
   /** Whether our leave has yet to be acknowledged. */
   #isUnacked = false;
-  /** What follows our leave if we return. */
+  /** Runs after our leave if we only move to another address. */
   #comeBack: (() => void) | undefined;
 
   constructor(core: SerfCore, intents: OwnIntents) {
@@ -71,8 +75,9 @@ export class Departures {
   // --- Requests -------------------------------------------------------------
 
   /**
-   * Leaves, and is alive again right after it. @param comeBack announces us again, unless a
-   * real leave has come in between
+   * Leaves, and becomes alive again as soon as the leave is complete.
+   *
+   * @param comeBack announces us again; it is not called if a real leave is requested meanwhile
    */
   leaveAndReturn(comeBack: () => void): void {
     this.#comeBack = comeBack;
@@ -85,8 +90,9 @@ export class Departures {
   }
 
   /**
-   * Begins our own leave; once it is over, leaving again succeeds at once. @throws {StateError}
-   * when we are leaving already, or shut down
+   * Begins our own leave. After a complete leave, another one succeeds at once.
+   *
+   * @throws {StateError} when we are already leaving, or shut down
    */
   leave(): OperationId {
     const core = this.#core;
@@ -142,7 +148,7 @@ export class Departures {
     return operation;
   }
 
-  // --- What happens on the way ----------------------------------------------
+  // --- Steps ----------------------------------------------------------------
 
   #timedOut(): void {
     const leave = this.#leave;
@@ -152,7 +158,7 @@ export class Departures {
     this.#intentSpread(leave);
   }
 
-  /** Our intent was gossiped as often as it may be, or enough members have it. */
+  /** Begins the second step, because the intent was acknowledged or gossiped, or has timed out. */
   #intentSpread(leave: Leave): void {
     const { config, swim } = this.#core;
     const { step } = leave;
@@ -166,7 +172,7 @@ export class Departures {
     this.#seekReceipt(this.#intent);
   }
 
-  /** The SWIM layer has told the cluster that we go, or gave up. */
+  /** Called when the SWIM layer has gossiped our departure, or has given up. */
   #swimLeft(leave: Leave, error: string | undefined): void {
     if (leave.step !== "leavingSwim") return;
     if (error !== undefined) {
@@ -175,7 +181,7 @@ export class Departures {
     this.#propagate(this.#core.config.leavePropagateDelayMs);
   }
 
-  /** Stays for a while, so that the news gets on its way. */
+  /** Stays in the cluster for at most `delayMs` more, so that the departure can spread. */
   #propagate(delayMs: number): void {
     if (this.#leave === undefined) return;
     this.#leave.step = "propagating";
@@ -186,7 +192,11 @@ export class Departures {
     this.#end.set(Math.min(atMs, this.#end.atMs));
   }
 
-  /** A member has acknowledged our leave; whether that is enough for this step. */
+  /**
+   * Called when a member acknowledges our leave.
+   *
+   * @param isEnough whether enough members have done so to end this step
+   */
   #acked(isEnough: boolean): void {
     const { nowMs } = this.#core;
     const leave = this.#leave;

@@ -1,7 +1,7 @@
 /**
- * A member of the cluster as users see it. What is derived from a descriptor (tags, address as
- * text) is computed once for each: the million members of a thousand simulated nodes share a
- * thousand.
+ * A member of the cluster as users see it. Decoded tags and the address as text are cached for each
+ * node descriptor. In a simulation, a thousand nodes share the same thousand descriptors, so this
+ * saves a million copies.
  */
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
@@ -58,11 +58,11 @@ export interface NodeFacts {
   readonly tags: ReadonlyMap<string, string>;
   /** Why some tags could not be read. */
   readonly tagsError: WireError | undefined;
-  /** The last that `memberOf` has made. */
+  /** The last result of `memberOf`, which is reused while the status stays the same. */
   member: Member | undefined;
 }
 
-/** Many members have the same tags. */
+/** A cache of decoded tags, because many members have the same tags. */
 const decodedTags = new Memo(decodeTags, {
   slots: 256,
   bytesMax: META_BYTES_MAX,
@@ -85,7 +85,7 @@ export function nodeAddress(node: NodeDescriptor): string {
   return formatEndpoint(nodeFacts(node).ip, node.port);
 }
 
-/** The same object as before if a member has not changed. */
+/** The member for a descriptor and a status. An unchanged member gives the same object again. */
 export function memberOf(node: NodeDescriptor, status: MemberStatus): Member {
   const facts = nodeFacts(node);
   if (facts.member?.status === status) return facts.member;

@@ -11,8 +11,9 @@ import { nextLTime } from "../lamport.ts";
 import { userMessage } from "../queues.ts";
 
 /**
- * How long we wait before we refute a forced leave, ms. Whoever forces it may just have ended
- * this process, and the message can overtake the signal.
+ * How long we wait before we refute a forced leave, ms. The operator may just have killed this
+ * process, and the message can overtake the signal. Without the wait, a refutation would be the
+ * last message of the dying process, and would undo the forced leave.
  */
 const REFUTATION_MS = 100;
 
@@ -24,7 +25,9 @@ export class OwnIntents {
     this.#core = core;
   }
 
-  /** Announces that we are here, newer than all that we have seen: that also refutes a leave. */
+  /**
+   * Gossips a join intent with a Lamport time newer than all we have seen, which refutes any leave.
+   */
   announceJoin(): void {
     const { clock, name: node } = this.#core;
     const ltime = clock.time;
@@ -33,7 +36,7 @@ export class OwnIntents {
     this.#core.queues.put("Intent", userMessage(body), "own", { ltime });
   }
 
-  /** Refutes a leave that another member has forced, in a moment. */
+  /** Refutes a leave that another member has forced on us, after `REFUTATION_MS`. */
   refuteLeave(): void {
     if (this.#willRefute) return;
     this.#willRefute = true;
@@ -44,7 +47,7 @@ export class OwnIntents {
   }
 
   /**
-   * Announces that we are here, unless we know of nothing newer than our last intent. A rejoin
+   * Gossips a join intent, unless our last intent is still the newest that we know of. A rejoin
    * reaches several members at a time, and one intent is enough.
    */
   renewJoin(): void {
@@ -54,10 +57,11 @@ export class OwnIntents {
   }
 
   /**
-   * Announces that a member is leaving, ourselves or another. @param onSpread called once that
-   * was gossiped
+   * Gossips a leave intent for ourselves or for another member.
    *
-   * @returns the message; `undefined` if no other member is alive
+   * @param onSpread called once the intent was gossiped
+   * @returns the message; `undefined` if no other member is alive, and then `onSpread` is not
+   * called
    */
   announceLeave(
     node: string,
@@ -75,7 +79,7 @@ export class OwnIntents {
     return message;
   }
 
-  /** Says once more that a member leaves, in the words of `announceLeave`. */
+  /** Gossips a message that `announceLeave` has returned once more. */
   repeatLeave(message: Uint8Array): void {
     this.#core.queues.putLeave("own", copyBytes(message));
   }

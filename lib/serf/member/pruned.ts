@@ -1,14 +1,14 @@
 /**
- * The members that we have forgotten on request, so that they stay forgotten. A part of the
- * cluster that was cut off still knows them, and its next exchange of state would bring them
- * back. So `lib/swim/membership.ts` refuses old claims that they are alive, and the other part
- * is told what it has missed. Beyond `PRUNED_MAX` names, the oldest is dropped.
+ * The members that were pruned by a forced leave, so that they stay removed. A part of the cluster
+ * that was partitioned off still knows them, and its next push/pull would bring them back. So
+ * `lib/swim/membership.ts` refuses old claims that they are alive, and `push_pull.ts` gossips the
+ * missed intent again. Beyond `PRUNED_MAX` names, the oldest is dropped.
  */
 
 import { putNewest } from "../../kit/newest.ts";
 import type { LeaveIntent } from "../../wire/serf_messages.ts";
 
-/** More members than fail before somebody cleans up, even in a large cluster. */
+/** Even in a large cluster, fewer members than this fail between two clean-ups. */
 const PRUNED_MAX = 8_192;
 
 interface Pruned {
@@ -54,7 +54,10 @@ export class PrunedNames {
     }
   }
 
-  /** What a member must hear that lists this name, with a status of that time. */
+  /**
+   * The intent that pruned a member, if a peer that lists it with the status time `ltime` missed
+   * it.
+   */
   missedIntent(node: string, ltime: bigint): LeaveIntent | undefined {
     const pruned = this.#byName.get(node);
     if (pruned === undefined || pruned.ltime <= ltime) return undefined;

@@ -55,24 +55,27 @@ const GAUGES = {
   failed: "membersFailed",
 } as const;
 
-/** What to do about an intent: pass on a `new` one; `refute` one that is about us and wrong. */
+/**
+ * The result of a leave intent. The caller gossips a `new` intent on, and answers `refute`, a wrong
+ * intent about ourselves, with a join intent.
+ */
 export type LeaveVerdict = "new" | "known" | "refute";
 
 /** The members that we knew before our start, as the snapshot remembers them. */
 export interface EarlierMembers {
-  /** As `Roster.awaySince`. It may also name members of the roster, which knows better. */
+  /** Like `Roster.awaySince`. If it names a member that the roster has, the roster is right. */
   awaySince(): Iterable<[string, number]>;
-  /** A member that is gone was forced to leave, so it is not expected back. */
+  /** Notes that a failed or left member was forced to leave, so it is not expected back. */
   forcedOut(name: string): void;
-  /** Another member lists this one as left, and knows more about it than we do. */
+  /** Notes that a peer lists a member as left, which is newer than what the snapshot says. */
   leftElsewhere(name: string): void;
 }
 
-/** A member that may be changed. Simulations have very many of these, so it must stay small. */
+/** The writable record of one member. Simulations have millions of these, so it must stay small. */
 export class RosterEntry {
-  /** Tells the compiler that a `KnownEntry` is none of these. */
+  /** A type brand: a read-only `KnownEntry` cannot be passed as a writable `RosterEntry`. */
   declare protected readonly isOwn: true;
-  /** The time of the newest intent about it that counted. */
+  /** The *status time*: the Lamport time of the newest intent that was applied to this member. */
   statusLTime = 0n;
   /** When it got its status, as far as we know. */
   statusMs = 0;
@@ -80,7 +83,9 @@ export class RosterEntry {
   constructor(public node: NodeDescriptor) {}
 }
 
-/** The same for all who only read it. Simulated nodes share some, which are frozen. */
+/**
+ * A read-only entry. Simulated nodes share frozen entries, which `#change` copies before a write.
+ */
 export type KnownEntry = Readonly<RosterEntry>;
 
 export class Roster {
@@ -91,7 +96,10 @@ export class Roster {
   /** Absent without a snapshot. */
   #earlier: EarlierMembers | undefined;
   readonly #entries: Map<string, KnownEntry>;
-  /** Exactly the rows with these statuses, and since when each is gone, in that order. */
+  /**
+   * The failed and the left members, each with the time when it went away, in the order of
+   * insertion.
+   */
   readonly #gone = {
     failed: new Map<KnownEntry, number>(),
     left: new Map<KnownEntry, number>(),
@@ -109,8 +117,8 @@ export class Roster {
   #changed: Set<string> | undefined;
 
   /**
-   * @param coordinates forgets each member that is erased here
-   * @param rows may have members from the start, see `SerfSeeds.formedRows`
+   * @param coordinates is told to forget each member that is erased here
+   * @param entries may have members from the start, see `SerfSeeds.formedRows`
    */
   constructor(
     core: SerfBase,
@@ -167,7 +175,7 @@ export class Roster {
     return entry && memberOf(entry.node, entry.status);
   }
 
-  /** What we know of a member: how it was announced last, and since when it has its status. */
+  /** The entry of a member: its last descriptor, its status, and since when it has that status. */
   entry(name: string): KnownEntry | undefined {
     return this.#entries.get(name);
   }
@@ -266,7 +274,7 @@ export class Roster {
     return false;
   }
 
-  /** Where the failed members were, those that failed first at the front. */
+  /** The addresses of the failed members, in the order in which they failed. */
   failedTargets(): JoinTarget[] {
     return [...this.#gone.failed.keys()].map(({ node }) => ({
       name: node.name,
@@ -279,14 +287,18 @@ export class Roster {
     return this.#entries.size - this.failedCount - this.leftCount;
   }
 
-  /** Their names, in no order. */
+  /** The names of the members that have neither failed nor left, in no order. */
   *upNames(): Generator<string> {
     for (const [name, { status }] of this.#entries) {
       if (status !== "failed" && status !== "left") yield name;
     }
   }
 
-  /** Picks random members that can relay a message. @returns their addresses as `ip:port` */
+  /**
+   * Picks random members that can relay a message.
+   *
+   * @returns their addresses as `ip:port`
+   */
   pickRelays(count: number): string[] {
     const { random, name: own } = this.#core;
     const able: NodeDescriptor[] = [];
@@ -326,8 +338,10 @@ export class Roster {
   }
 
   /**
-   * A member is gone; its intents decide whether it has left or failed. @param hasLeft whether
-   * it has told the SWIM layer that it is leaving, which counts like one
+   * Handles a member that the SWIM layer reports as gone. It has left if a leave intent came first;
+   * otherwise it has failed.
+   *
+   * @param hasLeft whether it announced its departure to the SWIM layer, which counts as an intent
    */
   gone(name: string, hasLeft = false): void {
     const core = this.#core;
@@ -363,8 +377,9 @@ export class Roster {
   // --- Intents --------------------------------------------------------------
 
   /**
-   * A member has joined, which also corrects a wrong leave intent. @returns whether the intent
-   * is new, and so may be passed on
+   * Handles a join intent. It also makes a member alive again that was wrongly marked as leaving.
+   *
+   * @returns whether the intent is new, and so may be gossiped on
    */
   joinIntent(name: string, ltime: bigint): boolean {
     this.#core.clock.witness(ltime);
@@ -390,7 +405,7 @@ export class Roster {
     const entry = this.#entries.get(intent.node);
     const wasGone = entry === undefined || this.#goneMs(entry) !== undefined;
     const verdict = this.#takeLeave(intent);
-    // A member that is gone sends nothing, so this intent is from another one.
+    // A member that is gone sends nothing, so this must be a forced leave.
     if (wasGone && verdict === "new") {
       if (this.#entries.has(intent.node)) this.#forcedOut.add(intent.node);
       this.#earlier?.forcedOut(intent.node);
@@ -410,7 +425,7 @@ export class Roster {
     const { node: name, ltime, prune } = intent;
     const entry = this.#change(name);
     if (entry === undefined) {
-      // Copies of the intent that has removed a member say nothing about its next life.
+      // Late copies of the intent that pruned a member must not apply to it when it returns.
       const isNew = !this.#pruned.isKnown(name, ltime) &&
         this.#intents.upsert(name, "leave", ltime, core.nowMs);
       return isNew ? "new" : "known";
@@ -441,11 +456,11 @@ export class Roster {
   }
 
   /**
-   * Another member lists this one as left. If it has left here too, its status time must not
-   * rise, or a forced leave that is sent soon after would seem old. One that we do not know was
-   * gone before we joined. If it appears, it has returned.
+   * Handles a member that a peer's push/pull state lists as left. If it has left here too, its
+   * status time must not rise, or a forced leave that is sent soon after would seem old. If we do
+   * not know the member, it left before we joined; should it appear later, it counts as alive.
    *
-   * @param ltime just after the status time of the other side
+   * @param ltime one more than the status time in the peer's state
    */
   leftElsewhere(node: string, ltime: bigint): LeaveVerdict {
     const entry = this.#entries.get(node);
@@ -511,9 +526,9 @@ export class Roster {
   }
 
   /**
-   * Calls members alive again that never finish their leave. A leave of an earlier life can
-   * come back in an exchange of state, and the member may not hear of it, and so not refute.
-   * But the SWIM layer says when a member is gone, and a real leave takes seconds.
+   * Marks members as alive again that have been leaving for too long. A push/pull can bring the
+   * leave of a member's earlier process, and the member may never hear of it, and so not refute it.
+   * A real leave takes seconds, and ends when the SWIM layer reports the member as gone.
    */
   #resetStuckLeaves(): void {
     const core = this.#core;
@@ -555,7 +570,7 @@ export class Roster {
     return this.#gone.failed.get(entry) ?? this.#gone.left.get(entry);
   }
 
-  /** The row of a member, to be changed; of a frozen one, a copy takes its place. */
+  /** The entry of a member, for writing. A frozen, shared entry is first replaced by a copy. */
   #change(name: string): RosterEntry | undefined {
     const entry = this.#entries.get(name);
     if (entry === undefined || !Object.isFrozen(entry)) {
@@ -572,7 +587,9 @@ export class Roster {
     this.#list = undefined;
   }
 
-  /** Changes the status of a member. Nothing else may. */
+  /**
+   * Changes the status of a member. This is the only place that does, so counts and tables agree.
+   */
   #become(entry: RosterEntry, status: MemberStatus): void {
     const { nowMs } = this.#core;
     const goneMs = this.#goneMs(entry);

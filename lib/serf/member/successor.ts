@@ -1,5 +1,5 @@
 /**
- * Decides whether to join whoever answers at an address where a member of ours used to be.
+ * Decides whether to join the node that answers at the address of a former member.
  *
  * The member may have come back, or been replaced. But its address may also have been given to
  * a member of another cluster, and a merge is hard to undo. So we first ask for the members
@@ -44,7 +44,10 @@ export function successorProblem(
     `If they belong together, run 'serf join ${former.address}'`;
 }
 
-/** A member that is gone may have moved. While it lives, its name elsewhere is a namesake. */
+/**
+ * Whether a node that the peer lists is a member of our cluster. A failed or left member may have
+ * moved, so its name is enough. A live member must also have the same address.
+ */
 function isOurMember(core: SerfCore, node: NodeDescriptor): boolean {
   const entry = core.roster.entry(node.name);
   if (entry === undefined) {
@@ -55,7 +58,7 @@ function isOurMember(core: SerfCore, node: NodeDescriptor): boolean {
     (hasAddress(node) && nodeAddress(entry.node) === nodeAddress(node));
 }
 
-/** Nothing has checked the states of the peer yet. */
+/** Whether an address has a valid length. The states of the peer have not been validated yet. */
 function hasAddress({ addr }: NodeDescriptor): boolean {
   return addr.length === 4 || addr.length === 16;
 }

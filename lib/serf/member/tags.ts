@@ -60,7 +60,11 @@ export class OwnTags {
   }
 }
 
-/** Encodes tags for gossip. @throws {RangeError} if they are too long */
+/**
+ * Encodes tags for gossip.
+ *
+ * @throws {RangeError} if they are too long
+ */
 export function metaOf(
   tags: ReadonlyMap<string, string>,
   protocolVersion: number,

@@ -40,7 +40,10 @@ export class Answers {
     this.#handleOwn = handleOwn;
   }
 
-  /** Whether to work on a query. One between members is charged here for its answer. */
+  /**
+   * Whether to handle a query. A query between members is charged to its budget here, before any
+   * work is done for it.
+   */
   admits(query: QueryEvent): boolean {
     const { name, sourceNode, sourceAddr: addr, sourcePort: port } = query;
     if (!isMemberQuery(name)) return true;
@@ -91,7 +94,11 @@ export class Answers {
     this.#answered.add(query);
   }
 
-  /** @throws {StateError} if the query was answered already, or its time is over */
+  /**
+   * Checks that a query can still be answered.
+   *
+   * @throws {StateError} if the query was answered already, or its time is over
+   */
   checkOpen(query: QueryEvent): void {
     if (this.#answered.has(query)) {
       throw new StateError(`${RESPOND_ERROR}response already sent`);
@@ -111,12 +118,17 @@ export class Answers {
 
   /** Sends a report that a reminder has asked for, unless the budget is used up. */
   repeat(query: QueryEvent, report: Uint8Array): void {
-    // The name must not excuse it from the budget, as it does for queries between members.
+    // `#send` does not charge answers to queries between members. An empty name makes sure that
+    // this report is charged, whatever its query is called.
     const message = this.#message(query, ResponseFlag.report, report);
     this.#send({ ...query, name: "" }, message);
   }
 
-  /** Answers an internal query, and logs a failure. @param subject what it is about */
+  /**
+   * Answers an internal query, and logs a failure instead of throwing.
+   *
+   * @param subject names the query in the log line
+   */
   respondInternally(
     query: QueryEvent,
     payload: Uint8Array,
@@ -144,7 +156,11 @@ export class Answers {
     return { kind: "queryResponse", ltime, id, from, flags, payload };
   }
 
-  /** @returns why it was not sent; `undefined` if it was */
+  /**
+   * Sends an ack or answer directly to the asker.
+   *
+   * @returns why it was not sent; `undefined` if it was
+   */
   #send(query: QueryEvent, message: QueryResponse): string | undefined {
     const core = this.#core;
     const { sourceAddr: addr, sourcePort: port, sourceNode: name } = query;
@@ -164,7 +180,11 @@ export class Answers {
     return undefined;
   }
 
-  /** @returns what went wrong; `undefined` if nothing did */
+  /**
+   * Sends copies of an ack or answer through as many members as the relay factor asks for.
+   *
+   * @returns the error; `undefined` if there was none
+   */
   #relay(query: QueryEvent, message: QueryResponse): string | undefined {
     const core = this.#core;
     const { relayFactor, sourceAddr, sourcePort, sourceNode } = query;

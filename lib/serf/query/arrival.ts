@@ -75,12 +75,16 @@ export class ArrivedQueries {
     this.#seen.ignoreBefore(ltime);
   }
 
-  /** The queries of others that follow came in another packet. */
+  /** Call this before each packet, because the work for filters is limited per packet. */
   beginPacket(): void {
     this.#expressions.beginPacket();
   }
 
-  /** @returns whether the query is new and may be passed on */
+  /**
+   * Handles a query: drops a duplicate, and acks and delivers a query whose filters match.
+   *
+   * @returns whether the query is new and may be gossiped on
+   */
   handle(query: QueryMessage, source: QuerySource): boolean {
     const isNew = this.#seen.isNew(query, query.id) &&
       this.#seen.add(query, query.id);
@@ -95,7 +99,7 @@ export class ArrivedQueries {
     return (query.flags & QueryFlag.noBroadcast) === 0;
   }
 
-  /** `undefined` until it is provided. */
+  /** The compiler for regular expressions; `undefined` until the driver has provided it. */
   get compiler(): CompileExpression | undefined {
     return this.#expressions.compiler;
   }

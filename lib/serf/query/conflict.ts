@@ -1,5 +1,5 @@
 /**
- * Two nodes that claim one name: which of them must go.
+ * Resolves a name conflict: when two nodes claim one name, a vote decides which one shuts down.
  *
  * Each of the two asks the cluster who the name belongs to. Every member without that name
  * answers with the member that it knows by it:
@@ -68,7 +68,7 @@ export class NameConflicts {
     const { core } = this.#parts;
     const { name } = existing;
     const address = nodeAddress(other);
-    // Every packet of such a node is a conflict, so the lines are limited.
+    // Every packet of such a node reports the conflict, so the log is rate-limited.
     if (name !== core.name) {
       core.logLimited(
         "WARN",
@@ -139,7 +139,11 @@ class Vote {
     if (isForUs !== undefined) this.#answers.set(reply.from, isForUs);
   }
 
-  /** Counts the answers. @returns whether we have lost the name */
+  /**
+   * Counts the answers, and logs the result.
+   *
+   * @returns whether we have lost the name
+   */
   isLost(): boolean {
     let [voters, responses, matching] = [0, 0, 0];
     for (const name of this.#core.roster.upNames()) {

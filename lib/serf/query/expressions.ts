@@ -1,5 +1,5 @@
 /**
- * The expressions in the filters of queries: compiled, remembered, and paid for.
+ * Compiles and caches the regular expressions in the filters of queries, and limits their cost.
  *
  * An expression of a few bytes can cost milliseconds, and a packet can bring hundreds of them.
  * So each costs its size when it is compiled, and a part of that when it is matched. There is a
@@ -47,7 +47,9 @@ const SOURCES_MAX = 1_024;
 /** Most expressions remembered, and their total size: about 5 MB at worst. */
 const COMPILED_MAX = 128;
 const COMPILED_SIZE_MAX = 16_384;
-/** Characters measured for one unit of work. To refuse a shorter expression is free. */
+/**
+ * Measuring this many characters costs one unit of work. Shorter expressions are measured for free.
+ */
 const MEASURED_PER_UNIT = 32;
 /** The source of our own queries; no address looks like this. */
 const OWN = "own";
@@ -85,11 +87,12 @@ export class Expressions {
     this.#compile = compile;
   }
 
-  /** The queries that follow came in another packet. */
+  /** Starts the count for `expressionsPerPacket` again. */
   beginPacket(): void {
     this.#seenInPacket = 0;
   }
 
+  /** Returns the test for one query, whose expressions share one limit of size. */
   forQuery(source: QuerySource, nowMs: number): TestExpression {
     let sizeLeft = EXPRESSION_SIZE_MAX;
     return (expression, text) => {

@@ -33,8 +33,9 @@ const TOO_MANY: FilterVerdict = {
 };
 
 /**
- * Whether a query is for us. Never throws because of the filters. @param test matches
- * expressions; each query needs its own
+ * Whether all filters of a query match this node. Invalid filters never throw; they do not match.
+ *
+ * @param test matches expressions; each query needs its own
  */
 export function evaluateFilters(
   encoded: readonly Uint8Array[],

@@ -5,12 +5,12 @@
  *     received ──a handler begins──▶ running ──it ends──▶ result ──deadline──▶ forgotten
  *         └──────────────────an answer, or no handler───────▲
  *
- * The first piece goes out unasked, like any answer. All else goes only to a live member at the
- * address that it has announced, and is charged to the budget of answers.
+ * The first piece is sent at once, like any answer. Further pieces are sent only on request, only
+ * to a live member at its announced address, and are charged to the budget of answers.
  *
- * A reminder brings the query itself to a member that has missed it. That takes the way of all
- * queries, which recognizes one that it has seen. A restart forgets what was seen, so a query
- * that may be older than this process is not run. Thus no reminder runs a handler twice.
+ * A reminder carries the whole query to a member that has missed it. The query then passes the
+ * usual check for duplicates. A restart forgets which queries were seen, so a query that may be
+ * older than this process is not run. Thus a reminder never runs a handler twice.
  *
  * At most `QUERIES_MAX` queries and `BYTES_MAX` of output are kept. Beyond that, the oldest
  * result is forgotten; an asker that still lacks it gets `unknown`, or no output.
@@ -46,7 +46,7 @@ export const BYTES_MAX = 8 * 1024 * 1024;
 const NO_HANDLER = "it has no handler for this query";
 /** Longest reason of a failure, bytes. */
 const ERROR_BYTES_MAX = 240;
-/** How much older a query may be than its reminder says, because that took time to arrive, ms. */
+/** The time that a reminder may have spent in transit, ms. It is added to the age of its query. */
 const TRANSIT_MS = 500;
 /** The largest number that the field for the duration holds. */
 const DURATION_MS_MAX = 0xffff_ffff;
@@ -74,7 +74,7 @@ interface Result {
 interface Entry {
   readonly key: string;
   readonly arrivedMs: number;
-  /** Forgets it at the deadline. */
+  /** Removes the entry at the deadline of the query. */
   readonly timer: Timer;
   progress: "received" | "running" | Result;
 }
@@ -92,12 +92,12 @@ export class KeptResults {
     this.#answers = answers;
   }
 
-  /** The node starts. It knows nothing of the queries before. */
+  /** Notes when the node starts. It cannot know whether it ran a query from before that time. */
   start(): void {
     this.#startedMs = this.#core.nowMs;
   }
 
-  /** A query for results has arrived, and its filters match. */
+  /** Returns the entry of a matching query for results, and creates it if there is none. */
   open(query: QueryEvent): Entry {
     const { deadlines, nowMs } = this.#core;
     const key = keyOf(query);
@@ -114,7 +114,11 @@ export class KeptResults {
     return entry;
   }
 
-  /** @throws {StateError} if the query has a result already, or its time is over */
+  /**
+   * Notes that a handler is running, or stores its result and sends the first piece.
+   *
+   * @throws {StateError} if the query has a result already, or its time is over
+   */
   report(query: QueryEvent, progress: "running" | Outcome): void {
     if (!query.wantsResult || this.#core.state === "shutdown") return;
     this.#answers.checkOpen(query);
@@ -131,7 +135,11 @@ export class KeptResults {
     this.#answers.announce(query, encodeReport(pieceOf(result, 0)));
   }
 
-  /** Answers a reminder. @returns the query that it brings, if we may have missed that */
+  /**
+   * Answers a reminder with the requested pieces, or with the progress of the handlers.
+   *
+   * @returns the query inside the reminder, if we may have missed it
+   */
   handleReminder(message: QueryMessage): QueryMessage | undefined {
     const core = this.#core;
     if (!this.#isFromLiveMember(message)) return undefined;
@@ -196,7 +204,7 @@ export class KeptResults {
   }
 }
 
-/** With the asker, so that nobody else can fetch the output. */
+/** The key of an entry includes the asker, so that no other member can fetch the output. */
 function keyOf({ ltime, id, sourceNode }: QueryEvent): string {
   return `${ltime} ${id} ${sourceNode}`;
 }

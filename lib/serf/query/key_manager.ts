@@ -10,8 +10,8 @@
  * It succeeds if every member that was alive at the start reports success. After a failure, the
  * members that have made the change keep it, and the request can be repeated.
  *
- * Only one install, use or remove runs at a time, and never beside a list. Requests wait in one
- * line, so a waiting change also holds up the lists behind it. At most `WAITING_MAX` wait.
+ * Only one install, use or remove runs at a time, and never together with a list. Requests wait in
+ * one queue, so a waiting change also holds up the lists behind it. At most `WAITING_MAX` wait.
  *
  * Source: serf `keymanager.go`.
  */
@@ -64,11 +64,11 @@ function emptyReport(nodes: number) {
 /** The report of a request that was never sent. */
 export const NO_KEY_REPORT: KeyReport = emptyReport(0);
 
-/** Least time for a change, ms: members answer when the new keys are on the disk. */
+/** The shortest timeout for a change, ms. Members answer only after they have saved their keys. */
 const CHANGE_TIMEOUT_MS = 10_000;
 /** Key requests that wait for their turn. Further ones are refused. */
 const WAITING_MAX = 64;
-/** A correct answer is never longer than this. */
+/** The most bytes of an invalid answer that an error shows. A valid answer is never longer. */
 const SHOWN_BYTES_MAX = 1_024;
 
 const QUERY_NAMES = {
@@ -122,7 +122,7 @@ export class KeyManager {
     return operation;
   }
 
-  /** Asks nothing more, because we shut down. */
+  /** Drops the waiting requests, because we shut down. */
   abandon(): void {
     this.#waiting.length = 0;
   }
@@ -163,7 +163,7 @@ export class KeyManager {
   }
 }
 
-/** What the members are given: a key, a record, or nothing. */
+/** The payload of a request: a key, a rotation record, or nothing. */
 function bytesOf(request: KeyRequestParams): Uint8Array {
   switch (request.kind) {
     case "list":
@@ -175,12 +175,13 @@ function bytesOf(request: KeyRequestParams): Uint8Array {
   }
 }
 
+/** Sums up the answers to one key request. */
 class Tally {
   readonly report: ReturnType<typeof emptyReport>;
   readonly #core: SerfCore;
   readonly #isLogged: boolean;
 
-  /** @param isLogged whether a message with a success is a warning */
+  /** @param isLogged whether the message of a successful answer is logged as a warning */
   constructor(core: SerfCore, nodes: number, isLogged = true) {
     this.report = emptyReport(nodes);
     this.#core = core;

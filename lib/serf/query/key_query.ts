@@ -2,7 +2,7 @@
  * Key queries, from other members and from ourselves: how they change our keyring, and what we
  * answer.
  *
- *     install, use, remove --> the ring in memory --> saves keys? --no--> answer
+ *     install, use, remove --> keyring in memory ---> saves keys? --no--> answer
  *                                   |                     |
  *                                   | fails              yes
  *                                   v                     v
@@ -98,7 +98,11 @@ export class KeyQueries {
     return handlers;
   }
 
-  /** Answers the query whose save has ended. @param error why it failed, if it did */
+  /**
+   * Answers the query that waited for a save.
+   *
+   * @param error why the save failed; `undefined` on success
+   */
   saved(saveId: number, error: string | undefined): void {
     const query = this.#saves.end(saveId, error);
     if (query === undefined) return;
@@ -160,8 +164,9 @@ export class KeyQueries {
   }
 
   /**
-   * Takes the record of the query, if it is newer. Answers with ours, and with what our keyring
-   * file has, once that was read.
+   * Handles `_serf_key-habits`. Adopts the rotation record in the query if it is newer than ours.
+   * The answer has our record and the contents of our keyring file, so it waits until the driver
+   * has read that file.
    */
   #tellHabits(query: QueryEvent): void {
     const bytes = this.#core.read(() => decodeKeyRequest(query.payload));
@@ -202,7 +207,7 @@ export class KeyQueries {
     this.#respond(query, { ...SUCCESS, message: encodeHabits(habits) });
   }
 
-  /** The agent that asks may have started after these members went away, and not know them. */
+  /** The members that have failed or left. The asker may have started later, and not know them. */
   #awayMembers(): AwayMembers {
     const { roster, nowMs } = this.#core;
     const failed = [...roster.awaySince("failed")].slice(0, AWAY_NAMES_MAX);
@@ -247,7 +252,7 @@ export class KeyQueries {
     );
   }
 
-  /** Whether every query that reaches us was sealed with one of our keys. */
+  /** Whether every query that reaches us must have been encrypted with one of our keys. */
   get #isAuthenticated(): boolean {
     return this.#core.keyring !== undefined &&
       this.#core.swim.encryptionRules.verifyIncoming;

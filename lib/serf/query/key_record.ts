@@ -7,7 +7,7 @@
  * record. It names keys by fingerprint, never by value. The one with the higher revision
  * counts.
  *
- * Not for: deciding what to do next (`rotation.ts`).
+ * `lib/parts/keys/rotation.ts` decides which step of a rotation comes next.
  */
 
 import {
@@ -24,7 +24,10 @@ import {
 } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
 
-/** Longest trouble, characters, so that an answer fits with the longest record. */
+/**
+ * The longest text in `KeyFile.trouble`, characters, so that an answer fits with the longest
+ * record.
+ */
 const TROUBLE_LENGTH_MAX = 128;
 
 /** Longest record, bytes. A keyring has few keys. */
@@ -35,17 +38,17 @@ export const OLD_KEYS_MAX = 16;
 const FINGERPRINT = { pattern: "^[0-9a-f]{16}$" };
 const COUNT = { minimum: 0, maximum: Number.MAX_SAFE_INTEGER };
 
-/** A change of the key, from its beginning to its end. */
+/** The state of one key rotation. */
 export interface RotationRecord {
-  /** Counts the records; the next change has more. */
+  /** Grows with each new record. The record with the higher revision wins. */
   readonly revision: number;
-  /** Fingerprint of the key that shall remain. */
+  /** The fingerprint of the new key. */
   readonly to: string;
-  /** The keys that shall go, the former primary first. */
+  /** The fingerprints of the keys to remove, the former primary first. */
   readonly from: readonly string[];
-  /** Since 1970, by the clock of the operator. */
+  /** When the rotation began, ms since 1970, by the clock of the operator. */
   readonly startedMs: number;
-  /** How long after the start members that are away may keep old keys alive. */
+  /** How long after the start old keys stay installed for members that are away, ms. */
   readonly keepOldMs: number;
   /**
    * How long after its leave a member counts as away, if the operator has chosen that. Earlier
@@ -67,7 +70,7 @@ const RECORD: Schema<RotationRecord> = openObject({
   isDone: flag("Whether it has ended"),
 });
 
-/** What the keyring file of a member has, as it was just read. */
+/** Which of a member's keys are in its keyring file, which it has just read. */
 const KEY_FILE = openObject({
   has: list(integer("Place in the keyring in use", COUNT), "The primary first"),
   trouble: text("Why it is not the same as that keyring; empty if it is"),
@@ -75,7 +78,7 @@ const KEY_FILE = openObject({
 
 export type KeyFile = ValueOf<typeof KEY_FILE>;
 
-/** The members that another member misses, as many as fit into its answer. */
+/** The failed and left members that a member knows, as many as fit into its answer. */
 const AWAY_MEMBERS = openObject({
   failed: list(text("Name"), "Members that have failed"),
   left: list(
@@ -89,14 +92,14 @@ const AWAY_MEMBERS = openObject({
 
 export type AwayMembers = ValueOf<typeof AWAY_MEMBERS>;
 
-/** How a member handles its keys, as it answers to other members. */
+/** A member's answer to `_serf_key-habits`: how it stores and uses its keys. */
 export interface KeyHabits {
   /** Whether it keeps changed keys beyond its next start. */
   readonly savesKeys: boolean;
   /** Whether it encrypts at all, and what it does with plaintext. */
   readonly isEncrypting: boolean;
   readonly acceptsPlaintext: boolean;
-  /** Whether it answers to `steps.ts`. */
+  /** Whether it can turn on encryption step by step while it runs (`serf keys -encrypt`). */
   readonly takesSteps: boolean;
   readonly record: RotationRecord | undefined;
   /** Absent without a file, and from earlier releases, which do not look. */
@@ -106,8 +109,8 @@ export interface KeyHabits {
 }
 
 /**
- * A record whose revision is further ahead is none of this cluster. Otherwise, a single record
- * with the last number of all would end all changes of the key for ever.
+ * A record whose revision is more than this ahead of ours is ignored. Otherwise a single record
+ * with the highest possible revision would block all later rotations.
  */
 const REVISION_STEP_MAX = 1_000_000;
 
@@ -115,7 +118,7 @@ export function encodeRecord(record: RotationRecord): string {
   return JSON.stringify(normalized(record));
 }
 
-/** @returns `undefined` for anything that is no record */
+/** @returns `undefined` if the text is not a valid record */
 export function decodeRecord(text: string): RotationRecord | undefined {
   return text.length > RECORD_BYTES_MAX ? undefined : recordIn(parsed(text));
 }
@@ -137,7 +140,7 @@ export function encodeHabits({ file, ...habits }: KeyHabits): string {
   return JSON.stringify({ ...habits, file: file && { ...file, trouble } });
 }
 
-/** @returns `undefined` for anything else */
+/** @returns `undefined` if the text is not a JSON object */
 export function decodeHabits(text: string): KeyHabits | undefined {
   const value = parsed(text);
   if (typeof value !== "object" || value === null) return undefined;
@@ -160,8 +163,8 @@ function recordIn(value: unknown): RotationRecord | undefined {
 }
 
 /**
- * Without further fields and in one order, since members compare the texts of records. In this
- * order, a record with `keepLeftMs` is newer than the copy that an earlier release keeps of it.
+ * Drops unknown fields and fixes the order of the others, because members compare records as text.
+ * In this order, a record with `keepLeftMs` sorts after the copy that an earlier release keeps.
  */
 function normalized(record: RotationRecord): RotationRecord {
   const { revision, to, from, startedMs, keepOldMs, keepLeftMs } = record;

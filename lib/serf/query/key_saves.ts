@@ -1,12 +1,13 @@
 /**
- * What our keyring file has, and the queries that wait for it.
+ * Tracks what our keyring file contains, and the queries that wait for a save.
  *
  *     the keys change, or ──▶ saveKeyring ──▶ keyringSaved ──▶ answer the query
  *     somebody asks for them       ▲               │
  *                                  └──── 30 s ─────┘ failed
  *
- * A member whose file lacks the key of the cluster is locked out at its next start. So others
- * are told what the file has, not whether there is one. The driver reads it for each of them.
+ * A member whose file lacks the cluster's key is locked out at its next start. So we tell other
+ * members which keys the file contains, not only that it exists. The driver reads the file for each
+ * such query.
  */
 
 import { equalBytes } from "../../kit/bytes.ts";
@@ -20,7 +21,7 @@ import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 
 const SAVES_MAX = 64;
-/** Time until a failed save is repeated, ms. Somebody has to make room on the disk. */
+/** The time until a failed save is retried, ms. The usual cause, a full disk, needs an operator. */
 const RETRY_MS = 30_000;
 export const NOT_SAVED = "Failed to write keyring file";
 
@@ -28,7 +29,7 @@ type Keys = readonly Uint8Array[];
 
 interface Save {
   readonly keys: Keys;
-  /** Absent if nobody waits for it. */
+  /** The query that waits for the save; `undefined` for a retry. */
   readonly query: QueryEvent | undefined;
 }
 
@@ -44,7 +45,7 @@ export class KeySaves {
   readonly #core: SerfCore;
   /** When a save that has failed is repeated. */
   readonly #retry: Timer;
-  /** By number. */
+  /** The saves that the driver has not finished, by `saveId`. */
   readonly #waiting = new Map<number, Save>();
   #lastId = 0;
   /** The keys of the file, as far as we know; absent before the first save. */
@@ -64,7 +65,7 @@ export class KeySaves {
 
   begin({ before, keys, record, query }: NewSave): void {
     const saveId = ++this.#lastId;
-    // The ring came from the file.
+    // Before the first save, the file holds the keys that the node started with.
     this.#saved ??= before ?? keys;
     this.#waiting.set(saveId, { keys, query });
     this.#core.emit({
@@ -76,7 +77,12 @@ export class KeySaves {
     });
   }
 
-  /** @param error why it failed, if it did @returns the query to answer, if there is one */
+  /**
+   * Notes the result of a save, and schedules a retry if it failed.
+   *
+   * @param error why the save failed; `undefined` on success
+   * @returns the query to answer, if there is one
+   */
   end(saveId: number, error: string | undefined): QueryEvent | undefined {
     const save = this.#waiting.get(saveId);
     if (save === undefined) return undefined;
@@ -88,7 +94,8 @@ export class KeySaves {
       }
       this.#saved = keys;
     } else {
-      // Keys that were saved are gone only if somebody else has changed the file.
+      // If a save of unchanged keys fails, somebody else has changed the file, so we no longer know
+      // its keys.
       if (isSame(keys, this.#saved ?? [])) this.#saved = [];
       if (!this.#retry.isSet) {
         this.#retry.set(this.#core.nowMs + RETRY_MS);
@@ -103,7 +110,7 @@ export class KeySaves {
     return this.#trouble !== "" && !this.isFull;
   }
 
-  /** What others are told of the file. */
+  /** Which of the given keys the file contains, by index, and why the last save failed. */
   fileFor(keys: Keys): KeyFile {
     const has = (this.#saved ?? keys).map((saved) =>
       keys.findIndex((key) => equalBytes(key, saved))

@@ -2,9 +2,9 @@
  * The queries that members send to each other and answer by themselves: what each costs a
  * member, what it changes there, and whether its sender must have the key.
  *
- * Without encryption a stranger can send any of them, as often as he likes. So each is charged
- * to a budget (`lib/serf/query/answer.ts`), and a query that changes something needs a proof that
- * its sender has the key, or a setting by which the user allows it to everybody.
+ * Without encryption a stranger can send any of them at any rate. So each is charged to a budget
+ * (`lib/serf/query/answer.ts`). A query that changes something also needs proof that its sender has
+ * the key, or a setting by which the user allows it to everybody.
  *
  * Not for: who may send them through the ports of an agent
  * (`lib/parts/access/query_rights.ts`). Source of the names: serf `internal_query.go`.
@@ -13,7 +13,7 @@
 import type { InternalBudget } from "../../swim/replies.ts";
 import type { QueryEvent } from "../event.ts";
 
-/** Begins the names of those that the engine answers. They never reach the application. */
+/** The prefix of the queries that the engine answers itself. They never reach the application. */
 export const INTERNAL_PREFIX = "_serf_";
 /** Only asks for an ack. */
 export const PING_QUERY = `${INTERNAL_PREFIX}ping`;
@@ -26,7 +26,7 @@ export const KEY_HABITS_QUERY = `${INTERNAL_PREFIX}key-habits`;
 
 /** One of these queries. `deno task docs` writes a table of them. */
 export interface MemberQuery {
-  /** Whether the sender must prove that he has the key of the cluster. */
+  /** Whether the sender must prove that it has the key of the cluster. */
   readonly needsKey: "never" | "to change" | "always";
   /** Which budget pays for its answer. */
   readonly budget: InternalBudget;
@@ -34,7 +34,7 @@ export interface MemberQuery {
   readonly costs: string;
   /** What may be different at the member afterwards. */
   readonly changes: string;
-  /** Whether members ask so often that neither the log nor programs are told. */
+  /** Whether members send it so often that it is neither logged nor passed to clients. */
   readonly isQuiet?: true;
 }
 

@@ -1,5 +1,5 @@
 /**
- * Queries as the engine sees them: one entrance to the mechanisms behind.
+ * The single entry point to everything about queries. It connects these mechanisms:
  *
  *     ask ──▶ RunningQueries ◀── responses ─────────────┐
  *      │                                                 │ to ourselves
@@ -255,7 +255,10 @@ export class Queries {
     this.#running.abandon(error);
   }
 
-  /** Queues a query of our own first, because our own answer may complete it. */
+  /**
+   * Queues a query of our own before it is handled here, because our own answer may complete the
+   * query and withdraw it from the queue.
+   */
   #send({ message, broadcast }: StartedQuery): void {
     this.#core.queues.putQuery(broadcast, "own", message);
     this.#arrived.handle(message, undefined);

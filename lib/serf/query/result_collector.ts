@@ -1,11 +1,12 @@
 /**
- * The asker's side of a query for results: it gets exactly one result for each member that is
- * asked, and ends with the last one. `lib/wire/query_results.ts` has the messages.
+ * The asker's side of a query for results. It produces exactly one result for each member that is
+ * asked, and ends the query with the last one. `lib/wire/query_results.ts` has the messages.
  *
  *     silent ──ack──▶ received ──▶ running ──head──▶ fetching ──last piece──▶ result
  *        └──ack of an agent without results──▶ foreign ──its answer──▶ result
  *
- * A member may skip steps. If it stops at one, we make up its result:
+ * A member may skip phases. If it stops in one, we produce a substitute result. Our *patience* is
+ * the timeout of the query, or Serf's default timeout if the caller gave none.
  *
  * | Phase             | When                                        | Result             |
  * | ----------------- | ------------------------------------------- | ------------------ |
@@ -15,8 +16,8 @@
  * | fetching          | the deadline, or the member fails or leaves | without its output |
  * | any other         | the member fails or leaves                  | `no-answer`        |
  *
- * The members that are asked are those that match as we know them, failed ones included. Others
- * count from their first packet on: their tags are newer than those we know.
+ * We ask the members that match the filters by the tags that we know, failed members included. Any
+ * other member that replies is added then, because its tags are newer than those we know.
  *
  * We send a member reminders for whatever is missing, so we also decide how fast output arrives.
  * At most `WINDOW` packets are under way to us, which leaves room for pings in the socket's
@@ -64,11 +65,11 @@ const WINDOW = 64;
 /** Longest pause between two reminders of a member, ms. */
 const PAUSE_MS_MAX = 2_000;
 /**
- * So many reminders follow each other quickly, and our patience lasts at least as long. If a
+ * This many reminders are sent without backoff, and we never give up on a silent member earlier. If a
  * fifth of all packets is lost, all of them fail once in 200,000 times.
  */
 const QUICK_TRIES = 12;
-/** The number of every reminder. Those of queries have only 31 bits. */
+/** The `id` of every reminder. It cannot collide with that of a query, which has only 31 bits. */
 const REMINDER_ID = 0x8000_0000;
 
 /** Counts the output that the collectors of a node are fetching. */
@@ -84,8 +85,9 @@ export interface CollectorOptions {
   readonly held: HeldOutput;
   /** Gets an ack for each member that is asked, and a response with its result. */
   reply(reply: QueryReply): void;
+  /** Delivers a reminder to this node without the network. */
   remindSelf(reminder: QueryMessage): void;
-  /** All results are in. */
+  /** Called when every member has a result. */
   onComplete(): void;
 }
 
@@ -160,10 +162,15 @@ export class ResultCollector {
     this.#retryMs = core.config.swim.profile.probeTimeoutMs / 2;
   }
 
-  /** @returns whether a live member is among them; otherwise the query is complete */
+  /**
+   * Starts waiting for the members that are asked.
+   *
+   * @returns whether a live member is among them; otherwise the query is already complete
+   */
   begin(asked: readonly string[]): boolean {
     this.#askedMax = asked.length + this.#core.roster.size + SPARE_REPLIES;
-    // All are named before the first result, so that no part looks like the whole.
+    // All members are reported before the first result, so that a client never mistakes the first
+    // results for all of them.
     for (const member of asked.map((name) => this.#add(name))) {
       const absence = this.#core.roster.has(member.name)
         ? this.#absence(member.name)
@@ -197,7 +204,11 @@ export class ResultCollector {
     this.#proceed();
   }
 
-  /** Makes up the results that are missing. @param error why the query was cut short */
+  /**
+   * Produces a substitute for each missing result.
+   *
+   * @param error why the query was interrupted, if it was
+   */
   end(error?: string): void {
     for (const member of [...this.#awaited.values()]) {
       const result = error === undefined || member.phase.kind === "fetching"
@@ -237,7 +248,7 @@ export class ResultCollector {
     const { phase } = member;
     const { head, index, piece, isRunning } = report;
     if (phase.kind === "fetching") {
-      // It has restarted, or needed the room.
+      // The member has restarted, or has dropped the result to make room.
       if (head?.state === "unknown") {
         this.#conclude(member, withoutOutput(phase.head));
       } else this.#onPiece(member, phase, report);
@@ -294,7 +305,7 @@ export class ResultCollector {
     const { name, phase, tries, expected } = member;
     const isForeign = phase.kind === "foreign";
     const isAtWork = phase.kind === "running" || phase.kind === "fetching";
-    // The last reminder was answered, or enough of them were not.
+    // The member has answered the last reminder, or has ignored enough of them.
     const hadItsChance = isForeign || tries >= QUICK_TRIES ||
       tries === 0 && phase.kind === "received";
     const isGivenUp = !isAtWork && hadItsChance &&

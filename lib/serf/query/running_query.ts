@@ -5,9 +5,9 @@
  *        |                                                   |
  *        +--------------------- deadline --------------------+--> forgotten
  *
- * A query is known by its Lamport time, and told from those of other nodes by its number. An
- * ended one is kept until its deadline, so that late and relayed copies are dropped without a
- * complaint.
+ * A query is identified by its Lamport time, and distinguished from the queries of other nodes by
+ * its `id`. An ended query is kept until its deadline, so that late and relayed copies of answers
+ * are dropped without a warning.
  *
  * ## When a query ends early
  *
@@ -18,11 +18,14 @@
  * - without: ourselves, and every member that has neither failed nor left, as known when an
  *   answer arrives
  *
- * Filters for tags don't excuse a member, because its tags may be newer than those we know. If a
- * member fails meanwhile, the query waits until something else arrives, or until the deadline.
- * The price of ending early is the answer of a node that we don't know, or believe to have
- * failed. A query that ends early is no longer gossiped, so a member that joins a moment later
- * does not repeat a change of keys that is over.
+ * Filters for tags don't excuse a member, because its tags may be newer than those we know. A
+ * member that has acked but not answered keeps the query open, because its answer may be on the
+ * way. If a member fails meanwhile, the query waits until something else arrives, or until the
+ * deadline.
+ *
+ * By ending early we may miss the answer of a node that we don't know, or believe to have failed. A
+ * query that ends early is no longer gossiped, so a member that joins a moment later does not
+ * repeat a change of keys that is over.
  *
  * A query for results has its own rules, see `result_collector.ts`.
  *
@@ -30,7 +33,8 @@
  *
  * At most `QUERIES_MAX` queries are held. A new one replaces an ended one; if all are running,
  * it is refused. A query accepts as many acks and as many answers as there were members at its
- * start, plus `SPARE_REPLIES` for those that join later.
+ * start, plus `SPARE_REPLIES` for those that join later. Replies from senders whose names are
+ * longer than a member's can be are dropped.
  *
  * Source: serf `query.go` (QueryResponse, DefaultQueryTimeout), `serf.go` (Query,
  * handleQueryResponse).
@@ -83,11 +87,11 @@ export interface QueryParams {
 /** Receives what comes back. `done` is called once, and last. */
 export interface QuerySink {
   reply(reply: QueryReply): void;
-  /** Takes every packet as it comes, also repeated ones. `reply` is then never called. */
+  /** If present, gets every response as it arrives, duplicates included, instead of `reply`. */
   hear?(response: QueryResponse): void;
   /** Whether the query may end although members still owe answers. */
   isSatisfied?(): boolean;
-  /** @param error why it was cut short */
+  /** @param error why the query was interrupted; absent after a normal end */
   done(error?: string): void;
 }
 

@@ -1,5 +1,6 @@
 /**
- * The internal query `_serf_why`: what each member saw of one of them lately.
+ * The internal query `_serf_why`, which asks each member what it has recently observed of one
+ * member.
  *
  * Its payload is the name of that member; empty, it asks each about itself.
  * `facts/testimony.ts` has the answer, a list in JSON. Its last item has the wall clock of the
@@ -83,19 +84,21 @@ function lastItemIn(answer: Uint8Array): Readonly<Record<string, unknown>> {
   }
 }
 
-/** The wall clock in an answer, which may be anything; `undefined` if it is not told. */
+/** The wall clock in an answer; `undefined` if it is absent or the answer is invalid. */
 export function wallMsIn(answer: Uint8Array): number | undefined {
   const { wallMs } = lastItemIn(answer);
   return Number.isSafeInteger(wallMs) ? wallMs as number : undefined;
 }
 
-/** The notes in an answer. Both may be anything. */
+/** The notes in an answer; empty if there are none. They come from a peer and are not validated. */
 export function notesIn(answer: Uint8Array): readonly unknown[] {
   const { notes } = lastItemIn(answer);
   return Array.isArray(notes) ? notes : [];
 }
 
-/** Makes the handler that answers, unless facts are switched off. */
+/**
+ * Creates the handler of `_serf_why`. It sends no answer if the recording of facts is switched off.
+ */
 export function whyHandler(core: SerfCore, answers: Answers): InternalHandler {
   return (query) => {
     const { swim, dependencies: { wallMs } } = core;
@@ -107,7 +110,7 @@ export function whyHandler(core: SerfCore, answers: Answers): InternalHandler {
     const testimony = testimonyOf(swim, name, core.nowMs, asker);
     const answerWith = (notes: readonly unknown[]): Uint8Array | undefined => {
       const lastItem = lastItemOf(wallMs?.(), notes);
-      // The copies that other members carry are longer.
+      // Leave room for the relay header, so that relayed copies fit too.
       const wrapBytes = RELAY_BYTES +
         utf8Bytes(query.sourceNode + lastItem).length;
       const payload = encodeTestimony(

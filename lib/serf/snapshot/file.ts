@@ -37,9 +37,9 @@ export const NOT_ALIVE_PREFIX = "not-alive: ";
 export const LEAVE_LINE = "leave";
 const COORDINATE_PREFIX = "coordinate: ";
 const COMMENT_PREFIX = "#";
-/** A comment that we understand. */
+/** Our own records are comments to HashiCorp's Serf. This one is for a failed member. */
 export const FAILED_PREFIX = "# failed: ";
-/** Another one. */
+/** The record for a member that has left. */
 export const LEFT_PREFIX = "# left: ";
 
 /** How the lines of the clocks begin, and what the log calls each clock. */
@@ -73,7 +73,7 @@ const SPACE = 0x20;
 const BYTE_ORDER_MARK = [0xef, 0xbb, 0xbf] as const;
 const latin1 = new TextDecoder("latin1");
 
-/** How the lines begin that a snapshot has and other files lack. */
+/** The prefixes by which a snapshot is told from another file. */
 const RECORDS: readonly string[] = [
   ALIVE_PREFIX,
   NOT_ALIVE_PREFIX,
@@ -112,7 +112,7 @@ export interface RestoredSnapshot {
   readonly bytes: number;
 }
 
-/** Whether a node was with others before, or has got an event. */
+/** Whether the snapshot shows that the node was in a cluster, or has received an event. */
 export function hasOthers(
   { members, failed, eventClock }: RestoredSnapshot,
   ownName: string,
@@ -130,8 +130,8 @@ export interface ReadSnapshotOptions {
 }
 
 /**
- * Whether the bytes are those of another file: there is text, but no line of a snapshot, nor
- * the beginning of one that a crash has cut.
+ * Whether the bytes belong to a file that is not a snapshot: they contain text, but neither a
+ * record nor the beginning of a record that a crash has cut off.
  */
 export function isForeign(bytes: Uint8Array): boolean {
   const text = latin1.decode(bytes.subarray(textStart(bytes)));
@@ -178,8 +178,8 @@ export function readSnapshot(
 ): RestoredSnapshot {
   const reader = new Reader(options);
   let lineStart = textStart(bytes);
-  // A name may end with this character. So it counts as a line end only if the whole
-  // file was saved so.
+  // A name may end with a carriage return. So it counts as part of the line ending only if the
+  // first line ends with CRLF.
   const hasReturns =
     bytes[bytes.indexOf(NEWLINE, lineStart) - 1] === CARRIAGE_RETURN;
   let at = lineStart;
@@ -313,7 +313,11 @@ class Reader {
     }
   }
 
-  /** Moves a member to a table. @returns whether it has an address */
+  /**
+   * Parses `NAME ADDR`, and moves that member to a table.
+   *
+   * @returns false if the address is missing
+   */
   #readMember(info: string, table: Map<string, string>, most: number): boolean {
     // Names can contain spaces, addresses cannot.
     const space = info.lastIndexOf(" ");

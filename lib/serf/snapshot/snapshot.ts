@@ -7,11 +7,15 @@
  *     leave ---> "leave", on the disk before the process ends;
  *                from then on only the member clock
  *
- * - Member events are recorded before they are coalesced. A user event is recorded when it is
- *   delivered: if the process dies while it is held back, it comes again from the other members.
- * - The clocks of user events and queries follow the messages received, not the clocks seen in
- *   an exchange of state: an event that was announced but never received must still be accepted
- *   after a restart.
+ * - Member events are recorded before they are coalesced, and internal queries are recorded like
+ *   any other. A user event is recorded when it is delivered: if the process dies while the event
+ *   is held for coalescing, it comes again from the other members, unless a later event of another
+ *   name was delivered meanwhile.
+ * - The clocks of user events and queries follow the messages received, not the clocks seen in a
+ *   push/pull: an event that was announced but never received must still be accepted after a
+ *   restart.
+ * - The member clock has no events of its own. It is written after every member event, and within
+ *   500 ms of a change, so an idle node needs no timer for it.
  * - A failed member stays in the file until it is forgotten, so that a node that is stopped
  *   during an outage looks for it afterwards.
  * - So does the time at which a member has left. A change of the key must wait for such a member
@@ -86,7 +90,9 @@ class RecordedClock {
     return `${this.#prefix}${this.time}`;
   }
 
-  /** The clock is always ahead of the file, unless it has wrapped. */
+  /**
+   * Starts again at 0 if the clock has wrapped. Otherwise the clock is always ahead of the file.
+   */
   followWrap(): void {
     if (this.clock.time <= this.time) this.time = 0n;
   }
@@ -97,7 +103,7 @@ export class Snapshot implements EarlierMembers {
   readonly #compactBytesMin: number;
   /** The members that are alive according to the file, or were when we left. */
   readonly #alive: Map<string, string>;
-  /** The members that have failed, in the same way. */
+  /** The members that have failed according to the file, or had when we left. */
   readonly #failed: Map<string, string>;
   /** When members have left that may come back, ms since 1970. */
   readonly #left: Map<string, number>;
@@ -115,7 +121,10 @@ export class Snapshot implements EarlierMembers {
   /** When to write the member clock. */
   readonly #clockTimer: Timer;
 
-  /** Continues where the snapshot ends. What was delivered before is not delivered again. */
+  /**
+   * Continues the clocks where the snapshot ends, and records from now on. User events and queries
+   * from before are not delivered again.
+   */
   constructor(
     core: SerfCore,
     config: SnapshotConfig,
@@ -164,7 +173,10 @@ export class Snapshot implements EarlierMembers {
     this.#append(recorded.line);
   }
 
-  /** User events before a time are old to us. A restart must not bring them. */
+  /**
+   * Records that user events before a Lamport time are old. Otherwise a restart would deliver the
+   * events that a join has ignored.
+   */
   ignoreBefore(ltime: bigint): void {
     if (!this.#hasLeft && ltime > 0n) {
       this.#recordTime(this.#eventClock, ltime - 1n);
@@ -186,7 +198,7 @@ export class Snapshot implements EarlierMembers {
     this.#append(this.#clock.line);
   }
 
-  /** Records our leave. The next start need not know what others do from now on. */
+  /** Records our leave. From now on, only the member clock is recorded. */
   leave(): void {
     this.#hasLeft = true;
     this.#append(LEAVE_LINE, true);
@@ -267,7 +279,7 @@ export class Snapshot implements EarlierMembers {
     if (!this.#isWritable(name, line)) return;
     this.#failed.delete(name);
     this.#left.delete(name);
-    // As the reader does, so that our tables always match the file.
+    // The reader applies the same limit, so our tables always match the file.
     putNewest(members, name, address, membersMax);
     this.#append(line);
   }
@@ -281,7 +293,7 @@ export class Snapshot implements EarlierMembers {
     this.#append(line);
   }
 
-  /** Without a wall clock, the next start could not tell how long ago it was. */
+  /** Records when a member left. This needs a wall clock, because the engine's clock restarts. */
   #recordLeft(name: string): void {
     const { wallMs } = this.#core.dependencies;
     if (wallMs === undefined || name === this.#core.name) return;
