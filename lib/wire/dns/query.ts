@@ -43,12 +43,16 @@ export interface Edns {
   readonly isDnssecOk: boolean;
 }
 
-/** A question that cannot be read. The client gets an error with its number. */
+/** A question that cannot be read. The client gets an error with its id. */
 export type MalformedQuery =
   & Pick<DnsQuery, "id" | "opcode" | "repeatedFlags">
   & { readonly isMalformed: true };
 
-/** @returns `undefined` for what needs no answer: answers, and less than a header */
+/**
+ * Decodes the query of a client.
+ *
+ * @returns `undefined` if the packet must not be answered: it is an answer itself, or too short
+ */
 export function decodeQuery(
   bytes: Uint8Array,
 ): DnsQuery | MalformedQuery | undefined {
@@ -78,7 +82,7 @@ export function decodeQuery(
   };
 }
 
-/** Whether it is the answer to a NOTIFY, and to which. */
+/** The id of an answer to a NOTIFY; `undefined` for any other packet. */
 export function decodeNotifyAnswer(bytes: Uint8Array): number | undefined {
   if (bytes.length < HEADER_BYTES) return undefined;
   const flags = bytes[2] as number;
@@ -86,7 +90,7 @@ export function decodeNotifyAnswer(bytes: Uint8Array): number | undefined {
   return isNotify && (flags & ANSWER_FLAG) !== 0 ? uint16(bytes, 0) : undefined;
 }
 
-/** The name of the question. Nothing before it could be pointed at. */
+/** Reads the name of the question. As the first name of the packet, it cannot have a pointer. */
 function readName(
   packet: Uint8Array,
 ): { text: string; bytes: number } | undefined {
@@ -106,7 +110,7 @@ function readName(
   return undefined;
 }
 
-/** One character for each byte, so that places in text and packet correspond. */
+/** Maps a byte to one lower-case character, so that offsets in the text and the packet agree. */
 function characterOf(byte: number): string {
   if (byte === 0x2e) return "\ufffd";
   return String.fromCharCode(byte >= 0x41 && byte <= 0x5a ? byte + 32 : byte);

@@ -25,7 +25,7 @@ export interface DnsQuestion {
 
 export interface DnsResponse {
   readonly id: number;
-  /** The number of the error, such as 3 for a missing name; 0 without one. */
+  /** The response code (RCODE), such as 3 for a missing name; 0 for success. */
   readonly error: number;
   /** Whether the server has the zone itself. */
   readonly isAuthoritative: boolean;
@@ -43,7 +43,11 @@ export function encodeQuestion(id: number, question: DnsQuestion): Uint8Array {
   return writer.finish(id, RECURSION_DESIRED);
 }
 
-/** @returns `undefined` for anything but a whole answer to one question */
+/**
+ * Decodes the answer of a name server.
+ *
+ * @returns `undefined` for anything but a complete answer to one question
+ */
 export function decodeResponse(bytes: Uint8Array): DnsResponse | undefined {
   if (bytes.length < HEADER_BYTES) return undefined;
   const flags = uint16(bytes, 2);

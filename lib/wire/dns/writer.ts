@@ -23,7 +23,7 @@ const POINTER_MAX = 0x3fff;
 const POINTER = 0xc000;
 const FIRST_BYTES = 512;
 const TXT_PIECE_BYTES = 255;
-/** What `edns` writes. */
+/** The length of the OPT record that `edns` writes. */
 export const EDNS_BYTES = 11;
 
 /** The sections of a packet, in their order. */
@@ -36,13 +36,14 @@ export const SECTION = {
 
 export class PacketWriter {
   readonly #bytesMax: number;
-  /** Where the first record begins, if no other may point at one; else 0. */
+  /** In a writer from `forPieces`, the offset of the first record; otherwise 0. */
   #firstPiece = 0;
-  readonly #places = new Map<string, number>();
+  /** The offset of each name and suffix written so far, for compression pointers. */
+  readonly #nameOffsets = new Map<string, number>();
   /** The number of records in each section. */
   readonly #counts: [number, number, number, number] = [0, 0, 0, 0];
   #bytes: Uint8Array;
-  /** Of the packet so far, bytes. */
+  /** The length of the packet so far, bytes. */
   length = HEADER_BYTES;
   /** Whether something did not fit. The packet is then of no use. */
   isFull = false;
@@ -53,8 +54,8 @@ export class PacketWriter {
   }
 
   /**
-   * Writes records that point at nothing but the question, so that all answers to it can have
-   * them, at any place.
+   * Creates a writer for *pieces*: encoded records whose compression pointers refer only to the
+   * question. They can be copied into any answer to that question, at any offset.
    *
    * @param records of one name
    */
@@ -70,12 +71,12 @@ export class PacketWriter {
     return this.length - this.#firstPiece;
   }
 
-  /** These records, for `copy`. */
+  /** The encoded records of a writer for pieces, to be passed to `copy`. */
   get pieces(): Uint8Array {
     return this.#bytes.slice(this.#firstPiece, this.length);
   }
 
-  /** How many bytes fit in. */
+  /** How many more bytes fit into the packet. */
   get room(): number {
     return this.#bytesMax - this.length;
   }
@@ -117,7 +118,11 @@ export class PacketWriter {
     this.#counts[SECTION.ANSWER] += count;
   }
 
-  /** @param errorBits the upper 8 bits of an error above 15 */
+  /**
+   * Writes the OPT record of EDNS.
+   *
+   * @param errorBits the upper 8 bits of a response code above 15
+   */
   edns({ isDnssecOk }: Edns, errorBits: number): void {
     this.#uint8(0);
     this.#uint16(TYPE.OPT);
@@ -176,10 +181,12 @@ export class PacketWriter {
   /** Writes a name, and points to the part of it that was written before. */
   #name(name: string): void {
     for (let start = 0; start < name.length;) {
-      const place = this.#places.get(start === 0 ? name : name.slice(start));
-      if (place !== undefined) {
+      const offset = this.#nameOffsets.get(
+        start === 0 ? name : name.slice(start),
+      );
+      if (offset !== undefined) {
         this.#labels(name, start);
-        return this.#uint16(POINTER | place);
+        return this.#uint16(POINTER | offset);
       }
       const dot = name.indexOf(".", start);
       start = dot < 0 ? name.length : dot + 1;
@@ -192,7 +199,7 @@ export class PacketWriter {
     this.#uint8(0);
   }
 
-  /** Writes the labels before a place in the name, which begins a label. */
+  /** Writes the labels of a name up to the index `end`, which must be the start of a label. */
   #labels(name: string, end: number): void {
     if (end === 0 || name === "") return;
     if (this.#firstPiece === 0) this.#note(name, this.length, end);
@@ -205,11 +212,13 @@ export class PacketWriter {
     }
   }
 
-  /** Remembers where the labels of a name begin, up to a place in it. */
-  #note(name: string, place: number, end = name.length): void {
-    for (let start = 0; start < end && place + start <= POINTER_MAX;) {
-      const rest = start === 0 ? name : name.slice(start);
-      if (!this.#places.has(rest)) this.#places.set(rest, place + start);
+  /** Remembers the offset of each suffix of a name that begins before the index `end`. */
+  #note(name: string, offset: number, end = name.length): void {
+    for (let start = 0; start < end && offset + start <= POINTER_MAX;) {
+      const suffix = start === 0 ? name : name.slice(start);
+      if (!this.#nameOffsets.has(suffix)) {
+        this.#nameOffsets.set(suffix, offset + start);
+      }
       const dot = name.indexOf(".", start);
       if (dot < 0) return;
       start = dot + 1;
