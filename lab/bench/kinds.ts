@@ -81,7 +81,7 @@ async function measureRound(sides: readonly Side[]): Promise<void> {
     }
   };
   await rest("idle");
-  for (const agent of agents) await agent.sendEvents();
+  await Promise.all(agents.map((agent) => agent.sendEvents()));
   await rest("after 10,000 events");
   for (const agent of agents) agent.noteMemory("peak: resident", "VmHWM");
   for (let i = 0; i < STARTS_PER_ROUND; i++) {
