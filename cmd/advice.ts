@@ -11,6 +11,7 @@
  * sentences come without a period.
  */
 
+import { nearest } from "../lib/kit/nearest.ts";
 import { quoteText } from "../lib/kit/quote.ts";
 import type { FlagTable, ParsedFlags } from "./flags.ts";
 import { dashlessFlag, meantFlag, pastedQuote, pastedSpace } from "./pasted.ts";
@@ -113,7 +114,8 @@ export function oddArguments(
   const [first] = positionals;
   // What follows is meant to be no flag.
   if (first === undefined || args.includes("--")) return [];
-  const late = flagsIn(positionals).find((name) => Object.hasOwn(table, name));
+  const late = flagsIn(positionals)
+    .find((name) => nearest(name, Object.keys(table)) !== undefined);
   const boolean = tornBoolean(table, args[at - 1] ?? "", first);
   const advice: string[] = [];
   if (first === "") advice.push(`Argument ${at + 2} ${EMPTY}`);

@@ -117,6 +117,8 @@ export interface AgentCommand<Table extends FlagTable> extends HelpText {
    * sends or changes something names those that choose its targets, or takes flags anywhere.
    */
   readonly refusesLate?: readonly string[];
+  /** Whether every argument that looks like a flag is refused, also a misspelled one. */
+  refusesAllLate?(values: FlagValues<Table>): boolean;
   /**
    * Whether a local agent may just be starting, as in a script that starts it and gives it an
    * order. Other commands fail at once if there is none: scripts ask with them whether it runs.
@@ -153,12 +155,14 @@ export function agentCommand<Table extends FlagTable>(
       const failed = parts.failureCode?.(args) ?? 1;
       if (flags === undefined) return failed;
       const { refusesLate = [], takesArguments = false } = parts;
-      const late = lateFlagError(refusesLate, args, flags, takesArguments);
+      const values = flags.values as FlagValues<Table> & CommonValues;
+      const isRefused = (name: string): boolean =>
+        refusesLate.includes(name) || parts.refusesAllLate?.(values) === true;
+      const late = lateFlagError(isRefused, args, flags, takesArguments);
       if (late !== undefined) {
         explainFlagError(command, late, terminal);
         return failed;
       }
-      const values = flags.values as FlagValues<Table> & CommonValues;
       const advice = [
         ...takesArguments || isAnywhere
           ? oddArguments(table, args, flags)

@@ -19,11 +19,11 @@ export const AGENT_CHOICE: readonly string[] = ["rpc-addr", "rpc-auth"];
 const AFTER_NAME = /^(=|\s*$|\s+\S+$)/;
 
 /**
- * The mistake, if one of the given flags follows an argument. Its message has no value of a
+ * The mistake, if a flag that is refused there follows an argument. Its message has no value of a
  * flag, which may be a secret.
  */
 export function lateFlagError(
-  refused: readonly string[],
+  isRefused: (name: string) => boolean,
   args: readonly string[],
   parsed: Arguments,
   takesArguments: boolean,
@@ -32,7 +32,7 @@ export function lateFlagError(
   if (args[at - 1] === "--") return undefined;
   const end = positionals.indexOf("--");
   const late = positionals.slice(0, end < 0 ? undefined : end).map(flagNameOf)
-    .find((name) => name !== undefined && refused.includes(name));
+    .find((name) => name !== undefined && isRefused(name));
   if (late === undefined) return undefined;
   // The name of the command is the first argument.
   const place = `argument ${at + 2}`;

@@ -56,7 +56,8 @@ export const command: Command = agentCommand({
       0,
       -Infinity,
     ),
-    "results": booleanFlag(`Show one result for each member that is asked: ok,
+    "results": booleanFlag(`
+      Show one result for each member that is asked: ok,
       failed, no-handler, timeout, no-answer or unknown.`),
     "no-ack": booleanFlag("Do not ask members to acknowledge the query."),
     "relay-factor": integerFlag(`relay-factor=0
@@ -69,6 +70,7 @@ export const command: Command = agentCommand({
   checksFormatLate: true,
   takesArguments: true,
   refusesLate: [...AGENT_CHOICE, "node", "tag", "results"],
+  refusesAllLate: (values) => values.results,
 
   async run(call) {
     const { terminal, values } = call;

@@ -14,6 +14,8 @@ const REFUSED: readonly (readonly [flag: string, ...args: string[]])[] = [
   ["tag", "query", "restart", "\u2013tag=role=web"],
   ["node", "query", "-tag=role=web", "restart", "-node=web2"],
   ["results", "query", "restart", "-results"],
+  ["tags", "query", "-results", "restart", "-tags=role=db"],
+  ["dry-run", "query", "-results", "restart", "-dry-run"],
   ["rpc-addr", "query", "restart", ELSEWHERE],
   ["rpc-addr", "event", "deploy", ELSEWHERE],
   ["rpc-auth", "event", "deploy", "-rpc-auth=secret"],
@@ -52,6 +54,18 @@ Deno.test("a payload may look like such a flag after --, and like any other flag
     assert.equal(code, 0, args.join(" "));
     assert.ok(agent.calls[0]?.includes(payload), agent.calls[0]);
   }
+});
+
+Deno.test("a payload that is nearly a flag of its command gets a warning", async () => {
+  const agent = new FakeTarget();
+  const { code, stderr } = await serf(["event", "go", "-coalesc=0"], { agent });
+  assert.equal(code, 0);
+  assert.match(stderr, /"-coalesc" is taken for an argument/);
+});
+
+Deno.test("the help of query lists -results", async () => {
+  const { stdout, stderr } = await serf(["query", "-help"]);
+  assert.match(stdout + stderr, /^ +-results +Show one result/m);
 });
 
 Deno.test("a command that only reads warns of a late flag, and answers", async () => {
