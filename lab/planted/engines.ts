@@ -40,8 +40,8 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a firewall that refuses for three seconds fails a live member",
     file: "lib/swim/crash_evidence.ts",
-    right: "const { refusals, hasLostLine } = inquiry;",
-    wrong: "const { refusals } = inquiry, hasLostLine = true;",
+    right: "const { refusals, hasLostLine } = found;",
+    wrong: "const { refusals } = found, hasLostLine = true;",
     tests: ["test/sim/faults_sweep_test.ts"],
   },
   {

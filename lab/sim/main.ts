@@ -17,6 +17,7 @@
  *     deno task sim --story crowd            a fifth of the members joins the others
  *     deno task sim --story times            how soon all know of events, joins, crashes
  *     deno task sim --story crashes          the same for crashes of processes and machines
+ *     deno task sim --story silence          how soon silent machines are out of traffic
  *     deno task sim --story storm            the same for 100 events per second
  *     deno task sim --story why --seeds 200   whether `serf why` names each fault
  *     deno task sim --story views --seeds 200 --nodes 4-12   what readers of views see
@@ -47,6 +48,7 @@ import {
   type StoryReport,
 } from "./stories/stories.ts";
 import { SweepTotals } from "./stories/sweep.ts";
+import { runSilence } from "./silence.ts";
 import { runStability } from "./stability.ts";
 import { runTimes } from "./times.ts";
 import {
@@ -87,8 +89,9 @@ const HELP = `Usage: deno task sim [options]
   --story NAME      another run: queries (1000 nodes, 10 % loss), day (10 nodes),
                     partition (20 nodes), lifeguard (100 nodes), scale (100 and
                     1000 nodes), crowd (1000 nodes), times (5 to 100 nodes),
-                    crashes (30 nodes), storm (15 and 100 nodes), why (5 to 12
-                    nodes), views (3 to 9 nodes) or stability (1000 nodes); some take
+                    crashes (30 nodes), silence (15 to 500 nodes), storm (15 and
+                    100 nodes), why (5 to 12 nodes), views (3 to 9 nodes) or
+                    stability (1000 nodes); some take
                     --seed, --seeds, --nodes and --loss
   --slow A,B        how many members are slow at once in --story lifeguard; only
                     without and with all of its parts
@@ -141,6 +144,7 @@ const STORIES = [
   "crowd",
   "times",
   "crashes",
+  "silence",
   "storm",
   "views",
   "stability",
@@ -415,6 +419,12 @@ function runNamedStory(args: SimArgs, story: StoryName): boolean {
         sizes: args.nodes === undefined
           ? [100, 1_000]
           : [args.nodes.from, args.nodes.to],
+      });
+    case "silence":
+      return runSilence({
+        seed,
+        sizes: args.nodes === undefined ? [15, 100, 500] : [args.nodes.to],
+        losses: args.loss === undefined ? [0, 0.05, 0.2] : [args.loss],
       });
     case "crowd":
       return runCrowd({ seed, nodes: args.nodes?.to ?? 1_000 });

@@ -46,6 +46,7 @@ export type NodeSettings = Partial<
     | "label"
     | "membersMax"
     | "packetBytesMax"
+    | "silenceEvidence"
     | "streamPings"
     | "verifyIncoming"
     | "verifyOutgoing"
@@ -61,6 +62,7 @@ const SWIM_SETTINGS: readonly string[] = [
   "label",
   "membersMax",
   "packetBytesMax",
+  "silenceEvidence",
   "streamPings",
   "verifyIncoming",
   "verifyOutgoing",

@@ -65,6 +65,8 @@ export const FactKind = {
   labelDiffers: 23,
   /** The system dropped packets that were sent to us, because we did not read them. */
   missed: 24,
+  /** The machine of the member answered neither us nor our witnesses, not even a dial. */
+  unreachable: 25,
 } as const;
 
 /** What happened, as people and programs see it. */

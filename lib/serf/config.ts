@@ -247,7 +247,8 @@ export type LiveSettings =
     | "userEventBytesMax"
     | "validateNodeNames"
   >
-  & Pick<SwimConfig, "crashEvidence">;
+  & Pick<SwimConfig, "crashEvidence">
+  & Partial<Pick<SwimConfig, "silenceEvidence">>;
 
 /** Settings of the SWIM layer; at least a name and an address. */
 export type GivenSwim = RequiredSwimConfig & Partial<SwimConfig>;

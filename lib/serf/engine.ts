@@ -462,14 +462,27 @@ export class SerfEngine implements Engine<Output> {
    */
   reconfigure(settings: LiveSettings, nowMs: number): void {
     const { config } = this.#core;
-    const { crashEvidence, ...changes } = settings;
+    const {
+      crashEvidence,
+      silenceEvidence = config.swim.silenceEvidence,
+      ...changes
+    } = settings;
     const { reconnectIntervalMs } = config;
     Object.assign(config, changes);
-    Object.assign(config.swim, { crashEvidence });
+    Object.assign(config.swim, { crashEvidence, silenceEvidence });
     this.#core.moment.nowMs = nowMs;
     if (config.reconnectIntervalMs !== reconnectIntervalMs) {
       this.#node.planReconnect();
     }
+  }
+
+  /**
+   * From now on, checks each report of a silent machine, so that `swim.isUnreachable` knows it.
+   * Such members are among those of `takeChangedMembers`; there is no event.
+   */
+  watchReachability(nowMs: number): void {
+    if (this.#core.state === "shutdown") return;
+    this.#at(nowMs, () => this.#core.swim.watchReachability());
   }
 
   /** Changes what we do with plaintext, for all further packets and streams. */

@@ -43,9 +43,13 @@ export interface SimEngine extends
   takeChangedMembers?(): ReadonlySet<string>;
   /** The same. */
   setSeeds?: SerfEngine["setSeeds"];
+  /** The same. */
+  watchReachability?: SerfEngine["watchReachability"];
   readonly swim:
     & Pick<SwimView, "member" | "members" | "queueDepth">
-    & Partial<Pick<SwimView, "isLine" | "stalledInquiries">>;
+    & Partial<
+      Pick<SwimView, "isLine" | "stalledInquiries" | "unreachableNames">
+    >;
 }
 
 /** Makes the engine of one life of one node. */

@@ -12,9 +12,9 @@ import type { Ack } from "../wire/messages.ts";
 
 /**
  * Numbers awaited at a time. Enough for 1,024 relayed pings, 256 trials of two pings, 256
- * inquiries, our own probes, and 17 s of a leave that looks for a receipt.
+ * inquiries into crashes and 304 into silence, 512 unreachable members, our own probes, and 17 s of a leave that looks for a receipt.
  */
-const AWAITED_MAX = 2_048;
+const AWAITED_MAX = 3_072;
 
 type AckListener = (ack: Ack) => void;
 

@@ -45,8 +45,9 @@ export class ClusterGuard {
       case "ping":
       case "indirectPing":
       case "ack":
-      case "nack":
         return true;
+      case "nack":
+        return message.silent === undefined || this.#hasUnmarked();
       case "alive": {
         // This is how a member says that it has restarted without the name, or as another program.
         const { name, addr, port } = message.node;

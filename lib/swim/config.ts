@@ -135,6 +135,11 @@ export interface SwimConfig {
    * `streamPings`.
    */
   readonly crashEvidence: boolean;
+  /**
+   * Whether a member whose machine answers nobody counts as unreachable after about a second, so
+   * that views give it no traffic. It fails no sooner for that. Needs `crashEvidence`.
+   */
+  readonly silenceEvidence: boolean;
   /** Lowest level of log lines that are emitted. */
   readonly logLevel: LogLevel;
   /**
@@ -160,6 +165,14 @@ export const SWIM_SETTINGS = {
     key: "crash_evidence",
     effect:
       "Calls a member failed within a second if its machine refuses connections and others confirm it",
+    isReloaded: true,
+  },
+  silenceEvidence: {
+    kind: "boolean",
+    default: true,
+    key: "silence_evidence",
+    effect:
+      "Gives a member no traffic after about a second if its machine answers nobody. Needs `crash_evidence`",
     isReloaded: true,
   },
   label: {

@@ -151,8 +151,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     const queueOptions = {
       retransmitMult: config.profile.retransmitMult,
       extraTransmits: RING_TRANSMITS,
-      // One broadcast per member, so the table limits the queue.
-      depthMax: config.membersMax,
+      // One claim and one notice of silence per member, so the table limits the queue.
+      depthMax: 2 * config.membersMax,
       messageBytesMax: this.broadcastBytesMax,
       ownName: config.name,
       backlog: this.#backlog,
@@ -315,6 +315,12 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
 
   wantsCrc(member: SwimMember): boolean {
     return (member.node.vsn[1] ?? 0) >= CRC_VERSION;
+  }
+
+  /** Whether we take part in finding silent machines, see `silence_evidence.ts`. */
+  get looksForSilence(): boolean {
+    const { silenceEvidence, crashEvidence, streamPings } = this.config;
+    return silenceEvidence && crashEvidence && streamPings && !this.isLeaving;
   }
 
   get sendsNews(): boolean {

@@ -2,7 +2,8 @@
  * Noticing a crash by evidence, long before a suspicion runs out.
  *
  * When a process dies, its machine closes its connections and refuses new ones. A paused
- * process, a dead machine and a cut cable do neither. Silence is never evidence.
+ * process, a dead machine and a cut cable do neither. Silence is never evidence of a death; it
+ * only takes traffic away (`silence_evidence.ts`). Both ask by way of `inquiry.ts`.
  *
  * A firewall refuses connections too, and it refuses every witness alike, so more witnesses
  * prove nothing. The independent evidence is the line, an idle watch connection between
@@ -35,13 +36,12 @@
  */
 
 import { FactKind } from "../facts/kinds.ts";
-import type { Timer } from "../kit/deadlines.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
+import type { Inquiries, Inquiry, InquiryEnd } from "./inquiry.ts";
 import type { KnownMember, Member } from "./member.ts";
 import { RateBudget } from "./replies.ts";
 import type { DialOutcome } from "./stream.ts";
-import type { Streams } from "./streams.ts";
 
 /** Refusals after which we accuse the member, and after which we may declare it dead. */
 const REFUSALS_TO_ACCUSE = 2;
@@ -88,43 +88,43 @@ export interface Watch {
 }
 
 /** One member that may have crashed. */
-interface Inquiry {
+interface Case {
+  readonly inquiry: Inquiry;
   readonly member: Member;
   readonly name: string;
   /** At the start; a newer one is a sign of life. */
   readonly incarnation: number;
-  /** The same for all pings of this inquiry. */
-  readonly seqNo: number;
   readonly occasion: Occasion;
   /** Whether our last line to the member has closed, before the inquiry or during it. */
   hasLostLine: boolean;
   hasAccused: boolean;
-  /** Dials that have no outcome yet. */
-  dials: number;
   refusals: number;
   /** Dials that were neither answered nor refused. */
   silences: number;
   /** Instants of the first and of the latest refusal, ms. */
   firstMs: number;
   latestMs: number;
-  /** Fires when the last ping is overdue. An inquiry always waits for this timer or a dial. */
-  readonly timer: Timer;
 }
 
 export class CrashEvidence {
   readonly #core: SwimCore;
   readonly #claims: Claims;
-  readonly #streams: Streams;
+  readonly #inquiries: Inquiries;
   readonly #watch: Watch;
-  readonly #inquiries = new Map<KnownMember, Inquiry>();
+  readonly #cases = new Map<KnownMember, Case>();
   /** For inquiries that a stranger may have caused. */
   readonly #budget: RateBudget;
 
-  constructor(core: SwimCore, claims: Claims, streams: Streams, watch: Watch) {
+  constructor(
+    core: SwimCore,
+    claims: Claims,
+    inquiries: Inquiries,
+    watch: Watch,
+  ) {
     this.#watch = watch;
     this.#core = core;
     this.#claims = claims;
-    this.#streams = streams;
+    this.#inquiries = inquiries;
     const { verifications } = core.config.limits;
     this.#budget = new RateBudget(verifications, SUSPECTS_MAX);
   }
@@ -135,14 +135,6 @@ export class CrashEvidence {
     return config.crashEvidence && config.streamPings && !isLeaving;
   }
 
-  /** Members whose inquiry waits for nothing, and so would never end. For the simulator. */
-  stalled(): string[] {
-    if (this.#inquiries.size === 0) return [];
-    return [...this.#inquiries.values()]
-      .filter(({ timer, dials }) => !timer.isSet && dials === 0)
-      .map(({ name }) => name);
-  }
-
   // --- What happens ---------------------------------------------------------
 
   /** Another member suspects this one: checks it too, if we are one of its neighbours. */
@@ -150,11 +142,10 @@ export class CrashEvidence {
     const { members, nowMs, self } = this.#core;
     const suspect = members.get(name);
     if (self === undefined || suspect === undefined) return;
-    if (suspect.state !== "suspect" || this.#inquiries.has(suspect)) return;
+    if (suspect.state !== "suspect" || this.#cases.has(suspect)) return;
     if (!this.#neighboursOf(suspect).includes(self)) return;
     if (!this.#budget.take(suspect.address, nowMs)) return;
-    const inquiry = this.#open(suspect, "accusation");
-    if (inquiry !== undefined) this.#dial(inquiry);
+    this.#open(suspect, "accusation")?.inquiry.dial();
   }
 
   /** The line to a member has closed, see `lines.ts`: its process may have ended. */
@@ -162,27 +153,27 @@ export class CrashEvidence {
     const core = this.#core;
     const member = core.members.get(name);
     if (!member?.isLive || this.#isWatched(member)) return;
-    const running = this.#inquiries.get(member);
+    const running = this.#cases.get(member);
     if (running !== undefined) {
       running.hasLostLine = true;
       return;
     }
     if (!this.#budget.take(member.address, core.nowMs)) return;
-    const inquiry = this.#open(member, "line");
+    const inquiry = this.#open(member, "line")?.inquiry;
     if (inquiry === undefined) return;
-    core.sendPing(member, core.pingTo(name, inquiry.seqNo));
+    core.sendPing(member, inquiry.ping);
     inquiry.timer.set(core.nowMs + PORT_MS);
   }
 
-  /** A dial to a member has ended. @param dialer the inquiry that has dialed, if any */
+  /** A dial to a member has ended. @param dialer the case whose inquiry has dialed, if any */
   dialEnded(
     member: KnownMember | undefined,
     outcome: DialOutcome,
-    dialer?: Inquiry,
+    dialer?: Case,
   ): void {
     if (member === undefined) return;
     const { facts, nowMs, roundTrips } = this.#core;
-    const inquiry = this.#inquiries.get(member);
+    const found = this.#cases.get(member);
     // A stream that works is only worth noting if pings do not.
     if (outcome !== "connected" || member.isOverdue) {
       facts?.add(DIAL_FACTS[outcome], nowMs, member.name);
@@ -190,118 +181,87 @@ export class CrashEvidence {
     switch (outcome) {
       case "connected":
         // The port may close a moment after the line, so only an ack counts then.
-        if (!inquiry?.hasLostLine) return this.answered(member);
-        if (inquiry !== dialer || this.#isUnclear(inquiry)) return;
-        inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
+        if (!found?.hasLostLine) return this.#inquiries.answered(member);
+        if (found !== dialer || this.#isUnclear(found)) return;
+        found.inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
         return;
       case "refused":
-        return this.#refused(member, inquiry);
+        return this.#refused(member, found);
       case "failed":
-        if (inquiry === undefined || inquiry !== dialer) return;
-        if (!this.#isUnclear(inquiry)) this.#dial(inquiry);
+        if (found === undefined || found !== dialer) return;
+        if (!this.#isUnclear(found)) found.inquiry.dial();
     }
   }
 
   /** Counts a dial without a result. @returns whether the inquiry has ended because of it */
-  #isUnclear(inquiry: Inquiry): boolean {
-    const { hasLostLine, refusals } = inquiry;
+  #isUnclear(found: Case): boolean {
+    const { hasLostLine, refusals } = found;
     const most = refusals + (hasLostLine ? SILENCES_OF_LINE : 0);
-    if (++inquiry.silences <= most) return false;
-    this.#end(inquiry, "unclear");
+    if (++found.silences <= most) return false;
+    found.inquiry.end("unclear");
     return true;
   }
 
-  /** The member has shown that it lives: by an ack, or by a ping of its own. */
-  answered(member: KnownMember): void {
-    const inquiry = this.#inquiries.get(member);
-    if (inquiry !== undefined) this.#end(inquiry, "answered");
-  }
-
-  /** The last ping is overdue: dials again. */
-  #due(inquiry: Inquiry): void {
-    const { member } = inquiry;
-    if (!member.isLive) this.#end(inquiry, "unclear");
-    else if (member.incarnation !== inquiry.incarnation) {
-      this.#end(inquiry, "answered");
-    } else this.#dial(inquiry);
-  }
-
-  #open(known: KnownMember, occasion: Occasion): Inquiry | undefined {
+  #open(known: KnownMember, occasion: Occasion): Case | undefined {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
-    if (!isWanted || this.#inquiries.size >= INQUIRIES_MAX) return undefined;
+    if (!isWanted || this.#cases.size >= INQUIRIES_MAX) return undefined;
     if (this.#isWatched(known)) return undefined;
-    const member = core.members.change(known);
-    const inquiry: Inquiry = {
+    const inquiry: Inquiry = this.#inquiries.open(known, {
+      onDue: () => inquiry.dial(),
+      onDial: (dialed, outcome) => this.dialEnded(dialed, outcome, found),
+      onEnd: (how) => this.#ended(found, how),
+    });
+    const { member, incarnation } = inquiry;
+    const found: Case = {
+      inquiry,
       member,
       name: member.name,
-      incarnation: member.incarnation,
-      seqNo: core.acks.expect(() => this.#end(inquiry, "answered")),
+      incarnation,
       occasion,
       hasLostLine: occasion === "line",
       hasAccused: false,
-      dials: 0,
       refusals: 0,
       silences: 0,
       firstMs: 0,
       latestMs: Number.NEGATIVE_INFINITY,
-      timer: core.deadlines.add(Infinity, () => this.#due(inquiry)),
     };
     if (occasion === "accusation") core.metrics.verifications.add();
-    this.#inquiries.set(member, inquiry);
-    return inquiry;
+    this.#cases.set(member, found);
+    return found;
   }
 
-  #dial(inquiry: Inquiry): void {
-    const core = this.#core;
-    const { member, name, seqNo } = inquiry;
-    const waitMs = 2 * core.roundTrips.overdueMs(member);
-    const ping = core.pingTo(name, seqNo);
-    let isDialing = true;
-    inquiry.dials++;
-    this.#streams.ping(member, ping, core.nowMs + waitMs, {
-      onDial: (dialed, outcome) => {
-        // A stream is dialed a second time if the peer has another key.
-        if (isDialing) inquiry.dials--;
-        isDialing = false;
-        // The member may have moved, or have been forgotten.
-        if (dialed !== member) this.#end(inquiry, "unclear");
-        this.dialEnded(dialed, outcome, inquiry);
-      },
-      onAnswer: () => this.answered(member),
-    });
-  }
-
-  #refused(member: KnownMember, known: Inquiry | undefined): void {
-    const inquiry = known ?? this.#open(member, "refusal");
-    if (inquiry === undefined) return;
-    if (this.#isWatched(member)) return this.#end(inquiry, "unclear");
+  #refused(member: KnownMember, known: Case | undefined): void {
+    const found = known ?? this.#open(member, "refusal");
+    if (found === undefined) return;
+    const { inquiry } = found;
+    if (this.#isWatched(member)) return inquiry.end("unclear");
     const core = this.#core;
     const { nowMs } = core;
     const overdueMs = core.roundTrips.overdueMs(member);
     // Dials at the same time count once. Our own may be too early if `overdueMs` has grown.
-    const countsFromMs = inquiry.latestMs + overdueMs;
+    const countsFromMs = found.latestMs + overdueMs;
     if (nowMs < countsFromMs) {
       if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);
       return;
     }
-    if (inquiry.refusals++ === 0) inquiry.firstMs = nowMs;
-    inquiry.latestMs = nowMs;
-    const { refusals, hasLostLine } = inquiry;
+    if (found.refusals++ === 0) found.firstMs = nowMs;
+    found.latestMs = nowMs;
+    const { refusals, hasLostLine } = found;
     const mayAccuse = hasLostLine || member.state === "suspect";
-    if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(inquiry);
+    if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(found);
     if (hasLostLine && REFUSALS_TO_ASK.includes(refusals)) {
       this.#askWatchers(inquiry);
     }
-    if (refusals >= REFUSALS_TO_DECLARE && inquiry.hasAccused) {
-      if (hasLostLine && this.#isConfirmed(inquiry)) {
-        return this.#declareDead(inquiry);
+    if (refusals >= REFUSALS_TO_DECLARE && found.hasAccused) {
+      if (hasLostLine && this.#isConfirmed(found)) {
+        return this.#declareDead(found);
       }
-      this.#askNeighbour(inquiry);
+      this.#askNeighbour(found);
     }
-    const sinceMs = nowMs - inquiry.firstMs;
-    if (sinceMs > INQUIRY_MS_MAX) return this.#end(inquiry, "unclear");
-    core.sendPing(member, core.pingTo(member.name, inquiry.seqNo));
+    const sinceMs = nowMs - found.firstMs;
+    if (sinceMs > INQUIRY_MS_MAX) return inquiry.end("unclear");
+    core.sendPing(member, inquiry.ping);
     const waitMs = Math.max(overdueMs, sinceMs * WAIT_SHARE);
     inquiry.timer.set(nowMs + waitMs);
   }
@@ -329,12 +289,12 @@ export class CrashEvidence {
     }
   }
 
-  #accuse(inquiry: Inquiry): void {
-    if (inquiry.hasAccused) return;
-    inquiry.hasAccused = true;
+  #accuse(found: Case): void {
+    if (found.hasAccused) return;
+    found.hasAccused = true;
     this.#core.metrics.crashEvidence.add();
-    inquiry.member.crashedIncarnation = inquiry.incarnation;
-    this.#claims.accuse(inquiry);
+    found.member.crashedIncarnation = found.incarnation;
+    this.#claims.accuse(found);
   }
 
   /** The members that verify a suspicion of this one. */
@@ -343,26 +303,26 @@ export class CrashEvidence {
   }
 
   /** Perhaps we missed the death. A neighbour with evidence answers our accusation with it. */
-  #askNeighbour(inquiry: Inquiry): void {
+  #askNeighbour(found: Case): void {
     const core = this.#core;
-    const others = this.#neighboursOf(inquiry.member)
+    const others = this.#neighboursOf(found.member)
       .filter(({ name }) => !core.isSelf(name));
-    const other = others[inquiry.refusals % others.length];
+    const other = others[found.refusals % others.length];
     if (other === undefined) return;
-    core.sendAlone(other.address, core.claim("suspect", inquiry));
+    core.sendAlone(other.address, core.claim("suspect", found));
   }
 
   /**
    * Whether enough others accuse the member: two, or all if there are fewer. Those that seem to
    * have crashed as well do not count.
    */
-  #isConfirmed({ member, firstMs, latestMs }: Inquiry): boolean {
+  #isConfirmed({ member, firstMs, latestMs }: Case): boolean {
     const { config, members } = this.#core;
     if (members.liveCount === 2) return latestMs - firstMs >= UNCONFIRMED_MS;
     let others = members.liveCount - 2;
-    for (const inquiry of this.#inquiries.values()) {
-      const isCrashed = inquiry.refusals >= REFUSALS_TO_ACCUSE;
-      if (isCrashed && inquiry.member !== member) others--;
+    for (const found of this.#cases.values()) {
+      const isCrashed = found.refusals >= REFUSALS_TO_ACCUSE;
+      if (isCrashed && found.member !== member) others--;
     }
     // If everybody else seems to have crashed, we are probably cut off ourselves.
     const wanted = Math.min(
@@ -373,23 +333,19 @@ export class CrashEvidence {
     return (accusers ?? 0) >= wanted;
   }
 
-  #declareDead(inquiry: Inquiry): void {
+  #declareDead(found: Case): void {
     const core = this.#core;
-    this.#end(inquiry, "confirmed");
+    found.inquiry.end("confirmed");
     core.metrics.crashDeclared.add();
     const text =
-      `Marking ${inquiry.name} as failed, it does not answer and its machine refuses connections`;
+      `Marking ${found.name} as failed, it does not answer and its machine refuses connections`;
     core.log("INFO", text);
-    this.#claims.dead(core.claim("dead", inquiry));
+    this.#claims.dead(core.claim("dead", found));
   }
 
-  #end(inquiry: Inquiry, how: "confirmed" | "answered" | "unclear"): void {
-    const { member, seqNo, timer, occasion, refusals } = inquiry;
-    const { acks, metrics } = this.#core;
-    if (timer.isClosed) return;
-    this.#inquiries.delete(member);
-    acks.forget(seqNo);
-    timer.close();
+  #ended({ member, occasion, refusals }: Case, how: InquiryEnd): void {
+    const { metrics } = this.#core;
+    this.#cases.delete(member);
     if (occasion !== "accusation") return;
     if (how === "answered") metrics.verificationsAnswered.add();
     else if (refusals >= REFUSALS_TO_ACCUSE) {

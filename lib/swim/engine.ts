@@ -32,6 +32,7 @@ import { CrashEvidence } from "./crash_evidence.ts";
 import { Exchanges, type JoinListener } from "./exchanges.ts";
 import { Gossiper } from "./gossip.ts";
 import type { SwimHost } from "./host.ts";
+import { Inquiries } from "./inquiry.ts";
 import type { JoinTarget } from "./join.ts";
 import type { SwimMember } from "./member.ts";
 import type { SwimMetrics } from "./metrics.ts";
@@ -42,6 +43,7 @@ import { Receipts } from "./receipt.ts";
 import { Relays } from "./relays.ts";
 import type { HostReply, NamedAddress } from "./replies.ts";
 import type { Sides } from "./ring.ts";
+import { SilenceEvidence } from "./silence_evidence.ts";
 import { Streams } from "./streams.ts";
 import { Trials } from "./trial.ts";
 
@@ -87,6 +89,10 @@ export interface SwimView {
   readonly queueDepth: number;
   /** Whether a stream stays open as a line between neighbours, see `lines.ts`. */
   isLine(id: StreamId): boolean;
+  /** Whether the machine of a live member is silent; false unless reachability is watched. */
+  isUnreachable(name: string): boolean;
+  /** The names of all such members, in no particular order. */
+  unreachableNames(): string[];
   /** Names of the members whose inquiry has neither a timer nor a dial; that is a bug. */
   stalledInquiries(): string[];
   /** Members that do not answer, and are dead soon unless they prove that they live. */
@@ -104,6 +110,8 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   readonly #prober: Prober;
   readonly #relays: Relays;
   readonly #evidence: CrashEvidence;
+  readonly #silence: SilenceEvidence;
+  readonly #inquiries: Inquiries;
   readonly #streams: Streams;
   readonly #exchanges: Exchanges;
   readonly #lines: Lines;
@@ -129,13 +137,17 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const core = new SwimCore(config, host, seeds, moment, metrics);
     const claims = new Claims(core);
     const streams = new Streams(core, {
-      onDial: (member, outcome) => this.#evidence.dialEnded(member, outcome),
+      onDial: (member, outcome) => {
+        this.#silence.dialEnded(member, outcome);
+        this.#evidence.dialEnded(member, outcome);
+      },
       onHold: (stream, ping) => this.#lines.accept(stream, ping),
       acceptsUnmarked: (message) => this.#guard.acceptsUnmarked(message),
       onState: (stream, state, from) =>
         this.#exchanges.answer(stream, state, from),
     });
-    const evidence = new CrashEvidence(core, claims, streams, {
+    const inquiries = new Inquiries(core, streams);
+    const evidence = new CrashEvidence(core, claims, inquiries, {
       isOpenTo: (member) => this.#lines.isOpenTo(member),
       watchersOf: (member) => this.#lines.watchersOf(member),
     });
@@ -153,7 +165,9 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.trials = new Trials(core, streams);
     this.#evidence = evidence;
     this.#lines = new Lines(core, streams, evidence);
-    this.#prober = new Prober(core, claims, streams, evidence);
+    this.#inquiries = inquiries;
+    this.#silence = new SilenceEvidence(core, inquiries, this.#lines);
+    this.#prober = new Prober(core, claims, streams, inquiries, this.#silence);
     this.#relays = new Relays(core);
     this.receipts = new Receipts(core);
   }
@@ -338,6 +352,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     if (this.#isRunning) this.#gossiper.wake();
   }
 
+  /** From now on, marks members whose machines are silent; see `unreachable.ts`. */
+  watchReachability(): void {
+    this.#silence.watch();
+  }
+
   // --- Views ----------------------------------------------------------------
 
   /** Ourselves; `undefined` before `start`. */
@@ -369,7 +388,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   get suspectCount(): number {
-    return this.members().filter(({ state }) => state === "suspect").length;
+    return this.#core.members.suspectCount;
   }
 
   get healthScore(): number {
@@ -413,7 +432,15 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   stalledInquiries(): string[] {
-    return this.#evidence.stalled();
+    return this.#inquiries.stalled();
+  }
+
+  isUnreachable(name: string): boolean {
+    return this.#silence.marks.has(name);
+  }
+
+  unreachableNames(): string[] {
+    return this.#silence.marks.names();
   }
 
   sampleQueue(): void {
@@ -446,10 +473,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
         return;
       case "indirectPing":
         if (message.watched) return this.#lines.answer(message, from);
+        if (message.dial && this.#silence.testify(message, from)) return;
         return this.#relays.ping(message, from);
       case "ack":
         return this.#core.acks.arrived(message);
       case "nack":
+        this.#silence.handleNack(message, from);
         return this.#prober.nack(message, from);
       case "suspect":
         this.#noteAccuser(message, from);
@@ -491,6 +520,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     for (const end of this.#core.broadcasts.drainFinished()) end();
     this.#gossiper.wake();
     this.#lines.wake();
+    this.#silence.marks.dropGone();
   }
 
   /** Notes that our process or our clock stood still, or that we are overloaded. */

@@ -140,3 +140,23 @@ export const SWIM_LIMITS: SwimLimits = {
   // A member would need 68 years of changing its tags every second to get here.
   farIncarnation: 2 ** 31,
 };
+
+/**
+ * Requests to ping and dial a member that may be silent, by that member. Each costs three dials
+ * at most. A member is probed once a second, and a finder asks five witnesses. If half of a
+ * cluster goes silent, each survivor is asked about 10 times a second.
+ */
+export const WITNESS_REQUESTS: ReplyRates = {
+  perDestination: { perSecond: 2, burst: 4 },
+  overAll: { perSecond: 20, burst: 60 },
+};
+
+/**
+ * Notices of silence that we pass on and check, by the member that they are about. Each costs a
+ * reader two pings and a dial at most. A silent member is announced every 3 s at most, and the
+ * burst covers a fifth of a thousand members.
+ */
+export const SILENCE_NOTICES: ReplyRates = {
+  perDestination: { perSecond: 0.5, burst: 3 },
+  overAll: { perSecond: 20, burst: 256 },
+};

@@ -30,6 +30,7 @@ import type { IndirectPing, Ping } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import type { CrashEvidence, Watch } from "./crash_evidence.ts";
 import type { KnownMember } from "./member.ts";
+import type { DialHistory } from "./silence_evidence.ts";
 import type { Stream } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
@@ -60,12 +61,14 @@ interface OurLine extends Line {
   readonly name: string;
   /** Of the member when we last dialed it. */
   incarnation: number;
+  /** Whether our last dial did not get through. */
+  isUndialable: boolean;
   restMs: number;
   /** Ends the rest. It is closed when we no longer want the line. */
   readonly timer: Timer;
 }
 
-export class Lines implements Watch {
+export class Lines implements Watch, DialHistory {
   readonly #core: SwimCore;
   readonly #streams: Streams;
   readonly #evidence: CrashEvidence;
@@ -102,9 +105,16 @@ export class Lines implements Watch {
   }
 
   watchersOf(member: KnownMember): KnownMember[] {
-    const { ring } = this.#core.members;
-    const after = ring.following(member, OURS);
-    return [...new Set([...after, ...ring.following(member, OURS, -1)])];
+    const after = this.#core.members.ring.following(member, OURS);
+    return [...new Set([...after, ...this.dialersOf(member)])];
+  }
+
+  dialersOf(member: KnownMember): KnownMember[] {
+    return this.#core.members.ring.following(member, OURS, -1);
+  }
+
+  isUndialable({ name }: KnownMember): boolean {
+    return this.#ours.get(name)?.isUndialable ?? false;
   }
 
   /** A witness asks whether we hold a line to a member. We answer only if we do. */
@@ -193,6 +203,7 @@ export class Lines implements Watch {
         address,
         stream: undefined,
         incarnation,
+        isUndialable: false,
         restMs: REST_MS,
         timer: deadlines.add(Infinity, () => this.#dial(line)),
       };
@@ -223,14 +234,20 @@ export class Lines implements Watch {
     const ping = this.#core.pingTo(line.name, acks.nextSeqNo());
     this.#streams.open({
       target: line,
-      begin: (stream) => this.#streams.write(stream, { ...ping, hold: true }),
+      begin: (stream) => {
+        line.isUndialable = false;
+        this.#streams.write(stream, { ...ping, hold: true });
+      },
       answered: (stream, message) => {
         const isHeld = message.kind === "ack" && message.held === true;
         if (isHeld) return this.#hold(line, stream);
         this.#streams.end(stream);
         this.#rest(line);
       },
-      failed: () => this.#rest(line),
+      failed: ({ isDialed }) => {
+        line.isUndialable = !isDialed;
+        this.#rest(line);
+      },
     }, nowMs + config.profile.streamTimeoutMs);
   }
 

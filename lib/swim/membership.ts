@@ -20,6 +20,7 @@ export class Membership {
   readonly forgotten = new Forgotten();
   /** Grows whenever a member is added, or says something new of itself. */
   nodeChanges = 0;
+  #suspectCount = 0;
   readonly #random: Random;
   readonly #ownName: string;
   #nextProbe = 0;
@@ -52,6 +53,10 @@ export class Membership {
   /** Number of alive and suspect members, including ourselves. */
   get liveCount(): number {
     return this.ring.size;
+  }
+
+  get suspectCount(): number {
+    return this.#suspectCount;
   }
 
   /** Our own row, unless it is not in the table. */
@@ -112,6 +117,8 @@ export class Membership {
   /** The only way to change a member's state. */
   setState(member: Member, state: NodeStateName, nowMs: number): void {
     const wasLive = member.isLive;
+    this.#suspectCount += Number(state === "suspect") -
+      Number(member.state === "suspect");
     member.state = state;
     member.stateChangedMs = nowMs;
     if (member.isLive === wasLive) return;

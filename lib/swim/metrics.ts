@@ -189,6 +189,18 @@ export const SWIM_METRICS = new MetricSet({
     "memberlist.crash.declared",
     "Members that this node declared dead on such evidence, confirmed by others",
   ),
+  silenceFound: counter(
+    "memberlist.silence.found",
+    "Times that a machine answered neither this node nor its witnesses, so that it sent a notice",
+  ),
+  silenceNoticesRefused: counter(
+    "memberlist.silence.refused",
+    "Notices of silent machines beyond the budget. Rising: hundreds of machines are silent, or notices are forged",
+  ),
+  unreachable: counter(
+    "memberlist.silence.unreachable",
+    "Members that the views of this node took out of traffic as unreachable. Rising without failures: the network has short outages",
+  ),
   linesClosed: counter(
     "memberlist.line.closed",
     "Idle connections between neighbours that closed without a word, as after a crash. Rising without crashes: a firewall ends idle connections",
@@ -261,6 +273,9 @@ export interface SwimMetrics {
   readonly probeFailed: Counter;
   readonly crashEvidence: Counter;
   readonly crashDeclared: Counter;
+  readonly silenceFound: Counter;
+  readonly silenceNoticesRefused: Counter;
+  readonly unreachable: Counter;
   readonly linesClosed: Counter;
   readonly verifications: Counter;
   readonly verificationsConfirmed: Counter;

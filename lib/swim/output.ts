@@ -61,6 +61,8 @@ export type SwimEvent =
     readonly hasLeft: boolean;
   }
   | { readonly kind: "memberUpdate"; readonly member: SwimMember }
+  /** A live member has become unreachable, or no longer is. */
+  | { readonly kind: "reachability"; readonly name: string }
   | {
     readonly kind: "conflict";
     readonly existing: SwimMember;

@@ -9,6 +9,7 @@
  * that often misses acks is probably slow itself and waits longer (Lifeguard).
  *
  * A stream ping that is refused may show that the target has crashed; see `crash_evidence.ts`.
+ * One that gets no answer may show that its machine is gone; see `silence_evidence.ts`.
  *
  * Source: SWIM (Das et al. 2002), section 3.1; memberlist `state.go` (probeNode), `net.go`
  * (handlePing).
@@ -22,11 +23,12 @@ import { ipOfEndpoint } from "../kit/source.ts";
 import type { Ack, Nack, Ping } from "../wire/messages.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
-import type { CrashEvidence } from "./crash_evidence.ts";
 import { askDeadMember } from "./earlier_lives.ts";
+import type { Inquiries } from "./inquiry.ts";
 import type { KnownMember } from "./member.ts";
 import { ProbeReport } from "./probe_report.ts";
 import { type ProbeOutcome, ProbeRound } from "./probe_round.ts";
+import type { SilenceEvidence } from "./silence_evidence.ts";
 import type { Streams } from "./streams.ts";
 
 /** First protocol version that answers an indirect ping with a nack. */
@@ -38,6 +40,11 @@ const STREAM_PING_VERSION = 3;
  * order alone, 1 % of the members of a large cluster wait longer than 4.6 intervals.
  */
 const RING_EVERY = 4;
+/**
+ * The same while we look for silent machines and suspect nobody: then no member waits longer than
+ * two intervals. A suspicion needs the random probes, because only different members confirm it.
+ */
+const RING_EVERY_FOR_SILENCE = 2;
 /** Rounds whose late and repeated acks are noted, for `serf why`; one takes a second or more. */
 const PAST_ROUNDS = 6;
 
@@ -56,7 +63,8 @@ export class Prober {
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #streams: Streams;
-  readonly #evidence: CrashEvidence;
+  readonly #inquiries: Inquiries;
+  readonly #silence: SilenceEvidence;
   readonly #report: ProbeReport;
   #running: Running | undefined;
   /** Numbers of the latest rounds that are over. */
@@ -75,12 +83,14 @@ export class Prober {
     core: SwimCore,
     claims: Claims,
     streams: Streams,
-    evidence: CrashEvidence,
+    inquiries: Inquiries,
+    silence: SilenceEvidence,
   ) {
     this.#core = core;
     this.#claims = claims;
     this.#streams = streams;
-    this.#evidence = evidence;
+    this.#inquiries = inquiries;
+    this.#silence = silence;
     this.#report = new ProbeReport(core);
   }
 
@@ -130,7 +140,7 @@ export class Prober {
     core.sendPing(target, running.ping);
   }
 
-  /** The next member in random order or, in every fourth round, on the ring. */
+  /** The next member in random order or, in every few rounds, on the ring. */
   #nextTarget(): KnownMember | undefined {
     const { config, members, self, nowMs } = this.#core;
     this.#ticks++;
@@ -139,7 +149,9 @@ export class Prober {
       members.forget(nowMs - config.profile.gossipToTheDeadMs);
       this.#forgetTick = this.#ticks + members.liveCount - 1;
     }
-    const isRingTurn = config.crashEvidence && this.#ticks % RING_EVERY === 0;
+    const isCalm = this.#core.looksForSilence && members.suspectCount === 0;
+    const every = isCalm ? RING_EVERY_FOR_SILENCE : RING_EVERY;
+    const isRingTurn = config.crashEvidence && this.#ticks % every === 0;
     return isRingTurn && self !== undefined
       ? members.ring.after(self)
       : members.nextToProbe();
@@ -180,6 +192,7 @@ export class Prober {
     if (core.config.streamPings && target.protocolMax >= STREAM_PING_VERSION) {
       const onAnswer = () => round.answeredByStream();
       this.#streams.ping(target, ping, running.endMs, { onAnswer });
+      this.#silence.overdue(target);
     }
   }
 
@@ -229,7 +242,7 @@ export class Prober {
     switch (outcome.kind) {
       case "answered":
       case "answeredAround":
-        return this.#evidence.answered(target);
+        return this.#inquiries.answered(target);
       case "silent":
         return this.#claims.accuse({ name: target.name, incarnation });
     }
@@ -249,7 +262,7 @@ export class Prober {
     if (!core.replies.admitPing(from)) return false;
     const sender = core.members.get(sourceNode);
     // A firewall that refuses all that comes in may still let its pings out.
-    if (sender?.address === from) this.#evidence.answered(sender);
+    if (sender?.address === from) this.#inquiries.answered(sender);
     if (sender?.isOverdue) this.#noteHeard(sender, from);
     const to = core.replies.replyAddress(ping, from);
     const payload = to.carries === "nothing"

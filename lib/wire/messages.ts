@@ -90,6 +90,8 @@ const INDIRECT_PING = message("indirectPing", {
 }, {
   /** Asks for an ack if the receiver holds a line to `node`, and for no ping. */
   watched: ["Watched", bool],
+  /** Asks the receiver to dial `node` too, see `swim/silence_evidence.ts`. */
+  dial: ["Dial", bool],
 });
 export type IndirectPing = Of<typeof INDIRECT_PING>;
 
@@ -103,7 +105,14 @@ export const ACK = message("ack", {
 });
 export type Ack = Of<typeof ACK>;
 
-const NACK = message("nack", { seqNo: ["SeqNo", u32] });
+const NACK = message("nack", { seqNo: ["SeqNo", u32] }, {
+  /** Whether the sender has also dialed the target in vain. */
+  dialed: ["Dialed", bool],
+  /** Makes it a notice that the machine of this member is silent, see `swim/silence_notices.ts`. */
+  silent: ["Silent", anyName],
+  /** Tells a new notice from a copy. */
+  noticeId: ["Notice", u32],
+});
 export type Nack = Of<typeof NACK>;
 
 const ACCUSATION = {

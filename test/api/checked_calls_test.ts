@@ -36,6 +36,7 @@ const NODE: Calls = {
   close: [],
   members: [{ name: /a/, status: ["alive"], tags: { role: /a/ } }],
   member: ["a"],
+  isUnreachable: ["a"],
   setTags: [tags],
   changeTags: [{ set: tags, delete: ["dc"] }],
   updateTags: [tags],

@@ -4,7 +4,12 @@ import assert from "node:assert/strict";
 import { dirname, normalize } from "node:path/posix";
 import { VERSION } from "../../lib/kit/version.ts";
 import { RPC_LIMITS } from "../../lib/parts/control/limits.ts";
-import { type ReplyRates, SWIM_LIMITS } from "../../lib/swim/limits.ts";
+import {
+  type ReplyRates,
+  SILENCE_NOTICES,
+  SWIM_LIMITS,
+  WITNESS_REQUESTS,
+} from "../../lib/swim/limits.ts";
 import { type Table, tablesOf } from "../../lab/record/tables.ts";
 import { anchorsOf, filesBelow, read } from "./tools.ts";
 
@@ -325,6 +330,8 @@ const BUDGETS: Readonly<Record<string, ReplyRates>> = {
   "Pings for other members": SWIM_LIMITS.relayedPings,
   "Refutations sent": SWIM_LIMITS.staleClaims,
   "Looks at a member": SWIM_LIMITS.verifications,
+  "Inquiries as a witness": WITNESS_REQUESTS,
+  "Notices that the machine": SILENCE_NOTICES,
   "Acks and answers": SWIM_LIMITS.queryReplies,
   "[Queries between members]": SWIM_LIMITS.internalReplies,
   "Copies of answers": SWIM_LIMITS.queryCopies,

@@ -153,6 +153,7 @@ Deno.test("a template may use every name that exists, and any tag", async () => 
     "{% for m in web reversed limit: 5 %}{{ m.service.ports.admin }}{% endfor %}",
     "{% for i in (1..members.size) %}{{ members[i].status }}{% endfor %}",
     "{% capture all %}{{ members | map: 'name' | join: '-' }}{% endcapture %}{{ all }}",
+    "{% if members[0].unreachable or members[0].service.port_health %}x{% endif %}",
     "{% for tag in members[0].tags %}{{ tag[0] }}{% endfor %}",
     "{% if servers == empty or web.first.protocol > 3 and not false %}{% endif %}",
     "{% if web contains 'a' or (1..3) contains 2 %}{% endif %}{{ '“' | size }}",

@@ -290,6 +290,28 @@ const SITUATIONS: readonly Situation[] = [
       s.arena.runUntil(() => s.a.stateOf("b") === "alive", 10);
     },
   ],
+  [
+    "more notices about one member than the budget allows",
+    "packets.received=4 udp.received+ silence.refused",
+    (s) => {
+      s.know(4);
+      for (const noticeId of [1, 2, 3, 4]) {
+        s.hear({ kind: "nack", seqNo: 0, silent: "m0", noticeId });
+      }
+    },
+  ],
+  [
+    "a silent machine that we find",
+    `${MANY_OUT} packets.received+ udp.received+ probe.indirect silence.found
+      silence.unreachable`,
+    (s) => {
+      const { a, arena } = s.joinedBy("b", "c");
+      a.engine.watchReachability();
+      const { address = "" } = a.engine.member("c") ?? {};
+      arena.block = ({ from, to }) => from === address || to === address;
+      arena.runUntil(() => a.engine.isUnreachable("c"), 3_000);
+    },
+  ],
   ["a failed join", "pushPull.failed pushPullNode", (s) => {
     s.join(s.a, "10.0.0.77:7946");
     s.arena.advance(100);

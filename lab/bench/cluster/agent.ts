@@ -33,7 +33,7 @@ function kill(child: Deno.ChildProcess): void {
 }
 
 /** What the log of an agent says of a member. */
-export type Change = "Join" | "Leave" | "Failed";
+export type Change = "Join" | "Leave" | "Failed" | "Unreachable";
 
 /** Where reports go; times are those of `performance.now()`. */
 export interface Listener {
@@ -59,6 +59,8 @@ export class Agent {
   readonly #lines: string[] = [];
   #child: Deno.ChildProcess | undefined;
   #client: RpcClient | undefined;
+  /** Whether `openViews` was called in this life. */
+  #hasViews = false;
 
   constructor(options: AgentOptions, listener: Listener) {
     this.options = options;
@@ -113,6 +115,7 @@ export class Agent {
     }).spawn();
     running.add(child);
     this.#child = child;
+    this.#hasViews = false;
     const runs = Promise.withResolvers<boolean>();
     this.#readLog(child, () => runs.resolve(true))
       .then(() => runs.resolve(false));
@@ -130,6 +133,20 @@ export class Agent {
       this.#listener.onUserEvent(this, event, performance.now());
     });
     return tookMs;
+  }
+
+  /**
+   * Makes it keep views, as the agent beside a load balancer does; `serf why` opens the first one.
+   * HashiCorp's program has neither views nor that command, so the exit code does not matter.
+   */
+  async openViews(): Promise<void> {
+    if (this.#hasViews) return;
+    this.#hasViews = true;
+    const { command: [program = "", ...args], name, host } = this.options;
+    await new Deno.Command(program, {
+      args: [...args, "why", `-rpc-addr=${host}:${RPC_PORT}`, name],
+      stdin: "null",
+    }).output();
   }
 
   /** Stops the process where it is; `kill` still ends it. */
@@ -178,6 +195,10 @@ export class Agent {
 export function readChange(
   line: string,
 ): { readonly change: Change; readonly member: string } | undefined {
+  if (line.includes(" is unreachable: ")) {
+    const [, member] = /memberlist: (\S+) is unreachable: /.exec(line) ?? [];
+    return member === undefined ? undefined : { change: "Unreachable", member };
+  }
   // Most lines are of another kind, and a search for a fixed text is fast.
   if (!line.includes("serf: EventMember")) return undefined;
   const [, change, member = ""] =

@@ -32,6 +32,9 @@ export class Cluster implements AsyncDisposable {
       onChange: (agent, change, member, nowMs) => {
         if (this.#absent.has(agent)) return;
         this.#expected.get(`${change} ${member}`)?.answer(agent, nowMs);
+        if (change === "Failed" || change === "Unreachable") {
+          this.#expected.get(`out ${member}`)?.answer(agent, nowMs);
+        }
         const isFalse = change === "Failed" &&
           this.present.some(({ name }) => name === member);
         if (isFalse) onFalseFailure(agent);
@@ -69,6 +72,11 @@ export class Cluster implements AsyncDisposable {
     observers: Iterable<Agent>,
   ): RollCall<Agent> {
     return this.#expect(`${change} ${member.name}`, observers);
+  }
+
+  /** Collects which agents give a member no more traffic: it is unreachable or has failed. */
+  expectOut(member: Agent, observers: Iterable<Agent>): RollCall<Agent> {
+    return this.#expect(`out ${member.name}`, observers);
   }
 
   /** Collects which agents get a user event, whose name must be new. */

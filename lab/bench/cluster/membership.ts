@@ -85,6 +85,8 @@ interface Loss {
   /** What the others are to see. */
   readonly change: Change;
   readonly lostRow: RowId;
+  /** For the time until it gets no traffic, if that may come before the change. */
+  readonly outRow?: RowId;
   readonly backRow: RowId;
   /** Whether the time depends on the member more than on those who notice. */
   readonly isOwnDoing: boolean;
@@ -103,6 +105,7 @@ const KILL: Loss = {
 const SILENCE: Loss = {
   change: "Failed",
   lostRow: "silenceSeen",
+  outRow: "silenceOut",
   backRow: "restartSeen",
   isOwnDoing: false,
   cause: (agent, { network }) => {
@@ -133,15 +136,21 @@ export const LOSSES = { kill: KILL, silence: SILENCE, leave: LEAVE };
 /** Loses a random member; once all others have seen it, starts it again. */
 export async function loseMember(bench: Bench, loss: Loss): Promise<void> {
   const { cluster, network } = bench;
+  const { outRow } = loss;
+  if (outRow !== undefined) {
+    await Promise.all(cluster.present.map((agent) => agent.openViews()));
+  }
   await pause(between(SPACING_MS));
   const agent = pick(cluster.present);
   const others = cluster.othersThan(agent);
   const seen = cluster.expectChange(loss.change, agent, others);
+  const out = cluster.expectOut(agent, others);
   const startMs = performance.now();
   cluster.dismiss(agent);
   await loss.cause(agent, bench);
   await seen.wait(CHANGE_LIMIT_MS);
   const actor = loss.isOwnDoing ? agent : undefined;
+  if (outRow !== undefined) recordLast(bench, outRow, [out], startMs);
   recordLast(bench, loss.lostRow, [seen], startMs, actor);
   await agent.kill();
   network?.mend();

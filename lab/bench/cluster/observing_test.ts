@@ -17,6 +17,12 @@ Deno.test("readChange() reads what a log says of members", () => {
   for (const [text, change] of cases) {
     assert.deepEqual(readChange(head + text), change, text);
   }
+  assert.deepEqual(
+    readChange(
+      "[INFO] memberlist: n4 is unreachable: its machine answers nobody",
+    ),
+    { change: "Unreachable", member: "n4" },
+  );
   const event = "    2026/01/31 12:00:00 [INFO] agent: Received event: user";
   assert.equal(readChange(event), undefined);
 });

@@ -47,6 +47,10 @@ export const ROWS = {
     title: "restart after that: alive for all others",
     unit: "ms",
   },
+  silenceOut: {
+    title: "silent machine: out of traffic for all others",
+    unit: "ms",
+  },
   silenceSeen: { title: "silent machine: failed for all others", unit: "ms" },
   leaveSeen: { title: "leave: left for all others", unit: "ms" },
   leaveReturns: { title: "leave: the command returns", unit: "ms" },

@@ -298,6 +298,7 @@ export function faultRun(options: FaultStoryOptions): SimulationOptions {
     ],
     untilMs: toMs,
     demandsAgreement: true,
+    hasReaders: true,
     endsWithOutages: true,
     endsWithLateJoins: true,
     mask,

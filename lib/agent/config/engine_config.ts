@@ -71,6 +71,7 @@ export function liveSettings(settings: MergedSettings): LiveSettings {
   return {
     ...pickValues(SERF_SETTINGS, settings),
     crashEvidence: settings.crashEvidence,
+    silenceEvidence: settings.silenceEvidence,
     enableNameConflictResolution: !settings.disableNameResolution,
   };
 }

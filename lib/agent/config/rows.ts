@@ -40,6 +40,7 @@ const {
   queryResponseBytesMax,
   userEventBytesMax,
   crashEvidence,
+  silenceEvidence,
   validateNodeNames,
   clusterName,
   label,
@@ -308,6 +309,7 @@ export const ROWS = {
     effect: "Does not measure where this member is in the network",
   },
   crashEvidence,
+  silenceEvidence,
   validateNodeNames,
   enableCompression: {
     kind: "boolean",

@@ -47,6 +47,9 @@ export const MEMBER = object({
   gets_work: optional(flag(
     "Whether programs that follow the list give it new work; absent in earlier releases",
   )),
+  unreachable: optional(flag(
+    "Present if it is alive, but its machine answers nobody; it then has the critical check `unreachable`",
+  )),
   flapping: optional(
     text("Why it is shown as it was when it failed, though it may be back"),
   ),

@@ -103,9 +103,11 @@ export class AgentViews implements ViewSource {
       startedMs: this.#startedMs,
       serversPath: this.#serversPath,
       ...{ metrics, journal, engine: node.engine },
+      isUnreachable: (name) => node.engine.swim.isUnreachable(name),
       log: (level, text) => this.#host.log(level, text),
     });
     node.watchMembers((names) => driver.membersChanged(names));
+    node.watchReachability();
     return driver;
   }
 }

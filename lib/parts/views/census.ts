@@ -1,13 +1,16 @@
 /**
  * What an agent remembers of each member for its views: how it was lost, and how often.
  *
- * A member is lost if it does less work than before and has not said so: it has failed, or
- * a check of it has. Members that leave or drain are no loss.
+ * A member is lost if it does less work than before and has not said so: it has failed, it is
+ * unreachable, or a check of it has failed. Members that leave or drain are no loss.
  *
  * One that is lost too often flaps, and views keep it out until it has been well for a while:
  *
  *     lost   lost   lost ─── well for 1 min ──▶ back   lost ─── well for 2 min ──▶ back
  *     └── within 10 min ──┘                        └─ within 10 min ─┘
+ *
+ * To be unreachable does not count for that, unless a failure follows: three short cuts must not
+ * cost a member a minute. `lib/swim/unreachable.ts` has shorter waits for such members.
  *
  * Source: routers damp routes in this way (RFC 2439). They did more harm than good while they
  * suppressed routes after few flaps, as the Routing Working Group of RIPE has found, so the
@@ -24,7 +27,7 @@ export interface CensusEntry {
   readonly loss?: Loss;
   /** Absent if it was never lost, or has left since. */
   readonly flaps?: Flaps;
-  /** When it failed, ms; absent if it has not, or was draining. */
+  /** When it failed or became unreachable, ms; absent if it has not, or was draining. */
   readonly failedMs?: number;
 }
 
@@ -109,7 +112,7 @@ export function entryAfter(
   if (known === undefined || isLeaving(view)) return { view };
   const loss = lossOf(known, view, nowMs);
   const flaps = flapsOf(known, view, loss, rules, nowMs);
-  const failedMs = view.status !== "failed"
+  const failedMs = view.status !== "failed" && !view.isUnreachable
     ? undefined
     : isHere(known)
     ? nowMs
@@ -136,9 +139,10 @@ function stoppedMsOf(
   return works ? undefined : before.stoppedMs;
 }
 
-/** Whether a member is alive and has not said that it would go, whatever its checks say. */
-export function isHere({ view: { status, service } }: CensusEntry): boolean {
-  return status === "alive" && !service.isDraining;
+/** Whether a member is alive, reachable and has not said that it would go, whatever its checks say. */
+export function isHere({ view }: CensusEntry): boolean {
+  return view.status === "alive" && !view.isUnreachable &&
+    !view.service.isDraining;
 }
 
 function lossOf(
@@ -183,7 +187,10 @@ function flapsOf(
   if (loss === undefined) {
     return flaps?.wellMs === Infinity ? { ...flaps, wellMs: nowMs } : flaps;
   }
-  if (loss === known.loss && flaps !== undefined) {
+  if (view.isUnreachable) return flaps;
+  // A loss that began with silence has not been counted yet.
+  const isCounted = !known.view.isUnreachable || flaps?.wellMs === Infinity;
+  if (loss === known.loss && flaps !== undefined && isCounted) {
     return { ...flaps, lost: lostForm(view, flaps, flaps, rules) };
   }
   const { viewFlapFailures, viewFlapWindowMs } = rules;

@@ -25,6 +25,8 @@ export interface ViewMember extends Member {
    * of `traffic.ts` goes by this.
    */
   readonly stoppedMs?: number | undefined;
+  /** Whether it is alive, but its machine answers nobody; see `lib/swim/unreachable.ts`. */
+  readonly isUnreachable?: true;
   /** Whether its loss is held back: all else is as it was before. */
   readonly isHeld?: true;
   /**
@@ -75,14 +77,23 @@ const CHECK_NAMES = /^[\w.-]{1,32}(?:\+[\w.-]{1,32})*$/;
 /** Longest list of such names, in characters. */
 export const CHECK_NAMES_MAX = 64;
 const HEALTHY: Health = { state: "healthy", checks: [] };
+const UNREACHABLE: Health = { state: "critical", checks: ["unreachable"] };
 const NO_CHECKS: ReadonlyMap<string, Health> = new Map();
 const NAMED_CHECK = `${CHECK_TAG}.`;
 const NAMED_PORT = "port.";
 /** Most members have none, and a map for each takes memory. */
 const NO_PORTS: ReadonlyMap<string, number> = new Map();
 
-export function viewMember(member: Member, sinceMs: number): ViewMember {
-  return { ...member, service: serviceOf(member), sinceMs };
+/** @param isUnreachable counts only for a member that is alive */
+export function viewMember(
+  member: Member,
+  sinceMs: number,
+  isUnreachable = false,
+): ViewMember {
+  const view = { ...member, service: serviceOf(member), sinceMs };
+  return isUnreachable && member.status === "alive"
+    ? { ...view, isUnreachable }
+    : view;
 }
 
 /** A member in a list that an agent has sent or stored, without the versions of its protocols. */
@@ -116,8 +127,10 @@ export function roleOfMember({ tags }: Pick<Member, "tags">): string {
   return tags.get(ROLE_TAG) ?? "";
 }
 
-/** A member as it was while it worked: alive, and without failing checks. */
-export function asWorking(member: ViewMember): ViewMember {
+/** A member as it was while it worked: alive, reachable, and without failing checks. */
+export function asWorking(
+  { isUnreachable: _, ...member }: ViewMember,
+): ViewMember {
   const tags = new Map([...member.tags].filter(([tag]) => !isCheckTag(tag)));
   return viewMember({ ...member, status: "alive", tags }, member.sinceMs);
 }
@@ -170,12 +183,22 @@ function readHealth(value: string): Health | undefined {
 }
 
 /**
+ * How a member is, or one of its services. An unreachable member has the critical check
+ * `unreachable`: programs that users have written already know what to do with a critical check.
+ *
+ * @param name of a `port.NAME`; "" for the member
+ */
+export function healthOf(member: ViewMember, name = ""): Health {
+  return member.isUnreachable ? UNREACHABLE : ownHealthOf(member, name);
+}
+
+/**
  * How a member is by its own checks, or one of its services: the worse of what it says of
  * itself and of that service.
  *
  * @param name of a `port.NAME`; "" for the member
  */
-export function healthOf({ service }: ViewMember, name = ""): Health {
+export function ownHealthOf({ service }: ViewMember, name = ""): Health {
   const whole = service.checks.get("") ?? HEALTHY;
   const own = service.checks.get(name);
   return own === undefined || whole.state === "critical" ? whole : own;
@@ -192,13 +215,13 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
 }
 
 /**
- * Whether a member takes new work: it is alive, does not drain, and no check of it is critical.
- * Views use this to tell losses. Whether the member gets work is decided in `traffic.ts`.
+ * Whether a member takes new work: it is alive and reachable, does not drain, and no check of it is
+ * critical. Views use this to tell losses. Whether the member gets work is decided in `traffic.ts`.
  *
  * @param name of a `port.NAME`, for the work of that service; "" for that of the member
  */
 export function takesWork(member: ViewMember, name = ""): boolean {
   const { status, service: { isDraining, checks } } = member;
-  return status === "alive" && !isDraining &&
+  return status === "alive" && !isDraining && !member.isUnreachable &&
     (checks.size === 0 || healthOf(member, name).state !== "critical");
 }

@@ -53,6 +53,8 @@ export interface HttpMember {
   readonly service: HttpService;
   /** Whether programs that follow the list give it new work; only over HTTP. */
   readonly gets_work?: boolean;
+  /** Present if it is alive, but its machine answers nobody. `service.health` is then `critical`. */
+  readonly unreachable?: boolean;
   /** Why it is shown as it was when it failed, though it may be back; absent if it is not. */
   readonly flapping?: string;
 }
@@ -84,7 +86,10 @@ export interface HttpMemberList {
 /** A member in an event, where nothing more is known about it. */
 export function eventMemberJson(
   member: Member,
-): Omit<HttpMember, "since" | "service" | "gets_work" | "flapping"> {
+): Omit<
+  HttpMember,
+  "since" | "service" | "gets_work" | "unreachable" | "flapping"
+> {
   return {
     name: member.name,
     addr: member.ip,
@@ -110,6 +115,7 @@ export function memberJson(member: ViewMember): HttpMember {
       drain: service.isDraining,
       ...healthJson(member),
     },
+    ...(member.isUnreachable && { unreachable: true }),
     ...(flapping !== undefined && { flapping }),
   };
 }

@@ -32,9 +32,9 @@ export function isFailing({ entry: { view, loss }, shown }: Row): boolean {
   return loss !== undefined && shown !== undefined && worksLess(shown, view);
 }
 
-/** Whether a member is lost although it is alive. */
+/** Whether a member is lost although it is alive and reachable. */
 export function isLostByCheck({ entry: { view, loss } }: Row): boolean {
-  return loss !== undefined && view.status === "alive";
+  return loss !== undefined && view.status === "alive" && !view.isUnreachable;
 }
 
 export function roleOf({ entry: { view } }: Row): string {
@@ -111,6 +111,8 @@ export function workIn(
     ? "gone"
     : view.service.isDraining
     ? "drain"
+    : view.isUnreachable
+    ? "unreachable"
     : !takesWork(view)
     ? "check"
     : isOut

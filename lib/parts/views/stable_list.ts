@@ -30,7 +30,7 @@
  * | Change                                      | Published                         |
  * | ------------------------------------------- | --------------------------------- |
  * | leaves, drains, is forgotten or deselected  | immediately                       |
- * | is lost: it fails, or a check of it does    | immediately, unless held back     |
+ * | is lost: fails, is unreachable or critical  | immediately, unless held back     |
  * | joins, returns, has new tags or address     | after a quiet moment, `wait_min`, |
  * |                                             | but after `wait_max` at most      |
  * | returns, but flaps (`census.ts`)            | when it has been well for a while |

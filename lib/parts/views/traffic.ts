@@ -4,13 +4,14 @@
  *
  * A member is out if the first of these obstacles applies:
  *
- * | Obstacle | The member                                                   |
- * | -------- | ------------------------------------------------------------ |
- * | `gone`   | has failed, is leaving or has left                           |
- * | `drain`  | has the tag `drain`                                          |
- * | `check`  | has a critical check                                         |
- * | `port`   | has no port, while the reader passes ports on and others do  |
- * | `weight` | has the weight 0                                             |
+ * | Obstacle      | The member                                                   |
+ * | ------------- | ------------------------------------------------------------ |
+ * | `gone`        | has failed, is leaving or has left                           |
+ * | `drain`       | has the tag `drain`                                          |
+ * | `unreachable` | is on a machine that answers nobody                          |
+ * | `check`       | has a critical check                                         |
+ * | `port`        | has no port, while the reader passes ports on and others do  |
+ * | `weight`      | has the weight 0                                             |
  *
  * Of the others, backups stand by while a regular member gets traffic.
  *
@@ -26,9 +27,15 @@
  * Source: Envoy's panic threshold, here at zero healthy hosts.
  */
 
-import { healthOf, roleOfMember, type ViewMember } from "./member.ts";
+import { ownHealthOf, roleOfMember, type ViewMember } from "./member.ts";
 
-export type Obstacle = "gone" | "drain" | "check" | "port" | "weight";
+export type Obstacle =
+  | "gone"
+  | "drain"
+  | "unreachable"
+  | "check"
+  | "port"
+  | "weight";
 
 /** The service of a member that a reader is interested in. */
 export interface Offer {
@@ -75,7 +82,7 @@ export function trafficOf(
   const needsPort = offers.some(({ port }) => port !== undefined);
   const entries = members.map((member, i): Entry => {
     const { service, port } = offers[i] as Offer;
-    const isCritical = healthOf(member, service).state === "critical";
+    const isCritical = ownHealthOf(member, service).state === "critical";
     const lacksPort = needsPort && port === undefined;
     const obstacle = obstacleOf(member, isCritical, lacksPort);
     const isEligible = !member.service.isDraining && !lacksPort &&
@@ -103,18 +110,19 @@ interface Entry extends Omit<Traffic, "state"> {
 }
 
 function obstacleOf(
-  { status, service }: ViewMember,
+  { status, service, isUnreachable }: ViewMember,
   isCritical: boolean,
   lacksPort: boolean,
 ): Obstacle | undefined {
   if (status !== "alive") return "gone";
   if (service.isDraining) return "drain";
+  if (isUnreachable) return "unreachable";
   if (isCritical) return "check";
   if (lacksPort) return "port";
   return service.weight === 0 ? "weight" : undefined;
 }
 
-/** The members that keep their traffic although they are gone or critical. */
+/** The members that keep their traffic although they are gone, unreachable or critical. */
 function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
   if (entries.some(isKnownToWork)) return new Set();
   const hasHeld = entries.some(({ obstacle }) => obstacle === undefined);

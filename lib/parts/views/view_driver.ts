@@ -85,6 +85,8 @@ export interface ViewDriverOptions {
     SerfView,
     "isPruned" | "member" | "members" | "statusMs"
   >;
+  /** Whether the machine of a live member is silent. */
+  isUnreachable?(name: string): boolean;
   /** The file that keeps the servers over a restart; absent if the agent has no snapshot. */
   readonly serversPath?: string | undefined;
   /** Knows what has happened to them before the first view is opened. */
@@ -286,7 +288,8 @@ export class ViewDriver implements ViewSource {
     const { engine } = this.#options;
     const member = engine.member(name);
     const statusMs = this.#wallMs(engine.statusMs(name) ?? 0);
-    return [name, member && viewMember(member, statusMs)];
+    const isUnreachable = this.#options.isUnreachable?.(name);
+    return [name, member && viewMember(member, statusMs, isUnreachable)];
   }
 
   #look(): void {

@@ -120,6 +120,9 @@ export function explainWork({ check, work }: {
 export function workText(work: SeenWork): string {
   const unused = unusedText(work);
   if (unused !== undefined) return `it gets no work: ${unused}`;
+  if (!work.getsWork && work.obstacle === "unreachable") {
+    return "it gets no work: its machine answers nobody";
+  }
   if (!work.getsWork) return "others give it no work";
   return work.held === undefined && !work.isLastServer
     ? "it gets work"
@@ -129,7 +132,8 @@ export function workText(work: SeenWork): string {
 export function workReport(work: SeenWork, cause: string): WorkReport {
   const { getsWork, lists, held, isLastServer } = work;
   const isSaid = cause === "held" ||
-    held === undefined && !isLastServer && unusedText(work) === undefined;
+    held === undefined && !isLastServer && unusedText(work) === undefined &&
+      work.obstacle !== "unreachable";
   const listText = lists.length === 1
     ? `plug-in ${lists[0]} has it in its list`
     : `plug-ins ${lists.join(", ")} have it in their lists`;

@@ -379,4 +379,6 @@ export const FACT_WORDS: Readonly<
   repeated: (who) => `got an answer of ${who} twice`,
   labelDiffers: (_, other) => `refused ${other}, which has another label`,
   missed: () => "lost packets that it did not read in time",
+  unreachable: (who) =>
+    `found the machine of ${who} silent, as did its witnesses`,
 };

@@ -158,6 +158,11 @@ export class Roster {
     return changed ?? new Set();
   }
 
+  /** Something that only views show has changed about a member. */
+  touch(name: string): void {
+    this.#changed?.add(name);
+  }
+
   get failedCount(): number {
     return this.#gone.failed.size;
   }

@@ -14,7 +14,7 @@
  *    lives that share a disk.
  * 7. Lamport clocks never decrease.
  * 8. Queues stay under their limits, and streams end within their time limit, except for the
- *    lines between neighbours. Each inquiry into a crash waits for a timer or a dial.
+ *    lines between neighbours. Each inquiry waits for a timer or a dial.
  * 9. The user events of one sender are delivered in the order in which they were sent.
  * 10. A node that starts with an empty disk delivers no user event from before.
  * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
@@ -128,6 +128,9 @@ export class Checkers implements ClusterObserver {
   }
 
   onAction(action: Action): void {
+    if (action.kind === "jumpClock") {
+      this.#past.jumps(this.#cluster.node(action.node), action.byMs);
+    }
     if (action.kind !== "userEvent") return;
     const node = this.#cluster.node(action.node);
     if (!node.isUp) return;
@@ -385,11 +388,11 @@ class NumberChecker {
     const depths = [
       ["intent", intents, INTENT_QUEUES * queueDepthMax],
       ["event", events, queueDepthMax],
-      // Broadcasts about one member replace each other. A node that has moved also has its departure.
+      // A member has one claim and one notice at most. A node that has moved also has its departure.
       [
         "swim",
         engine.swim.queueDepth,
-        this.#cluster.nodes.length + Number(node.hasLeft),
+        2 * this.#cluster.nodes.length + Number(node.hasLeft),
       ],
     ] as const;
     for (const [queue, depth, limit] of depths) {

@@ -258,6 +258,12 @@ export class PastChecker {
     else this.#startedMs.delete(index);
   }
 
+  /** A node whose clock jumps while no time passes must believe that it has started earlier. */
+  jumps({ index }: Pick<SimNode, "index">, byMs: number): void {
+    const startedMs = this.#startedMs.get(index);
+    if (startedMs !== undefined) this.#startedMs.set(index, startedMs - byMs);
+  }
+
   /** @param isForeign whether the node may also deliver old events */
   check(
     observer: Pick<SimNode, "index" | "name">,

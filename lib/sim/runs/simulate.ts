@@ -11,6 +11,7 @@ import type { Plan } from "../actions.ts";
 import { disagreements } from "../check/agreement.ts";
 import { convergenceMs } from "../check/bounds.ts";
 import { Checkers, type UsedLimits } from "../check/checkers.ts";
+import { TrafficChecker } from "../check/traffic_checker.ts";
 import type { Violation } from "../check/violation.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";
 import { ALL_FAULTS, type FaultCounts } from "../faults.ts";
@@ -29,6 +30,8 @@ export interface SimulationOptions extends ClusterOptions {
   readonly endsWithOutages?: boolean;
   /** Whether nodes then come during a partition, or to a member that was alone for long. */
   readonly endsWithLateJoins?: boolean;
+  /** Whether all nodes mark unreachable members, as agents with views do. No healthy one may be. */
+  readonly hasReaders?: boolean;
   /** Nodes that handle user events by the rules of another program. */
   readonly isForeign?: (node: SimNode) => boolean;
   /** Called with the cluster before it runs, for observers. */
@@ -88,6 +91,9 @@ export function simulate(options: SimulationOptions): SimulationReport {
   cluster.addNodes(nodes);
   const views = new Views(cluster);
   const checkers = new Checkers(cluster, CHECKED_NODES_MAX, isForeign);
+  if (options.hasReaders && nodes <= CHECKED_NODES_MAX) {
+    new TrafficChecker(cluster, (rule, text) => checkers.report(rule, text));
+  }
   onCluster?.(cluster);
   cluster.schedule(plan);
   cluster.runUntil(untilMs);

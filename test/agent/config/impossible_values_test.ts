@@ -53,7 +53,7 @@ const SETTINGS: Readonly<Record<string, Values>> = {
   ...none("reconnect_interval reconnect_timeout tombstone_timeout"),
   ...none("disable_name_resolution disable_coordinates crash_evidence"),
   ...none("validate_node_names facts allow_drain encrypt_verify_incoming"),
-  ...none("encrypt_verify_outgoing"),
+  ...none("encrypt_verify_outgoing silence_evidence"),
   node_name: ["x".repeat(513)],
   tags: [{ a: "x".repeat(600) }, { port: "http" }],
   tags_file: ["/none/tags", "/"],

@@ -38,6 +38,7 @@ const DEFAULTS: Partial<AgentSettings> = {
   queryResponseBytesMax: 1_024,
   userEventBytesMax: 512,
   crashEvidence: true,
+  silenceEvidence: true,
   facts: true,
   viewWaitMinMs: 250,
   viewWaitMaxMs: 5_000,

@@ -6,6 +6,7 @@
  *     tags              `key=value` tags of the service, and its metadata
  *     tag `check`       checks of the service that are warning or critical
  *     alive, failed     the node's check `serfHealth` is passing, critical
+ *     unreachable       the same as failed
  *     leaving, draining in maintenance: critical, but not failed
  *     left              not in the catalog
  *
@@ -215,9 +216,15 @@ function registrationOf(member: ViewMember): string {
 }
 
 function healthKeyOf(
-  { status, service, flapping, unused }: CatalogMember,
+  { status, service, isUnreachable, flapping, unused }: CatalogMember,
 ): string {
-  return JSON.stringify([status, flapping, unused, ...service.checks]);
+  return JSON.stringify([
+    status,
+    isUnreachable,
+    flapping,
+    unused,
+    ...service.checks,
+  ]);
 }
 
 /** The tags that belong to the registration. Those of checks do not. */

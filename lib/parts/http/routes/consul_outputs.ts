@@ -41,8 +41,8 @@ export class CheckOutputs {
     const failing = this.#failing.of(
       members,
       () =>
-        members.filter(({ status, service }) =>
-          status === "alive" && service.checks.size > 0
+        members.filter(({ status, service, isUnreachable }) =>
+          status === "alive" && !isUnreachable && service.checks.size > 0
         ),
     );
     if (failing.length === 0) return members;

@@ -125,7 +125,7 @@ interface Check extends Json {
 function nodeChecksOf(member: ViewMember): readonly Check[] {
   const { name, status, service, flapping } = member;
   const check = { Node: name, Notes: "", ServiceID: "", ServiceName: "" };
-  const hasFailed = status === "failed";
+  const hasFailed = status === "failed" || member.isUnreachable === true;
   const reason = status === "leaving"
     ? "The member is leaving the cluster"
     : service.isDraining
@@ -198,15 +198,20 @@ function outputOf(check: FailedCheck | undefined): string {
 export function serviceChecksOf(member: ViewMember): readonly Check[] {
   const role = roleOfMember(member);
   if (role === "") return [];
-  const hasFailed = member.status === "failed";
+  const { status, isUnreachable } = member;
+  const hasFailed = status === "failed";
   return [
     {
       Node: member.name,
       CheckID: `service:${role}`,
       Name: `Service '${role}' check`,
-      Status: hasFailed ? "critical" : "passing",
+      Status: hasFailed || isUnreachable ? "critical" : "passing",
       Notes: "",
-      Output: hasFailed ? "The member has failed" : "The member is reachable",
+      Output: hasFailed
+        ? "The member has failed"
+        : isUnreachable
+        ? "The member is unreachable"
+        : "The member is reachable",
       ServiceID: role,
       ServiceName: role,
       ServiceTags: consulTags(member),

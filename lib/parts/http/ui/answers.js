@@ -10,10 +10,14 @@
  * @returns {Member}
  */
 export function memberOf(
-  { name, addr, port, status, tags, since, service, gets_work: getsWork },
+  member,
 ) {
+  const { name, addr, port, status, tags, since, service } = member;
+  const { gets_work: getsWork, unreachable } = member;
   const kind = status !== "alive"
     ? status
+    : unreachable
+    ? "unreachable"
     : service.health === "critical"
     ? "critical"
     : service.drain

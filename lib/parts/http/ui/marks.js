@@ -16,6 +16,10 @@ const SHAPES = {
   alive: html`<circle r="4.5" />`,
   leaving: HALF,
   draining: HALF,
+  unreachable: html`
+    <circle r="3.75" class="hollow" />
+    <path d="M-4 4l8-8" class="line" />
+  `,
   critical: html`<path d="M0-4.5l4.5 8.5h-9z" />`,
   warning: html`<path d="M0-4l4 7.5h-8z" class="hollow" />`,
   left: html`<circle r="3.75" class="hollow" />`,

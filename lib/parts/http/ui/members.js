@@ -14,9 +14,10 @@ import { Why } from "./why.js";
 
 const STATUSES = ["failed", "leaving", "alive", "left"];
 /** In the order of the list: what needs attention comes first. */
-const KINDS = "failed critical leaving warning draining alive left none".split(
-  " ",
-);
+const KINDS =
+  "failed unreachable critical leaving warning draining alive left none".split(
+    " ",
+  );
 /** Longer lists are slow to draw, and nobody reads them. */
 const ROWS_MAX = 500;
 

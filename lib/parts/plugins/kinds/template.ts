@@ -238,8 +238,7 @@ function valuesOf(members: readonly ViewMember[], port: string) {
   };
 }
 
-/** Has every name that a template may use. */
-const EXAMPLE = valuesOf([{
+const REACHABLE_EXAMPLE = valuesOf([{
   ...viewMemberOf({
     name: "web1",
     addr: Uint8Array.of(10, 0, 0, 1),
@@ -252,6 +251,15 @@ const EXAMPLE = valuesOf([{
   }),
   flapping: "failed 3 times within 10 min",
 }], "");
+
+/** Has every name that a template may use. No real member has all: an unreachable one is no server. */
+const EXAMPLE = {
+  ...REACHABLE_EXAMPLE,
+  members: REACHABLE_EXAMPLE.members.map((each) => ({
+    ...each,
+    unreachable: true,
+  })),
+};
 
 /** `{{ .Name }}`, `{{ $x }}`, `{{ key "a" }}`, `{{ range service "web" }}`. */
 const GO_TEMPLATE =

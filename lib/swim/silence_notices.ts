@@ -1,0 +1,81 @@
+/**
+ * The gossip that a machine is silent; `silence_evidence.ts` decides when it is sent.
+ *
+ * A notice is a nack with the number 0 and two further fields. HashiCorp's agents and our earlier
+ * releases wait for no such nack, and drop it without a log line. It changes no state of a member,
+ * so it has a random number instead of an incarnation, and each member passes it on once.
+ *
+ * Anybody who can send us packets can forge notices. A budget limits how many we accept, and
+ * only the newest one about a member waits in the queue, beside the claims about that member.
+ */
+
+import { putNewest } from "../kit/newest.ts";
+import { encodeMessage, type Nack } from "../wire/messages.ts";
+import type { Origin } from "./broadcast_queue.ts";
+import type { SwimCore } from "./core.ts";
+import { SILENCE_NOTICES } from "./limits.ts";
+import type { KnownMember } from "./member.ts";
+import { RateBudget } from "./replies.ts";
+
+/** Most members whose latest notice we remember; beyond this, the oldest is dropped. */
+const MEMBERS_MAX = 512;
+/** The same for the numbers of notices. */
+const IDS_MAX = 2_048;
+
+interface Notice {
+  readonly atMs: number;
+  /** As it was queued. */
+  readonly bytes: Uint8Array;
+}
+
+export class SilenceNotices {
+  readonly #core: SwimCore;
+  /** By the name of the member, the oldest first. */
+  readonly #latest = new Map<string, Notice>();
+  readonly #ids = new Map<number, true>();
+  readonly #budget = new RateBudget(SILENCE_NOTICES);
+
+  constructor(core: SwimCore) {
+    this.#core = core;
+  }
+
+  /** The members of which we remember a notice. */
+  names(): string[] {
+    return [...this.#latest.keys()];
+  }
+
+  /** Time since the latest notice about a member, ms; `Infinity` if there was none. */
+  ageMs(name: string): number {
+    return this.#core.nowMs - (this.#latest.get(name)?.atMs ?? -Infinity);
+  }
+
+  announce({ name }: KnownMember): void {
+    this.#spread(name, this.#core.random.below(2 ** 31), "own");
+  }
+
+  /** Passes a notice on if it is new to us. @returns its member in that case */
+  accept({ silent = "", noticeId = 0 }: Nack): KnownMember | undefined {
+    const core = this.#core;
+    const member = core.members.get(silent);
+    if (!member?.isLive || core.isSelf(silent)) return undefined;
+    if (this.#ids.has(noticeId)) return undefined;
+    if (!this.#budget.take(member.address, core.nowMs)) {
+      core.metrics.silenceNoticesRefused.add();
+      return undefined;
+    }
+    this.#spread(member.name, noticeId, "others");
+    return member;
+  }
+
+  #spread(silent: string, noticeId: number, origin: Origin): void {
+    const { broadcasts, nowMs } = this.#core;
+    const bytes = encodeMessage({ kind: "nack", seqNo: 0, silent, noticeId });
+    const isFull = this.#latest.size >= MEMBERS_MAX;
+    const replaced = this.#latest.get(silent) ??
+      (isFull ? this.#latest.values().next().value : undefined);
+    if (replaced !== undefined) broadcasts.withdraw(replaced.bytes);
+    putNewest(this.#latest, silent, { atMs: nowMs, bytes }, MEMBERS_MAX);
+    putNewest(this.#ids, noticeId, true, IDS_MAX);
+    broadcasts.queue(bytes, origin);
+  }
+}
