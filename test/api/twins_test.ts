@@ -43,6 +43,7 @@ const TWINS: Twins = {
   userEvent: ["same", "same"],
   changeTags: ["same", "same"],
   query: ["same", "same"],
+  queryResults: ["same", "same"],
   // A node also knows how many members encrypt with each key.
   installKey: ["same", "narrower"],
   useKey: ["same", "narrower"],

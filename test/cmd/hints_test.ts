@@ -134,7 +134,9 @@ Deno.test("a command line that says something in vain is advised, at a terminal 
     assert.equal(seen.stderr.replace("No member matches.\n", ""), hint);
     const read = await serf(args, { agent });
     assert.equal(read.stderr, hint, args.join(" "));
-    if (args[0] !== "reachability") assert.equal(read.stdout, seen.stdout);
+    // These two print more at a terminal.
+    if (args[0] === "reachability" || args[0] === "version") continue;
+    assert.equal(read.stdout, seen.stdout);
   }
 });
 
