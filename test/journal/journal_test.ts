@@ -274,9 +274,36 @@ Deno.test("Journal begins anew when its folder was deleted", async () => {
   await log.close();
   const again = await story.open();
   const { records, lost } = await again.read({ ...all, since: next });
-  assert.deepEqual([numbersIn(records), lost], [[3], 1]);
+  assert.deepEqual([numbersIn(records), lost], [[2, 3], 0]);
   await again.close();
 });
+
+const CHANGES: Readonly<Record<string, (path: string) => void>> = {
+  "was deleted": (path) => Deno.removeSync(path),
+  "was replaced by another file": (path) => {
+    Deno.copyFileSync(path, `${path}.edited`);
+    Deno.renameSync(`${path}.edited`, path);
+  },
+  "was changed by another program": (path) => Deno.truncateSync(path),
+};
+
+for (const [change, make] of Object.entries(CHANGES)) {
+  Deno.test(`Journal warns, and keeps later records, if its segment ${change}`, async () => {
+    using story = new Story();
+    const log = await story.open();
+    const next = await log.write({ n: 1 });
+    make(`${story.folder}/000000000001.jsonl`);
+    await log.write({ n: 2 });
+    await log.write({ n: 3 });
+    await log.close();
+    const again = await story.open();
+    const { records, lost } = await again.read({ ...all, since: next });
+    await again.close();
+    assert.deepEqual([numbersIn(records), lost], [[2, 3], 0]);
+    assert.equal(story.complaints.length, 1);
+    assert.ok(story.complaints[0]?.includes(`1.jsonl ${change}. `));
+  });
+}
 
 Deno.test("Journal.read() ends a page that is long enough, and says that there is more", async () => {
   using story = new Story();

@@ -24,7 +24,6 @@ import {
   readFile,
   realPath,
   rename,
-  stat,
 } from "../../platform/mod.ts";
 import type { OpenFile } from "../../platform/contract.ts";
 import {
@@ -33,9 +32,10 @@ import {
   readSnapshot,
   type RestoredSnapshot,
 } from "../../serf/snapshot/file.ts";
-import { fileErrorText, isSystemError } from "../system_error.ts";
+import { fileErrorText } from "../system_error.ts";
 import { writeAll } from "../conn.ts";
 import { replaceFile } from "./atomic_file.ts";
+import { changeOf } from "./file_change.ts";
 import { SnapshotError } from "./snapshot_error.ts";
 import { checkUsable } from "./usable.ts";
 
@@ -206,21 +206,12 @@ class FileDisk {
   }
 
   /** What others have done to the file, such as `/a/file was deleted`, if anything. Never fails. */
-  async change(): Promise<string | undefined> {
-    try {
-      const { size, dev, ino } = await stat(this.#path);
-      const open = await this.#file?.stat();
-      if (open !== undefined && (open.dev !== dev || open.ino !== ino)) {
-        return `${this.#path} was replaced by another file`;
-      }
-      const isOurs = this.#isTorn ? size >= this.#bytes : size === this.#bytes;
-      return isOurs
-        ? undefined
-        : `${this.#path} was changed by another program`;
-    } catch (error) {
-      if (!isSystemError(error, "ENOENT")) return undefined;
-      return `${this.#path} was deleted`;
-    }
+  change(): Promise<string | undefined> {
+    return changeOf(
+      this.#path,
+      this.#file,
+      (size) => this.#isTorn ? size >= this.#bytes : size === this.#bytes,
+    );
   }
 
   /** Removes an incomplete last line. If that fails, so does the next `append`. */

@@ -11,7 +11,8 @@
  *
  * A line that was not written completely, because the agent or the machine crashed, is cut off
  * at the next start. Damaged lines are skipped (`lines.ts`), and readers are told how many
- * records are missing.
+ * records are missing. If another program deletes, replaces or shortens the newest segment, the
+ * next record begins a new one.
  *
  * A record counts as written when the disk was tried, even if it has failed: those who follow
  * get it from memory. So a full disk does not keep an agent from starting. A crash of the
@@ -22,6 +23,7 @@
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
+import { changeOf } from "../../net/disk/file_change.ts";
 import { pathIn } from "../../net/disk/paths.ts";
 import { packFile, packLines } from "../../net/packed_lines.ts";
 import { systemErrorText, unlessDiskTrouble } from "../../net/system_error.ts";
@@ -199,6 +201,7 @@ export class JournalDisk {
   }
 
   async #append(records: readonly StoredRecord[]): Promise<void> {
+    await this.#leaveChangedSegment();
     if (this.#file === undefined || this.#bytes >= this.#segmentBytes) {
       await this.#beginSegment(records[0]?.number ?? 0);
     }
@@ -213,10 +216,22 @@ export class JournalDisk {
     this.#bytes += bytes.length;
   }
 
+  /** Closes the newest segment if records that we add to it could not be read again. */
+  async #leaveChangedSegment(): Promise<void> {
+    const first = this.#firsts.at(-1);
+    if (this.#file === undefined || first === undefined) return;
+    const isOurSize = (size: number): boolean => size >= this.#bytes;
+    const change = await changeOf(this.#pathOf(first), this.#file, isOurSize);
+    if (change === undefined) return;
+    this.#options.log("WARN", `${change}. New events go to a new file`);
+    this.#closeSegment();
+  }
+
   async #beginSegment(first: number): Promise<void> {
     const finished = this.#file && this.#firsts.at(-1);
     await this.#file?.syncData();
     this.#closeSegment();
+    await Deno.mkdir(this.#options.folder, { recursive: true, mode: 0o700 });
     const options = { append: true, create: true, mode: MODE };
     const path = this.#pathOf(first);
     this.#file = await Deno.open(path, options);
@@ -279,7 +294,6 @@ export class JournalDisk {
     try {
       await this.#file?.syncData();
       if (await this.runs.restore()) {
-        this.#closeSegment();
         const { folder } = this.#options;
         this.#lose(`${folder} was deleted. A new log begins there`);
       }
