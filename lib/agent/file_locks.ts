@@ -8,7 +8,9 @@
  * several agents may start from one such file. The lock of a file also covers those that are
  * named after it, such as `SNAPSHOT.drain` and `KEYRING.rotation`.
  *
- * Where no lock can be made, as on a read-only mount, the agent works without one.
+ * Where no lock can be made, as on a read-only mount, the agent works without one. A lock
+ * that is missing, or whose file was deleted, is taken again: the first kind within a second,
+ * the second kind before the next write.
  */
 
 import { quoteText } from "../kit/quote.ts";
@@ -17,17 +19,21 @@ import {
   type FileClaims,
   holderOf,
   isLockedDirectly,
+  type Lock,
   lockPathInFolder,
   lockPathOfFile,
   type LockResult,
   takeLock,
 } from "../net/disk/file_lock.ts";
 import { AgentStartError, setupText } from "../parts/start_error.ts";
+import { reportError } from "../platform/mod.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 
 /** How long a start waits for an agent that has freed its ports and is about to end, ms. */
 const ENDING_MS = 2_000;
 const LOOK_EVERY_MS = 50;
+/** Time between two checks that the agent still has its locks, ms. */
+const RENEW_EVERY_MS = 1_000;
 const FOLDER_MODE = 0o700;
 
 /** What only one agent can use. Folders have the name of their lock. */
@@ -55,8 +61,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   readonly #settings: LockSettings;
   readonly #warn: (text: string) => void;
   /** By the paths of the locks. */
-  readonly #held = new Map<string, AsyncDisposable>();
-  #isReleased = false;
+  readonly #held = new Map<string, Lock>();
+  /** Why a lock is missing, by its path. A reason that stays is logged once. */
+  readonly #problems = new Map<string, string>();
+  readonly #released = new AbortController();
+  #renewing: Promise<void> | undefined;
 
   /** Takes no lock yet. */
   constructor(settings: LockSettings, warn: (text: string) => void) {
@@ -76,7 +85,9 @@ export class FileLocks implements FileClaims, AsyncDisposable {
    * @throws {AgentStartError} if another agent has something that only one can use
    */
   async takeAll(): Promise<void> {
-    for (const { setting, path, lockPath, isFolder } of await this.#places()) {
+    const places = await this.#places();
+    for (const place of places) {
+      const { setting, path, lockPath, isFolder } = place;
       if (isFolder) {
         // Opening the folder reports why it cannot be made.
         await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE })
@@ -91,9 +102,10 @@ export class FileLocks implements FileClaims, AsyncDisposable {
           remedy: "needs a path that no other agent uses",
         });
       }
-      if (result.is === "impossible") {
-        this.#warn(`Cannot keep other agents from ${path}: ${result.reason}`);
-      }
+      this.#report(place, result);
+    }
+    if (places.length > 0) {
+      this.#renewing = this.#renew(places).catch(reportError);
     }
     for (const { setting, effect } of SHARED) {
       const path = this.#settings[setting];
@@ -112,7 +124,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
    */
   async claim(path: string): Promise<string | undefined> {
     const lockPath = await lockPathOfFile(path);
-    if (this.#held.has(lockPath)) return undefined;
+    if (await this.#holds(lockPath)) return undefined;
     const result = await this.#take(lockPath, 0);
     return result.is === "held" ? inUseText(path, result.holder) : undefined;
   }
@@ -127,7 +139,8 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#isReleased = true;
+    this.#released.abort();
+    await this.#renewing;
     const locks = [...this.#held.values()];
     this.#held.clear();
     for (const lock of locks) await lock[Symbol.asyncDispose]();
@@ -138,9 +151,47 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     const holder = `the agent ${name} (process ${Deno.pid})`;
     const result = await takeLock(lockPath, { holder, waitMs });
     if (result.is !== "ours") return result;
-    if (this.#isReleased) await result.lock[Symbol.asyncDispose]();
-    else this.#held.set(lockPath, result.lock);
+    if (this.#released.signal.aborted) {
+      await result.lock[Symbol.asyncDispose]();
+    } else {
+      const lost = this.#held.get(lockPath);
+      this.#held.set(lockPath, result.lock);
+      await lost?.[Symbol.asyncDispose]();
+    }
     return result;
+  }
+
+  async #holds(lockPath: string): Promise<boolean> {
+    const lock = this.#held.get(lockPath);
+    return lock !== undefined && !await lock.isLost();
+  }
+
+  /** Takes missing locks again, until all are released. */
+  async #renew(places: readonly Place[]): Promise<void> {
+    while (await pause(RENEW_EVERY_MS, this.#released.signal)) {
+      for (const place of places) {
+        const { path, lockPath, isFolder } = place;
+        if (await this.#holds(lockPath)) continue;
+        if (isFolder) {
+          // It may exist. If it cannot be made, taking the lock fails and is reported.
+          await Deno.mkdir(path, { mode: FOLDER_MODE }).catch(() => {});
+        }
+        this.#report(place, await this.#take(lockPath, 0));
+      }
+    }
+  }
+
+  #report({ path, lockPath }: Place, result: LockResult): void {
+    if (result.is === "ours") {
+      this.#problems.delete(lockPath);
+      return;
+    }
+    const problem = result.is === "impossible"
+      ? `Cannot keep other agents from ${path}: ${result.reason}`
+      : `${inUseText(path, result.holder)}, which took it while this agent ` +
+        "had no lock. Both write there, which loses data. Stop one of them";
+    if (problem !== this.#problems.get(lockPath)) this.#warn(problem);
+    this.#problems.set(lockPath, problem);
   }
 
   /** The files and folders of this agent that only one agent can use. */

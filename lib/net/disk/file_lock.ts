@@ -20,6 +20,7 @@ import { monotonicMs, pause } from "../clock.ts";
 import { writeAll } from "../conn.ts";
 import { fileErrorText, isSystemError } from "../system_error.ts";
 import { targetOf } from "./atomic_file.ts";
+import { changeOf } from "./file_change.ts";
 import { pathIn } from "./paths.ts";
 
 /** Not `.lock`, which scripts may use with flock(1) around our commands. */
@@ -32,8 +33,13 @@ const RETRY_MS = 20;
 /** Attempts in a row that may find a file which another process is creating or removing. */
 const ATTEMPTS_MAX = 100;
 
+export interface Lock extends AsyncDisposable {
+  /** Whether its file was deleted or replaced, so that it no longer keeps others out. */
+  isLost(): Promise<boolean>;
+}
+
 export type LockResult =
-  | { readonly is: "ours"; readonly lock: AsyncDisposable }
+  | { readonly is: "ours"; readonly lock: Lock }
   | { readonly is: "held"; readonly holder: string }
   /** The folder is read-only or missing, or its file system has no locks. */
   | { readonly is: "impossible"; readonly reason: string };
@@ -128,7 +134,9 @@ async function create(
     // On a full disk, the lock works without the name.
     await writeAll(file, utf8Bytes(`${holder}\n`)).catch(() => {});
     if (await file.tryLock(false) && await isAt(path, file)) {
-      return { is: "ours", lock: { [Symbol.asyncDispose]: release } };
+      const isLost = async (): Promise<boolean> =>
+        await changeOf(path, file) !== undefined;
+      return { is: "ours", lock: { isLost, [Symbol.asyncDispose]: release } };
     }
   } catch (error) {
     await release();

@@ -1,8 +1,14 @@
 /** Two agents with the same files. */
 
 import assert from "node:assert/strict";
+import {
+  holderOf,
+  lockPathInFolder,
+  takeLock,
+} from "../../../lib/net/disk/file_lock.ts";
 import { freeAddress } from "../../e2e/ports.ts";
 import { type Folder, tempFolder } from "../../tools/folder.ts";
+import { until } from "../../tools/until.ts";
 import { TestAgent } from "../test_agent.ts";
 
 const BY_A = `is in use by the agent "a" (process ${Deno.pid})`;
@@ -87,6 +93,42 @@ Deno.test("one folder can have the event log and the bodies of an agent, which s
   const warnings = a.lines.filter((line) => line.includes("Cannot keep"));
   assert.equal(warnings.length, 1);
   assert.match(warnings.join(), /other agents from .*snapshot: lock /);
+});
+
+Deno.test("a lock that could not be made, or was deleted, is taken again", async () => {
+  using folder = tempFolder({ "snapshot.serf-lock/obstacle": "" });
+  const layer = allKeptIn(folder);
+  await using a = await TestAgent.start("a", layer);
+  const locks = [
+    folder.at("snapshot.serf-lock"),
+    lockPathInFolder(layer.eventLog, "event-log"),
+    lockPathInFolder(layer.bodiesDir, "bodies"),
+  ] as const;
+  for (const path of [locks[0], locks[1], layer.bodiesDir]) {
+    Deno.removeSync(path, { recursive: true });
+  }
+  for (const path of locks) {
+    await until(path, async () => await holderOf(path) !== undefined);
+  }
+
+  // Another process may be faster, which the log then says.
+  const rival = folder.at("rival");
+  const result = await takeLock(rival, { holder: "a rival", waitMs: 0 });
+  assert.ok(result.is === "ours");
+  await using _lock = result.lock;
+  Deno.renameSync(rival, locks[1]);
+  const warning = `${layer.eventLog} is in use by a rival`;
+  await until(warning, () => a.lines.some((line) => line.includes(warning)));
+});
+
+Deno.test("an agent whose lock of the tags file was deleted does not write beside the new owner", async () => {
+  using folder = tempFolder({ tags: "{}" });
+  const tagsFile = folder.at("tags");
+  await using b = await TestAgent.start("b", { tagsFile });
+  Deno.removeSync(`${tagsFile}.serf-lock`);
+  await using _a = await TestAgent.start("a", { tagsFile });
+  using client = await b.connect();
+  await assert.rejects(client.changeTags({ set: { x: "1" } }), failsWith(BY_A));
 });
 
 Deno.test("a second agent reads a tags file, and changes it only when the first has ended", async () => {
