@@ -27,6 +27,8 @@ export interface AgentPluginsOptions {
   readonly metrics: Metrics;
   /** Files that were pushed to all members; absent if the agent takes none. */
   readonly pushedFiles?: PushedFiles | undefined;
+  /** A folder of the agent that survives a restart; absent if it has none. */
+  readonly stateFolder?: string | undefined;
   log(level: LogLevel, text: string): void;
 }
 
@@ -174,14 +176,14 @@ export class AgentPlugins {
 
   /** @returns `undefined` if it cannot start */
   async #start(entry: CheckedEntry): Promise<RunningPlugin | undefined> {
-    const { views, metrics, pushedFiles } = this.#options;
+    const { views, metrics, pushedFiles, stateFolder } = this.#options;
     const log = (level: LogLevel, text: string) =>
       this.#options.log(level, `agent: Plug-in ${entry.name}: ${text}`);
     const onStatus = () => this.#count();
     try {
       const { RunningPlugin } = await import("./running.ts");
       const view = await views.open(entry.where, { takesAnyStatus: true });
-      const host = { view, metrics, pushedFiles, log, onStatus };
+      const host = { view, metrics, pushedFiles, stateFolder, log, onStatus };
       return new RunningPlugin(entry, host);
     } catch (error) {
       log("ERR", `Cannot start: ${(error as Error).message}`);

@@ -7,6 +7,9 @@
  *      failed    verify, else apply   old file stays,   old file restored,  failed
  *                                         failed            failed
  *
+ * The old content stays in a backup (`backup.ts`) until the other program has accepted the new
+ * file. If it cannot be restored, the error says so, and each later cycle tries again.
+ *
  * A program that takes members while it runs (`isLive`) is told first, and its file follows in
  * the background (`live_file.ts`). If its check refuses the file, that is only a warning.
  *
@@ -23,6 +26,7 @@ import { shortText } from "../../kit/short_text.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
+import { Backup } from "./backup.ts";
 import { rootCheckOf } from "./check_and_reload.ts";
 import { LiveFile } from "./live_file.ts";
 import {
@@ -103,6 +107,10 @@ export class Cycle {
    */
   #phase: "unknown" | "changed" | "applied" = "unknown";
   #failure: WriteFailure | undefined;
+  /** Absent unless the plug-in owns a whole file, and has a program that could refuse it. */
+  readonly #backup: Backup | undefined;
+  /** What the other program has refused, as long as that is in the file. */
+  #refused: FileVersions | undefined;
   /** Whether the file has had this plug-in's content, so that no copy of it needs to be kept. */
   #isOwnFile = false;
   /** Absent unless the plug-in is live. */
@@ -113,10 +121,20 @@ export class Cycle {
   /** A write in the background that has ended since the last cycle. */
   #endedWrite: Pick<CycleOutcome, "diff"> | undefined;
 
-  /** @param onWriteEnd asks for a cycle, because a write in the background has ended */
-  constructor(plugin: Plugin, onWriteEnd: () => void = () => {}) {
-    const { file, isLive } = plugin;
+  /**
+   * @param onWriteEnd asks for a cycle, because a write in the background has ended
+   * @param spareFolder takes the backup if the agent may not write beside the file
+   */
+  constructor(
+    plugin: Plugin,
+    onWriteEnd: () => void = () => {},
+    spareFolder?: string,
+  ) {
+    const { file, isLive, part } = plugin;
     this.#plugin = plugin;
+    const needsBackup = file !== undefined && part === undefined && !isLive &&
+      plugin.apply !== undefined;
+    this.#backup = needsBackup ? new Backup(file, spareFolder) : undefined;
     this.#liveFile = isLive && file !== undefined
       ? new LiveFile(file)
       : undefined;
@@ -145,10 +163,28 @@ export class Cycle {
       else await this.#runLive(this.#liveFile, members, outcome);
     } catch (error) {
       outcome.error = error;
-      // The old file is back.
-      if (isRefusal(error)) outcome.diff = undefined;
+      await this.#rollBack(outcome);
     }
     return outcome;
+  }
+
+  /** Restores the file if it has refused content. Adds a failure of that to the outcome. */
+  async #rollBack(outcome: CycleOutcome): Promise<void> {
+    const { file } = this.#plugin;
+    const versions = this.#refused;
+    if (file === undefined || versions === undefined) return;
+    try {
+      await inTurn(file, () => this.#restore(file, versions));
+      this.#refused = undefined;
+      outcome.diff = undefined;
+    } catch (cause) {
+      outcome.error = new PluginError(
+        "The refused file is still in place, because the old one cannot be " +
+          `restored: ${(cause as Error).message}. ` +
+          `Why it was refused: ${(outcome.error as Error).message}`,
+        { cause },
+      );
+    }
   }
 
   async #run(
@@ -163,16 +199,17 @@ export class Cycle {
     if (!isSame(text, before)) {
       outcome.diff = differences(before, text);
       this.#phase = "changed";
+      this.#refused = undefined;
     }
     try {
       await this.#tell(members, outcome);
     } catch (error) {
-      if (isRefusal(error) && file !== undefined) {
-        await inTurn(file, () => this.#restore(file, versions));
-      }
+      if (isRefusal(error)) this.#refused ??= versions;
       throw error;
     }
     this.#good = { text, members };
+    this.#refused = undefined;
+    await this.#backup?.discard();
     outcome.isDone = true;
   }
 
@@ -267,10 +304,14 @@ export class Cycle {
     if (failure !== undefined && monotonicMs() < failure.untilMs) {
       throw failure.error;
     }
+    // An existing backup stays, because the present file has not been accepted either.
+    const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
+      await backup?.save(this.#good?.text ?? before);
       await this.#replaceChecked(file, text);
       return { text, before };
     } catch (error) {
+      await backup?.discard();
       if (error instanceof PluginError) this.#noteFailure(text, error);
       throw error;
     }
@@ -336,7 +377,10 @@ export class Cycle {
   ): Promise<void> {
     const plugin = this.#plugin;
     const good = this.#good;
-    const text = good === undefined
+    const saved = await this.#backup?.read();
+    const text = saved !== undefined
+      ? saved.content
+      : good === undefined
       ? before
       : plugin.part === undefined
       ? good.text
@@ -344,7 +388,8 @@ export class Cycle {
       : plugin.render(good.members, await readTarget(file));
     if (isSame(text, refused)) return;
     if (text === undefined) await removeTarget(file);
-    else await this.#replace(file, text);
+    else if (!await this.#backup?.moveBack()) await this.#replace(file, text);
+    await this.#backup?.discard();
     // It may have ended because of the refused content. If not, this does no harm.
     const isPushed = plugin.content !== undefined && text !== undefined;
     const members = good?.members ?? (isPushed ? [] : undefined);

@@ -44,6 +44,8 @@ const LOOK_EVERY_MS = 60_000;
 export interface PluginHost extends Omit<PluginTools, "wake"> {
   readonly view: LiveView;
   readonly metrics: Metrics;
+  /** A folder of the agent that survives a restart; absent if it has none. */
+  readonly stateFolder?: string | undefined;
   log(level: LogLevel, text: string): void;
   /** Called when the status has changed. */
   onStatus(): void;
@@ -88,7 +90,7 @@ export class RunningPlugin {
     const { port } = entry.options as { readonly port?: unknown };
     this.#port = typeof port === "string" ? port : undefined;
     this.#firstServers = new FirstServers(entry.plugin);
-    this.#cycle = new Cycle(this.#plugin, () => this.hurry());
+    this.#cycle = new Cycle(this.#plugin, () => this.hurry(), host.stateFolder);
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
     if (this.#followsMembers) host.view.subscribe(() => this.hurry());
     this.#arm();

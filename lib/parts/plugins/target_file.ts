@@ -89,6 +89,8 @@ export interface TargetOptions {
   readonly check?: ((candidate: string) => Promise<unknown>) | undefined;
   /** Whether a file that somebody else has written is kept beside the new one. */
   readonly keepsOld?: boolean;
+  /** Another file whose owner and permissions it gets, if that exists. */
+  readonly like?: string | undefined;
 }
 
 /**
@@ -99,7 +101,7 @@ export interface TargetOptions {
 export async function writeTarget(
   path: string,
   content: FileContent,
-  { mode, check, keepsOld = false }: TargetOptions,
+  { mode, check, keepsOld = false, like }: TargetOptions,
 ): Promise<void> {
   const bytes = bytesToWrite(path, content);
   try {
@@ -107,13 +109,14 @@ export async function writeTarget(
     // Some programs want a folder for our file alone.
     if (old === undefined) await makeFolder(folderOf(path));
     const real = old === undefined ? path : await Deno.realPath(path);
-    const oldMode = old?.mode ?? undefined;
+    const model = like === undefined ? old : await statIfThere(like);
+    const oldMode = model?.mode ?? undefined;
     const rights = oldMode === undefined ? mode ?? MODE : oldMode & 0o777;
     await replaceFile(real, bytes, {
       mode: rights,
       temporary: candidateOf(real),
       async check(candidate) {
-        if (old !== undefined) await copyOwner(old, candidate);
+        if (model !== undefined) await copyOwner(model, candidate);
         if (!IS_WINDOWS) await Deno.chmod(candidate, rights);
         await check?.(candidate);
         if (keepsOld && old !== undefined) await keepForeign(real, bytes);
@@ -177,8 +180,12 @@ export function candidateOf(path: string): string {
   return besideOf(path, "new");
 }
 
-function besideOf(path: string, age: "new" | "old"): string {
-  return pathIn(folderOf(path), `.${fileNameOf(path)}.serf.${age}`);
+/** The path of a hidden file of ours that belongs to a plug-in's file. */
+export function besideOf(
+  path: string,
+  kind: "new" | "old" | "backup" | "absent",
+): string {
+  return pathIn(folderOf(path), `.${fileNameOf(path)}.serf.${kind}`);
 }
 
 /** Writes a file for a check alone, such as a configuration that names the candidate. */

@@ -1,0 +1,128 @@
+/**
+ * The last good content of a plug-in's file, while the other program has not accepted a new one.
+ *
+ *     .NAME.serf.backup    the content, with the owner and permissions of the file
+ *     .NAME.serf.absent    an empty file, which says that there was no file
+ *
+ * The backup is on disk before the file is replaced, so an agent that is killed finds it at its
+ * next start. It is beside the file, so that a rename restores it even on a full disk. If the
+ * agent may not write there, because root writes the file, the backup goes into a folder of the
+ * agent. Without such a folder it is only in memory.
+ */
+
+import { isOnlyWritable, targetOf } from "../../net/disk/atomic_file.ts";
+import { fileNameOf, pathIn } from "../../net/disk/paths.ts";
+import { fileErrorText } from "../../net/system_error.ts";
+import { PluginError } from "./plugin.ts";
+import {
+  besideOf,
+  type FileContent,
+  readTargetBytes,
+  writeTarget,
+} from "./target_file.ts";
+
+const PRIVATE_MODE = 0o600;
+
+export interface Saved {
+  /** Absent if there was no file. */
+  readonly content: FileContent | undefined;
+}
+
+/** Calls must not overlap. */
+export class Backup {
+  readonly #file: string;
+  readonly #spareFolder: string | undefined;
+  #saved: Saved | undefined;
+  /** Whether the backup of an earlier run was looked for. */
+  #isLoaded = false;
+  /** Where the present backup is on disk. */
+  #path: string | undefined;
+
+  /** @param spareFolder a folder of the agent that survives a restart */
+  constructor(file: string, spareFolder: string | undefined) {
+    this.#file = file;
+    this.#spareFolder = spareFolder;
+  }
+
+  /**
+   * @returns `undefined` if there is no backup
+   * @throws {PluginError} if that of an earlier run cannot be read
+   */
+  async read(): Promise<Saved | undefined> {
+    if (this.#isLoaded) return this.#saved;
+    for (const place of await this.#places()) {
+      for (const kind of ["backup", "absent"] as const) {
+        const path = besideOf(place, kind);
+        // A link is not followed, because other users may write to the folder.
+        const found = await Deno.lstat(path).catch(() => undefined);
+        if (!found?.isFile) continue;
+        const content = kind === "backup"
+          ? await readTargetBytes(path)
+          : undefined;
+        this.#saved = { content };
+        this.#path = path;
+      }
+    }
+    this.#isLoaded = true;
+    return this.#saved;
+  }
+
+  /**
+   * Makes the backup. Call it only if `read` finds none.
+   *
+   * @param content `undefined` if there is no file
+   * @throws {PluginError} if the disk fails
+   */
+  async save(content: FileContent | undefined): Promise<void> {
+    const [target, spare] = await this.#places();
+    const write = async (place: string, like?: string): Promise<void> => {
+      const path = besideOf(place, content === undefined ? "absent" : "backup");
+      await writeTarget(path, content ?? "", { mode: PRIVATE_MODE, like });
+      this.#path = path;
+    };
+    try {
+      await write(target, target);
+    } catch (error) {
+      const cause = (error as Error).cause ?? error;
+      if (!isOnlyWritable(cause)) {
+        const text = fileErrorText("write", this.#file, cause);
+        throw new PluginError(text, { cause });
+      }
+      // Trouble with the agent's own disk must not keep root from writing the file.
+      if (spare !== undefined) await write(spare).catch(() => {});
+    }
+    this.#saved = { content };
+  }
+
+  /** Renames the backup to the file. Returns false if its content must be written instead. */
+  async moveBack(): Promise<boolean> {
+    const [target] = await this.#places();
+    const path = besideOf(target, "backup");
+    if (this.#saved === undefined || this.#path !== path) return false;
+    return await Deno.rename(path, target).then(() => true, () => false);
+  }
+
+  /** Forgets the backup. If its file cannot be removed, the next call tries again. */
+  async discard(): Promise<void> {
+    await this.read().catch(() => {});
+    this.#saved = undefined;
+    if (this.#path === undefined) return;
+    try {
+      await Deno.remove(this.#path);
+    } catch (error) {
+      if (!(error instanceof Deno.errors.NotFound)) return;
+    }
+    this.#path = undefined;
+  }
+
+  /** The paths beside which a backup may be: the file, and a name for it in the spare folder. */
+  async #places(): Promise<readonly [target: string, ...spare: string[]]> {
+    const target = await targetOf(this.#file).catch(() => this.#file);
+    if (this.#spareFolder === undefined) return [target];
+    // Files in different folders may have the same name.
+    const name = new TextEncoder().encode(this.#file);
+    const digest = await crypto.subtle.digest("SHA-256", name);
+    const id = new Uint8Array(digest, 0, 8).toHex();
+    return [target, pathIn(this.#spareFolder, `${fileNameOf(target)}.${id}`)];
+  }
+}
