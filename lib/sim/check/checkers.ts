@@ -137,11 +137,11 @@ export class Checkers implements ClusterObserver {
     // An event from before the first join may wait for it.
     const waitMs = node.engine?.members().length === 1 ? EARLY_MS_MAX : 0;
     this.#past.hears(action.name, this.#cluster.nowMs + waitMs);
-    // A node that has lost its event clock uses a Lamport time that members may have passed.
+    // A node that has heard of no event yet uses a Lamport time that members may have passed.
     // They get that event only with a state, and so perhaps after the next one.
-    const isClockLost = this.#hasEvents &&
+    const isClockBehind = this.#hasEvents &&
       node.engine?.stats().get("event_time") === "1";
-    if (this.#isForeign(node) || isClockLost) return;
+    if (this.#isForeign(node) || isClockBehind) return;
     this.#order.sends(node, action.name, this.#cluster.nowMs);
   }
 
