@@ -170,6 +170,11 @@ export const PARTS: Readonly<Record<string, Part>> = {
       }),
     ],
   },
+  silence: {
+    commands: ["deno task sim --story silence"],
+    quick: ["deno task sim --story silence --nodes 5 --loss 0"],
+    minutes: 10,
+  },
   storm: {
     commands: ["deno task sim --story storm --seed 1"],
     quick: ["deno task sim --story storm --seed 1 --nodes 5"],
