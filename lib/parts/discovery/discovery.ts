@@ -100,12 +100,12 @@ export async function discover(
     log(level, `agent.mdns: ${text}`);
   }
   const closing = new AbortController();
-  poll(options, closing.signal).catch(reportError);
+  const polling = poll(options, closing.signal).catch(reportError);
   return {
-    [Symbol.asyncDispose]() {
+    async [Symbol.asyncDispose]() {
       closing.abort();
       sockets.close();
-      return Promise.resolve();
+      await polling;
     },
   };
 }
@@ -118,7 +118,7 @@ async function poll(
     options;
   do {
     try {
-      const network = { ...options, waitMs: pollWaitMs };
+      const network = { ...options, waitMs: pollWaitMs, signal };
       await pollMdns(options.service.cluster, network, (endpoint) => {
         if (!signal.aborted) options.onFound(endpoint);
       });

@@ -106,7 +106,11 @@ export async function answerMdns(
  */
 export async function pollMdns(
   cluster: string,
-  options: MdnsOptions & { readonly waitMs: number },
+  options: MdnsOptions & {
+    readonly waitMs: number;
+    /** Ends the wait for answers early. */
+    readonly signal?: AbortSignal;
+  },
   onFound: (endpoint: string) => void,
 ): Promise<void> {
   const [id = 0] = crypto.getRandomValues(new Uint16Array(1));
@@ -130,7 +134,7 @@ export async function pollMdns(
     );
     if (error) throw error;
   });
-  await pause(options.waitMs);
+  await pause(options.waitMs, options.signal);
   sockets.close();
 }
 
