@@ -37,8 +37,7 @@ export const command: Command = agentCommand({
     ended, takes 64 KiB of output from each, and exits with 1 unless all have
     succeeded. All members run at the same time; 'serf rollout' goes in waves.
     $ serf query load
-    $ serf query -results -tag 'role=^web$' restart
-    $ serf query -tag role=web -timeout=5s uptime`,
+    $ serf query -results -tag 'role=^web$' restart`,
   waitsForStart: true,
   flags: {
     "node": listFlag(`node <name>

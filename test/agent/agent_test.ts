@@ -73,10 +73,13 @@ Deno.test("events with one name reach listeners as one", async () => {
   for (const payload of ["1", "2"]) {
     a.agent.userEvent("deploy", utf8Bytes(payload), true);
   }
+  assert.deepEqual(heard, []);
+  // An event that is not coalesced ends the group, so that the order holds.
   a.agent.userEvent("now", utf8Bytes(""), false);
-  assert.deepEqual(heard, ["now "]);
-  await until("the group", () => heard.length > 1);
-  assert.deepEqual(heard, ["now ", "deploy 2"]);
+  assert.deepEqual(heard, ["deploy 2", "now "]);
+  a.agent.userEvent("deploy", utf8Bytes("3"), true);
+  await until("the next group", () => heard.length > 2);
+  assert.deepEqual(heard.slice(2), ["deploy 3"]);
 });
 
 // `test/e2e/cli_test.ts` compares all that does not depend on the process.

@@ -52,7 +52,7 @@ async function linesWith(reuseAddr: boolean): Promise<string[]> {
   } finally {
     await one[Symbol.asyncDispose]();
     await two[Symbol.asyncDispose]();
-    socket.close();
+    await new Promise<void>((done) => socket.close(done));
   }
 }
 

@@ -53,9 +53,9 @@ const MISTAKES: readonly (readonly [Record<string, unknown>, string])[] = [
   [{ name: "a", http: "ftp://a/" }, '"http" must be a URL'],
   [{ name: "a", http: "http://u:p@a/" }, '"http" takes no password'],
   [{ name: "a", http: "http://a/", status: "2xx" }, '"status" must be a num'],
-  [{ name: "a", http: "http://a/", status: "299-200" }, '"status" must be a n'],
+  [{ name: "a", http: "http://a/", status: "299-200" }, '"status" must be cod'],
   [{ name: "a", http: "http://a/", status: 20 }, '"status" must be codes from'],
-  [{ name: "a", http: "http://a/", status: "200,600" }, '"status" must be cod'],
+  [{ name: "a", http: "http://a/", status: "600,700" }, '"status" must be cod'],
   [
     { name: "a", http: "http://a/", headers: new Map([["a", "b\r\nc: d"]]) },
     '"headers" cannot have "a"',

@@ -134,8 +134,8 @@ Deno.test("a command line that says something in vain is advised, at a terminal 
     assert.equal(seen.stderr.replace("No member matches.\n", ""), hint);
     const read = await serf(args, { agent });
     assert.equal(read.stderr, hint, args.join(" "));
-    // These two print more at a terminal.
-    if (args[0] === "reachability" || args[0] === "version") continue;
+    // `reachability` and the version have more lines at a terminal.
+    if (args[0] === "reachability" || args.includes("-v")) continue;
     assert.equal(read.stdout, seen.stdout);
   }
 });

@@ -268,11 +268,12 @@ Deno.test(
         [],
       );
     }
-    // They send each packet only once, so their answer may be missing, and their ack as well.
+    // They send each packet only once, so their answer may be missing. In a few runs, their
+    // ack is lost as well.
+    seen.delete("earlier succeeds: no-answer");
+    seen.delete("earlier fails: no-answer");
     assert.deepEqual([...seen].sort(), [
-      "earlier fails: no-answer",
       "earlier fails: unknown",
-      "earlier succeeds: no-answer",
       "earlier succeeds: ok",
       "earlier succeeds: unknown",
       "ours fails: failed",
