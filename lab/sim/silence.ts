@@ -18,7 +18,7 @@ export interface SilenceArgs {
 
 /** Runs for each row: many for small clusters, and few for large ones. */
 function runsFor(nodes: number): number {
-  return Math.max(2, Math.min(30, Math.round(1_000 / nodes)));
+  return Math.max(5, Math.min(30, Math.round(1_000 / nodes)));
 }
 
 /** @returns whether no healthy member lost its traffic */

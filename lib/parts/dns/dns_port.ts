@@ -410,12 +410,12 @@ export class DnsPort implements OpenPart {
 
   // --- TCP ----------------------------------------------------------------------
 
-  /** Answers the questions of a connection in their order, until it ends. */
   /** An error in the answer to one client ends nothing else. */
   #failed(error: unknown): void {
     this.#failures.log("answer", `Failed to answer: ${errorDetails(error)}`);
   }
 
+  /** Answers the questions of a connection in their order, until it ends. */
   async #serve(conn: Deno.TcpConn): Promise<void> {
     const ip = plainHost(conn.remoteAddr.hostname);
     const client: Client = { conn, ip, deadlineMs: Infinity, isClosed: false };
