@@ -16,7 +16,8 @@
  * - Fewer than half of the members are marked. If more are silent, we are probably cut off.
  *
  * A member that loses most of its packets would go out and in every few seconds. So from its
- * third mark in a row, it stays out for a while after it has answered.
+ * third mark in a row, it stays out for a while after it has answered. Those waits end when
+ * another member is lost: a view would take both for lost, and might hold the one that is dead.
  */
 
 import type { Timer } from "../kit/deadlines.ts";
@@ -64,6 +65,8 @@ export class UnreachableMarks {
   readonly #timer: Timer;
   /** `Ring.changes` when we last dropped the members that are gone. */
   #ring = 0;
+  /** The number of live members at that time. */
+  #liveCount = 0;
 
   constructor(core: SwimCore) {
     this.#core = core;
@@ -86,6 +89,9 @@ export class UnreachableMarks {
     for (const mark of this.#marks.values()) {
       if (!mark.member.isLive) this.#remove(mark);
     }
+    const { liveCount } = this.#core.members;
+    if (liveCount < this.#liveCount) this.#endWaits();
+    this.#liveCount = liveCount;
   }
 
   /** Others have found the machine silent again. @returns whether we know that already */
@@ -102,6 +108,7 @@ export class UnreachableMarks {
     const { name, incarnation } = member;
     if (this.renew(name)) return;
     const waiting = this.#marks.get(name);
+    if (waiting === undefined) this.#endWaits();
     const count = this.#marks.size + 1;
     const hasRoom = count <= MARKS_MAX && 2 * count < core.members.liveCount;
     if (waiting === undefined && !hasRoom) return;
@@ -119,6 +126,12 @@ export class UnreachableMarks {
     core.metrics.unreachable.add();
     core.log("INFO", `${name} is unreachable: its machine answers nobody`);
     core.emit({ kind: "reachability", name });
+  }
+
+  #endWaits(): void {
+    for (const mark of this.#marks.values()) {
+      if (mark.endMs !== undefined) this.#remove(mark);
+    }
   }
 
   #countBefore(name: string): number {

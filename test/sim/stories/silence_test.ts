@@ -109,6 +109,27 @@ Deno.test("a member is back at once after two cuts, and then waits for longer ea
   assert.ok(cutFor3s(run, node) < 500);
 });
 
+Deno.test("a member that only waits is back when another one is lost", () => {
+  for (const kind of ["silence", "crash"]) {
+    const [run] = runOf();
+    const [node, other] = run.pick(2) as [SimNode, SimNode];
+    for (const _ of seeds(5)) {
+      cutFor3s(run, node);
+      run.wait(8_000);
+    }
+    run.cut([node]);
+    run.wait(3_000);
+    run.cluster.heal();
+    run.wait(3_000);
+    assert.ok(run.outCount(node) > 0, "it waits for 16 s");
+    if (kind === "silence") run.cut([other]);
+    else run.cluster.crash(other);
+    run.wait(4_000);
+    // A member that is cut off learns nothing new.
+    assert.ok(run.outCount(node) <= 1, kind);
+  }
+});
+
 Deno.test("a cut between halves costs no member its traffic on its own side", () => {
   for (const seed of seeds(3)) {
     const [run] = runOf({ seed, nodes: 20 });
