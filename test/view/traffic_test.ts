@@ -79,6 +79,14 @@ Deno.test("a backup stands by while a regular member gets traffic", () => {
   ]);
 });
 
+Deno.test("a backup that works replaces members that are only held", () => {
+  check([
+    ["a failed @1, b held, c backup=yes", "c"],
+    ["a, b held, c backup=yes", "a b (c)"],
+    ["a held, b held backup=yes", "a (b)"],
+  ]);
+});
+
 Deno.test("the floor keeps the members that stopped last", () => {
   check([
     ["a left @1, b", "b"],

@@ -16,7 +16,8 @@
  * Of the others, backups stand by while a regular member gets traffic.
  *
  * A member whose loss is held back (`guard.ts`) arrives here as it was before the loss, marked
- * with `isHeld`.
+ * with `isHeld`. It counts as gone if the only members that are known to work are backups:
+ * that is the moment for which they are there.
  *
  * **The floor.** If that leaves no member that is known to work, the members that stopped last
  * keep the traffic. An empty list fails every request for certain, while a member whose agent
@@ -80,7 +81,7 @@ export function trafficOf(
 ): Traffic[] {
   const offers = members.map(offerOf);
   const needsPort = offers.some(({ port }) => port !== undefined);
-  const entries = members.map((member, i): Entry => {
+  const asListed = members.map((member, i): Entry => {
     const { service, port } = offers[i] as Offer;
     const isCritical = ownHealthOf(member, service).state === "critical";
     const lacksPort = needsPort && port === undefined;
@@ -89,6 +90,7 @@ export function trafficOf(
       member.service.weight > 0;
     return { member, port, obstacle, isCritical, isEligible };
   });
+  const entries = withBackupsFirst(asListed);
   const floor = floorOf(entries);
   const isIn = (entry: Entry) =>
     entry.obstacle === undefined || floor.has(entry);
@@ -107,6 +109,19 @@ interface Entry extends Omit<Traffic, "state"> {
   readonly isCritical: boolean;
   /** Whether its tags allow traffic, whatever its status and checks say. */
   readonly isEligible: boolean;
+}
+
+/** Takes out the members that are only held, if backups work and no regular member does. */
+function withBackupsFirst(entries: readonly Entry[]): readonly Entry[] {
+  const working = entries.filter(isKnownToWork);
+  const areAllBackups = working.length > 0 &&
+    working.every(({ member }) => member.service.isBackup);
+  if (!areAllBackups) return entries;
+  return entries.map((entry) =>
+    entry.obstacle === undefined && entry.member.isHeld
+      ? { ...entry, obstacle: "gone" }
+      : entry
+  );
 }
 
 function obstacleOf(

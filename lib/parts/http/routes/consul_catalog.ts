@@ -166,6 +166,8 @@ function asNode({ member, state, obstacle }: Traffic): CatalogMember {
     ? "The member has no tag port"
     : obstacle === "weight"
     ? "The member has the weight 0"
+    : obstacle === "gone" && member.isHeld
+    ? "The member has failed, and a backup gets the traffic"
     : state === "standby"
     ? "The member is a backup, and others get the traffic"
     : undefined;
