@@ -8,6 +8,7 @@ import { runAsRoot } from "../../lib/parts/plugins/as_root.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { lacksRootSide, NOBODY, RootSide } from "../plugins/root_side.ts";
 import { lacks } from "../programs.ts";
+import { until } from "../tools/until.ts";
 
 /** A file that only root may read. */
 const SECRET = "first-word of the second line\n";
@@ -275,10 +276,13 @@ Deno.test("root changes only servers in a file", {
     assert.equal(present(), "all is new\n");
   });
 
-  await t.step("and leaves only the old file", () => {
-    const names = [...Deno.readDirSync(folders.root)].map(({ name }) => name);
+  await t.step("and leaves only the old file", async () => {
+    const names = () =>
+      [...Deno.readDirSync(folders.root)].map(({ name }) => name);
+    // The script removes its folder after it has answered.
+    await until("the script has ended", () => names().length <= 3);
     const kept = ".haproxy.cfg.serf.old";
-    assert.deepEqual(names.sort(), [kept, "haproxy.cfg", "secret"]);
+    assert.deepEqual(names().sort(), [kept, "haproxy.cfg", "secret"]);
     assert.equal(Deno.readTextFileSync(`${folders.root}/${kept}`), servers);
   });
 });
