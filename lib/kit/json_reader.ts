@@ -2,7 +2,7 @@
  * Reads JSON as Go does.
  *
  * Our own parser, because `JSON.parse` has neither Go's error messages, which
- * users of Serf know, nor the line and column, and it drops a key `__proto__`.
+ * users of Serf know, nor the line and column.
  * Objects become maps. Only the first value of a configuration file counts;
  * keyring and tags files must be a single value. Each mistake also says what to do
  * (`json_remedy.ts`).

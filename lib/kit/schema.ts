@@ -7,8 +7,8 @@
  *     const body = decodeJson(BODY, payload);
  *
  * A schema is plain JSON Schema, restricted to the keywords of `JsonSchema`, so nothing
- * has to be translated. A library for this, valibot, takes 1.5 MB of memory and 30 ms at
- * the start, and needs a second one for the translation.
+ * has to be translated. A library such as valibot would cost little, but needs a second one
+ * for that translation.
  *
  * Source: JSON Schema 2020-12.
  */

@@ -5,8 +5,8 @@
  *                                                                            │
  *                      answer ◀── log of changes ◀── endpoint's function ◀───┘
  *
- * Our own router because thirty paths need little: hono takes 2 MB of memory and 40 ms at
- * the start, and would still leave all checks to us.
+ * Our own router because thirty paths need little: most of this file checks rights and
+ * input, which a library such as hono would leave to us.
  */
 
 import {
