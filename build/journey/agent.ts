@@ -129,8 +129,12 @@ export class Agent implements AsyncDisposable {
     return this.until(async () => assert.match(await this.ask("members"), row));
   }
 
-  kill(): Promise<void> {
-    return this.#current.kill();
+  async kill(): Promise<void> {
+    await this.#current.kill();
+    assert.ok(
+      !this.#current.hasSurvivor,
+      `${this.name} still runs. A script must start it with exec`,
+    );
   }
 
   async leave(): Promise<void> {
@@ -141,6 +145,12 @@ export class Agent implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     for (const process of this.#processes) await process.kill();
+    if (this.#processes.some(({ hasSurvivor }) => hasSurvivor)) {
+      // The journey has failed already, and this is the only way left to end the agent.
+      await this.ask("leave").then(() =>
+        eventually(() => assert.rejects(this.ask("members")), () => false)
+      ).catch(console.error);
+    }
   }
 
   get #current(): Process {

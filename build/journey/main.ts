@@ -10,6 +10,7 @@
  */
 
 import assert from "node:assert/strict";
+import { join } from "node:path";
 import { VERSION } from "../../lib/kit/version.ts";
 import { Agent, freeAddress } from "./agent.ts";
 import { Process } from "./program.ts";
@@ -21,7 +22,7 @@ const EXPECTED: readonly RegExp[] = [
   // An agent that returns contradicts the news of its crash.
   /Refuting an? (dead|suspect|alive) message/,
   // The idle connections are closed.
-  /failed to receive: i\/o timeout|more messages were refused/,
+  /failed to receive: i\/o timeout|more messages were refused|Too many streams at once/,
   // The machine is busy.
   /slow, execution exceeding|Failed fallback TCP ping|Was able to connect to/,
 ];
@@ -89,9 +90,10 @@ const STEPS: readonly Step[] = [
     await one.sees(two, "left");
     await one.leave();
   }],
-  ["the logs have no unexpected warning", ({ one, two }) => {
+  ["the logs have no unexpected warning", async ({ one, two }) => {
+    const expected = [...EXPECTED, ...await warningsOfHardLimit()];
     const lines = `${one.log}${two.log}`.split(/\r?\n/).filter((line) =>
-      ALARMING.test(line) && !EXPECTED.some((each) => each.test(line))
+      ALARMING.test(line) && !expected.some((each) => each.test(line))
     );
     assert.ok(lines.length === 0, lines.join("\n"));
   }],
@@ -103,6 +105,13 @@ async function succeed(command: readonly string[]): Promise<string> {
   assert.ok(code === 0, `It exits with ${code}:\n${text}`);
   assert.doesNotMatch(text, /warning/i);
   return text;
+}
+
+/** An agent must raise its limit of open files to the hard limit, but cannot go beyond it. */
+async function warningsOfHardLimit(): Promise<RegExp[]> {
+  if (Deno.build.os === "windows") return [];
+  const { text } = await new Process(["/bin/sh", "-c", "ulimit -Hn"]).outcome();
+  return [new RegExp(`The limit of open files is ${parseInt(text)},`)];
 }
 
 async function newKey(): Promise<string> {
@@ -179,6 +188,8 @@ if (Deno.args.length === 0) {
 }
 // The blank is in every path that the agents get.
 const folder = await Deno.makeTempDir({ prefix: "serf journey " });
+// A damaged self-extracting file would run what an intact one has unpacked.
+Deno.env.set("SERF_CACHE_DIR", join(folder, "cache"));
 try {
   if (await travel(folder)) console.info("It works");
   else Deno.exitCode = 1;

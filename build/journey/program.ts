@@ -3,6 +3,8 @@
 /** Enough for a first start that unpacks the file and waits for a virus scanner, ms. */
 export const PATIENCE_MS = 90_000;
 const POLL_MS = 200;
+/** How long the output of a killed process may stay open, ms. */
+const CLOSING_MS = 5_000;
 
 export interface Outcome {
   readonly code: number;
@@ -15,6 +17,7 @@ export class Process implements AsyncDisposable {
   readonly #child: Deno.ChildProcess;
   readonly #ended: Promise<number>;
   readonly #outputs: string[] = ["", ""];
+  readonly #reading = new AbortController();
   #hasEnded = false;
 
   /** @param command the executable and all arguments */
@@ -37,6 +40,11 @@ export class Process implements AsyncDisposable {
     return this.#hasEnded;
   }
 
+  /** Whether a child of it has kept its output open after it was killed. */
+  get hasSurvivor(): boolean {
+    return this.#reading.signal.aborted;
+  }
+
   /** What it has printed so far: standard output, then standard error. */
   get text(): string {
     return this.#outputs.join("");
@@ -44,14 +52,15 @@ export class Process implements AsyncDisposable {
 
   /** Waits for its end, and kills it if that takes too long. */
   async outcome(): Promise<Outcome> {
-    const timer = setTimeout(() => this.#sendKill(), PATIENCE_MS);
+    const timer = setTimeout(() => this.kill(), PATIENCE_MS);
     const code = await this.#ended.finally(() => clearTimeout(timer));
     return { code, text: this.text };
   }
 
   async kill(): Promise<void> {
     this.#sendKill();
-    await this.#ended;
+    const timer = setTimeout(() => this.#reading.abort(), CLOSING_MS);
+    await this.#ended.finally(() => clearTimeout(timer));
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -74,8 +83,15 @@ export class Process implements AsyncDisposable {
     index: number,
   ): Promise<void> {
     const decoder = new TextDecoder();
-    for await (const bytes of stream) {
-      this.#outputs[index] += decoder.decode(bytes, { stream: true });
+    const output = new WritableStream<Uint8Array>({
+      write: (bytes) => {
+        this.#outputs[index] += decoder.decode(bytes, { stream: true });
+      },
+    });
+    try {
+      await stream.pipeTo(output, { signal: this.#reading.signal });
+    } catch (error) {
+      if (!this.hasSurvivor) throw error;
     }
   }
 }

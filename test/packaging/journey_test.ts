@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { eventually, Process } from "../../build/journey/program.ts";
 import { VERSION } from "../../lib/kit/version.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { type Outcome, run } from "../tools/run.ts";
@@ -26,10 +27,11 @@ Deno.test("the journey refuses other versions, and agents that fail", async () =
   const program = `${folder.path}/serf`;
   const write = (script: string): void =>
     Deno.writeTextFileSync(program, `#!/bin/sh\n${script}\n`, { mode: 0o755 });
-  write("echo 9.9.9");
+  write('echo 9.9.9 "$SERF_CACHE_DIR"');
   const other = await journey(program);
   assert.equal(other.code, 1);
   assert.match(other.stderr, /^FAILED +it has this version\nIt is not /);
+  assert.match(other.stderr, /serf journey \w+\/cache$/m, "its own cache");
   write(`case "$*" in
     version) echo ${VERSION};;
     keygen | *-check) ;;
@@ -40,4 +42,18 @@ Deno.test("the journey refuses other versions, and agents that fail", async () =
   assert.equal(failing.code, 1);
   assert.match(failing.stderr, /^FAILED +an agent starts/);
   assert.match(failing.stderr, /Log of one:\nsorry/);
+});
+
+Deno.test("the journey does not wait for the child of a killed script", async () => {
+  await using script = new Process(["sh", "-c", "sleep 600 & echo $!; wait"]);
+  await eventually(
+    () => assert.match(script.text, /\n/),
+    () => script.hasEnded,
+  );
+  try {
+    await script.kill();
+    assert.ok(script.hasSurvivor);
+  } finally {
+    Deno.kill(Number(script.text));
+  }
 });
