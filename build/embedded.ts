@@ -12,6 +12,7 @@
 
 import { Buffer } from "node:buffer";
 
+const MAGIC = "d3n0l4nd";
 const LENGTH_BYTES = 8;
 /** How the two pieces of JSON begin. */
 const METADATA_START = '{"argv":';
@@ -39,6 +40,15 @@ interface ListEntry {
     readonly n: string;
     readonly o: readonly [offset: number, length: number];
   };
+}
+
+/** Whether a file has the beginning of this data. It may be for any system. */
+export function isCompiled(executable: Uint8Array): boolean {
+  const { buffer, byteOffset, length } = executable;
+  const bytes = Buffer.from(buffer, byteOffset, length);
+  const end = bytes.lastIndexOf(METADATA_START) - LENGTH_BYTES;
+  return end >= MAGIC.length &&
+    bytes.toString("latin1", end - MAGIC.length, end) === MAGIC;
 }
 
 /** @throws {Error} if this is no output of `deno compile`, or if its format has changed */

@@ -23,7 +23,8 @@ const flags = taskFlags(
   "Builds serf as one executable file.",
   {
     "all": booleanFlag("Builds for Linux, macOS and Windows."),
-    "compiled": booleanFlag(`Fails if Deno's run-time cannot be downloaded,
+    "compiled": booleanFlag(`
+      Fails if Deno's run-time cannot be downloaded,
       instead of building a file that extracts itself.`),
     "output": textFlag(
       `output=dist/serf
@@ -33,10 +34,9 @@ const flags = taskFlags(
     "self-extracting": booleanFlag(
       "Builds a file that extracts itself, see docs/executable.md.",
     ),
-    "unpacked": booleanFlag(
-      `Also makes dist/unpacked/serf, which runs the output
-      of deno compile without its run-time, for tests.`,
-    ),
+    "unpacked": booleanFlag(`
+      Also makes dist/unpacked/serf, which runs the output
+      of deno compile without its run-time, for tests.`),
   },
 );
 const { all, output } = flags;

@@ -10,7 +10,9 @@
  * reason is printed, for a tool also at the start, and the exit code is 1.
  *
  * A release has executables of `deno compile`. Self-extracting files count as missing, unless
- * `-self-extracting` asks for them.
+ * `-self-extracting` asks for them, and all other files always do.
+ *
+ * Only a complete release removes what earlier ones have left in the directory.
  */
 
 import { existsSync as exists } from "node:fs";
@@ -18,6 +20,7 @@ import { join } from "node:path";
 import { booleanFlag, textFlag } from "../cmd/flags.ts";
 import { VERSION } from "../lib/kit/version.ts";
 import { billOfMaterials, notices } from "./contents.ts";
+import { isCompiled } from "./embedded.ts";
 import { Builder, pathFor, selfExtractingPath } from "./executables.ts";
 import { TARGETS } from "./native.ts";
 import { linuxPackages, missingTools } from "./linux_packages.ts";
@@ -28,7 +31,7 @@ import { taskFlags } from "./task_flags.ts";
 const ROOT = join(import.meta.dirname ?? "", "..");
 const SUMS = "SHA256SUMS";
 /** What an earlier release may have left. */
-const OURS = /^(serf[_-].*\.(tar\.gz|zip|deb|rpm|cdx\.json)|SHA256SUMS)$/;
+const OURS = /^serf[_-].*\.(tar\.gz|zip|deb|rpm|cdx\.json)$/;
 
 const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
   taskFlags(
@@ -43,10 +46,9 @@ const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
       Directory for the archives.`,
         join(ROOT, "dist", "release"),
       ),
-      "self-extracting": booleanFlag(
-        `Builds or accepts files that extract themselves,
-      instead of those of deno compile.`,
-      ),
+      "self-extracting": booleanFlag(`
+      Builds or accepts files that extract themselves,
+      instead of those of deno compile.`),
       "tag": textFlag(`tag=vVERSION
       Fails unless this is the tag for the version.`),
     },
@@ -58,9 +60,6 @@ async function pack(
   reasons: ReadonlyMap<string, string>,
 ): Promise<void> {
   Deno.mkdirSync(output, { recursive: true });
-  for (const { name } of [...Deno.readDirSync(output)]) {
-    if (OURS.test(name)) Deno.removeSync(join(output, name));
-  }
   const files = await commonFiles(await notices());
   const release = { version: VERSION, files };
   const list = new TextEncoder().encode(await billOfMaterials());
@@ -81,6 +80,10 @@ async function pack(
       continue;
     }
     const executable = Deno.readFileSync(found);
+    if (!isSelfExtracting(found) && !isCompiled(executable)) {
+      missing.push(`${target} (its file was not made by deno compile)`);
+      continue;
+    }
     sums.push(await put(await packRelease(target, executable, release)));
     for await (const made of linuxPackages(target, executable, release)) {
       if ("lacks" in made) {
@@ -88,12 +91,32 @@ async function pack(
       } else sums.push(await put(made));
     }
   }
-  const byName = (line: string) => line.slice(line.indexOf(" "));
-  sums.sort((a, b) => byName(a) < byName(b) ? -1 : 1);
+  const written = new Set(sums.map(nameIn));
+  const earlier = [...Deno.readDirSync(output)].map(({ name }) => name)
+    .filter((name) => OURS.test(name) && !written.has(name));
+  if (missing.length === 0) {
+    for (const name of earlier) Deno.removeSync(join(output, name));
+  } else {
+    sums.push(
+      ...earlierSums().filter((line) => earlier.includes(nameIn(line))),
+    );
+  }
+  sums.sort((a, b) => nameIn(a) < nameIn(b) ? -1 : 1);
   Deno.writeTextFileSync(join(output, SUMS), sums.join(""));
   if (missing.length === 0) return;
   console.error(`Not in this release: ${missing.join(", ")}`);
   Deno.exitCode = 1;
+}
+
+/** The lines of the sums that an earlier release has left. */
+function earlierSums(): string[] {
+  const path = join(output, SUMS);
+  return exists(path) ? Deno.readTextFileSync(path).match(/.+\n/g) ?? [] : [];
+}
+
+/** The file that a line of the sums is about. */
+function nameIn(line: string): string {
+  return line.slice(line.indexOf(" ")).trim();
 }
 
 /** Writes a file of the release. @returns its line of the sums */

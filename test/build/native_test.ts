@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { commitOf } from "../../build/bundle.ts";
-import { readEmbedded } from "../../build/embedded.ts";
+import { isCompiled, readEmbedded } from "../../build/embedded.ts";
 import { ENGINE_FLAGS } from "../../build/engine.ts";
 import { denoFlags } from "../../build/permissions.ts";
 import { compile, downloadProblem } from "../../build/native.ts";
@@ -23,6 +23,8 @@ Deno.test("a build puts the bundle behind the run-time, in the place of an older
   assert.equal(code, 0, stderr);
   const { entry, files, flags } = readEmbedded(Deno.readFileSync(output));
   assert.equal(entry, "start.js");
+  assert.ok(isCompiled(Deno.readFileSync(output)));
+  assert.ok(!isCompiled(Deno.readFileSync(Deno.execPath())));
   const texts = [...files.values()].map((bytes) =>
     new TextDecoder().decode(bytes)
   );

@@ -43,12 +43,18 @@ function release(...args: readonly string[]): Promise<Outcome> {
   ]);
 }
 
+/** How the data begins that `deno compile` puts into an executable. */
+const EMBEDDED = 'd3n0l4nd12345678{"argv":';
+
 /** A directory with executables of those names. */
 function executables(folder: string, names: readonly string[]): string {
   const path = `${folder}/executables`;
   Deno.mkdirSync(path);
   for (const name of names) {
-    Deno.writeTextFileSync(`${path}/${name}`, `#!/bin/sh\necho ${name}\n`);
+    Deno.writeTextFileSync(
+      `${path}/${name}`,
+      `#!/bin/sh\necho ${name}\n# ${EMBEDDED}\n`,
+    );
   }
   return path;
 }
@@ -65,7 +71,9 @@ Deno.test("release packs all systems reproducibly, with checksums", async () => 
     const output = `${folder.path}/${name}`;
     // Another time zone, and no trace of what was there before.
     Deno.mkdirSync(output);
-    Deno.writeTextFileSync(`${output}/serf_0.0.1_linux_x64.tar.gz`, "old");
+    if (HAS_TOOLS) {
+      Deno.writeTextFileSync(`${output}/serf_0.0.1_linux_x64.tar.gz`, "old");
+    }
     const { code, stderr } = await run(
       [
         ...[Deno.execPath(), "run", "--quiet", "-A", "build/release.ts"],
@@ -192,6 +200,7 @@ Deno.test({
     assert.match(stdout, new RegExp(`${WINDOWS}/docs/service\\.md +OK`));
 
     // One that extracts itself.
+    Deno.removeSync(folder.at(`${WINDOWS}.zip`));
     Deno.removeSync(`${from}/serf-windows-x64.exe`);
     Deno.writeTextFileSync(`${from}/serf-windows-x64.cmd`, "@echo off\r\n");
     const flags = [`-executables=${from}`, `-output=${folder.path}`];
@@ -230,6 +239,30 @@ Deno.test("release fails, names missing tools first, and missing files at the en
   const sums = Deno.readTextFileSync(`${folder.path}/out/SHA256SUMS`);
   // One archive less, and the list of what is in them.
   assert.equal(sums.trim().split("\n").length, ALL.length);
+});
+
+Deno.test("release refuses other files, and then keeps earlier packages", async () => {
+  const earlier = ["serf_0.0.1_amd64.deb", `${LINUX}.tar.gz`];
+  const sums = earlier.map((name) => `${"0".repeat(64)}  ${name}\n`);
+  using folder = tempFolder({
+    ...Object.fromEntries(earlier.map((name) => [name, "old"])),
+    "SHA256SUMS": sums.join(""),
+    "serf-linux-x64": "",
+    "serf-linux-arm64": "#!/bin/sh\nexec deno run main.ts\n",
+  });
+  const { code, stderr } = await release(
+    `-executables=${folder.path}`,
+    `-output=${folder.path}`,
+    "-self-extracting",
+  );
+  assert.equal(code, 1);
+  assert.match(stderr, /linux-x64 \(its file was not made by deno compile/);
+  assert.match(stderr, /linux-arm64 \(its file was not made by deno compile/);
+  for (const name of earlier) {
+    assert.equal(Deno.readTextFileSync(folder.at(name)), "old");
+  }
+  const listed = Deno.readTextFileSync(folder.at("SHA256SUMS"));
+  for (const line of sums) assert.ok(listed.includes(line), line);
 });
 
 Deno.test("release refuses the tag of another version", async () => {
