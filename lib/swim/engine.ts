@@ -198,6 +198,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const core = this.#core;
     this.#packetsReceived.add();
     this.#udpReceived.add(bytes.length);
+    this.#silence.noticePause();
     core.replies.beginPacket();
     try {
       const { parts, errors, clusterMark } = core.codec.open(bytes);
@@ -249,6 +250,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   handleTimeout(): void {
     this.#noteDelay();
+    this.#silence.noticePause();
     this.#core.handleDue();
     this.#settle();
   }

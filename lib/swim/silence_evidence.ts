@@ -59,6 +59,9 @@ const CASES_MAX = { finder: 16, witness: 32, reader: 256 } as const;
 /** For so many probe intervals after a notice, nobody looks for the same member again. */
 const NOTICE_INTERVALS = 3;
 
+/** A timer that is so late shows that our process has stood still, ms. */
+const PAUSE_MS = 1_000;
+
 type Role = keyof typeof CASES_MAX;
 
 /** What this file needs to know about lines. */
@@ -113,6 +116,13 @@ export class SilenceEvidence {
         this.#check(member);
       }
     }
+  }
+
+  /** Call this before each packet and each timeout: our process may have stood still. */
+  noticePause(): void {
+    const { deadlines, nowMs } = this.#core;
+    const overdueMs = nowMs - (deadlines.nextMs() ?? nowMs);
+    if (overdueMs >= PAUSE_MS) this.#notices.dropStale();
   }
 
   /** Any dial to a member has ended. */

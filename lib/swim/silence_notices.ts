@@ -7,6 +7,9 @@
  *
  * Anybody who can send us packets can forge notices. A budget limits how many we accept, and
  * only the newest one about a member waits in the queue, beside the claims about that member.
+ *
+ * A notice has no age. After a pause of our process, those in our queue and in our socket may be
+ * minutes old, and a reader whose one look fails would take a healthy member out. So we drop them.
  */
 
 import { putNewest } from "../kit/newest.ts";
@@ -22,6 +25,9 @@ const MEMBERS_MAX = 512;
 /** The same for the numbers of notices. */
 const IDS_MAX = 2_048;
 
+/** After a pause, packets that come within this time may have waited in our socket, ms. */
+const BACKLOG_MS = 1_000;
+
 interface Notice {
   readonly atMs: number;
   /** As it was queued. */
@@ -34,6 +40,7 @@ export class SilenceNotices {
   readonly #latest = new Map<string, Notice>();
   readonly #ids = new Map<number, true>();
   readonly #budget = new RateBudget(SILENCE_NOTICES);
+  #acceptsFromMs = -Infinity;
 
   constructor(core: SwimCore) {
     this.#core = core;
@@ -49,6 +56,13 @@ export class SilenceNotices {
     return this.#core.nowMs - (this.#latest.get(name)?.atMs ?? -Infinity);
   }
 
+  /** Our process has stood still, for who knows how long. */
+  dropStale(): void {
+    const { broadcasts, nowMs } = this.#core;
+    for (const { bytes } of this.#latest.values()) broadcasts.withdraw(bytes);
+    this.#acceptsFromMs = nowMs + BACKLOG_MS;
+  }
+
   announce({ name }: KnownMember): void {
     this.#spread(name, this.#core.random.below(2 ** 31), "own");
   }
@@ -58,6 +72,7 @@ export class SilenceNotices {
     const core = this.#core;
     const member = core.members.get(silent);
     if (!member?.isLive || core.isSelf(silent)) return undefined;
+    if (core.nowMs < this.#acceptsFromMs) return undefined;
     if (this.#ids.has(noticeId)) return undefined;
     if (!this.#budget.take(member.address, core.nowMs)) {
       core.metrics.silenceNoticesRefused.add();

@@ -182,6 +182,31 @@ Deno.test("members of both kinds are out early in a mixed cluster", () => {
   }
 });
 
+Deno.test("a member that was paused passes on no notices from that time", () => {
+  for (const seed of seeds(5)) {
+    const [run] = runOf({ seed });
+    const [paused, slow, node] = run.pick(3) as [SimNode, SimNode, SimNode];
+    const { cluster } = run;
+    cluster.pause(paused);
+    const bytes = encodeMessage({
+      kind: "nack",
+      seqNo: 0,
+      silent: node.name,
+      noticeId: 1,
+    });
+    run.wait(3_000);
+    // This reader's own look at the member fails, so it would believe a notice.
+    cluster.slow(slow, 1_000);
+    cluster.resume(paused);
+    cluster.call(
+      paused,
+      (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
+    );
+    run.wait(4_000);
+    assert.deepEqual(run.removedNames, []);
+  }
+});
+
 /** Gives a node a thousand forged notices in ten seconds. */
 function forgeNotices(run: SilenceRun, to: SimNode, about: SimNode): void {
   for (let noticeId = 1; noticeId <= 1_000; noticeId++) {
