@@ -87,6 +87,8 @@ export class Inquiry {
   readonly seqNo: number;
   /** Fires when the last ping is overdue. An inquiry always waits for this timer or a dial. */
   readonly timer: Timer;
+  /** At the start. What we have found out there says nothing about another address. */
+  readonly #address: string;
   readonly #core: SwimCore;
   readonly #streams: Streams;
   readonly #rules: InquiryListener;
@@ -104,6 +106,7 @@ export class Inquiry {
     this.#rules = rules;
     this.member = member;
     this.incarnation = member.incarnation;
+    this.#address = member.address;
     this.seqNo = core.acks.expect(() => this.end("answered"));
     this.timer = core.deadlines.add(Infinity, () => this.#due());
   }
@@ -146,8 +149,8 @@ export class Inquiry {
   }
 
   #due(): void {
-    const { isLive, incarnation } = this.member;
-    if (!isLive) this.end("unclear");
+    const { isLive, incarnation, address } = this.member;
+    if (!isLive || address !== this.#address) this.end("unclear");
     else if (incarnation !== this.incarnation) this.end("answered");
     else this.#rules.onDue();
   }

@@ -16,6 +16,8 @@ const OVERDUE_MS_MIN = 100;
 const MEAN_GAIN = 1 / 8;
 const DEVIATION_GAIN = 1 / 4;
 const DEVIATIONS = 4;
+/** So many round trips have probably included members that are far away. */
+const SAMPLES_MIN = 4;
 /** An answer is late from this time on, ms, and from this many times the mean on. */
 const LATE_MS = 30;
 const LATE_MEANS = 4;
@@ -25,6 +27,7 @@ export class RoundTrips {
   readonly #awareness: Awareness;
   #meanMs: number | undefined;
   #deviationMs = 0;
+  #samples = 0;
 
   constructor(config: SwimConfig, awareness: Awareness) {
     this.#config = config;
@@ -33,6 +36,7 @@ export class RoundTrips {
 
   record(member: Member, rttMs: number): void {
     member.rttMs = rttMs;
+    this.#samples++;
     if (this.#meanMs === undefined) {
       this.#meanMs = rttMs;
       this.#deviationMs = rttMs / 2;
@@ -41,6 +45,11 @@ export class RoundTrips {
     const error = rttMs - this.#meanMs;
     this.#deviationMs += DEVIATION_GAIN * (Math.abs(error) - this.#deviationMs);
     this.#meanMs += MEAN_GAIN * error;
+  }
+
+  /** Whether we have measured too little to know how far away a member is. */
+  isGuessFor(member: KnownMember): boolean {
+    return member.rttMs === 0 && this.#samples < SAMPLES_MIN;
   }
 
   /** Whether an answer took so much longer than others that it is worth noting. */

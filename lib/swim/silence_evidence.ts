@@ -337,7 +337,10 @@ export class SilenceEvidence {
 
   /** @param share of the time after which an answer is overdue */
   #wait({ inquiry }: Case, share = 1): void {
-    const { nowMs, roundTrips } = this.#core;
-    inquiry.timer.set(nowMs + share * roundTrips.overdueMs(inquiry.member));
+    const { config, nowMs, roundTrips } = this.#core;
+    const overdueMs = roundTrips.isGuessFor(inquiry.member)
+      ? config.profile.probeTimeoutMs
+      : roundTrips.overdueMs(inquiry.member);
+    inquiry.timer.set(nowMs + share * overdueMs);
   }
 }

@@ -23,7 +23,7 @@ export interface SilenceTimes {
 }
 
 /** Until all nodes have measured round trips and hold their lines, ms. */
-const SETTLING_MS = 5_000;
+const SETTLING_MS = 15_000;
 /** Longest wait for anything, ms. */
 const LIMIT_MS = 60_000;
 
