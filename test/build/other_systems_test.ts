@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { denoFor } from "../../build/deno_for.ts";
 import { buildSelfExtracting } from "../../build/self_extracting.ts";
 import { freeAddress } from "../e2e/ports.ts";
+import { lacksRegistry } from "../fetched.ts";
 import { until } from "../tools/until.ts";
 import { run } from "../tools/run.ts";
 import { lacks } from "../programs.ts";
@@ -42,7 +43,7 @@ async function kindOf(path: string): Promise<string> {
 
 Deno.test({
   name: "the file for Windows is a batch file with an archive",
-  ignore: lacks("file", "unzip"),
+  ignore: lacks("file", "unzip") || await lacksRegistry(),
   fn: async () => {
     const path = await build("windows-x64");
     const [head = ""] = new TextDecoder("latin1")
@@ -63,7 +64,7 @@ Deno.test({
 
 Deno.test({
   name: "the file for Linux on ARM runs an agent (wants qemu)",
-  ignore: lacks("file", "qemu-aarch64-static"),
+  ignore: lacks("file", "qemu-aarch64-static") || await lacksRegistry(),
   fn: async () => {
     const path = await build("linux-arm64");
     // The script starts an agent with `env`, which here lets qemu do it.
