@@ -31,6 +31,9 @@ const NOW_READ = "bom";
 /** The original shows a token that is no text. We do not. */
 const SHOWN_TOKEN = "1.2345675e+06";
 
+const RECORDED_BIND = "-bind=127.0.0.21:27946";
+const FREE_BIND = "-bind=127.0.0.1:0";
+
 /** Runs `serf agent` with a file. FILE stands for its path. */
 async function run(args: readonly string[], config?: string): Promise<Outcome> {
   using folder = tempFolder();
@@ -50,7 +53,9 @@ Deno.test("bad configurations have the errors of the original, and then hints", 
   assert.ok(records.length > 30);
   for (const { name, args, config, exit, stdout } of records) {
     if (name === NOW_READ) continue;
-    const printed = await run(args, config);
+    // One of these starts gets as far as binding, and macOS has only 127.0.0.1.
+    const anywhere = args.map((arg) => arg.replace(RECORDED_BIND, FREE_BIND));
+    const printed = await run(anywhere, config);
     assert.equal(printed.code, exit, name);
     const expected = stdout.replace(SHOWN_TOKEN, "(set)");
     assert.equal(printed.stdout.slice(0, expected.length), expected, name);
