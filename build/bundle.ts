@@ -36,10 +36,10 @@ function joinedFiles(): CodeSplittingGroup[] {
   let shared: Set<string> | undefined;
   const isLate = modules(
     "lib/agent/forced_leaves",
-    "lib/parts/control/port/whole_page",
+    "lib/control/port/whole_page",
     "lib/parts/discovery/providers/ask",
     "lib/parts/discovery/providers/dns",
-    "lib/parts/views/view_driver",
+    "lib/views/view_driver",
     "lib/parts/why/agent_doctor",
   );
   return [

@@ -12,8 +12,8 @@ import {
   MEMBER_QUERIES,
   type MemberQuery,
 } from "../lib/serf/query/member_queries.ts";
-import { queryScopes } from "../lib/parts/access/query_rights.ts";
-import type { Scope } from "../lib/parts/access/rights.ts";
+import { queryScopes } from "../lib/access/query_rights.ts";
+import type { Scope } from "../lib/access/rights.ts";
 import { COMMANDS } from "../lib/agent/answers.ts";
 import {
   DEFAULT_SETTINGS,
@@ -21,7 +21,7 @@ import {
   type Setting,
 } from "../lib/agent/config/table.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
-import { decodeBody, scopesOf } from "../lib/parts/control/request.ts";
+import { decodeBody, scopesOf } from "../lib/control/request.ts";
 import { SWIM_LIMITS } from "../lib/swim/limits.ts";
 import { manPages, NO_ENVIRONMENT } from "./man.ts";
 import { tableText } from "./markdown.ts";

@@ -18,10 +18,10 @@ import {
 } from "../lib/agent/config/table.ts";
 import { isLock } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
-import type { AgentLog } from "../lib/parts/log/log.ts";
-import { LOG_METRICS } from "../lib/parts/log/metrics.ts";
+import type { AgentLog } from "../lib/log/log.ts";
+import { LOG_METRICS } from "../lib/log/metrics.ts";
 import { runProcess } from "../lib/agent/process.ts";
-import { ConfigError } from "../lib/parts/start_error.ts";
+import { ConfigError } from "../lib/net/start_error.ts";
 import { followLocalTime } from "../lib/agent/time_zone.ts";
 import { formatDuration, parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";

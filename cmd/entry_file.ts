@@ -26,7 +26,7 @@ import { replaceFile } from "../lib/net/disk/atomic_file.ts";
 import { lockPathInFolder } from "../lib/net/disk/file_lock.ts";
 import { folderOf, pathIn } from "../lib/net/disk/paths.ts";
 import { usingFile } from "../lib/net/system_error.ts";
-import { RpcErrorText } from "../lib/parts/control/protocol.ts";
+import { RpcErrorText } from "../lib/control/protocol.ts";
 import type { AgentCall, ClientOptions } from "./command.ts";
 import { checkNewEntry } from "./entry_check.ts";
 import type { Flag } from "./flags.ts";

@@ -2,7 +2,7 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { oneLine } from "../lib/kit/visible.ts";
-import type { RpcEventPage } from "../lib/parts/control/protocol.ts";
+import type { RpcEventPage } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 import { formatFlag } from "./format.ts";

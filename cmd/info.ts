@@ -2,10 +2,7 @@
 
 import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
-import {
-  isTokenRefusal,
-  type RpcStats,
-} from "../lib/parts/control/protocol.ts";
+import { isTokenRefusal, type RpcStats } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 import { trimmed } from "./format.ts";

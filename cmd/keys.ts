@@ -3,7 +3,7 @@
 import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { visibleEntry } from "../lib/kit/visible.ts";
 import { KeyError } from "../lib/net/key_error.ts";
-import type { RpcKeyReport } from "../lib/parts/control/protocol.ts";
+import type { RpcKeyReport } from "../lib/control/protocol.ts";
 import { type Action, runAction } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns } from "./format.ts";

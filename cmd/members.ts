@@ -3,7 +3,7 @@
 import { formatEndpoint, formatIp } from "../lib/kit/address.ts";
 import { compareText, type JsonValue } from "../lib/kit/json_writer.ts";
 import { nearest } from "../lib/kit/nearest.ts";
-import type { RpcMember } from "../lib/parts/control/protocol.ts";
+import type { RpcMember } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { checkExpressions, wildcardAdvice } from "./expressions.ts";
 import { checkFormat, renderColumns, trimmed } from "./format.ts";

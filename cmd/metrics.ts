@@ -5,7 +5,7 @@ import type { JsonValue } from "../lib/kit/json_writer.ts";
 import type {
   RpcMetricsReport,
   RpcMetricTally,
-} from "../lib/parts/control/protocol.ts";
+} from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 
 export const command: Command = agentCommand({

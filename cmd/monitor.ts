@@ -5,7 +5,7 @@ import { utf8Text } from "../lib/kit/bytes.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
 import { oneLine, visibleEntry } from "../lib/kit/visible.ts";
 import { waitAtMost } from "../lib/net/clock.ts";
-import { RecordText, type RecordValue } from "../lib/parts/control/records.ts";
+import { RecordText, type RecordValue } from "../lib/control/records.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { textFlag } from "./flags.ts";
 import { formatFlag } from "./format.ts";

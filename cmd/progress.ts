@@ -7,7 +7,7 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { monotonicMs, pause } from "../lib/net/clock.ts";
-import type { RpcMember } from "../lib/parts/control/protocol.ts";
+import type { RpcMember } from "../lib/control/protocol.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** Shorter work needs no line. */

@@ -3,7 +3,7 @@
 import { utf8Text } from "../lib/kit/bytes.ts";
 import { renderJson } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
-import type { QueryReply } from "../lib/parts/control/records.ts";
+import type { QueryReply } from "../lib/control/records.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { checkExpressions } from "./expressions.ts";
 import {

@@ -9,7 +9,7 @@ import {
   type MemberResult,
   resultJson,
   RESULTS_TIMEOUT_MS,
-} from "../lib/parts/control/member_results.ts";
+} from "../lib/control/member_results.ts";
 import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
 

@@ -5,7 +5,7 @@ import {
   isTokenRefusal,
   RpcErrorText,
   type RpcReloadReport,
-} from "../lib/parts/control/protocol.ts";
+} from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { integerFlag } from "./flags.ts";
 import type { Rendering } from "./format.ts";

@@ -1,6 +1,6 @@
 /** `serf seeds`: where an agent looks for members, and whom it finds there. */
 
-import type { RpcSeed, RpcSeedsReport } from "../lib/parts/control/protocol.ts";
+import type { RpcSeed, RpcSeedsReport } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { renderColumns } from "./format.ts";
 

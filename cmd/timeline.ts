@@ -1,7 +1,7 @@
 /** `serf timeline`: the journal of an agent, told for people. */
 
 import { oneLine, shortList, visibleEntry } from "../lib/kit/visible.ts";
-import type { RpcEventPage } from "../lib/parts/control/protocol.ts";
+import type { RpcEventPage } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, REACH, reachText, shownTime } from "./events.ts";
 import { textFlag } from "./flags.ts";

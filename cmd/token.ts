@@ -4,19 +4,19 @@
  * It needs no agent. A new token is printed once; the file has only its hash.
  */
 
-import { checkNewScope } from "../lib/parts/access/scope_patterns.ts";
+import { checkNewScope } from "../lib/access/scope_patterns.ts";
 import {
   ANONYMOUS,
   digestOf,
   newToken,
   type TokenEntry,
-} from "../lib/parts/access/token_book.ts";
+} from "../lib/access/token_book.ts";
 import {
   checkTokenName,
   readTokensFile,
   timeText,
   writeTokensFile,
-} from "../lib/parts/access/access_file.ts";
+} from "../lib/access/access_file.ts";
 import { parseDuration } from "../lib/kit/duration.ts";
 import { nearest } from "../lib/kit/nearest.ts";
 import { wallMs } from "../lib/net/clock.ts";

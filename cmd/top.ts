@@ -15,7 +15,7 @@ import { formatEndpoint, formatIp } from "../lib/kit/address.ts";
 import { cutText } from "../lib/kit/short_text.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { monotonicMs, pause } from "../lib/net/clock.ts";
-import type { RpcMember } from "../lib/parts/control/protocol.ts";
+import type { RpcMember } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { cellText } from "./format.ts";
 import { integerFlag } from "./flags.ts";

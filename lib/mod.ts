@@ -66,8 +66,8 @@ export type {
   HttpMember,
   HttpMemberList,
   HttpService,
-} from "./parts/views/member_json.ts";
-export type { MemberResultJson } from "./parts/control/member_results.ts";
+} from "./views/member_json.ts";
+export type { MemberResultJson } from "./control/member_results.ts";
 export type { HttpStreamOptions } from "./api/http_records.ts";
 
 // --- A client of an agent, and what both have in common -------------------------

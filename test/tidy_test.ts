@@ -12,6 +12,9 @@ import { dirname, join, relative } from "node:path";
 
 const ROOT = new URL("..", import.meta.url).pathname;
 
+/** What every agent has and all parts share. None of it may import a part. */
+const SERVICES = ["lib/access", "lib/control", "lib/log", "lib/views"];
+
 /** The folders that each folder may import, besides itself. */
 const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   "lib/kit": [],
@@ -34,9 +37,22 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/wire",
     "lib/swim",
     "lib/serf",
-    "lib/parts/control (types)",
+    "lib/control (types)",
+  ],
+  "lib/log": ["lib/kit"],
+  "lib/views": ["lib/kit", "lib/facts", "lib/serf", "lib/net"],
+  "lib/access": ["lib/kit", "lib/serf", "lib/net", "lib/log", "lib/control"],
+  "lib/control": [
+    "lib/kit",
+    "lib/platform",
+    "lib/wire",
+    "lib/coordinate",
+    "lib/serf",
+    "lib/net",
+    "lib/access",
   ],
   "lib/parts": [
+    ...SERVICES,
     "lib/kit",
     "lib/platform",
     "lib/wire",
@@ -54,12 +70,13 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/swim",
     "lib/serf",
     "lib/net",
-    "lib/parts/control",
+    "lib/control",
     "lib/parts/journal (types)",
-    "lib/parts/views (types)",
+    "lib/views (types)",
     "lib/parts/why",
   ],
   "lib/agent": [
+    ...SERVICES,
     "lib/kit",
     "lib/platform",
     "lib/wire",
@@ -70,8 +87,16 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/net",
     "lib/parts",
   ],
-  "lib/operator": ["lib/kit", "lib/net", "lib/serf", "lib/parts", "lib/api"],
+  "lib/operator": [
+    ...SERVICES,
+    "lib/kit",
+    "lib/net",
+    "lib/serf",
+    "lib/parts",
+    "lib/api",
+  ],
   "cmd": [
+    ...SERVICES,
     "lib/kit",
     "lib/platform",
     "lib/coordinate",
@@ -84,6 +109,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/sim",
   ],
   "build": [
+    ...SERVICES,
     "main.ts",
     "cmd",
     "lib/agent",
@@ -101,15 +127,11 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
  * out of the program.
  */
 const SHARED_PARTS = [
-  "lib/parts/access",
-  "lib/parts/control",
   "lib/parts/handlers",
   "lib/parts/http",
   "lib/parts/journal",
-  "lib/parts/log",
   "lib/parts/plugins",
   "lib/parts/pushed_files",
-  "lib/parts/views",
   "lib/parts/why",
 ];
 
@@ -125,6 +147,7 @@ const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
   "lib/sim/check": [],
   "lib/sim/runs": ["lib/sim/check"],
   "lib/net/disk": [],
+  "lib/control/port": [],
   "lib/platform/node": [],
   "lib/wire/dns": [],
   "lib/agent/config": [],
@@ -134,7 +157,13 @@ const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
 /** Packages and built-in modules, and the places that may import each. */
 const MAY_IMPORT_PACKAGE: Readonly<Record<string, readonly string[]>> = {
   "@noble/ciphers/aes.js": ["lib/wire/aead.ts"],
-  "node:crypto": ["lib/wire/aead.ts", "lib/net/", "lib/parts/", "lib/agent/"],
+  "node:crypto": [
+    "lib/wire/aead.ts",
+    "lib/net/",
+    "lib/access/",
+    "lib/parts/",
+    "lib/agent/",
+  ],
   "dns-packet": ["lib/parts/discovery/mdns/message.ts"],
   "node:buffer": ["lib/parts/discovery/mdns/message.ts", "build/embedded.ts"],
   "node:dgram": ["lib/parts/discovery/mdns/socket.ts", "lib/platform/node/"],
@@ -168,10 +197,9 @@ const PURE = [
 const IMPURE_FILES = [
   "lib/parts/http/input.ts",
   "lib/parts/http/selection.ts",
-  "lib/parts/log/line.ts",
-  "lib/parts/log/log.ts",
+  "lib/log/line.ts",
+  "lib/log/log.ts",
   "lib/parts/plugins/kinds/dns_forward.ts",
-  "lib/parts/start_error.ts",
   "lib/parts/telemetry/line_sink.ts",
   "lib/parts/telemetry/metrics_text.ts",
   "lib/parts/telemetry/otel.ts",
@@ -456,7 +484,7 @@ Deno.test("files that comments name exist", () => {
 
 Deno.test("pure folders use no clock, no random numbers, and never wait", () => {
   const problems: string[] = [];
-  const parts = pureFilesOf([...sourceFiles("lib/parts")]);
+  const parts = pureFilesOf([...sourceFiles("lib/parts", ...SERVICES)]);
   for (const file of [...sourceFiles(...PURE), ...parts]) {
     for (const banned of IMPURE) {
       const match = banned.exec(file.code);
@@ -526,7 +554,7 @@ Deno.test("one file takes paths apart and joins them", () => {
       // The others have paths of URLs, or code that only Unix reaches.
       "lib/parts/discovery/providers/kubernetes.ts",
       "lib/parts/http/head.ts",
-      "lib/parts/log/syslog.ts",
+      "lib/parts/syslog/syslog.ts",
       "lib/platform/children.ts",
     ],
   );

@@ -28,7 +28,7 @@ import {
   namesIn,
   RolloutError,
 } from "../../lib/operator/rollout_state.ts";
-import { RpcErrorText } from "../../lib/parts/control/protocol.ts";
+import { RpcErrorText } from "../../lib/control/protocol.ts";
 import {
   decodeClaim,
   pushedNameOf,

@@ -14,7 +14,7 @@ import {
   unknownText,
   versionsAt,
 } from "../../lib/operator/pushed_files.ts";
-import { configVersions } from "../../lib/parts/control/requests.ts";
+import { configVersions } from "../../lib/control/requests.ts";
 import type { AgentCall } from "../command.ts";
 import { cellText, renderColumns } from "../format.ts";
 

@@ -20,7 +20,7 @@ import {
 } from "../../lib/parts/plugins/entry.ts";
 import type { Finding, PluginKind } from "../../lib/parts/plugins/plugin.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
-import type { RpcPlugin } from "../../lib/parts/control/protocol.ts";
+import type { RpcPlugin } from "../../lib/control/protocol.ts";
 import { addEntry, writeEntry, WRITING } from "../entry_file.ts";
 import { parsePairs } from "../flags.ts";
 import { givenOptions } from "../given_options.ts";

@@ -10,7 +10,7 @@
 import type { RawEntry } from "../../lib/parts/plugins/entry.ts";
 import { previewOf, readMemberList } from "../../lib/parts/plugins/preview.ts";
 import { KIND_NAMES, loadKind } from "../../lib/parts/plugins/registry.ts";
-import type { ListedMember } from "../../lib/parts/views/member.ts";
+import type { ListedMember } from "../../lib/views/member.ts";
 import { foreignBytes } from "../../lib/kit/foreign_text.ts";
 import { savedText, TextMistake } from "../../lib/kit/saved_text.ts";
 import { readLimited } from "../../lib/net/disk/read_saved.ts";

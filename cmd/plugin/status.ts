@@ -6,7 +6,7 @@ import { oneLine } from "../../lib/kit/visible.ts";
 import type {
   RpcPlugin,
   RpcPluginsReport,
-} from "../../lib/parts/control/protocol.ts";
+} from "../../lib/control/protocol.ts";
 import type { Rendering } from "../format.ts";
 import type { PluginCall } from "./flags.ts";
 import { watch } from "../watch.ts";

@@ -15,7 +15,7 @@
 
 import { SerfNode } from "../../lib/mod.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import type { RpcWriter } from "../../lib/parts/control/writer.ts";
+import type { RpcWriter } from "../../lib/control/writer.ts";
 import {
   type Agent,
   Cluster,

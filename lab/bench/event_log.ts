@@ -11,10 +11,10 @@
 
 import { JournalDisk } from "../../lib/parts/journal/disk.ts";
 import { Journal, PAGE_LENGTH } from "../../lib/parts/journal/journal.ts";
-import { wholePage } from "../../lib/parts/control/port/whole_page.ts";
-import { encode } from "../../lib/parts/control/request.ts";
-import type { RpcEventRequest } from "../../lib/parts/control/protocol.ts";
-import { readEvents } from "../../lib/parts/control/requests.ts";
+import { wholePage } from "../../lib/control/port/whole_page.ts";
+import { encode } from "../../lib/control/request.ts";
+import type { RpcEventRequest } from "../../lib/control/protocol.ts";
+import { readEvents } from "../../lib/control/requests.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import { member } from "../../test/tools/fake_agent.ts";
 import { pause, print } from "./footprint.ts";

@@ -9,7 +9,7 @@
  * without a plug-in. Linux only.
  */
 
-import { ViewDriver } from "../../lib/parts/views/view_driver.ts";
+import { ViewDriver } from "../../lib/views/view_driver.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { monotonicMs } from "../../lib/net/clock.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";

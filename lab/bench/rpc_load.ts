@@ -1,10 +1,7 @@
 /** Clients that send an agent requests as fast as it answers. */
 
-import {
-  RESPONSE_LIMITS,
-  ValueCutter,
-} from "../../lib/parts/control/protocol.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+import { RESPONSE_LIMITS, ValueCutter } from "../../lib/control/protocol.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import {
   decodeValue,
   type MsgpackValue,

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RpcServer } from "../../lib/parts/control/port/server.ts";
+import { RpcServer } from "../../lib/control/port/server.ts";
 import { FakeTarget, member } from "../../test/tools/fake_agent.ts";
 import { LoadClient, MEMBERS } from "./rpc_load.ts";
 

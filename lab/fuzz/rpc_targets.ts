@@ -18,24 +18,24 @@ import {
   encodeStop,
   encodeStream,
 } from "../../test/rpc/bodies.ts";
-import { ClientSession } from "../../lib/parts/control/client_session.ts";
-import { ServerSession } from "../../lib/parts/control/server_session.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+import { ClientSession } from "../../lib/control/client_session.ts";
+import { ServerSession } from "../../lib/control/server_session.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import { endOfValue } from "../../lib/wire/msgpack_scanner.ts";
 import { decodeValue } from "../../lib/wire/msgpack_value.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import { member } from "../../test/tools/fake_agent.ts";
 import type { FuzzTarget } from "./target.ts";
 import { answerOf, readAnswer, written } from "../../test/rpc/bodies.ts";
-import type { AnyRequest } from "../../lib/parts/control/request.ts";
-import * as requests from "../../lib/parts/control/requests.ts";
+import type { AnyRequest } from "../../lib/control/request.ts";
+import * as requests from "../../lib/control/requests.ts";
 import {
   decodeEvent,
   decodeLine,
   encodeAnswer,
   encodeEvent,
   encodeLine,
-} from "../../lib/parts/control/records.ts";
+} from "../../lib/control/records.ts";
 
 const MEMBERS = [
   member("n1", { tags: { role: "lb" } }),

@@ -510,21 +510,21 @@ const STORIES: readonly Mistake[] = [
 const VIEWS: readonly Mistake[] = [
   {
     effect: "a load balancer loses most of its servers within seconds",
-    file: "lib/parts/views/guard.ts",
+    file: "lib/views/guard.ts",
     right: "const isShrinking = 100 * lost > rules",
     wrong: "const isShrinking = -1 * lost > rules",
     tests: ["test/sim/stories/views_test.ts"],
   },
   {
     effect: "an agent that is cut off empties the lists of its readers",
-    file: "lib/parts/views/guard.ts",
+    file: "lib/views/guard.ts",
     right: "const isAlone = 100 * cluster",
     wrong: "const isAlone = -1 * cluster",
     tests: ["test/sim/stories/views_test.ts"],
   },
   {
     effect: "members that failed stay in a list for twice the promised time",
-    file: "lib/parts/views/guard.ts",
+    file: "lib/views/guard.ts",
     right: "this.#hold.sinceMs + this.#census.rules.viewHoldMs",
     wrong: "this.#hold.sinceMs + 2 * this.#census.rules.viewHoldMs",
     tests: ["test/sim/stories/views_test.ts"],

@@ -67,14 +67,14 @@ export const HTTP_MISTAKES: readonly Mistake[] = [
   },
   {
     effect: "an expired token still works",
-    file: "lib/parts/access/token_book.ts",
+    file: "lib/access/token_book.ts",
     right: "return entry !== undefined && entry.expiresMs > this.nowMs();",
     wrong: "return entry !== undefined;",
     tests: ["test/access/rpc_rights_test.ts"],
   },
   {
     effect: "a connection keeps its rights after its token has expired",
-    file: "lib/parts/access/token_book.ts",
+    file: "lib/access/token_book.ts",
     right: "allows: (scope: Scope) =>\n        this.#isValid(id) &&",
     wrong: "allows: (scope: Scope) =>",
     tests: ["test/access/rpc_rights_test.ts"],

@@ -2,7 +2,7 @@ import type { Mistake } from "./mistake.ts";
 
 const DRIVER = "lib/net/driver.ts";
 const STORE = "lib/net/disk/snapshot_store.ts";
-const CLIENT_CONNECTION = "lib/parts/control/port/connection.ts";
+const CLIENT_CONNECTION = "lib/control/port/connection.ts";
 
 /** In sockets and files, the port for clients, and the embedded node. */
 export const NET_MISTAKES: readonly Mistake[] = [{

@@ -3,7 +3,7 @@
 import type { HttpTarget } from "../../lib/parts/http/endpoint.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
-import type { ViewMember } from "../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
 import { FakeTarget, viewMember } from "../../test/tools/fake_agent.ts";
 import { FakeViews } from "../../test/tools/fake_views.ts";
 

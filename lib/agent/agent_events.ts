@@ -16,7 +16,7 @@ import type { Counter } from "../kit/metrics.ts";
 import { monotonicMs } from "../net/clock.ts";
 import { TroubleLog } from "../net/trouble_log.ts";
 import type { EventHandlers } from "../parts/handlers/event_handlers.ts";
-import type { AgentLog } from "../parts/log/log.ts";
+import type { AgentLog } from "../log/log.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import { SERF_METRICS } from "../serf/metrics.ts";
 import { isQuiet } from "../serf/query/member_queries.ts";

@@ -16,7 +16,7 @@ import type { SnapshotStore } from "../net/disk/snapshot_store.ts";
 import { META_BYTES_MAX } from "../swim/config.ts";
 import { encodeTags } from "../wire/serf_messages.ts";
 import type { Keyring } from "../wire/keyring.ts";
-import { AgentAccess } from "../parts/access/access.ts";
+import { AgentAccess } from "../access/access.ts";
 import type { FileExchange } from "../parts/pushed_files/exchange.ts";
 import type { AgentSettings, PlainSettings } from "./config/agent_settings.ts";
 import { engineProblems } from "./config/engine_config.ts";
@@ -25,7 +25,7 @@ import { openTags } from "./tags/own_tags.ts";
 import { openPart } from "./config/parts.ts";
 import type { OpenParts } from "./open_parts.ts";
 import { openKeyring, readKeyRecord } from "../parts/keys/keyring.ts";
-import type { AgentLog } from "../parts/log/log.ts";
+import type { AgentLog } from "../log/log.ts";
 import { FileLocks } from "./file_locks.ts";
 import { takePorts } from "./take_ports.ts";
 

@@ -1,12 +1,12 @@
 /** What the process of an agent does for it. An agent within another program has none of it. */
 
-import type { Rights } from "../parts/access/rights.ts";
+import type { Rights } from "../access/rights.ts";
 import {
   RpcErrorText,
   type RpcMetricsReport,
   type RpcReloadReport,
   type RpcSeedsReport,
-} from "../parts/control/protocol.ts";
+} from "../control/protocol.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 

@@ -40,11 +40,11 @@ import {
   type SettingsLayer,
 } from "./config/table.ts";
 import { checkFilesApart } from "./config/shared_files.ts";
-import { checkControlPort } from "../parts/control/control_port.ts";
+import { checkControlPort } from "../control/control_port.ts";
 import { mistakesIn, partsOf } from "./config/parts.ts";
 import { openKeyring } from "../parts/keys/keyring.ts";
 import { openTags } from "./tags/own_tags.ts";
-import type { AgentLog } from "../parts/log/log.ts";
+import type { AgentLog } from "../log/log.ts";
 import { type SecuritySummary, summarizeSecurity } from "./security.ts";
 import {
   AgentStartError,
@@ -53,7 +53,7 @@ import {
   SettingError,
   starting,
   startText,
-} from "../parts/start_error.ts";
+} from "../net/start_error.ts";
 import { doubtsAbout } from "./doubts.ts";
 
 /** Most mistakes that are listed. The wrong file may have thousands. */

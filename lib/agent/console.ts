@@ -13,7 +13,7 @@ import { visibleText } from "../kit/visible.ts";
 import { formatRpcEndpoint, type RpcEndpoint } from "../net/endpoint.ts";
 import type { StartUpFact } from "../parts/part.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
-import { jsonLogLine } from "../parts/log/line.ts";
+import { jsonLogLine } from "../log/line.ts";
 
 /** Width of the labels in the start-up table. */
 const LABEL_WIDTH = 27;

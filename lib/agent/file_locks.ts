@@ -25,7 +25,7 @@ import {
   type LockResult,
   takeLock,
 } from "../net/disk/file_lock.ts";
-import { AgentStartError, setupText } from "../parts/start_error.ts";
+import { AgentStartError, setupText } from "../net/start_error.ts";
 import { reportError } from "../platform/mod.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 

@@ -2,7 +2,7 @@
 
 import { monotonicMs } from "../net/clock.ts";
 import type { NodeDriver } from "../net/driver.ts";
-import type { RpcForcedLeaves } from "../parts/control/protocol.ts";
+import type { RpcForcedLeaves } from "../control/protocol.ts";
 
 /** How many leaves are gossiped at the same time; a packet holds about thirty. */
 const AT_ONCE = 128;

@@ -26,7 +26,7 @@ import { despiteRefusals } from "../net/refusals.ts";
 import { SeedBook } from "../net/seed_book.ts";
 import { shownSeed } from "../net/seed_scheme.ts";
 import { isSystemError } from "../net/system_error.ts";
-import type { RpcSeedsReport } from "../parts/control/protocol.ts";
+import type { RpcSeedsReport } from "../control/protocol.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Member } from "../serf/member/member.ts";
 import type { Agent } from "./agent.ts";

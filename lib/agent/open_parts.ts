@@ -18,7 +18,7 @@
 
 import { pause } from "../net/clock.ts";
 import { type AgentOfParts, type PartAnswers, PARTS } from "../parts/list.ts";
-import type { Asker } from "../parts/control/port/answers.ts";
+import type { Asker } from "../control/port/answers.ts";
 import type { Answerer, OpenPart, Part, ServiceHealth } from "../parts/part.ts";
 import { reportError } from "../platform/mod.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";

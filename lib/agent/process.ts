@@ -11,19 +11,19 @@
  */
 
 import { errorDetails } from "../kit/error_details.ts";
-import { shownMetricName } from "../parts/access/command_line.ts";
+import { shownMetricName } from "../access/command_line.ts";
 import { expectChildren } from "../platform/children.ts";
 import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
 import { CONNECTIONS } from "../net/connection_budget.ts";
 import { Metrics } from "../kit/metrics.ts";
-import { portRows } from "../parts/open_ports.ts";
-import type { RpcReloadReport } from "../parts/control/protocol.ts";
-import { ALL_RIGHTS } from "../parts/access/rights.ts";
+import { portRows } from "../access/open_ports.ts";
+import type { RpcReloadReport } from "../control/protocol.ts";
+import { ALL_RIGHTS } from "../access/rights.ts";
 import { Agent } from "./agent.ts";
 import { AgentProcess } from "./agent_process.ts";
 import { prepareReload } from "./reloaded_agent.ts";
-import { ConfigError, SettingError } from "../parts/start_error.ts";
+import { ConfigError, SettingError } from "../net/start_error.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { type MemoryFreer, openMemoryFreer } from "./free_memory.ts";
 import {
@@ -37,7 +37,7 @@ import { type AgentConsole, startUpFacts } from "./console.ts";
 import { OpenParts } from "./open_parts.ts";
 import { InitProcess } from "./init_process.ts";
 import { Joining } from "./joining.ts";
-import { AgentLog } from "../parts/log/log.ts";
+import { AgentLog } from "../log/log.ts";
 import { OwnDescriptors } from "./own_descriptors.ts";
 import { Reloader } from "./reload.ts";
 import { openPortsOf } from "./security.ts";

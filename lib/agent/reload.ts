@@ -15,8 +15,8 @@
  */
 
 import { formatDuration } from "../kit/duration.ts";
-import type { RpcReloadReport } from "../parts/control/protocol.ts";
-import { ConfigError } from "../parts/start_error.ts";
+import type { RpcReloadReport } from "../control/protocol.ts";
+import { ConfigError } from "../net/start_error.ts";
 import {
   changedSettings,
   type MergedSettings,

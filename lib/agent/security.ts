@@ -18,7 +18,7 @@ import {
   portRows,
   type Reach,
   reachOfHost,
-} from "../parts/open_ports.ts";
+} from "../access/open_ports.ts";
 import { DEFAULT_BIND_PORT } from "./config/settings.ts";
 import { originsOf } from "./config/layers.ts";
 import {

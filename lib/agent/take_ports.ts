@@ -9,8 +9,8 @@
 import { BindError, bindSockets, type SocketPair } from "../net/bind.ts";
 import { checkFree } from "../net/listen_check.ts";
 import { resolveEndpoint } from "../net/listener.ts";
-import { checkControlPortFree } from "../parts/control/control_port.ts";
-import { AgentStartError, bindText, starting } from "../parts/start_error.ts";
+import { checkControlPortFree } from "../control/control_port.ts";
+import { AgentStartError, bindText, starting } from "../net/start_error.ts";
 import type { AgentSettings, PlainSettings } from "./config/agent_settings.ts";
 import { isOn, loadPart, mistakesIn, PART_NAMES } from "./config/parts.ts";
 import type { FileLocks } from "./file_locks.ts";

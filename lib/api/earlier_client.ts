@@ -6,11 +6,8 @@
  */
 
 import type { Coordinate } from "../coordinate/coordinate.ts";
-import type {
-  RpcKeyReport,
-  RpcQuery as Query,
-} from "../parts/control/protocol.ts";
-import { RecordText, type RecordValue } from "../parts/control/records.ts";
+import type { RpcKeyReport, RpcQuery as Query } from "../control/protocol.ts";
+import { RecordText, type RecordValue } from "../control/records.ts";
 import type { QueryReply } from "../serf/output.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
 import * as is from "./checked_calls.ts";

@@ -12,7 +12,7 @@
 import { base64Text } from "../kit/bytes.ts";
 import { fetcherOf } from "../platform/mod.ts";
 import type { PayloadJson } from "../parts/journal/journal.ts";
-import type { MemberResultJson } from "../parts/control/member_results.ts";
+import type { MemberResultJson } from "../control/member_results.ts";
 import { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
 import * as is from "./checked_calls.ts";
@@ -23,7 +23,7 @@ import type {
   HttpHeld,
   HttpMember,
   HttpMemberList,
-} from "../parts/views/member_json.ts";
+} from "../views/member_json.ts";
 import { httpRecords, type HttpStreamOptions } from "./http_records.ts";
 import {
   type Payload,

@@ -1,9 +1,6 @@
 /** Waits for the results of a query, for a node and for a client. */
 
-import {
-  type MemberResult,
-  ResultList,
-} from "../parts/control/member_results.ts";
+import { type MemberResult, ResultList } from "../control/member_results.ts";
 import type { QueryReplies } from "./query_replies.ts";
 import type { QueryResultsOptions } from "./requests.ts";
 

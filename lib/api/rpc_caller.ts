@@ -3,12 +3,9 @@
 import { deferred } from "../kit/deferred.ts";
 import { writeAll } from "../net/conn.ts";
 import type { Conn } from "../platform/contract.ts";
-import {
-  type ClientOutput,
-  ClientSession,
-} from "../parts/control/client_session.ts";
-import { RpcErrorText } from "../parts/control/protocol.ts";
-import { decodeBody, type Request } from "../parts/control/request.ts";
+import { type ClientOutput, ClientSession } from "../control/client_session.ts";
+import { RpcErrorText } from "../control/protocol.ts";
+import { decodeBody, type Request } from "../control/request.ts";
 import { reportError } from "../platform/mod.ts";
 
 const READ_BYTES = 65_536;

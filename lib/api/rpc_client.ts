@@ -2,7 +2,7 @@
  * A client of an agent's RPC port.
  *
  * Every command of `serf` waits for this file to load, so it must stay small. The protocol
- * is in `lib/parts/control/client_session.ts`.
+ * is in `lib/control/client_session.ts`.
  */
 
 import { withCode } from "../net/system_error.ts";
@@ -21,19 +21,15 @@ import {
   type RpcReloadReport,
   type RpcSeedsReport,
   type RpcStats,
-} from "../parts/control/protocol.ts";
+} from "../control/protocol.ts";
 import { defined } from "../kit/assert.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { KeyError } from "../net/key_error.ts";
-import {
-  decodeEvent,
-  decodeLine,
-  decodeReply,
-} from "../parts/control/records.ts";
-import type { MemberResult } from "../parts/control/member_results.ts";
-import { decodeBody, type Request } from "../parts/control/request.ts";
-import type { RpcEventPart } from "../parts/control/requests.ts";
-import * as requests from "../parts/control/requests.ts";
+import { decodeEvent, decodeLine, decodeReply } from "../control/records.ts";
+import type { MemberResult } from "../control/member_results.ts";
+import { decodeBody, type Request } from "../control/request.ts";
+import type { RpcEventPart } from "../control/requests.ts";
+import * as requests from "../control/requests.ts";
 import { decodeValue, type MsgpackValue } from "../wire/msgpack_value.ts";
 import type { DoctorReport } from "../parts/why/check.ts";
 import type { WhyReport } from "../parts/why/report.ts";
@@ -142,7 +138,7 @@ export class RpcClient {
   }
 
   /**
-   * Sends any request of `lib/parts/control/requests.ts`, and waits for the answer.
+   * Sends any request of `lib/control/requests.ts`, and waits for the answer.
    *
    * @internal the other methods are for programs
    */

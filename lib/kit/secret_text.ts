@@ -7,7 +7,7 @@
  *
  * Secrets are recognized only by the name before them, so this is not access control. Callers
  * without the right to see a command line get only its program
- * (`lib/parts/access/command_line.ts`).
+ * (`lib/access/command_line.ts`).
  */
 
 /** Matches the names of headers, arguments and URL parameters that usually hold a secret. */

@@ -1,6 +1,6 @@
 /**
  * The values of tags that describe a service, as people write them: `port=8080`, `drain=yes`.
- * `lib/parts/views/member.ts` has their meaning.
+ * `lib/views/member.ts` has their meaning.
  */
 
 import { parseIp } from "./address.ts";

@@ -3,7 +3,7 @@
  * without the engine.
  */
 
-import type { RpcKeyReport } from "../parts/control/protocol.ts";
+import type { RpcKeyReport } from "../control/protocol.ts";
 
 /** A key request failed, at some members or altogether. */
 export class KeyError extends Error {

@@ -9,7 +9,7 @@
  */
 
 import { base64Bytes, concatBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
-import type { RpcEventPage } from "../parts/control/protocol.ts";
+import type { RpcEventPage } from "../control/protocol.ts";
 import { rest } from "./rest.ts";
 
 const FORMAT = "deflate-raw";

@@ -11,7 +11,7 @@ import {
   drainReportOf,
 } from "../parts/rollout/drain.ts";
 import { neededServer } from "../parts/rollout/servers.ts";
-import { roleOfMember } from "../parts/views/member.ts";
+import { roleOfMember } from "../views/member.ts";
 import { ask } from "./ask.ts";
 import { listMembers } from "./members.ts";
 

@@ -3,7 +3,7 @@
 import type { RpcClient } from "../api/rpc_client.ts";
 import type { Member } from "../serf/member/member.ts";
 import { MISSING_SECTION } from "../parts/away.ts";
-import { type ViewMember, viewMember } from "../parts/views/member.ts";
+import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
  * @param tags expressions that the tags of the members must match; all members by default

@@ -11,12 +11,12 @@ import type { RpcClient } from "../api/rpc_client.ts";
 import { concatBytes } from "../kit/bytes.ts";
 import { formatDuration } from "../kit/duration.ts";
 import { monotonicMs } from "../net/clock.ts";
-import type { RpcConfigVersion, RpcMember } from "../parts/control/protocol.ts";
+import type { RpcConfigVersion, RpcMember } from "../control/protocol.ts";
 import {
   configContent,
   configVersions,
   keepConfig,
-} from "../parts/control/requests.ts";
+} from "../control/requests.ts";
 import { pushEventName } from "../parts/pushed_files/claim.ts";
 import {
   FILES_TAG,

@@ -3,7 +3,7 @@
  * failed, and those that have left lately, since a service that restarts leaves first.
  */
 
-import type { ViewMember } from "../parts/views/member.ts";
+import type { ViewMember } from "../views/member.ts";
 import type { RolloutCluster } from "./rollout_cluster.ts";
 import type { Rollout } from "./rollout_state.ts";
 import type { Census } from "./rollout_waves.ts";

@@ -9,7 +9,7 @@ import type {
   RolloutAnswer,
   RolloutRequest,
 } from "../parts/rollout/messages.ts";
-import type { ViewMember } from "../parts/views/member.ts";
+import type { ViewMember } from "../views/member.ts";
 import { type Answers, ask, type AskOptions } from "./ask.ts";
 import { listMembers, unlistedMembers } from "./members.ts";
 

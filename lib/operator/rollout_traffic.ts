@@ -19,7 +19,7 @@ import { shortList } from "../kit/visible.ts";
 import { pushedNameOf } from "../parts/pushed_files/claim.ts";
 import type { RolloutAnswer } from "../parts/rollout/messages.ts";
 import { batchSize } from "../parts/rollout/waves.ts";
-import { healthOf, type ViewMember } from "../parts/views/member.ts";
+import { healthOf, type ViewMember } from "../views/member.ts";
 import { Balancers, type NeededServer } from "./plugin_check.ts";
 import { awaitNone } from "./polling.ts";
 import { awayOthers, missedMembers, takeCensus } from "./rollout_away.ts";

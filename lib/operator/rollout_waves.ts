@@ -8,7 +8,7 @@
  */
 
 import { neededServer, serversOf } from "../parts/rollout/servers.ts";
-import { roleOfMember, type ViewMember } from "../parts/views/member.ts";
+import { roleOfMember, type ViewMember } from "../views/member.ts";
 
 /** The cluster at one moment. */
 export interface Census {

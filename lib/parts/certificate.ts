@@ -8,7 +8,7 @@ import {
   checkCertificate,
 } from "../net/certificate.ts";
 import { type PemKind, readPem } from "../net/pem.ts";
-import { SettingError, setupText, starting } from "./start_error.ts";
+import { SettingError, setupText, starting } from "../net/start_error.ts";
 
 const CERTIFICATES =
   /^-----BEGIN CERTIFICATE-----[^-]*-----END CERTIFICATE-----/gm;

@@ -1,19 +1,19 @@
 /** The parts in this folder by the settings that turn them on, in the order in which they open. */
 
-import { tokens } from "./access/part.ts";
+import { tokens } from "./tokens/part.ts";
 import { checks } from "./checks/part.ts";
-import { tlsControl } from "./control/part.ts";
+import { tlsControl } from "./tls_control/part.ts";
 import { discovery } from "./discovery/part.ts";
 import { dns } from "./dns/part.ts";
 import { encryption } from "./keys/part.ts";
 import { http } from "./http/part.ts";
 import { eventLog } from "./journal/part.ts";
-import { syslog } from "./log/part.ts";
+import { syslog } from "./syslog/part.ts";
 import { pushedFiles } from "./pushed_files/part.ts";
 import { rollouts } from "./rollout/part.ts";
 import { snapshot } from "./snapshot/part.ts";
 import { why } from "./why/part.ts";
-import type { AnswersTo } from "./control/port/answers.ts";
+import type { AnswersTo } from "../control/port/answers.ts";
 import type { Part } from "./part.ts";
 
 export const PARTS = {

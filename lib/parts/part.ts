@@ -15,11 +15,11 @@ import type { SettingRow } from "../kit/setting.ts";
 import type { NodeDriver } from "../net/driver.ts";
 import type { QueryEvent } from "../serf/event.ts";
 import type { AgentQueryName } from "../serf/query/member_queries.ts";
-import type { AnswersTo } from "./control/port/answers.ts";
-import type { AnyRequest } from "./control/request.ts";
-import type { TagChanges } from "./control/requests.ts";
-import type { OpenPort } from "./open_ports.ts";
-import type { ViewSource } from "./views/published.ts";
+import type { AnswersTo } from "../control/port/answers.ts";
+import type { AnyRequest } from "../control/request.ts";
+import type { TagChanges } from "../control/requests.ts";
+import type { OpenPort } from "../access/open_ports.ts";
+import type { ViewSource } from "../views/published.ts";
 
 /** By the names of their answers. */
 type Requests = Readonly<Record<string, AnyRequest>>;

@@ -1,13 +1,13 @@
 /** Tokens at the ports of a running agent. */
 
 import assert from "node:assert/strict";
-import { digestOf } from "../../lib/parts/access/token_book.ts";
-import { AgentAccess } from "../../lib/parts/access/access.ts";
+import { digestOf } from "../../lib/access/token_book.ts";
+import { AgentAccess } from "../../lib/access/access.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { RPC_METRICS } from "../../lib/net/metrics.ts";
-import { RpcServer } from "../../lib/parts/control/port/server.ts";
-import { RPC_LIMITS } from "../../lib/parts/control/limits.ts";
+import { RpcServer } from "../../lib/control/port/server.ts";
+import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { HeldTimers } from "../agent/held_timers.ts";
 import { recordedLog, TestAgent } from "../agent/test_agent.ts";
 import { serf } from "../tools/command.ts";

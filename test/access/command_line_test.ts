@@ -3,8 +3,8 @@ import {
   shownCommandSeed,
   shownMetricName,
   shownStats,
-} from "../../lib/parts/access/command_line.ts";
-import { ALL_RIGHTS, type Rights } from "../../lib/parts/access/rights.ts";
+} from "../../lib/access/command_line.ts";
+import { ALL_RIGHTS, type Rights } from "../../lib/access/rights.ts";
 import { OPERATOR, TestAgent } from "../agent/test_agent.ts";
 
 const READER: Rights = { allows: (scope) => scope === "read" };

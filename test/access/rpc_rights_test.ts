@@ -6,11 +6,11 @@ import {
   digestOf,
   TokenBook,
   type TokenEntry,
-} from "../../lib/parts/access/token_book.ts";
-import { RPC_LIMITS } from "../../lib/parts/control/limits.ts";
-import { decodeBody, scopesOf } from "../../lib/parts/control/request.ts";
+} from "../../lib/access/token_book.ts";
+import { RPC_LIMITS } from "../../lib/control/limits.ts";
+import { decodeBody, scopesOf } from "../../lib/control/request.ts";
 import { COMMANDS } from "../../lib/agent/answers.ts";
-import type { ServerSession } from "../../lib/parts/control/server_session.ts";
+import type { ServerSession } from "../../lib/control/server_session.ts";
 import { encodeAuth } from "../rpc/bodies.ts";
 import { request, shaken, written } from "../rpc/sessions.ts";
 

@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
-import type { Scope } from "../../lib/parts/access/rights.ts";
-import {
-  checkNewScope,
-  coversScope,
-} from "../../lib/parts/access/scope_patterns.ts";
+import type { Scope } from "../../lib/access/rights.ts";
+import { checkNewScope, coversScope } from "../../lib/access/scope_patterns.ts";
 
 Deno.test("coversScope() takes * for any text and the rest literally", () => {
   const cases: [pattern: string, scope: Scope, isCovered: boolean][] = [

@@ -1,9 +1,6 @@
 import assert from "node:assert/strict";
 import fc, { VALID_TEXT } from "../properties.ts";
-import {
-  decodeTokens,
-  encodeTokens,
-} from "../../lib/parts/access/access_file.ts";
+import { decodeTokens, encodeTokens } from "../../lib/access/access_file.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 
 const HASH = "ab".repeat(32);

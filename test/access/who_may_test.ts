@@ -7,12 +7,12 @@
 
 import assert from "node:assert/strict";
 import { encode } from "@msgpack/msgpack";
-import { PLAIN_SCOPES } from "../../lib/parts/access/rights.ts";
-import { digestOf } from "../../lib/parts/access/token_book.ts";
-import { AgentAccess } from "../../lib/parts/access/access.ts";
+import { PLAIN_SCOPES } from "../../lib/access/rights.ts";
+import { digestOf } from "../../lib/access/token_book.ts";
+import { AgentAccess } from "../../lib/access/access.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
-import { answerTo } from "../../lib/parts/control/port/answers.ts";
+import { answerTo } from "../../lib/control/port/answers.ts";
 import { encodeAuth } from "../rpc/bodies.ts";
 import { NO_RPC_LIMITS } from "../rpc/no_limits.ts";
 import { request, shaken } from "../rpc/sessions.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { watchSocket } from "../../lib/parts/control/port/server.ts";
+import { watchSocket } from "../../lib/control/port/server.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 /** Starts to watch. @returns a function that looks at the socket as the interval does */

@@ -1,7 +1,7 @@
 /** What the agent observes for `serf doctor`. */
 
 import assert from "node:assert/strict";
-import { ALL_RIGHTS } from "../../lib/parts/access/rights.ts";
+import { ALL_RIGHTS } from "../../lib/access/rights.ts";
 import {
   comparedWithMost,
   senderAt,

@@ -9,7 +9,7 @@ import {
 import { loadPart, PART_NAMES } from "../../lib/agent/config/parts.ts";
 import { OpenParts } from "../../lib/agent/open_parts.ts";
 import { Reloader } from "../../lib/agent/reload.ts";
-import type { AnswersTo } from "../../lib/parts/control/port/answers.ts";
+import type { AnswersTo } from "../../lib/control/port/answers.ts";
 import { PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
 import { type FreeAddress, freeAddress } from "../e2e/ports.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { setImmediate } from "node:timers/promises";
-import { ConfigError } from "../../lib/parts/start_error.ts";
+import { ConfigError } from "../../lib/net/start_error.ts";
 import {
   DEFAULT_SETTINGS,
   type MergedSettings,
@@ -8,7 +8,7 @@ import {
 } from "../../lib/agent/config/table.ts";
 import { OpenParts } from "../../lib/agent/open_parts.ts";
 import { Reloader, type ReloadTarget } from "../../lib/agent/reload.ts";
-import type { RpcReloadReport } from "../../lib/parts/control/protocol.ts";
+import type { RpcReloadReport } from "../../lib/control/protocol.ts";
 
 const AT_START: MergedSettings = {
   ...DEFAULT_SETTINGS,

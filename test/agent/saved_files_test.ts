@@ -7,7 +7,7 @@
  */
 
 import assert from "node:assert/strict";
-import { readTokensFile } from "../../lib/parts/access/access_file.ts";
+import { readTokensFile } from "../../lib/access/access_file.ts";
 import { AgentCertificate } from "../../lib/parts/certificate.ts";
 import { readConfigPaths } from "../../lib/agent/config/files.ts";
 import { readKeyringFile } from "../../lib/parts/keys/keyring_file.ts";

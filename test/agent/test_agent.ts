@@ -1,10 +1,10 @@
 /** Agents within a test, with their logs. */
 
-import { ALL_RIGHTS } from "../../lib/parts/access/rights.ts";
+import { ALL_RIGHTS } from "../../lib/access/rights.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
-import type { Asker } from "../../lib/parts/control/port/answers.ts";
-import type { ArgsOf } from "../../lib/parts/control/request.ts";
-import type * as requests from "../../lib/parts/control/requests.ts";
+import type { Asker } from "../../lib/control/port/answers.ts";
+import type { ArgsOf } from "../../lib/control/request.ts";
+import type * as requests from "../../lib/control/requests.ts";
 import { Agent } from "../../lib/agent/agent.ts";
 import { AgentProcess } from "../../lib/agent/agent_process.ts";
 import { prepareReload } from "../../lib/agent/reloaded_agent.ts";
@@ -13,7 +13,7 @@ import {
   type MergedSettings,
   type SettingsLayer,
 } from "../../lib/agent/config/table.ts";
-import { AgentLog } from "../../lib/parts/log/log.ts";
+import { AgentLog } from "../../lib/log/log.ts";
 import { Joining } from "../../lib/agent/joining.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { HostPort } from "../../lib/kit/address.ts";

@@ -20,7 +20,7 @@ function runWithZone(zone: string, program: string): string {
 
 const PRINTING = `
   import { followLocalTime } from "${LIB}agent/time_zone.ts";
-  import { textLogLine } from "${LIB}parts/log/line.ts";
+  import { textLogLine } from "${LIB}log/line.ts";
   followLocalTime();
   console.log(textLogLine(new Date(Date.UTC(2026, 6, 1)), "INFO", "x"));
 `;

@@ -1,12 +1,9 @@
 /** Views of real agents on loopback. */
 
 import assert from "node:assert/strict";
-import type { LiveView, Published } from "../../lib/parts/views/published.ts";
-import {
-  LOOK_EVERY_MS,
-  ViewDriver,
-} from "../../lib/parts/views/view_driver.ts";
-import { viewRules } from "../../lib/parts/views/agent_views.ts";
+import type { LiveView, Published } from "../../lib/views/published.ts";
+import { LOOK_EVERY_MS, ViewDriver } from "../../lib/views/view_driver.ts";
+import { viewRules } from "../../lib/views/agent_views.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { monotonicMs, pause } from "../../lib/net/clock.ts";

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { Agent } from "../../lib/agent/agent.ts";
 import { readSettings } from "../agent/read_settings.ts";
-import { AgentLog } from "../../lib/parts/log/log.ts";
+import { AgentLog } from "../../lib/log/log.ts";
 import { RpcClient, SerfNode } from "../../lib/mod.ts";
 import { formatRpcEndpoint } from "../../lib/net/endpoint.ts";
 

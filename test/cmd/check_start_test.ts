@@ -5,7 +5,7 @@ import dgram from "node:dgram";
 import process from "node:process";
 import { command } from "../../cmd/agent.ts";
 import { PARTS } from "../../lib/parts/list.ts";
-import { openSyslog } from "../../lib/parts/log/syslog.ts";
+import { openSyslog } from "../../lib/parts/syslog/syslog.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 
 /** A user without rights; root may write everywhere. */

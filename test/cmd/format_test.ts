@@ -5,10 +5,7 @@ import { formatOf } from "../../cmd/format.ts";
 import { eventLine } from "../../cmd/monitor.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { VERSION } from "../../lib/kit/version.ts";
-import {
-  RecordText,
-  type RecordValue,
-} from "../../lib/parts/control/records.ts";
+import { RecordText, type RecordValue } from "../../lib/control/records.ts";
 import { readKeyringFile } from "../../lib/parts/keys/keyring_file.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";

@@ -1,8 +1,8 @@
 /** `serf metrics`: both formats, and agents without this command. */
 
 import assert from "node:assert/strict";
-import { encodeAnswer } from "../../lib/parts/control/records.ts";
-import type { RpcMetricsReport } from "../../lib/parts/control/protocol.ts";
+import { encodeAnswer } from "../../lib/control/records.ts";
+import type { RpcMetricsReport } from "../../lib/control/protocol.ts";
 import { goTime } from "../../lib/parts/telemetry/metrics_text.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";

@@ -5,7 +5,7 @@ import { existsSync } from "node:fs";
 import {
   RpcErrorText,
   type RpcReloadReport,
-} from "../../lib/parts/control/protocol.ts";
+} from "../../lib/control/protocol.ts";
 import { NOBODY, serf } from "../tools/command.ts";
 import { until } from "../tools/until.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";

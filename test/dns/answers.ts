@@ -4,7 +4,7 @@ import { answerQuery } from "../../lib/parts/dns/answer.ts";
 import { decodeQuery } from "../../lib/wire/dns/query.ts";
 import { Zone, type ZoneOptions } from "../../lib/parts/dns/zone.ts";
 import { Random } from "../../lib/kit/random.ts";
-import type { ViewMember } from "../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { line, type OraclePacket, question, read } from "./dns_packet.ts";
 

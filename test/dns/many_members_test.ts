@@ -12,7 +12,7 @@ import type { PortAgent } from "../../lib/parts/part.ts";
 import type { HostPort } from "../../lib/kit/address.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
-import type { ViewMember } from "../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
 import { freeAddress } from "../e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";

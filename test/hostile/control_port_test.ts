@@ -21,10 +21,10 @@ import {
   type RpcEndpoint,
 } from "../../lib/net/endpoint.ts";
 import { closeQuietly } from "../../lib/net/conn.ts";
-import { RpcServer } from "../../lib/parts/control/port/server.ts";
+import { RpcServer } from "../../lib/control/port/server.ts";
 import { encodeAuth, encodeHandshake, encodeStream } from "../rpc/bodies.ts";
-import { RPC_LIMITS, type RpcLimits } from "../../lib/parts/control/limits.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+import { RPC_LIMITS, type RpcLimits } from "../../lib/control/limits.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import { until } from "../tools/until.ts";
 import { FakeTarget, OpenAccess } from "../tools/fake_agent.ts";
 

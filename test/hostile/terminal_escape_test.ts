@@ -10,7 +10,7 @@
 import assert from "node:assert/strict";
 import { OPERATOR } from "../agent/test_agent.ts";
 import { Agent } from "../../lib/agent/agent.ts";
-import { AgentLog } from "../../lib/parts/log/log.ts";
+import { AgentLog } from "../../lib/log/log.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { formatRpcEndpoint } from "../../lib/net/endpoint.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";

@@ -4,7 +4,7 @@ import { Random } from "../../lib/kit/random.ts";
 import type { Client } from "../../lib/parts/http/admission.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
 import { MemberLists } from "../../lib/parts/http/member_lists.ts";
-import type { ViewMember } from "../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
 import { FakeTarget, viewMember } from "../tools/fake_agent.ts";
 import { FakeViews } from "../tools/fake_views.ts";
 import { servePort } from "../tools/http_port.ts";

@@ -3,7 +3,7 @@ import { HttpClient } from "../../lib/api/http_client.ts";
 import type {
   HttpMember,
   HttpMemberList,
-} from "../../lib/parts/views/member_json.ts";
+} from "../../lib/views/member_json.ts";
 import type { MEMBER } from "../../lib/parts/http/member_schema.ts";
 import type { ValueOf } from "../../lib/kit/schema.ts";
 import type { Coordinate } from "../../lib/coordinate/coordinate.ts";

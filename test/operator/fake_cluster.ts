@@ -15,7 +15,7 @@ import type {
   RolloutAnswer,
   RolloutRequest,
 } from "../../lib/parts/rollout/messages.ts";
-import { type ViewMember, viewMember } from "../../lib/parts/views/member.ts";
+import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import type { Member } from "../../lib/serf/member/member.ts";
 
 /** A clock that moves when everything waits for it. */

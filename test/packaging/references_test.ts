@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { dirname, normalize } from "node:path/posix";
 import { VERSION } from "../../lib/kit/version.ts";
-import { RPC_LIMITS } from "../../lib/parts/control/limits.ts";
+import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import {
   type ReplyRates,
   SILENCE_NOTICES,
@@ -195,23 +195,23 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Joins that wait": ["serf/member/join.ts WAITING_MAX"],
   "Packets handed": ["net/udp.ts SENDS_PENDING_MAX"],
   "Output of the agent": ["../cmd/output_queue.ts WAITING_CHARACTERS_MAX"],
-  "Clients of the control": ["parts/control/limits.ts clientsMax"],
-  "An entry of the": ["parts/log/log.ts ENTRY_LENGTH_MAX"],
+  "Clients of the control": ["control/limits.ts clientsMax"],
+  "An entry of the": ["log/log.ts ENTRY_LENGTH_MAX"],
   "Streams of one client": [
-    "parts/control/protocol.ts STREAMS_MAX",
-    "parts/control/protocol.ts WAITING_RECORDS_MAX",
+    "control/protocol.ts STREAMS_MAX",
+    "control/protocol.ts WAITING_RECORDS_MAX",
   ],
   "Queries of one client": [
-    "parts/control/protocol.ts QUERIES_MAX",
-    "parts/control/protocol.ts WAITING_RECORDS_MAX",
+    "control/protocol.ts QUERIES_MAX",
+    "control/protocol.ts WAITING_RECORDS_MAX",
   ],
-  "A request on the control port ": ["parts/control/protocol.ts bytesMax"],
+  "A request on the control port ": ["control/protocol.ts bytesMax"],
   "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
   "A keyring file": ["parts/keys/keyring_file.ts FILE_BYTES_MAX"],
   "Events that wait for handlers": ["parts/handlers/lane.ts WAITING_HARD_MAX"],
   "Events that wait for a handler": ["parts/handlers/lane.ts WAITING_MAX"],
   "Output of a handler": ["net/program_io.ts OUTPUT_BYTES_MAX"],
-  "Of these, queries for": ["parts/control/protocol.ts RESULT_QUERIES_MAX"],
+  "Of these, queries for": ["control/protocol.ts RESULT_QUERIES_MAX"],
   "Output of one member": [
     "wire/query_results.ts RESULT_OUTPUT_BYTES_MAX",
     "wire/query_results.ts RESULT_STDERR_BYTES_MAX",
@@ -232,14 +232,14 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "parts/pushed_files/limits.ts PUSHED_FILES_MAX",
     "parts/pushed_files/limits.ts PUSHED_BYTES_MAX",
   ],
-  "Tokens in the file": ["parts/access/access_file.ts TOKENS_MAX"],
+  "Tokens in the file": ["access/access_file.ts TOKENS_MAX"],
   "Plug-ins of an agent; checks": [
     "parts/plugins/entry.ts ENTRIES_MAX",
     "parts/checks/entry.ts CHECKS_MAX",
   ],
   "A configuration file": ["agent/config/files.ts CONFIG_BYTES_MAX"],
   "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
-  "A tokens file": ["parts/access/access_file.ts FILE_BYTES_MAX"],
+  "A tokens file": ["access/access_file.ts FILE_BYTES_MAX"],
   "A snapshot,": ["net/disk/snapshot_disk.ts FILE_BYTES_MAX"],
   "A template;": [
     "parts/plugins/kinds/template.ts TEMPLATE_MAX",

@@ -12,7 +12,7 @@ import {
   PluginError,
   type Verdict,
 } from "../../lib/parts/plugins/plugin.ts";
-import type { ViewMember } from "../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
 import { SmallDisk } from "../faults/small_disk.ts";
 import { lacksAbility } from "../programs.ts";
 import { type EntryJson, PluginBench } from "./harness.ts";

@@ -19,9 +19,9 @@ import {
 } from "../../lib/parts/plugins/entry.ts";
 import { AgentPlugins } from "../../lib/parts/plugins/agent_plugins.ts";
 import type { PushedFiles } from "../../lib/parts/plugins/plugin.ts";
-import type { RpcPlugin } from "../../lib/parts/control/protocol.ts";
-import type { ViewMember } from "../../lib/parts/views/member.ts";
-import type { Held } from "../../lib/parts/views/published.ts";
+import type { RpcPlugin } from "../../lib/control/protocol.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
+import type { Held } from "../../lib/views/published.ts";
 import { FakeViews } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";
 

@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
-import { readTokensFile } from "../../lib/parts/access/access_file.ts";
+import { readTokensFile } from "../../lib/access/access_file.ts";
 import { PushedFileKeeper } from "../../lib/parts/pushed_files/pushed_files.ts";
 import { ResumedHandlers } from "../../lib/parts/handlers/resumed_handlers.ts";
 import { parseHandler } from "../../lib/parts/handlers/spec.ts";

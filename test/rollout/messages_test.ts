@@ -1,8 +1,5 @@
 import assert from "node:assert/strict";
-import {
-  queryChange,
-  queryScopes,
-} from "../../lib/parts/access/query_rights.ts";
+import { queryChange, queryScopes } from "../../lib/access/query_rights.ts";
 import { ROLLOUT } from "../../lib/parts/questions.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { RolloutLedger } from "../../lib/parts/rollout/ledger.ts";

@@ -8,9 +8,9 @@ import {
   decodeBody,
   encode,
   type Request,
-} from "../../lib/parts/control/request.ts";
-import * as requests from "../../lib/parts/control/requests.ts";
-import { CORE_COMMANDS } from "../../lib/parts/control/server_session.ts";
+} from "../../lib/control/request.ts";
+import * as requests from "../../lib/control/requests.ts";
+import { CORE_COMMANDS } from "../../lib/control/server_session.ts";
 import type { Type } from "../../lib/wire/record.ts";
 
 type Answered<Answer> = Pick<Request<unknown, Answer>, "answer" | "command">;

@@ -10,12 +10,9 @@
 
 import assert from "node:assert/strict";
 import { concatBytes } from "../../lib/kit/bytes.ts";
-import type { RpcMember } from "../../lib/parts/control/protocol.ts";
-import type { QueryStream } from "../../lib/parts/control/record_streams.ts";
-import {
-  type Asked,
-  ServerSession,
-} from "../../lib/parts/control/server_session.ts";
+import type { RpcMember } from "../../lib/control/protocol.ts";
+import type { QueryStream } from "../../lib/control/record_streams.ts";
+import { type Asked, ServerSession } from "../../lib/control/server_session.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { Member } from "../../lib/serf/member/member.ts";
 import { decodeValue } from "../../lib/wire/msgpack_value.ts";
@@ -31,12 +28,12 @@ import {
 } from "./captures.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
 import { answerOf, readAnswer } from "./bodies.ts";
-import { encode } from "../../lib/parts/control/request.ts";
+import { encode } from "../../lib/control/request.ts";
 import {
   decodeEvent,
   decodeReply,
   type EventRecord,
-} from "../../lib/parts/control/records.ts";
+} from "../../lib/control/records.ts";
 
 /** The agent ended these by itself, after a leave. */
 const ENDED_BY_AGENT = ["raw-leave", "go-leave"];

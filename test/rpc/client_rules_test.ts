@@ -6,17 +6,14 @@
 
 import assert from "node:assert/strict";
 import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
-import { isSameSecret } from "../../lib/parts/control/auth.ts";
-import {
-  REQUEST_LIMITS,
-  STRANGER_LIMITS,
-} from "../../lib/parts/control/protocol.ts";
-import { decodeBody } from "../../lib/parts/control/request.ts";
+import { isSameSecret } from "../../lib/control/auth.ts";
+import { REQUEST_LIMITS, STRANGER_LIMITS } from "../../lib/control/protocol.ts";
+import { decodeBody } from "../../lib/control/request.ts";
 import {
   CORE_COMMANDS,
   ServerSession,
-} from "../../lib/parts/control/server_session.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+} from "../../lib/control/server_session.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
 import {
   encodeAuth,

@@ -5,17 +5,17 @@
 
 import assert from "node:assert/strict";
 import { concatBytes } from "../../lib/kit/bytes.ts";
-import { ClientSession } from "../../lib/parts/control/client_session.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+import { ClientSession } from "../../lib/control/client_session.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import { readAnswer, written } from "./bodies.ts";
-import * as requests from "../../lib/parts/control/requests.ts";
+import * as requests from "../../lib/control/requests.ts";
 import {
   decodeEvent,
   decodeLine,
   decodeReply,
   encodeAnswer,
-} from "../../lib/parts/control/records.ts";
+} from "../../lib/control/records.ts";
 
 const NIL = Uint8Array.of(0xc0);
 const FIVE = Uint8Array.of(5);

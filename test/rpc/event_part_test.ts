@@ -7,8 +7,8 @@ import {
   type ArgsOf,
   decodeBody,
   scopesOf,
-} from "../../lib/parts/control/request.ts";
-import { eventPart } from "../../lib/parts/control/requests.ts";
+} from "../../lib/control/request.ts";
+import { eventPart } from "../../lib/control/requests.ts";
 import { argsOf } from "./bodies.ts";
 
 type Part = ArgsOf<typeof eventPart>;

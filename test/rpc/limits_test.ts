@@ -5,10 +5,10 @@ import fc from "../properties.ts";
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import { encodeAuth } from "./bodies.ts";
 import { request, shaken } from "./sessions.ts";
-import { ClientPlaces } from "../../lib/parts/control/client_places.ts";
-import { RPC_LIMITS } from "../../lib/parts/control/limits.ts";
+import { ClientPlaces } from "../../lib/control/client_places.ts";
+import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { NO_RPC_LIMITS } from "./no_limits.ts";
-import { TokenTurns } from "../../lib/parts/control/port/token_turns.ts";
+import { TokenTurns } from "../../lib/control/port/token_turns.ts";
 import { until } from "../tools/until.ts";
 import { HeldClock } from "../net/held_clock.ts";
 

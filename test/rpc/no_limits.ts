@@ -1,7 +1,7 @@
 /** A control port without limits, for tests that show what each limit prevents. */
 
 import type { BudgetRate } from "../../lib/kit/budget.ts";
-import type { RpcLimits } from "../../lib/parts/control/limits.ts";
+import type { RpcLimits } from "../../lib/control/limits.ts";
 
 const NO_LIMIT: BudgetRate = { perSecond: Infinity, burst: Infinity };
 

@@ -9,15 +9,15 @@ import {
   QUERIES_MAX,
   STREAMS_MAX,
   WAITING_RECORDS_MAX,
-} from "../../lib/parts/control/protocol.ts";
+} from "../../lib/control/protocol.ts";
 import {
   PENDING_QUERIES_MAX,
   type QueryStream,
-} from "../../lib/parts/control/record_streams.ts";
+} from "../../lib/control/record_streams.ts";
 import {
   ServerSession,
   type SessionOutput,
-} from "../../lib/parts/control/server_session.ts";
+} from "../../lib/control/server_session.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
 import type { MsgpackValue } from "../../lib/wire/msgpack_value.ts";
 import { queryEvent } from "../tools/fake_agent.ts";

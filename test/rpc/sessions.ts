@@ -1,12 +1,12 @@
 /** Sessions of the control port, fed by hand. */
 
 import { concatBytes } from "../../lib/kit/bytes.ts";
-import { ValueCutter } from "../../lib/parts/control/protocol.ts";
+import { ValueCutter } from "../../lib/control/protocol.ts";
 import {
   ServerSession,
   type SessionOptions,
-} from "../../lib/parts/control/server_session.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+} from "../../lib/control/server_session.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import {
   decodeValue,
   type MsgpackValue,

@@ -1,4 +1,4 @@
-/** The small parts of lib/parts/control: one or two tests each. */
+/** The small parts of lib/control: one or two tests each. */
 
 import fc from "../properties.ts";
 import assert from "node:assert/strict";
@@ -7,20 +7,17 @@ import { concatBytes } from "../../lib/kit/bytes.ts";
 import {
   isEventWanted,
   parseEventFilters,
-} from "../../lib/parts/control/event_filter.ts";
+} from "../../lib/control/event_filter.ts";
 import {
   REQUEST_LIMITS,
   ValueCutter,
   WAITING_RECORDS_MAX,
-} from "../../lib/parts/control/protocol.ts";
-import { REQUEST_HEADER } from "../../lib/parts/control/records.ts";
-import { decodeBody } from "../../lib/parts/control/request.ts";
-import { handshake } from "../../lib/parts/control/requests.ts";
-import {
-  RecordStream,
-  WRITE_BYTES,
-} from "../../lib/parts/control/record_streams.ts";
-import { RpcWriter } from "../../lib/parts/control/writer.ts";
+} from "../../lib/control/protocol.ts";
+import { REQUEST_HEADER } from "../../lib/control/records.ts";
+import { decodeBody } from "../../lib/control/request.ts";
+import { handshake } from "../../lib/control/requests.ts";
+import { RecordStream, WRITE_BYTES } from "../../lib/control/record_streams.ts";
+import { RpcWriter } from "../../lib/control/writer.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
 

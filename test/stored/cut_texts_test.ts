@@ -4,10 +4,7 @@ import assert from "node:assert/strict";
 import { parseJson } from "../../lib/kit/schema.ts";
 import { cutText, shortText } from "../../lib/kit/short_text.ts";
 import { SerfNode } from "../../lib/mod.ts";
-import {
-  decodeFailed,
-  encodeFailed,
-} from "../../lib/parts/views/failed_check.ts";
+import { decodeFailed, encodeFailed } from "../../lib/views/failed_check.ts";
 import fc, { ANY_TEXT, VALID_TEXT } from "../properties.ts";
 
 Deno.test("cutText() keeps the longest beginning of whole characters", () => {

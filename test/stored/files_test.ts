@@ -18,8 +18,8 @@ import {
 import { FILE_METRICS } from "../../lib/parts/pushed_files/metrics.ts";
 import { encodeKeptTable } from "../../lib/parts/pushed_files/pushed_table.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
-import { viewMemberOf } from "../../lib/parts/views/member.ts";
-import { ServersMemory } from "../../lib/parts/views/servers_memory.ts";
+import { viewMemberOf } from "../../lib/views/member.ts";
+import { ServersMemory } from "../../lib/views/servers_memory.ts";
 import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
 import { Life, readText } from "../serf/snapshot/snapshots.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { HttpClient, RpcClient } from "../../lib/mod.ts";
 import { messagesOf } from "../../lib/parts/http/ui/stream.js";
 import { payloadBytes } from "../../lib/parts/journal/journal.ts";
-import { AgentLog } from "../../lib/parts/log/log.ts";
+import { AgentLog } from "../../lib/log/log.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
 import fc, { ANY_BYTES, ANY_TEXT, VALID_TEXT } from "../properties.ts";
 import { ControlPort } from "../tools/command.ts";

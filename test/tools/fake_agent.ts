@@ -1,10 +1,6 @@
 /** An agent without a cluster: gives prepared answers at its ports, and records the calls. */
 
-import type {
-  AccessControl,
-  Caller,
-  Rights,
-} from "../../lib/parts/access/rights.ts";
+import type { AccessControl, Caller, Rights } from "../../lib/access/rights.ts";
 import type { HttpTarget } from "../../lib/parts/http/endpoint.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
 import type { WhyReport } from "../../lib/parts/why/report.ts";
@@ -15,8 +11,8 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import {
   type ViewMember,
   viewMember as viewMemberOf,
-} from "../../lib/parts/views/member.ts";
-import type { ViewSource } from "../../lib/parts/views/published.ts";
+} from "../../lib/views/member.ts";
+import type { ViewSource } from "../../lib/views/published.ts";
 import { FakeViews } from "./fake_views.ts";
 import {
   type AgentAnswers,
@@ -26,17 +22,11 @@ import {
 } from "../../lib/agent/answers.ts";
 import { forceLeaveAll } from "../../lib/agent/forced_leaves.ts";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
-import type {
-  RpcAccess,
-  RpcTarget,
-} from "../../lib/parts/control/port/answers.ts";
-import {
-  type AnyRequest,
-  decodeBody,
-} from "../../lib/parts/control/request.ts";
+import type { RpcAccess, RpcTarget } from "../../lib/control/port/answers.ts";
+import { type AnyRequest, decodeBody } from "../../lib/control/request.ts";
 import { PART_REQUESTS, type PartAnswers } from "../../lib/parts/list.ts";
-import type { RpcLimits } from "../../lib/parts/control/limits.ts";
-import { TokenTurns } from "../../lib/parts/control/port/token_turns.ts";
+import type { RpcLimits } from "../../lib/control/limits.ts";
+import { TokenTurns } from "../../lib/control/port/token_turns.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
 import type {
   RpcEventPage,
@@ -47,11 +37,8 @@ import type {
   RpcQuery,
   RpcReloadReport,
   RpcSeedsReport,
-} from "../../lib/parts/control/protocol.ts";
-import type {
-  RpcEventPart,
-  TagChanges,
-} from "../../lib/parts/control/requests.ts";
+} from "../../lib/control/protocol.ts";
+import type { RpcEventPart, TagChanges } from "../../lib/control/requests.ts";
 import type { QueryEvent, SerfEvent, UserEvent } from "../../lib/serf/event.ts";
 import type { KeyReport } from "../../lib/serf/output.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";

@@ -1,12 +1,12 @@
 /** Lists of members that a test changes by hand. */
 
-import type { ViewMember } from "../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
 import type {
   Held,
   LiveView,
   Published,
   ViewSource,
-} from "../../lib/parts/views/published.ts";
+} from "../../lib/views/published.ts";
 
 /** Why an agent that has not met its cluster has no list. */
 export const COLD: Held = {

@@ -1,7 +1,7 @@
 /** Members whose checks fail are lost to a view like those that fail, and guarded alike. */
 
 import assert from "node:assert/strict";
-import { takesWork } from "../../lib/parts/views/member.ts";
+import { takesWork } from "../../lib/views/member.ts";
 import { current, FakeCluster, formed, shown } from "./cluster.ts";
 
 const WEB = { role: "web" };

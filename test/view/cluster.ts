@@ -1,16 +1,16 @@
 /** A cluster that exists only as a list of members, for tests of views. */
 
-import type { ViewDriverOptions } from "../../lib/parts/views/view_driver.ts";
-import { type MemberChange, ViewEngine } from "../../lib/parts/views/engine.ts";
+import type { ViewDriverOptions } from "../../lib/views/view_driver.ts";
+import { type MemberChange, ViewEngine } from "../../lib/views/engine.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import {
   healthOf,
   type ViewMember,
   viewMember,
-} from "../../lib/parts/views/member.ts";
+} from "../../lib/views/member.ts";
 import { compileSelection, type Selection } from "../../lib/kit/selection.ts";
-import type { ViewSettings } from "../../lib/parts/views/settings.ts";
-import type { StableList } from "../../lib/parts/views/stable_list.ts";
+import type { ViewSettings } from "../../lib/views/settings.ts";
+import type { StableList } from "../../lib/views/stable_list.ts";
 import { member } from "../tools/fake_agent.ts";
 import { compileExpression } from "../../lib/kit/re2.ts";
 

@@ -5,7 +5,7 @@ import {
   decodeFailed,
   encodeFailed,
   type FailedCheck,
-} from "../../lib/parts/views/failed_check.ts";
+} from "../../lib/views/failed_check.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 
 function failed(name: string, output: string): FailedCheck {

@@ -2,20 +2,17 @@
 
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
-import { viewMember } from "../../lib/parts/views/member.ts";
-import {
-  withForgotten,
-  withLastServers,
-} from "../../lib/parts/views/published.ts";
-import type { StableList } from "../../lib/parts/views/stable_list.ts";
-import { FORGOTTEN_MAX } from "../../lib/parts/views/stopped.ts";
+import { viewMember } from "../../lib/views/member.ts";
+import { withForgotten, withLastServers } from "../../lib/views/published.ts";
+import type { StableList } from "../../lib/views/stable_list.ts";
+import { FORGOTTEN_MAX } from "../../lib/views/stopped.ts";
 import {
   offerAt,
   type Traffic,
   trafficByRole,
   trafficOf,
-} from "../../lib/parts/views/traffic.ts";
-import { lastingTroubleOf } from "../../lib/parts/views/work_text.ts";
+} from "../../lib/views/traffic.ts";
+import { lastingTroubleOf } from "../../lib/views/work_text.ts";
 import { current, FakeCluster, formed, memberNamed, shown } from "./cluster.ts";
 
 const WEB = { role: "web", port: "80" };

@@ -1,10 +1,10 @@
 /** What the tags of members say about their services. */
 
 import assert from "node:assert/strict";
-import { healthOf } from "../../lib/parts/views/member.ts";
+import { healthOf } from "../../lib/views/member.ts";
 import { serviceTagDoubts } from "../../lib/kit/service_tags.ts";
 import { viewMember } from "../tools/fake_agent.ts";
-import { timeText } from "../../lib/parts/views/member_json.ts";
+import { timeText } from "../../lib/views/member_json.ts";
 
 Deno.test("viewMember() reads the tags of a service", () => {
   const { service } = viewMember("a", {

@@ -2,9 +2,9 @@
 
 import assert from "node:assert/strict";
 import type { MemberEventType } from "../../lib/serf/event.ts";
-import { type MemberChange, ViewEngine } from "../../lib/parts/views/engine.ts";
-import { viewMember } from "../../lib/parts/views/member.ts";
-import { type PastEvent, recall } from "../../lib/parts/views/past.ts";
+import { type MemberChange, ViewEngine } from "../../lib/views/engine.ts";
+import { viewMember } from "../../lib/views/member.ts";
+import { type PastEvent, recall } from "../../lib/views/past.ts";
 import { compileSelection } from "../../lib/kit/selection.ts";
 import { type FakeCluster, formed, RULES, shown } from "./cluster.ts";
 

@@ -11,7 +11,7 @@ import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
 import { ViewChecker } from "../../lab/sim/check/view_checker.ts";
-import type { ViewSettings } from "../../lib/parts/views/settings.ts";
+import type { ViewSettings } from "../../lib/views/settings.ts";
 import { FakeCluster, RULES } from "./cluster.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];

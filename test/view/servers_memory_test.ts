@@ -1,9 +1,9 @@
 /** The file in which an agent remembers the servers of its lists. */
 
 import assert from "node:assert/strict";
-import { type ViewMember, viewMember } from "../../lib/parts/views/member.ts";
-import { ServersMemory } from "../../lib/parts/views/servers_memory.ts";
-import { FORGOTTEN_MAX } from "../../lib/parts/views/stopped.ts";
+import { type ViewMember, viewMember } from "../../lib/views/member.ts";
+import { ServersMemory } from "../../lib/views/servers_memory.ts";
+import { FORGOTTEN_MAX } from "../../lib/views/stopped.ts";
 import { member } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
 

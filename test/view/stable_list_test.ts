@@ -1,4 +1,4 @@
-/** The rules of stabilising, one by one; `lib/parts/views/stable_list.ts` states them. */
+/** The rules of stabilising, one by one; `lib/views/stable_list.ts` states them. */
 
 import assert from "node:assert/strict";
 import { current, FakeCluster, formed, shown } from "./cluster.ts";

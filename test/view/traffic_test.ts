@@ -1,14 +1,14 @@
 /** The one rule for who gets traffic, as a table. */
 
 import assert from "node:assert/strict";
-import { type ViewMember, viewMember } from "../../lib/parts/views/member.ts";
+import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import {
   LAST_WAVE_MS,
   offerAt,
   type Traffic,
   trafficByRole,
   trafficOf,
-} from "../../lib/parts/views/traffic.ts";
+} from "../../lib/views/traffic.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
 import { memberNamed } from "./cluster.ts";
 

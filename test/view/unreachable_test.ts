@@ -4,9 +4,9 @@ import assert from "node:assert/strict";
 import { ConsulCatalog } from "../../lib/parts/http/routes/consul_catalog.ts";
 import { checksOf } from "../../lib/parts/http/routes/consul_records.ts";
 import { serversOf } from "../../lib/parts/plugins/servers.ts";
-import { viewMember } from "../../lib/parts/views/member.ts";
-import { memberJson } from "../../lib/parts/views/member_json.ts";
-import { workReport } from "../../lib/parts/views/work_text.ts";
+import { viewMember } from "../../lib/views/member.ts";
+import { memberJson } from "../../lib/views/member_json.ts";
+import { workReport } from "../../lib/views/work_text.ts";
 import { type FakeCluster, formed, memberNamed, shown } from "./cluster.ts";
 
 const WEB = { role: "web", port: "80" };

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { current, type FakeCluster, formed } from "./cluster.ts";
 import { memberText } from "../../lib/parts/http/member_changes.ts";
-import type { StableList } from "../../lib/parts/views/stable_list.ts";
+import type { StableList } from "../../lib/views/stable_list.ts";
 
 const WEB = { role: "web" };
 const CRITICAL = { ...WEB, check: "critical:http" };

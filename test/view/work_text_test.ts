@@ -8,7 +8,7 @@ import {
   type SeenWork,
   workReport,
   workText,
-} from "../../lib/parts/views/work_text.ts";
+} from "../../lib/views/work_text.ts";
 
 const ALIVE: Testimony = {
   state: "alive",

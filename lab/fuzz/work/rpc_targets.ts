@@ -18,14 +18,14 @@ import {
   encodeStream,
   written as asWritten,
 } from "../../../test/rpc/bodies.ts";
-import { ClientSession } from "../../../lib/parts/control/client_session.ts";
+import { ClientSession } from "../../../lib/control/client_session.ts";
 import { filterMembers } from "../../../lib/kit/selection.ts";
-import type { ArgsOf } from "../../../lib/parts/control/request.ts";
-import type { membersFiltered } from "../../../lib/parts/control/requests.ts";
+import type { ArgsOf } from "../../../lib/control/request.ts";
+import type { membersFiltered } from "../../../lib/control/requests.ts";
 import {
   type Asked,
   ServerSession,
-} from "../../../lib/parts/control/server_session.ts";
+} from "../../../lib/control/server_session.ts";
 import { member } from "../../../test/tools/fake_agent.ts";
 import { EXPRESSIONS, pick } from "./messages.ts";
 import { Tally } from "./tally.ts";

@@ -1,5 +1,5 @@
 /**
- * Checks what the readers of one view see, as `lib/parts/views/stable_list.ts` promises it.
+ * Checks what the readers of one view see, as `lib/views/stable_list.ts` promises it.
  *
  * 1. *shrink*: when losses are published, all but `viewShrinkPercent` of the members that were live in any recent list are still live. Members that left or
  *    drained do not count.
@@ -22,8 +22,8 @@
  */
 
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
-import type { Published } from "../../../lib/parts/views/published.ts";
-import type { ViewSettings } from "../../../lib/parts/views/settings.ts";
+import type { Published } from "../../../lib/views/published.ts";
+import type { ViewSettings } from "../../../lib/views/settings.ts";
 import type { Report } from "../../../lib/sim/check/violation.ts";
 
 export interface ViewCheckerOptions {

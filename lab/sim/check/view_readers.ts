@@ -12,17 +12,14 @@
  * views change nothing in the run.
  */
 
-import {
-  type MemberChange,
-  ViewEngine,
-} from "../../../lib/parts/views/engine.ts";
-import { viewMember } from "../../../lib/parts/views/member.ts";
+import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
+import { viewMember } from "../../../lib/views/member.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
-import type { Held, Published } from "../../../lib/parts/views/published.ts";
-import { expectedMembers } from "../../../lib/parts/views/agent_views.ts";
-import type { ViewSettings } from "../../../lib/parts/views/settings.ts";
+import type { Held, Published } from "../../../lib/views/published.ts";
+import { expectedMembers } from "../../../lib/views/agent_views.ts";
+import type { ViewSettings } from "../../../lib/views/settings.ts";
 import type { Selector } from "../../../lib/kit/selection.ts";
-import type { StableList } from "../../../lib/parts/views/stable_list.ts";
+import type { StableList } from "../../../lib/views/stable_list.ts";
 import type {
   Cluster,
   ClusterObserver,
@@ -32,7 +29,7 @@ import type { SimNode } from "../../../lib/sim/node.ts";
 import { ViewChecker } from "./view_checker.ts";
 import type { Report } from "../../../lib/sim/check/violation.ts";
 
-/** Time between two looks at the members, as in `lib/parts/views/view_driver.ts`, ms. */
+/** Time between two looks at the members, as in `lib/views/view_driver.ts`, ms. */
 const LOOK_EVERY_MS = 100;
 /** A node without an input for so long was paused, or its clock has jumped, ms. */
 const GAP_MS = 2_000;

@@ -8,12 +8,9 @@
 
 import { Cluster, type ClusterObserver } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
-import {
-  type MemberChange,
-  ViewEngine,
-} from "../../../lib/parts/views/engine.ts";
-import { takesWork, viewMember } from "../../../lib/parts/views/member.ts";
-import type { StableList } from "../../../lib/parts/views/stable_list.ts";
+import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
+import { takesWork, viewMember } from "../../../lib/views/member.ts";
+import type { StableList } from "../../../lib/views/stable_list.ts";
 import { VIEW_RULES } from "./views.ts";
 
 export const TROUBLES = [

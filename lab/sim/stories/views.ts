@@ -23,7 +23,7 @@ import {
   drawNoise,
 } from "../../../lib/sim/runs/fault_plan.ts";
 import { startPlan } from "../../../lib/sim/runs/simulate.ts";
-import type { ViewSettings } from "../../../lib/parts/views/settings.ts";
+import type { ViewSettings } from "../../../lib/views/settings.ts";
 
 /** The defaults of an agent. */
 export const VIEW_RULES: Omit<ViewSettings, "expect"> = {

@@ -7,7 +7,7 @@ import {
   type AgentStartError,
   startErrorOf,
   startText,
-} from "../../parts/start_error.ts";
+} from "../../net/start_error.ts";
 import {
   type LiveSettings,
   SERF_SETTINGS,

@@ -15,7 +15,7 @@ import { compareText } from "../../kit/json_writer.ts";
 import { pathIn } from "../../net/disk/paths.ts";
 import { readLimited } from "../../net/disk/read_saved.ts";
 import { fileErrorText } from "../../net/system_error.ts";
-import { ConfigError } from "../../parts/start_error.ts";
+import { ConfigError } from "../../net/start_error.ts";
 import { decodeConfig, type DecodedConfig } from "./decode.ts";
 import type { SettingsLayer } from "./table.ts";
 import type { FolderNames } from "./unread_files.ts";

@@ -8,7 +8,7 @@
 import { type HostPort, parseIp } from "../../kit/address.ts";
 import { isLinkLocal, isWildcard } from "../../net/interfaces.ts";
 import type { AddressChoice } from "../../serf/member/address_watch.ts";
-import { ConfigError } from "../../parts/start_error.ts";
+import { ConfigError } from "../../net/start_error.ts";
 
 /**
  * @param addresses those of the interface, in the system's order

@@ -8,7 +8,7 @@
  */
 
 import { PATH } from "../../kit/setting.ts";
-import type { SettingError } from "../../parts/start_error.ts";
+import type { SettingError } from "../../net/start_error.ts";
 import { ORIGINAL_KEYS } from "./ignored.ts";
 import {
   DEFAULT_SETTINGS,

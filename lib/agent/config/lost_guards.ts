@@ -6,7 +6,7 @@
  * guard, as the real file does beside its template, there is only a warning.
  */
 
-import { ConfigError } from "../../parts/start_error.ts";
+import { ConfigError } from "../../net/start_error.ts";
 import type { WrittenSettings } from "./ignored.ts";
 import { originsOf } from "./layers.ts";
 import {

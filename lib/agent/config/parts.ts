@@ -13,7 +13,7 @@ import {
   settingAt,
   type SettingError,
   startErrorOf,
-} from "../../parts/start_error.ts";
+} from "../../net/start_error.ts";
 import type { PlainSettings } from "./agent_settings.ts";
 import type { SettingName } from "./table.ts";
 

@@ -7,7 +7,7 @@
  */
 
 import { PATH, type PlainValues, type SettingRow } from "../../kit/setting.ts";
-import { VIEW_SETTINGS } from "../../parts/views/settings.ts";
+import { VIEW_SETTINGS } from "../../views/settings.ts";
 import { PART_ROWS } from "../../parts/list.ts";
 import { SERF_SETTINGS } from "../../serf/config.ts";
 import { SWIM_SETTINGS } from "../../swim/config.ts";

@@ -32,7 +32,7 @@ import {
   HandlerSpecError,
   parseHandler,
 } from "../../parts/handlers/spec.ts";
-import { ConfigError, SettingError } from "../../parts/start_error.ts";
+import { ConfigError, SettingError } from "../../net/start_error.ts";
 import { readConfigPaths, type ReadOptions } from "./files.ts";
 import { addressOnInterface } from "./interface_address.ts";
 import { mistakesIn, partsOf } from "./parts.ts";

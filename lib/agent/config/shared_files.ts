@@ -9,7 +9,7 @@
 
 import { folderOf } from "../../net/disk/paths.ts";
 import { placeOf } from "../../net/disk/place.ts";
-import { ConfigError } from "../../parts/start_error.ts";
+import { ConfigError } from "../../net/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
 import type { AgentSettings } from "./agent_settings.ts";
 import { type SettingName, SETTINGS, type SettingsLayer } from "./table.ts";

@@ -22,7 +22,7 @@ import {
   setAside,
 } from "../../net/disk/stored_format.ts";
 import { fileErrorText, isSystemError } from "../../net/system_error.ts";
-import type { AgentLog } from "../../parts/log/log.ts";
+import type { AgentLog } from "../../log/log.ts";
 import { reportError } from "../../platform/mod.ts";
 
 /** What lasts of a drain. It is empty if the member is not drained. */

@@ -16,8 +16,8 @@ import {
   DRAIN_REASON_TAG,
 } from "../../kit/drain_tags.ts";
 import { quoteText } from "../../kit/quote.ts";
-import type { AgentLog } from "../../parts/log/log.ts";
-import { DRAIN_TAG, isDraining } from "../../parts/views/member.ts";
+import type { AgentLog } from "../../log/log.ts";
+import { DRAIN_TAG, isDraining } from "../../views/member.ts";
 import type { AgentSettings } from "../config/agent_settings.ts";
 import type { DrainFile } from "./drain_file.ts";
 import {

@@ -21,7 +21,7 @@ import { TextMistake } from "../../kit/saved_text.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
 import { modeOf } from "../../net/disk/place.ts";
 import { readSaved } from "../../net/disk/read_saved.ts";
-import { SettingError } from "../../parts/start_error.ts";
+import { SettingError } from "../../net/start_error.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 
 /** Only the owner can read a new file, because tags may be confidential. */

@@ -13,15 +13,15 @@ import type { InstrumentsOf } from "../../kit/metrics.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { seededRandom } from "../../net/entropy.ts";
 import { WakeUp } from "../../net/wake_up.ts";
-import type { ArgsOf } from "../control/request.ts";
+import type { ArgsOf } from "../../control/request.ts";
 import type {
   PartAgent,
   ServiceHealth,
   TagChoice,
   Verification,
 } from "../part.ts";
-import { encodeFailed } from "../views/failed_check.ts";
-import { timeText } from "../views/member_json.ts";
+import { encodeFailed } from "../../views/failed_check.ts";
+import { timeText } from "../../views/member_json.ts";
 import { printableOutput, runCheck } from "./run.ts";
 import { verifyChecks } from "./verify.ts";
 

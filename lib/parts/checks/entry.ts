@@ -22,7 +22,7 @@ import {
   text,
   texts,
 } from "../../kit/options.ts";
-import { MORE_CHECKS } from "../views/member.ts";
+import { MORE_CHECKS } from "../../views/member.ts";
 
 export type RawCheck = ReadonlyMap<string, JsonRead>;
 

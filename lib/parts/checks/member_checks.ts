@@ -6,9 +6,9 @@
  *     what the service said ◀────────── a query ◀── somebody wants to know more
  */
 
-import type { AnswersTo } from "../control/port/answers.ts";
+import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";
-import { ConfigError } from "../start_error.ts";
+import { ConfigError } from "../../net/start_error.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
 import type { ChecksSettings } from "./part.ts";

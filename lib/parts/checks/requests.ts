@@ -1,8 +1,8 @@
 /** What clients can ask about checks, and report for them. */
 
 import { list, record, text } from "../../wire/record.ts";
-import { json, only } from "../control/records.ts";
-import { request } from "../control/request.ts";
+import { json, only } from "../../control/records.ts";
+import { request } from "../../control/request.ts";
 import type { CheckRow } from "./report.ts";
 
 /** Who may set the tag that tells others of checks may also say how they are. */

@@ -1,10 +1,10 @@
 /**
  * The tags by which a member tells others of its failing checks: `check=critical:web+db`,
- * and `check.admin=...` for the service of `port.admin`. `healthOf` in `lib/parts/views/member.ts`
+ * and `check.admin=...` for the service of `port.admin`. `healthOf` in `lib/views/member.ts`
  * reads them.
  */
 
-import { CHECK_NAMES_MAX, CHECK_TAG, MORE_CHECKS } from "../views/member.ts";
+import { CHECK_NAMES_MAX, CHECK_TAG, MORE_CHECKS } from "../../views/member.ts";
 import type { Trouble } from "./engine.ts";
 
 type Tags = ReadonlyMap<string, string>;

@@ -46,14 +46,14 @@ import {
   type MalformedQuery,
 } from "../../wire/dns/query.ts";
 import { PACKET_BYTES_MAX, UDP_BYTES_MAX } from "../../wire/dns/writer.ts";
-import { ClientPlaces } from "../control/client_places.ts";
-import { reachOf } from "../open_ports.ts";
+import { ClientPlaces } from "../../control/client_places.ts";
+import { reachOf } from "../../access/open_ports.ts";
 import type { LoadedPart, OpenPart, PortAgent, StartUpFact } from "../part.ts";
 import {
   type LiveView,
   type Published,
   withForgotten,
-} from "../views/published.ts";
+} from "../../views/published.ts";
 import {
   answerQuery,
   answerTruncated,

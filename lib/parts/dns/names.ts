@@ -15,7 +15,7 @@
 
 import { parseIp } from "../../kit/address.ts";
 import { hashOf, utf8Bytes } from "../../kit/bytes.ts";
-import type { ViewMember } from "../views/member.ts";
+import type { ViewMember } from "../../views/member.ts";
 
 /** Longest name of a node and longest value of a tag, characters. */
 const TEXT_CHARS_MAX = 100;

@@ -18,14 +18,14 @@
  * called unknown: resolvers remember unknown names, and some everything below them.
  * For the same reason `role.serf.` exists, below which there are others (RFC 8020).
  *
- * Each name with tags or a service is a list of its own for `lib/parts/views/traffic.ts`, which
+ * Each name with tags or a service is a list of its own for `lib/views/traffic.ts`, which
  * decides whose records it has.
  *
  * A zone never changes. For other members, make another one.
  */
 
-import { roleOfMember, type ViewMember } from "../views/member.ts";
-import { type Offer, trafficOf } from "../views/traffic.ts";
+import { roleOfMember, type ViewMember } from "../../views/member.ts";
+import { type Offer, trafficOf } from "../../views/traffic.ts";
 import {
   ADDR,
   GOSSIP,

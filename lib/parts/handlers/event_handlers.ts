@@ -30,7 +30,7 @@ import {
 } from "../../kit/metrics.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { limitPeers, monotonicMs } from "../../net/clock.ts";
-import { isEventWanted } from "../control/event_filter.ts";
+import { isEventWanted } from "../../control/event_filter.ts";
 import { RESULT_OUTPUT_BYTES_MAX } from "../../wire/query_results.ts";
 import type { Outcome } from "../../serf/engine.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";

@@ -22,8 +22,8 @@ import { MODE } from "../journal/runs.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
-import { isEventWanted } from "../control/event_filter.ts";
-import type { RpcEventPage } from "../control/protocol.ts";
+import { isEventWanted } from "../../control/event_filter.ts";
+import type { RpcEventPage } from "../../control/protocol.ts";
 import type { ScriptEvent } from "./input.ts";
 import type { EventHandler } from "./spec.ts";
 

@@ -5,7 +5,7 @@
  * is the whole path of a file: anything else depends on the shell.
  */
 
-import { parseEventFilters } from "../control/event_filter.ts";
+import { parseEventFilters } from "../../control/event_filter.ts";
 import { type HandlerEntry, handlerObject } from "./spec.ts";
 
 /** A path without anything that a shell would replace, alone or in quotes. */

@@ -21,7 +21,7 @@ import {
   EVENT_TYPES,
   type EventFilter,
   parseEventFilters,
-} from "../control/event_filter.ts";
+} from "../../control/event_filter.ts";
 
 /** The rules for losing events when too many wait; see `handlers/lane.ts`. */
 const ON_FULL = ["wait", "drop", "drop-oldest"] as const;

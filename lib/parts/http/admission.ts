@@ -11,10 +11,10 @@
  *   for longest lose their connections.
  */
 
-import type { Caller } from "../access/rights.ts";
+import type { Caller } from "../../access/rights.ts";
 import { limitPeers, monotonicMs } from "../../net/clock.ts";
 import { CONNECTIONS, type Fit } from "../../net/connection_budget.ts";
-import { ClientPlaces } from "../control/client_places.ts";
+import { ClientPlaces } from "../../control/client_places.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { HttpPeer, Pieces } from "./message.ts";
 import type { HttpMetrics } from "./metrics.ts";

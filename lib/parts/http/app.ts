@@ -14,13 +14,13 @@ import {
   type Caller,
   PROXY_PREFIX,
   type Scope,
-} from "../access/rights.ts";
+} from "../../access/rights.ts";
 import { readJson, refuseRepeats } from "../../kit/json_reader.ts";
 import { StateError } from "../../serf/core.ts";
 import { decodeText } from "../../wire/text.ts";
 import { monotonicMs } from "../../net/clock.ts";
-import type { Answers } from "../control/port/answers.ts";
-import type { AnyRequest, ArgsOf } from "../control/request.ts";
+import type { Answers } from "../../control/port/answers.ts";
+import type { AnyRequest, ArgsOf } from "../../control/request.ts";
 import type { Admission } from "./admission.ts";
 import { refuseForeignPages } from "./browser_guard.ts";
 import type {

@@ -1,14 +1,14 @@
 /** What an endpoint says about itself, and what it gets of its agent and the client. */
 
-import type { AccessControl, Caller, Scope } from "../access/rights.ts";
+import type { AccessControl, Caller, Scope } from "../../access/rights.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
-import type { Asker, RpcTarget } from "../control/port/answers.ts";
+import type { Asker, RpcTarget } from "../../control/port/answers.ts";
 import type {
   AnswerOf,
   AnyRequest,
   ArgsOf,
   Request,
-} from "../control/request.ts";
+} from "../../control/request.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { PortAgent } from "../part.ts";

@@ -15,9 +15,9 @@ import {
   type CertificateFiles,
   certificateWarnings,
 } from "../certificate.ts";
-import { sourceOf } from "../control/client_places.ts";
+import { sourceOf } from "../../control/client_places.ts";
 import { PARTS } from "../list.ts";
-import { isBeyond, reachOf, whereText } from "../open_ports.ts";
+import { isBeyond, reachOf, whereText } from "../../access/open_ports.ts";
 import type { LoadedPart, OpenPart, Part } from "../part.ts";
 import { Admission } from "./admission.ts";
 import { makeApi } from "./api.ts";

@@ -7,7 +7,7 @@
  */
 
 import type { JournalPage, JournalRecord } from "../journal/journal.ts";
-import { type EventFilter, isEventWanted } from "../control/event_filter.ts";
+import { type EventFilter, isEventWanted } from "../../control/event_filter.ts";
 import { Derived } from "./derived.ts";
 import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpTarget } from "./endpoint.ts";

@@ -1,9 +1,9 @@
 /** The records of `/v1/watch/members`: first all members, then every change. */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
-import { takesWork, type ViewMember } from "../views/member.ts";
-import { heldJson, memberJson } from "../views/member_json.ts";
-import type { LiveView, Published } from "../views/published.ts";
+import { takesWork, type ViewMember } from "../../views/member.ts";
+import { heldJson, memberJson } from "../../views/member_json.ts";
+import type { LiveView, Published } from "../../views/published.ts";
 import { Derived } from "./derived.ts";
 import { MemberLists } from "./member_lists.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";

@@ -12,7 +12,7 @@
 
 import { rest } from "../../net/rest.ts";
 import { hashOfText, utf8Bytes } from "../../kit/bytes.ts";
-import type { ViewMember } from "../views/member.ts";
+import type { ViewMember } from "../../views/member.ts";
 import { Derived } from "./derived.ts";
 import type { Pieces } from "./message.ts";
 

@@ -1,4 +1,4 @@
-/** The schemas of members, whose JSON is made in `lib/parts/views/member_json.ts`. */
+/** The schemas of members, whose JSON is made in `lib/views/member_json.ts`. */
 
 import {
   flag,

@@ -1,6 +1,6 @@
 /** The parameters that select members, and the view that they open. */
 
-import type { LiveView, ViewSource } from "../views/published.ts";
+import type { LiveView, ViewSource } from "../../views/published.ts";
 import { Problem } from "./problem.ts";
 import { type FieldValues, optional, record, text } from "../../kit/schema.ts";
 

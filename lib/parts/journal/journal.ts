@@ -19,7 +19,7 @@ import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDuration } from "../../kit/duration.ts";
 import { newRunId } from "../../net/entropy.ts";
 import { rest } from "../../net/rest.ts";
-import type { RpcEventPage, RpcEventRequest } from "../control/protocol.ts";
+import type { RpcEventPage, RpcEventRequest } from "../../control/protocol.ts";
 import {
   isMemberEvent,
   type MemberEventType,
@@ -27,7 +27,7 @@ import {
   type UserEvent,
 } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
-import { eventMemberJson, timeText } from "../views/member_json.ts";
+import { eventMemberJson, timeText } from "../../views/member_json.ts";
 import type { JournalDisk } from "./disk.ts";
 import type { StoredRecord } from "./runs.ts";
 

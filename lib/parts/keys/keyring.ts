@@ -27,13 +27,13 @@ import {
   readKeyringFile,
   writeKeyringFile,
 } from "./keyring_file.ts";
-import type { AgentLog } from "../log/log.ts";
+import type { AgentLog } from "../../log/log.ts";
 import {
   SettingError,
   setupText,
   starting,
   startText,
-} from "../start_error.ts";
+} from "../../net/start_error.ts";
 
 /** How long the owner of a shared file may take to save the same change, ms. */
 const OWNER_MS = 1_000;

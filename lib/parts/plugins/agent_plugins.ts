@@ -10,9 +10,9 @@
 import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import { pause } from "../../net/clock.ts";
-import type { RpcPlugin } from "../control/protocol.ts";
-import type { ViewMember } from "../views/member.ts";
-import type { ViewSource, Work } from "../views/published.ts";
+import type { RpcPlugin } from "../../control/protocol.ts";
+import type { ViewMember } from "../../views/member.ts";
+import type { ViewSource, Work } from "../../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { type PluginFinding, troubleOf } from "./findings.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";

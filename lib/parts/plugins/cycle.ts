@@ -20,7 +20,7 @@
  * Not for: when cycles run (`running.ts`).
  */
 
-import type { ViewMember } from "../views/member.ts";
+import type { ViewMember } from "../../views/member.ts";
 import { equalBytes } from "../../kit/bytes.ts";
 import { shortText } from "../../kit/short_text.ts";
 import { monotonicMs } from "../../net/clock.ts";

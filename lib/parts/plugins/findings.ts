@@ -1,7 +1,7 @@
 /** What an agent says of its plug-ins to `serf why` and `serf doctor`, here and at other members. */
 
 import { shortText } from "../../kit/short_text.ts";
-import type { RpcPlugin } from "../control/protocol.ts";
+import type { RpcPlugin } from "../../control/protocol.ts";
 
 export interface PluginFinding {
   readonly plugin: string;

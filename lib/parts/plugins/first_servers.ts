@@ -3,14 +3,14 @@
  *
  * An agent learns only of live members. If the servers restart together with it, or are cut off,
  * its view has none, while the file of the last run still has them. The views of an agent with a
- * snapshot remember them (`lib/parts/views/servers_memory.ts`); this covers all other cases.
+ * snapshot remember them (`lib/views/servers_memory.ts`); this covers all other cases.
  *
  *     waiting ──the view has a member, nothing would be lost, or an operator releases it──▶ over
  */
 
 import { wallMs } from "../../net/clock.ts";
-import type { ViewMember } from "../views/member.ts";
-import type { Held } from "../views/published.ts";
+import type { ViewMember } from "../../views/member.ts";
+import type { Held } from "../../views/published.ts";
 import { contentFor, type Plugin } from "./plugin.ts";
 import { readTarget } from "./target_file.ts";
 

@@ -7,8 +7,8 @@
  */
 
 import { formatIp, parseIp } from "../../kit/address.ts";
-import type { ViewMember } from "../views/member.ts";
-import { trafficOf } from "../views/traffic.ts";
+import type { ViewMember } from "../../views/member.ts";
+import { trafficOf } from "../../views/traffic.ts";
 import { type OptionsOf, text } from "../../kit/options.ts";
 import { safeNames } from "./servers.ts";
 

@@ -6,7 +6,7 @@
  * They always get all members, never a change of them, so a lost step does no lasting harm.
  */
 
-import type { ViewMember } from "../views/member.ts";
+import type { ViewMember } from "../../views/member.ts";
 import type { OptionsOf, OptionTable, OptionValue } from "../../kit/options.ts";
 
 export type PluginOptions = OptionsOf<OptionTable>;

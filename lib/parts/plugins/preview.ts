@@ -8,7 +8,7 @@ import { readJson } from "../../kit/json_reader.ts";
 import { parseJson } from "../../kit/schema.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { contentFor } from "./plugin.ts";
-import { type ListedMember, viewMemberOf } from "../views/member.ts";
+import { type ListedMember, viewMemberOf } from "../../views/member.ts";
 import { bytesToWrite, readTarget } from "./target_file.ts";
 
 /**

@@ -13,17 +13,17 @@ import { quoteText } from "../../kit/quote.ts";
 import { inOneLine } from "../../kit/saved_text.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { WakeUp } from "../../net/wake_up.ts";
-import type { RpcPlugin } from "../control/protocol.ts";
-import { healthOf, takesWork } from "../views/member.ts";
-import { heldJson, timeText } from "../views/member_json.ts";
+import type { RpcPlugin } from "../../control/protocol.ts";
+import { healthOf, takesWork } from "../../views/member.ts";
+import { heldJson, timeText } from "../../views/member_json.ts";
 import {
   type Held,
   type LiveView,
   type Published,
   withLastServers,
   type Work,
-} from "../views/published.ts";
-import { lastServersText } from "../views/work_text.ts";
+} from "../../views/published.ts";
+import { lastServersText } from "../../views/work_text.ts";
 import { Cycle, type CycleOutcome, retryMs } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";

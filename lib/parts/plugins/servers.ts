@@ -3,7 +3,7 @@
  * it is called there.
  *
  * Most kinds have the option `port` and pass it here, so it means the same everywhere. Who gets
- * traffic is decided in `lib/parts/views/traffic.ts`.
+ * traffic is decided in `lib/views/traffic.ts`.
  *
  * Members choose their names, and may choose anything. A name that does not fit a format is
  * replaced by its letters and digits and a checksum, so it is the same on each machine and
@@ -23,13 +23,13 @@ import {
   parseIp,
   splitHostPort,
 } from "../../kit/address.ts";
-import { healthOf, type ViewMember } from "../views/member.ts";
+import { healthOf, type ViewMember } from "../../views/member.ts";
 import {
   isKeptByFloor,
   offerAt,
   type Traffic,
   trafficOf,
-} from "../views/traffic.ts";
+} from "../../views/traffic.ts";
 import { type OptionSpec, port } from "../../kit/options.ts";
 
 export const PORT: OptionSpec<string> = port(

@@ -45,12 +45,12 @@ import { checkUsable } from "../../net/disk/usable.ts";
 import { listenErrorText } from "../../net/system_error.ts";
 import { TroubleLog } from "../../net/trouble_log.ts";
 import { reportError } from "../../platform/mod.ts";
-import type { ArgsOf } from "../control/request.ts";
+import type { ArgsOf } from "../../control/request.ts";
 import type {
   configContent,
   keepConfig,
   RpcEventPart,
-} from "../control/requests.ts";
+} from "../../control/requests.ts";
 import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
@@ -60,7 +60,7 @@ import type { FileSettings } from "./part.ts";
 import { PushedFileKeeper } from "./pushed_files.ts";
 import type { EventHandlers } from "../handlers/event_handlers.ts";
 import { handlerInput, type ScriptEvent } from "../handlers/input.ts";
-import { AgentStartError } from "../start_error.ts";
+import { AgentStartError } from "../../net/start_error.ts";
 import { Uploads } from "./uploads.ts";
 
 const LISTENING = "Error starting listener for bodies: ";

@@ -18,8 +18,8 @@ import {
   type ValueOf,
 } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
-import type { TagChanges } from "../control/requests.ts";
-import { DRAIN_TAG } from "../views/member.ts";
+import type { TagChanges } from "../../control/requests.ts";
+import { DRAIN_TAG } from "../../views/member.ts";
 
 /** The answer on success. Any other answer is the reason of a failure. */
 export const DRAIN_DONE = "ok";

@@ -70,7 +70,7 @@ import {
 } from "./drain.ts";
 import { trialIn, tryConfig } from "./config_trial.ts";
 import { neededServer } from "./servers.ts";
-import { isDraining } from "../views/member.ts";
+import { isDraining } from "../../views/member.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
 import {
   type EventHandlers,

@@ -1,12 +1,12 @@
 /**
  * Tells which members a list cannot do without, for rollouts and `serf drain`.
  *
- * Not for: who gets traffic (`lib/parts/views/traffic.ts`). This file only asks that rule what
+ * Not for: who gets traffic (`lib/views/traffic.ts`). This file only asks that rule what
  * would be if some members were drained, or were not.
  */
 
-import type { ViewMember } from "../views/member.ts";
-import { isKnownToWork, offerAt, trafficOf } from "../views/traffic.ts";
+import type { ViewMember } from "../../views/member.ts";
+import { isKnownToWork, offerAt, trafficOf } from "../../views/traffic.ts";
 
 const NOBODY: ReadonlySet<string> = new Set();
 

@@ -4,7 +4,7 @@ import { checkSnapshotFile } from "../../net/disk/snapshot_disk.ts";
 import { SnapshotStore } from "../../net/disk/snapshot_store.ts";
 import type { LoadedPart } from "../part.ts";
 import type { SnapshotSettings } from "./part.ts";
-import { startText } from "../start_error.ts";
+import { startText } from "../../net/start_error.ts";
 
 export const part: LoadedPart<SnapshotSettings> = {
   failure: startText("Failed to setup snapshot: "),

@@ -12,7 +12,10 @@
  * Source: armon/go-metrics `inmem_signal.go`.
  */
 
-import type { RpcMetricsReport, RpcMetricTally } from "../control/protocol.ts";
+import type {
+  RpcMetricsReport,
+  RpcMetricTally,
+} from "../../control/protocol.ts";
 
 export function metricsText(report: RpcMetricsReport): string {
   let text = "";

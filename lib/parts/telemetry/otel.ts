@@ -12,7 +12,7 @@
  */
 
 import type { Metric, MetricKind, Metrics } from "../../kit/metrics.ts";
-import { publicMetricName } from "../access/command_line.ts";
+import { publicMetricName } from "../../access/command_line.ts";
 
 /** The parts of OpenTelemetry's `Meter` that we use. */
 interface Meter {

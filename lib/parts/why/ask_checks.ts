@@ -7,8 +7,8 @@ import { groupsOf } from "../../kit/name_groups.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { reportError } from "../../platform/mod.ts";
-import { decodeFailed, type FailedCheck } from "../views/failed_check.ts";
-import { isCheckTag } from "../views/member.ts";
+import { decodeFailed, type FailedCheck } from "../../views/failed_check.ts";
+import { isCheckTag } from "../../views/member.ts";
 
 /** How long an answer is used for everybody who asks, ms. */
 const KNOWN_MS = 5_000;

@@ -5,7 +5,7 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { KeyError, type NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
-import type { RpcKeyReport } from "../control/protocol.ts";
+import type { RpcKeyReport } from "../../control/protocol.ts";
 import { PacedLooks } from "./paced_looks.ts";
 
 /** Members that carry a copy of each answer, for those that cannot reach us. */

@@ -7,24 +7,24 @@ import { isYes } from "../../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import type { NodeDriver } from "../../net/driver.ts";
 import { isMemberEvent } from "../../serf/event.ts";
-import { isDraining, viewMember } from "../views/member.ts";
-import { timeText } from "../views/member_json.ts";
+import { isDraining, viewMember } from "../../views/member.ts";
+import { timeText } from "../../views/member_json.ts";
 import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ToldFindings } from "./balancers.ts";
 import { companionsOf, Inquiry } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf, type WhyReport } from "./report.ts";
-import type { FailingCheck, SeenWork } from "../views/work_text.ts";
+import type { FailingCheck, SeenWork } from "../../views/work_text.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
-import type { AgentViews } from "../views/agent_views.ts";
+import type { AgentViews } from "../../views/agent_views.ts";
 import type { OwnDescriptors } from "../../agent/own_descriptors.ts";
-import type { Answers, AnswersTo } from "../control/port/answers.ts";
-import type { RpcMetricsReport } from "../control/protocol.ts";
-import type { Request } from "../control/request.ts";
-import type { LoggedTrouble } from "../log/recent_trouble.ts";
+import type { Answers, AnswersTo } from "../../control/port/answers.ts";
+import type { RpcMetricsReport } from "../../control/protocol.ts";
+import type { Request } from "../../control/request.ts";
+import type { LoggedTrouble } from "../../log/recent_trouble.ts";
 import type { PartAgent } from "../part.ts";
-import type { ViewSource } from "../views/published.ts";
+import type { ViewSource } from "../../views/published.ts";
 
 /** A check of a service here. */
 interface ServiceCheck {

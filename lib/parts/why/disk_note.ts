@@ -5,7 +5,7 @@
  * the words of the system are told, without paths or anything else from the line.
  */
 
-import type { LoggedTrouble } from "../log/recent_trouble.ts";
+import type { LoggedTrouble } from "../../log/recent_trouble.ts";
 
 /** Source: strerror(3), for ENOSPC, EDQUOT and EROFS. */
 const DISK_TROUBLES = [

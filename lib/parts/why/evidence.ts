@@ -8,7 +8,7 @@ import {
   type Testimony,
   type TimedFact,
 } from "../../facts/testimony.ts";
-import type { FailingCheck, SeenWork } from "../views/work_text.ts";
+import type { FailingCheck, SeenWork } from "../../views/work_text.ts";
 import type { AgentFinding } from "./balancers.ts";
 import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
 

@@ -1,6 +1,6 @@
 /** Answers `serf why` and `serf doctor` with what the agent knows. */
 
-import type { AnswersTo } from "../control/port/answers.ts";
+import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";
 import { FailedChecks } from "./ask_checks.ts";
 import { MemberSurveys } from "./ask_members.ts";

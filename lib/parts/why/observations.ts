@@ -21,11 +21,11 @@ import { systemErrorText } from "../../net/system_error.ts";
 import type {
   RpcMetricsReport,
   RpcPluginsReport,
-} from "../control/protocol.ts";
+} from "../../control/protocol.ts";
 import type { Member } from "../../serf/member/member.ts";
 import { nodeNameProblem } from "../../serf/member/node_name.ts";
 import { notesIn, wallMsIn } from "../../serf/query/why_query.ts";
-import { workText } from "../views/work_text.ts";
+import { workText } from "../../views/work_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
@@ -38,9 +38,9 @@ import { Inquiry } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
-import type { Asker } from "../control/port/answers.ts";
+import type { Asker } from "../../control/port/answers.ts";
 import { type ExaminedAgent, tryMembers, workOf } from "./diagnosis.ts";
-import type { LoggedTrouble } from "../log/recent_trouble.ts";
+import type { LoggedTrouble } from "../../log/recent_trouble.ts";
 
 /** Live members that are tried; in larger clusters, a random choice. */
 const TRIED_MAX = 32;

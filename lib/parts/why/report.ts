@@ -11,7 +11,7 @@ import {
   type SeenWork,
   type WorkReport,
   workReport,
-} from "../views/work_text.ts";
+} from "../../views/work_text.ts";
 
 /** One line of the history: what one or several members noted at about one time. */
 export interface WhyLine {

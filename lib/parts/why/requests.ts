@@ -1,9 +1,9 @@
 /** What clients can ask about the health of members. */
 
 import { anyText, bool, list, map, record, text } from "../../wire/record.ts";
-import { document, json, only } from "../control/records.ts";
-import { request } from "../control/request.ts";
-import type { FailedCheck } from "../views/failed_check.ts";
+import { document, json, only } from "../../control/records.ts";
+import { request } from "../../control/request.ts";
+import type { FailedCheck } from "../../views/failed_check.ts";
 import type { DoctorReport } from "./check.ts";
 import type { WhyReport } from "./report.ts";
 

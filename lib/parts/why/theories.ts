@@ -35,7 +35,7 @@ import {
   whoseSymptom,
 } from "./symptoms.ts";
 import type { Cause, Verdict } from "./words.ts";
-import { explainWork, type WorkCause } from "../views/work_text.ts";
+import { explainWork, type WorkCause } from "../../views/work_text.ts";
 
 interface Theory {
   /** Causes that leave some of the same facts, but explain less. */

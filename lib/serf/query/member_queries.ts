@@ -7,7 +7,7 @@
  * the key, or a setting by which the user allows it to everybody.
  *
  * Not for: who may send them through the ports of an agent
- * (`lib/parts/access/query_rights.ts`). Source of the names: serf `internal_query.go`.
+ * (`lib/access/query_rights.ts`). Source of the names: serf `internal_query.go`.
  */
 
 import type { InternalBudget } from "../../swim/replies.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { AgentLog, MONITOR_LINES_MAX } from "../../../lib/parts/log/log.ts";
-import { formatTime, jsonLogLine } from "../../../lib/parts/log/line.ts";
+import { AgentLog, MONITOR_LINES_MAX } from "../../../lib/log/log.ts";
+import { formatTime, jsonLogLine } from "../../../lib/log/line.ts";
 import type { LogLevel } from "../../../lib/kit/log.ts";
 
 const NOON = new Date(2026, 10, 20, 12, 49, 6);

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { openSyslog, syslogLine } from "../../../lib/parts/log/syslog.ts";
+import { openSyslog, syslogLine } from "../../../lib/parts/syslog/syslog.ts";
 import type { LogLevel } from "../../../lib/kit/log.ts";
 import { tempFolder } from "../../tools/folder.ts";
 

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import type { Metric } from "../../../lib/kit/metrics.ts";
-import { LOG_METRICS } from "../../../lib/parts/log/metrics.ts";
+import { LOG_METRICS } from "../../../lib/log/metrics.ts";
 import { RUNTIME_METRICS } from "../../../lib/parts/telemetry/runtime_metrics.ts";
 import { HANDLER_METRICS } from "../../../lib/parts/handlers/event_handlers.ts";
 import { TELEMETRY_METRICS } from "../../../lib/parts/telemetry/telemetry.ts";
@@ -23,7 +23,7 @@ import { fullName } from "../../kit/metric_changes.ts";
 import { FILE_METRICS } from "../../../lib/parts/pushed_files/metrics.ts";
 import { EXPECTED_METRICS } from "../../../lib/agent/expected.ts";
 import { HTTP_METRICS } from "../../../lib/parts/http/metrics.ts";
-import { VIEW_METRICS } from "../../../lib/parts/views/metrics.ts";
+import { VIEW_METRICS } from "../../../lib/views/metrics.ts";
 
 interface Recording {
   readonly metrics: Readonly<

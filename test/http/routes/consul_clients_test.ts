@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import type { ViewMember } from "../../../lib/parts/views/member.ts";
+import type { ViewMember } from "../../../lib/views/member.ts";
 import { until } from "../../tools/until.ts";
 import { FakeTarget, viewMember } from "../../tools/fake_agent.ts";
 import { FakeViews } from "../../tools/fake_views.ts";

@@ -1,8 +1,8 @@
 /** Consul's API, as its clients use it. */
 
 import assert from "node:assert/strict";
-import type { FailedCheck } from "../../../lib/parts/views/failed_check.ts";
-import type { ViewMember } from "../../../lib/parts/views/member.ts";
+import type { FailedCheck } from "../../../lib/views/failed_check.ts";
+import type { ViewMember } from "../../../lib/views/member.ts";
 import { until } from "../../tools/until.ts";
 import { FakeTarget, viewMember } from "../../tools/fake_agent.ts";
 import { FakeViews } from "../../tools/fake_views.ts";

@@ -4,7 +4,7 @@ import {
   delayCheck,
   readyChecks,
 } from "../../../lib/parts/http/routes/health.ts";
-import type { Held } from "../../../lib/parts/views/published.ts";
+import type { Held } from "../../../lib/views/published.ts";
 import { HeldClock } from "../../net/held_clock.ts";
 import { FakeTarget, viewMember } from "../../tools/fake_agent.ts";
 import { FakeViews } from "../../tools/fake_views.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { targetsOf } from "../../../lib/parts/views/prometheus_targets.ts";
+import { targetsOf } from "../../../lib/views/prometheus_targets.ts";
 import { FakeTarget, viewMember } from "../../tools/fake_agent.ts";
 import { COLD, FakeViews } from "../../tools/fake_views.ts";
 import { servePort } from "../../tools/http_port.ts";

@@ -9,10 +9,10 @@ import { concatBytes } from "../../../lib/kit/bytes.ts";
 import { KeyError, type QueryListener } from "../../../lib/net/driver.ts";
 import { RPC_METRICS } from "../../../lib/net/metrics.ts";
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
-import { Connection } from "../../../lib/parts/control/port/connection.ts";
+import { Connection } from "../../../lib/control/port/connection.ts";
 import { dialRpc } from "../../../lib/net/endpoint.ts";
-import { ClientLines } from "../../../lib/parts/control/port/client_lines.ts";
-import { ClientPlaces } from "../../../lib/parts/control/client_places.ts";
+import { ClientLines } from "../../../lib/control/port/client_lines.ts";
+import { ClientPlaces } from "../../../lib/control/client_places.ts";
 import {
   encodeEvent,
   encodeForceLeave,
@@ -26,11 +26,8 @@ import {
   encodeStop,
   encodeStream,
 } from "../../rpc/bodies.ts";
-import { RPC_LIMITS } from "../../../lib/parts/control/limits.ts";
-import {
-  RESPONSE_LIMITS,
-  ValueCutter,
-} from "../../../lib/parts/control/protocol.ts";
+import { RPC_LIMITS } from "../../../lib/control/limits.ts";
+import { RESPONSE_LIMITS, ValueCutter } from "../../../lib/control/protocol.ts";
 import { NO_KEY_REPORT } from "../../../lib/serf/query/key_manager.ts";
 import {
   decodeValue,

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { concatBytes } from "../../../lib/kit/bytes.ts";
-import { EncodedAnswer } from "../../../lib/parts/control/port/answers.ts";
-import { encodedMembers } from "../../../lib/parts/control/port/long_list.ts";
-import { encode } from "../../../lib/parts/control/request.ts";
-import { members } from "../../../lib/parts/control/requests.ts";
+import { EncodedAnswer } from "../../../lib/control/port/answers.ts";
+import { encodedMembers } from "../../../lib/control/port/long_list.ts";
+import { encode } from "../../../lib/control/request.ts";
+import { members } from "../../../lib/control/requests.ts";
 import { member } from "../../tools/fake_agent.ts";
 
 Deno.test("encodedMembers() encodes many members as one answer would, once for all", async () => {

@@ -8,12 +8,9 @@ import {
   type RpcEndpoint,
 } from "../../../lib/net/endpoint.ts";
 import { RPC_METRICS, type RpcMetrics } from "../../../lib/net/metrics.ts";
-import {
-  RPC_LIMITS,
-  type RpcLimits,
-} from "../../../lib/parts/control/limits.ts";
-import { RpcServer } from "../../../lib/parts/control/port/server.ts";
-import { RpcWriter } from "../../../lib/parts/control/writer.ts";
+import { RPC_LIMITS, type RpcLimits } from "../../../lib/control/limits.ts";
+import { RpcServer } from "../../../lib/control/port/server.ts";
+import { RpcWriter } from "../../../lib/control/writer.ts";
 import { encodeHandshake } from "../../rpc/bodies.ts";
 import { FakeTarget } from "../../tools/fake_agent.ts";
 

@@ -5,7 +5,7 @@ import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import {
   haveAllSucceeded,
   type MemberResult,
-} from "../../../lib/parts/control/member_results.ts";
+} from "../../../lib/control/member_results.ts";
 import { BYTES_MAX } from "../../../lib/serf/query/kept_results.ts";
 import { QUERY_BYTES_MAX } from "../../../lib/serf/query/result_collector.ts";
 import { encodeMessage } from "../../../lib/wire/messages.ts";

@@ -1,10 +1,10 @@
 /** The agent itself: its figures, tags, and place in the cluster. */
 
 import { checkDrainReason, DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
-import * as requests from "../../control/requests.ts";
+import * as requests from "../../../control/requests.ts";
 import { VERSION } from "../../../kit/version.ts";
-import { DRAIN_TAG } from "../../views/member.ts";
-import type { RpcStats } from "../../control/protocol.ts";
+import { DRAIN_TAG } from "../../../views/member.ts";
+import type { RpcStats } from "../../../control/protocol.ts";
 import type { App } from "../app.ts";
 import { type HttpAnswer, json } from "../message.ts";
 import {

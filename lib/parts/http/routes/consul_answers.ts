@@ -2,8 +2,8 @@
 
 import * as requests from "../../why/requests.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
-import type { ViewMember } from "../../views/member.ts";
-import { type LiveView, withForgotten } from "../../views/published.ts";
+import type { ViewMember } from "../../../views/member.ts";
+import { type LiveView, withForgotten } from "../../../views/published.ts";
 import { Derived } from "../derived.ts";
 import type { AnyCall, HttpTarget, LastingCall } from "../endpoint.ts";
 import { MemberLists } from "../member_lists.ts";

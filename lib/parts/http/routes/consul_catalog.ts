@@ -11,7 +11,7 @@
  *     left              not in the catalog
  *
  * Consul's clients know neither backups nor a floor, and most ignore weights. They send requests
- * to each instance whose checks pass. So the decision of `lib/parts/views/traffic.ts` becomes
+ * to each instance whose checks pass. So the decision of `lib/views/traffic.ts` becomes
  * health: a live member that gets no traffic has a critical check, and the last servers of a
  * service pass all checks in the lists of that service. The lists of nodes show them as they are.
  *
@@ -29,12 +29,12 @@ import {
   ROLE_TAG,
   roleOfMember,
   type ViewMember,
-} from "../../views/member.ts";
+} from "../../../views/member.ts";
 import {
   isKeptByFloor,
   type Traffic,
   trafficByRole,
-} from "../../views/traffic.ts";
+} from "../../../views/traffic.ts";
 
 export interface CatalogMember extends ViewMember {
   /** Why it gets no traffic, if neither its status nor its checks say so. */

@@ -5,9 +5,9 @@
  * answer waits a moment for that, and is without the texts that come later.
  */
 
-import type { FailedCheck } from "../../views/failed_check.ts";
+import type { FailedCheck } from "../../../views/failed_check.ts";
 import { waitAtMost } from "../../../net/clock.ts";
-import type { ViewMember } from "../../views/member.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import { Derived } from "../derived.ts";
 
 /** Longest wait of an answer, ms. Members in one network need a few. */

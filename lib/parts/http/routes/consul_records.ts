@@ -4,9 +4,9 @@
  * Source: Consul's HTTP API, "Catalog" and "Health".
  */
 
-import type { FailedCheck } from "../../views/failed_check.ts";
+import type { FailedCheck } from "../../../views/failed_check.ts";
 import { uuidOfName } from "../../../net/name_uuid.ts";
-import { roleOfMember, type ViewMember } from "../../views/member.ts";
+import { roleOfMember, type ViewMember } from "../../../views/member.ts";
 import type { ExplainedMember } from "./consul_outputs.ts";
 import { DATACENTER } from "./consul.ts";
 import { type CatalogMember, consulTags, tagsOf } from "./consul_catalog.ts";

@@ -7,7 +7,7 @@ import { MemberLists } from "../member_lists.ts";
 import { Problem } from "../problem.ts";
 import { list, object, optional, record, text } from "../../../kit/schema.ts";
 import { openView, SELECTION } from "../selection.ts";
-import { targetsOf } from "../../views/prometheus_targets.ts";
+import { targetsOf } from "../../../views/prometheus_targets.ts";
 
 const TARGETS = list(
   object({

@@ -3,10 +3,10 @@
  * has happened before, from any point of the journal on.
  */
 
-import * as requests from "../../control/requests.ts";
+import * as requests from "../../../control/requests.ts";
 import { RECENT_MAX } from "../../journal/journal.ts";
-import { parseEventFilters } from "../../control/event_filter.ts";
-import { eventMemberJson } from "../../views/member_json.ts";
+import { parseEventFilters } from "../../../control/event_filter.ts";
+import { eventMemberJson } from "../../../views/member_json.ts";
 import { type App, perform } from "../app.ts";
 import { readEvents, readJournal, shownRecord } from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";

@@ -8,11 +8,11 @@
  * Programs that ask often cannot send a token, so anyone may, and no answer names members.
  */
 
-import * as requests from "../../control/requests.ts";
-import type { RpcPlugin } from "../../control/protocol.ts";
+import * as requests from "../../../control/requests.ts";
+import type { RpcPlugin } from "../../../control/protocol.ts";
 import type { MemberStatus } from "../../../serf/member/member.ts";
-import { isDraining } from "../../views/member.ts";
-import type { Held, LiveView } from "../../views/published.ts";
+import { isDraining } from "../../../views/member.ts";
+import type { Held, LiveView } from "../../../views/published.ts";
 import type { App } from "../app.ts";
 import { type HttpAnswer, json } from "../message.ts";
 import { Problem } from "../problem.ts";

@@ -1,10 +1,10 @@
 /** `/v1/members` and `/v1/watch/members`: the members that match, and their changes. */
 
-import * as requests from "../../control/requests.ts";
+import * as requests from "../../../control/requests.ts";
 import type { Coordinate } from "../../../coordinate/coordinate.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { monotonicMs } from "../../../net/clock.ts";
-import type { Published } from "../../views/published.ts";
+import type { Published } from "../../../views/published.ts";
 import type { App } from "../app.ts";
 import { memberChanges, memberText, startOfList } from "../member_changes.ts";
 import { MemberLists } from "../member_lists.ts";

@@ -13,7 +13,7 @@
  * Source: Prometheus, "Exposition formats" and "Metric and label naming".
  */
 
-import { shownMetricName } from "../../access/command_line.ts";
+import { shownMetricName } from "../../../access/command_line.ts";
 import type { Metric, Reading } from "../../../kit/metrics.ts";
 import { VERSION } from "../../../kit/version.ts";
 import type { App } from "../app.ts";

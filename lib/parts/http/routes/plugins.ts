@@ -1,6 +1,6 @@
 /** The plug-ins of this agent, which keep other programs in step with the cluster. */
 
-import * as requests from "../../control/requests.ts";
+import * as requests from "../../../control/requests.ts";
 import { type App, found } from "../app.ts";
 import { HELD } from "../member_schema.ts";
 import { json } from "../message.ts";

@@ -1,14 +1,14 @@
 /** `/v1/queries`: asking the members, and answering their queries. */
 
-import * as requests from "../../control/requests.ts";
+import * as requests from "../../../control/requests.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import { filterMembers, needsCompiler } from "../../../kit/selection.ts";
-import type { RpcQuery } from "../../control/protocol.ts";
+import type { RpcQuery } from "../../../control/protocol.ts";
 import {
   haveAllSucceeded,
   resultJson,
   ResultList,
-} from "../../control/member_results.ts";
+} from "../../../control/member_results.ts";
 import { RESULT_STATES } from "../../../wire/query_results.ts";
 import { json } from "../message.ts";
 import { type App, perform } from "../app.ts";

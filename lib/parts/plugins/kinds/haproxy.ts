@@ -22,7 +22,7 @@
 
 import { formatEndpoint } from "../../../kit/address.ts";
 import { monotonicMs } from "../../../net/clock.ts";
-import type { ViewMember } from "../../views/member.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import { SERVER_ARGS } from "../as_root.ts";
 import { tryCommand } from "../command.ts";
 import {

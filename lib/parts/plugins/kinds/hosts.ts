@@ -11,7 +11,7 @@
  */
 
 import { lookupHost } from "../../../net/resolve.ts";
-import type { ViewMember } from "../../views/member.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import {
   hostsLines,
   NAME_OPTIONS,

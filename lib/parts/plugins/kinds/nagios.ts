@@ -17,7 +17,7 @@
 import { wallMs } from "../../../net/clock.ts";
 import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
-import { isCheckTag, type ViewMember } from "../../views/member.ts";
+import { isCheckTag, type ViewMember } from "../../../views/member.ts";
 import { tryCommand } from "../command.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";

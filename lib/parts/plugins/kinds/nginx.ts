@@ -15,7 +15,7 @@
 import { formatEndpoint } from "../../../kit/address.ts";
 import { wallMs } from "../../../net/clock.ts";
 import { fileNameOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
-import type { ViewMember } from "../../views/member.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
 import { runCommand, tryCommand } from "../command.ts";
 import { hasEnded, readPid } from "../pid_file.ts";

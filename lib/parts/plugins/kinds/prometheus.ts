@@ -12,7 +12,7 @@
  */
 
 import { fileNameOf } from "../../../net/disk/paths.ts";
-import { targetsOf } from "../../views/prometheus_targets.ts";
+import { targetsOf } from "../../../views/prometheus_targets.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { utf8Text } from "../../../kit/bytes.ts";

@@ -11,7 +11,7 @@
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
-import { isCheckTag } from "../../views/member.ts";
+import { isCheckTag } from "../../../views/member.ts";
 import { RELOAD } from "../check_and_reload.ts";
 import { runCommand } from "../command.ts";
 import { signalByPidFile } from "../pid_file.ts";

@@ -18,8 +18,8 @@ import { Liquid, type LiquidError, type Template } from "liquidjs";
 import { savedText, TextMistake } from "../../../kit/saved_text.ts";
 import { placeOf } from "../../../net/disk/place.ts";
 import { fileErrorText } from "../../../net/system_error.ts";
-import { type ViewMember, viewMemberOf } from "../../views/member.ts";
-import { memberJson } from "../../views/member_json.ts";
+import { type ViewMember, viewMemberOf } from "../../../views/member.ts";
+import { memberJson } from "../../../views/member_json.ts";
 import { ANY_CONTENT } from "../as_root.ts";
 import {
   CHECK,

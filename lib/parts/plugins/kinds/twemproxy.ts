@@ -16,7 +16,7 @@
 
 import { splitHostPort } from "../../../kit/address.ts";
 import { usingFile } from "../../../net/system_error.ts";
-import type { ViewMember } from "../../views/member.ts";
+import type { ViewMember } from "../../../views/member.ts";
 import { askSocket } from "../ask_socket.ts";
 import { runCommand } from "../command.ts";
 import { readPid } from "../pid_file.ts";

@@ -32,8 +32,8 @@ import {
 } from "../../../kit/options.ts";
 import { wallMs } from "../../../net/clock.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
-import type { ViewMember } from "../../views/member.ts";
-import { offerAt, trafficOf } from "../../views/traffic.ts";
+import type { ViewMember } from "../../../views/member.ts";
+import { offerAt, trafficOf } from "../../../views/traffic.ts";
 import { type CommandEnd, runCommand, tryCommand } from "../command.ts";
 import { isSoInTime } from "../waiting.ts";
 import { hostsOf, NAME_OPTIONS, readHostName } from "../host_names.ts";

@@ -1,0 +1,226 @@
+/**
+ * Who may do what at the ports of an agent.
+ *
+ *     rpc_auth ───────┐
+ *     tokens_file ────┴─▶ identify ─▶ rights of a client
+ *          ▲                             │ lost
+ *     reload, expiry ────────────────────┴─▶ subscribers end its streams
+ *
+ * An agent without any token lets everybody read. Over RPC, everybody may also do
+ * everything else, as with HashiCorp's agents; over HTTP only programs on this machine
+ * may. With a token, clients without one may do what the entry `anonymous` allows.
+ */
+
+import {
+  type AccessControl,
+  type Author,
+  type Caller,
+  type Holder,
+  NO_RIGHTS,
+  PROXY_PREFIX,
+  type Refusal,
+  type Rights,
+  type Scope,
+} from "./rights.ts";
+import type { TokenBook, TokenEntry } from "./token_book.ts";
+import type { Metrics } from "../kit/metrics.ts";
+import { quoteText } from "../kit/quote.ts";
+import { shortText } from "../kit/short_text.ts";
+import { ipOfEndpoint } from "../kit/source.ts";
+import { wallMs } from "../net/clock.ts";
+import { RPC_METRICS, type RpcMetrics } from "../net/metrics.ts";
+import { ClientLines } from "../control/port/client_lines.ts";
+import { UNIX_SCHEME } from "../net/endpoint.ts";
+import { TokenTurns } from "../control/port/token_turns.ts";
+import {
+  holderOf,
+  holderWithoutToken,
+  isOpenToAll,
+  NO_TOKEN,
+} from "../control/auth.ts";
+import { sourceOf } from "../control/client_places.ts";
+import { RPC_LIMITS, type RpcLimits } from "../control/limits.ts";
+import type { RpcAccess } from "../control/port/answers.ts";
+import type { AgentLog } from "../log/log.ts";
+import { reachOfHost } from "./open_ports.ts";
+import { setupText, starting } from "../net/start_error.ts";
+
+/** A timer does not notice that the clock was set, so we look at it again, ms. */
+const CLOCK_LOOK_MS = 60_000;
+/** Longest text of a change in the log, characters. */
+const CHANGE_LENGTH_MAX = 256;
+
+/** Clients of other machines, at the HTTP port of an agent without tokens. */
+const READER: Rights = {
+  allows: (scope) => scope === "read" || scope === "stream",
+};
+
+interface AccessSettings {
+  readonly rpcAuth: string;
+  readonly tokensFile: string;
+}
+
+export class AgentAccess implements AccessControl, RpcAccess {
+  readonly turns: TokenTurns;
+
+  #settings: AccessSettings = { rpcAuth: "", tokensFile: "" };
+  /** Made for the first file, and kept, because rights are found in it. */
+  #book: TokenBook | undefined;
+  /** The tokens in force, to notice changes. */
+  #entries: readonly TokenEntry[] = [];
+  readonly #log: AgentLog;
+  readonly #counts: RpcMetrics;
+  readonly #lines: ClientLines;
+  readonly #listeners = new Set<() => void>();
+  #expiry: ReturnType<typeof setTimeout> | undefined;
+
+  /** @throws {AgentStartError} if the file of tokens cannot be used */
+  static async open(
+    settings: AccessSettings,
+    log: AgentLog,
+    metrics: Metrics,
+    limits: RpcLimits = RPC_LIMITS,
+  ): Promise<AgentAccess> {
+    const access = new AgentAccess(log, metrics, limits);
+    const replace = await starting(
+      "tokensFile",
+      setupText(""),
+      () => access.read(settings),
+    );
+    replace();
+    return access;
+  }
+
+  private constructor(log: AgentLog, metrics: Metrics, limits: RpcLimits) {
+    this.turns = new TokenTurns(limits);
+    this.#log = log;
+    this.#counts = metrics.of(RPC_METRICS);
+    this.#lines = new ClientLines(log, this.#counts.unloggedLines, limits);
+  }
+
+  get authKey(): string {
+    return this.#settings.rpcAuth;
+  }
+
+  /** Those of the file; `undefined` without one. */
+  get tokens(): TokenBook | undefined {
+    return this.#settings.tokensFile === "" ? undefined : this.#book;
+  }
+
+  /**
+   * Reads the tokens of these settings.
+   *
+   * @returns puts them in force, and says whether those of the file have changed
+   * @throws {Error} with a text for people
+   */
+  async read(settings: AccessSettings): Promise<() => boolean> {
+    const { tokensFile } = settings;
+    let entries: readonly TokenEntry[] = [];
+    if (tokensFile !== "") {
+      const { readTokensFile } = await import("./access_file.ts");
+      entries = await readTokensFile(tokensFile);
+      const { TokenBook } = await import("./token_book.ts");
+      this.#book ??= new TokenBook(wallMs);
+    }
+    return () => {
+      const before = JSON.stringify(this.#entries);
+      this.#settings = settings;
+      this.#entries = entries;
+      this.#book?.replace(entries);
+      if (tokensFile !== "") {
+        const text = `agent: Using ${entries.length} tokens of ${tokensFile}`;
+        this.#log.log("INFO", text);
+      }
+      this.#onRightsLost();
+      return JSON.stringify(entries) !== before;
+    };
+  }
+
+  async identify(
+    token: string | undefined,
+    from: string,
+  ): Promise<Caller | Refusal> {
+    const isLocal = from.startsWith(UNIX_SCHEME) ||
+      reachOfHost(ipOfEndpoint(from)) === "this machine";
+    const holder = token === undefined
+      ? this.#holderWithoutToken(isLocal)
+      : await this.#holderInTurn(token, from);
+    return "refused" in holder ? holder : { ...holder, from, isLocal };
+  }
+
+  audit(author: Author, what: string, result: string): void {
+    this.#counts.changes.add();
+    const outcome = /^\w+$/.test(result)
+      ? result
+      : quoteText(shortText(result));
+    this.#log.log("INFO", `${changeText(author, what)} result=${outcome}`);
+  }
+
+  refuse(author: Author, what: string): void {
+    this.#counts.denials.add();
+    this.#lines.complain("WARN", `${changeText(author, what)} result=refused`);
+  }
+
+  subscribe(listener: () => void): () => void {
+    this.#listeners.add(listener);
+    return () => this.#listeners.delete(listener);
+  }
+
+  close(): void {
+    clearTimeout(this.#expiry);
+    this.turns.clear();
+    this.#lines.close();
+  }
+
+  #holderWithoutToken(isLocal: boolean): Holder {
+    const { rights = NO_RIGHTS } = holderWithoutToken(this) ?? {};
+    if (isLocal) return { name: NO_TOKEN, rights };
+    const current = () => isOpenToAll(this) ? READER : rights;
+    const allows = (scope: Scope) => current().allows(scope);
+    return { name: NO_TOKEN, rights: { allows } };
+  }
+
+  #holderInTurn(token: string, from: string): Promise<Holder | Refusal> {
+    // A proxy has one budget for all of its clients, with and without the prefix.
+    const source = sourceOf(from.replace(PROXY_PREFIX, ""));
+    return new Promise((resolve) => {
+      const compare = () => resolve(this.#compare(token, from, source));
+      if (this.turns.isOpen(source)) return compare();
+      this.#counts.heldTokens.add();
+      if (!this.turns.wait({}, source, compare)) resolve({ refused: "busy" });
+    });
+  }
+
+  #compare(token: string, from: string, source: string): Holder | Refusal {
+    const found = holderOf(token, this);
+    if (typeof found !== "string") return found;
+    this.#counts.wrongTokens.add();
+    this.turns.onWrong(source);
+    const what = found === "expired" ? "Expired" : "Wrong";
+    this.#lines.complain("WARN", `agent.access: ${what} token of ${from}`);
+    return { refused: found };
+  }
+
+  /** Tells the subscribers, now and when the next token expires. */
+  #onRightsLost(): void {
+    for (const listener of this.#listeners) listener();
+    this.#awaitExpiry();
+  }
+
+  #awaitExpiry(): void {
+    clearTimeout(this.#expiry);
+    // Also when all have expired: the clock may be wrong, and set later.
+    if (this.#entries.every(({ expiresMs }) => expiresMs === Infinity)) return;
+    const expiresMs = this.tokens?.nextExpiryMs ?? Infinity;
+    const waitMs = Math.min(expiresMs - wallMs(), CLOCK_LOOK_MS);
+    this.#expiry = setTimeout(
+      () => wallMs() < expiresMs ? this.#awaitExpiry() : this.#onRightsLost(),
+      Math.max(0, waitMs),
+    );
+  }
+}
+
+function changeText({ name, from }: Author, what: string): string {
+  const shown = shortText(what, CHANGE_LENGTH_MAX);
+  return `agent.access: token=${name} from=${from} change=${quoteText(shown)}`;
+}

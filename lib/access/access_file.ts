@@ -1,0 +1,238 @@
+/**
+ * Reads and writes the file of tokens (`tokens_file`), which `serf token` edits:
+ *
+ *     [
+ *       {
+ *         "name": "ci",
+ *         "sha256": "9f86d081884c7d65...",
+ *         "allow": ["read", "event:deploy"],
+ *         "expires": "2027-01-31T00:00:00Z"
+ *       }
+ *     ]
+ *
+ * `expires` may be missing. The entry `anonymous` has no `sha256`: it is for clients
+ * without a token. Anyone who can change the file can add a token, so a new one is for its
+ * owner alone.
+ */
+
+import { checkScopePattern } from "./scope_patterns.ts";
+import { ANONYMOUS, type TokenEntry } from "./token_book.ts";
+import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import {
+  isMap,
+  type JsonRead,
+  mistakeAt,
+  readJson,
+  refuseRepeats,
+} from "../kit/json_reader.ts";
+import { renderJson } from "../kit/json_writer.ts";
+import { nearest } from "../kit/nearest.ts";
+import { quoteText } from "../kit/quote.ts";
+import { TextMistake } from "../kit/saved_text.ts";
+import { replaceFile } from "../net/disk/atomic_file.ts";
+import { readSaved } from "../net/disk/read_saved.ts";
+import { refuseNewer } from "../net/disk/stored_format.ts";
+import { fileErrorText } from "../net/system_error.ts";
+
+const MODE = 0o600;
+const PERMISSION_BITS = 0o777;
+/** Most tokens. Each token that a client presents is compared with all of them. */
+const TOKENS_MAX = 1_000;
+const FILE_BYTES_MAX = 1_048_576;
+
+const KEYS = ["name", "sha256", "allow", "expires"];
+const NAME = /^\w[\w.-]{0,63}$/;
+/** The log names clients by these when they have no token of the file. */
+const RESERVED_NAME = "rpc_auth";
+const SHA256 = /^[0-9a-f]{64}$/i;
+const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
+
+/** @throws {Error} for people, caused by the system's error or by a mistake in the file */
+export async function readTokensFile(path: string): Promise<TokenEntry[]> {
+  try {
+    const text = await readSaved(path, { bytesMax: FILE_BYTES_MAX });
+    refuseNewer(path, text);
+    return decodeTokens(text);
+  } catch (cause) {
+    const reason = cause instanceof TextMistake
+      ? cause.textIn(path)
+      : (cause as Error).message;
+    throw new Error(`Failed to read tokens file: ${reason}`, {
+      cause: (cause as Error).cause ?? cause,
+    });
+  }
+}
+
+/**
+ * Creates the file, or replaces it in one step. It keeps its owner and permissions: an agent
+ * that is not root must still read it after root has added a token.
+ *
+ * @throws {Error} for people, also if the file could not be read again; the old one then stays
+ */
+export async function writeTokensFile(
+  path: string,
+  entries: readonly TokenEntry[],
+): Promise<void> {
+  try {
+    const contents = encodeTokens(entries);
+    refuseUnreadable(entries.length, contents);
+    const old = await Deno.stat(path).catch(() => undefined);
+    const mode = (old?.mode ?? MODE) & PERMISSION_BITS;
+    await replaceFile(path, contents, {
+      mode,
+      async prepare(temporary) {
+        const { uid, gid } = await Deno.stat(temporary);
+        if (old === undefined || old.uid === uid && old.gid === gid) return;
+        await Deno.chown(temporary, old.uid, old.gid);
+      },
+    });
+  } catch (cause) {
+    const reason = fileErrorText("open", path, cause);
+    throw new Error(`Failed to write tokens file: ${reason}`, { cause });
+  }
+}
+
+/** @throws {Error} if `readTokensFile` would refuse these contents */
+function refuseUnreadable(count: number, contents: Uint8Array): void {
+  const remedy = "revoke tokens that have expired or are not used";
+  if (count > TOKENS_MAX) {
+    throw new Error(`it has room for ${TOKENS_MAX} tokens; ${remedy}`);
+  }
+  if (contents.length > FILE_BYTES_MAX) {
+    throw new Error(`it has room for ${FILE_BYTES_MAX} bytes; ${remedy}`);
+  }
+  decodeTokens(utf8Text(contents));
+}
+
+class TokenMistake extends Error {
+  /** @param key where it is wrong, if it is a single one */
+  constructor(message: string, readonly key = "") {
+    super(message);
+  }
+}
+
+/** @throws {TextMistake} if the text is no JSON, or a token has a mistake */
+export function decodeTokens(text: string): TokenEntry[] {
+  const document = readJson(text);
+  refuseRepeats(document);
+  const { value: list } = document;
+  if (!Array.isArray(list)) {
+    const form =
+      "begin with [ and put each token into { }; `serf token` does so";
+    throw mistakeAt(document, [], "not a list of tokens: [{...}, ...]", form);
+  }
+  if (list.length > TOKENS_MAX) {
+    const message = `${list.length} tokens, at most ${TOKENS_MAX}`;
+    const remedy = "remove those from here on";
+    throw mistakeAt(document, [TOKENS_MAX], message, remedy);
+  }
+  const seen = new Set<string>();
+  return list.map((item: JsonRead, index) => {
+    try {
+      const entry = decodeToken(item);
+      for (const part of [entry.name, entry.digest?.toHex()]) {
+        if (part === undefined) continue;
+        if (seen.has(part)) throw new TokenMistake(`${part} is there twice`);
+        seen.add(part);
+      }
+      return entry;
+    } catch (error) {
+      const { message } = error as Error;
+      // Others are about scopes.
+      const key = error instanceof TokenMistake ? error.key : "allow";
+      const path = [index, key];
+      throw mistakeAt(document, path, `token ${index + 1}: ${message}`, "");
+    }
+  });
+}
+
+export function encodeTokens(entries: readonly TokenEntry[]): Uint8Array {
+  const list = entries.map(({ name, digest, allow, expiresMs }) => ({
+    name,
+    ...(digest !== undefined && { sha256: digest.toHex() }),
+    allow,
+    ...(expiresMs !== Infinity && { expires: timeText(expiresMs) }),
+  }));
+  return utf8Bytes(`${renderJson(list)}\n`);
+}
+
+export function timeText(ms: number): string {
+  return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
+}
+
+/** @throws {Error} unless the name is valid for a token */
+export function checkTokenName(name: string): void {
+  if (NAME.test(name) && name !== RESERVED_NAME) return;
+  throw new TokenMistake(
+    `the name ${quoteText(name)} must have 1 to 64 letters, digits, '_', '-' ` +
+      `and '.', begin with a letter or digit, and not be ${RESERVED_NAME}`,
+  );
+}
+
+function decodeToken(item: JsonRead): TokenEntry {
+  if (!isMap(item)) throw new TokenMistake("not an object");
+  for (const key of item.keys()) {
+    if (KEYS.includes(key)) continue;
+    const meant = nearest(key, KEYS);
+    throw new TokenMistake(
+      `unknown key ${quoteText(key)}` +
+        (meant === undefined ? "" : `; did you mean '${meant}'?`),
+      key,
+    );
+  }
+  const name = item.get("name");
+  if (typeof name !== "string") throw new TokenMistake("'name' is missing");
+  checkTokenName(name);
+  return {
+    name,
+    digest: decodeDigest(name, item.get("sha256")),
+    allow: decodeAllow(item.get("allow")),
+    expiresMs: decodeTime(item.get("expires")),
+  };
+}
+
+function decodeDigest(
+  name: string,
+  value: JsonRead | undefined,
+): Uint8Array | undefined {
+  const isAnonymous = name === ANONYMOUS;
+  if (isAnonymous && value === undefined) return undefined;
+  if (!isAnonymous && typeof value === "string" && SHA256.test(value)) {
+    return Uint8Array.fromHex(value);
+  }
+  throw new TokenMistake(
+    isAnonymous
+      ? `'${ANONYMOUS}' is for clients without a token, so it has no 'sha256'`
+      : "'sha256' must be the hash of the token, 64 hexadecimal digits",
+    "sha256",
+  );
+}
+
+function decodeAllow(value: JsonRead | undefined): string[] {
+  if (!Array.isArray(value)) {
+    throw new TokenMistake(
+      "'allow' must be a list of scopes: [\"read\"]",
+      "allow",
+    );
+  }
+  return value.map((pattern: JsonRead) => {
+    if (typeof pattern !== "string") {
+      throw new TokenMistake("a scope in 'allow' is not a text", "allow");
+    }
+    checkScopePattern(pattern);
+    return pattern;
+  });
+}
+
+function decodeTime(value: JsonRead | undefined): number {
+  if (value === undefined) return Infinity;
+  if (typeof value === "string" && TIME.test(value)) {
+    const ms = Date.parse(value);
+    // Otherwise February 30 would be in March.
+    if (!Number.isNaN(ms) && timeText(ms) === value) return ms;
+  }
+  throw new TokenMistake(
+    "'expires' must be a time in UTC, such as \"2027-01-31T00:00:00Z\"",
+    "expires",
+  );
+}

@@ -1,0 +1,103 @@
+/**
+ * The scopes that a token is allowed, as people write them:
+ *
+ *     read                  a scope without a name
+ *     event:deploy          events named deploy
+ *     tags:port.*           tags that begin with `port.`; `*` is any text
+ *     rollout               short for `rollout:*`
+ *     admin                 everything
+ */
+
+import { nearest } from "../kit/nearest.ts";
+import { PLAIN_SCOPES, type Scope } from "./rights.ts";
+
+/** Kinds of scopes that have a name. */
+const NAMED_KINDS = ["event", "query", "tags", "rollout"];
+
+const KIND = new RegExp(`^(${NAMED_KINDS.join("|")}):.`);
+
+/** Longest pattern, characters. Names of events and tags are shorter. */
+const LENGTH_MAX = 512;
+
+/**
+ * Checks a pattern for a new token. Tokens that exist may have spaces that nobody meant, and
+ * must not keep an agent from starting.
+ *
+ * @throws {SyntaxError} as `checkScopePattern`
+ */
+export function checkNewScope(pattern: string): void {
+  const plain: readonly string[] = PLAIN_SCOPES;
+  const tight = pattern.trim().replace(/\s*:\s*/, ":");
+  if (tight !== pattern) {
+    throw new SyntaxError(
+      `the scope '${pattern}' has a space that would count; write '${tight}'`,
+    );
+  }
+  const [first, ...others] = pattern.split(/\s*[,\s]\s*/);
+  if (others.some((word) => plain.includes(word) || KIND.test(word))) {
+    throw new SyntaxError(
+      `'${pattern}' is more than one scope; give each on its own: ` +
+        [first, ...others].map((word) => `'${word}'`).join(", "),
+    );
+  }
+  checkScopePattern(pattern);
+}
+
+/** @throws {SyntaxError} with a text for the person who wrote the pattern */
+export function checkScopePattern(pattern: string): void {
+  if (pattern.length > LENGTH_MAX) {
+    throw new SyntaxError(
+      `a scope has at most ${LENGTH_MAX} characters, not ${pattern.length}`,
+    );
+  }
+  const plain: readonly string[] = PLAIN_SCOPES;
+  if (plain.includes(pattern)) return;
+  const colon = pattern.indexOf(":");
+  const kind = colon < 0 ? pattern : pattern.slice(0, colon);
+  if (NAMED_KINDS.includes(kind)) {
+    if (colon >= 0 && colon < pattern.length - 1) return;
+    throw new SyntaxError(
+      `the scope '${kind}' needs a name: '${kind}:NAME', or '${kind}:*' for all`,
+    );
+  }
+  if (plain.includes(kind)) {
+    throw new SyntaxError(`the scope '${kind}' has no name: '${pattern}'`);
+  }
+  const known = [...plain, ...NAMED_KINDS.map((each) => `${each}:*`)];
+  const meant = nearest(pattern, known);
+  throw new SyntaxError(
+    `unknown scope '${pattern}'; ` +
+      (meant === undefined
+        ? `there are ${known.join(", ")}`
+        : `did you mean '${meant}'?`),
+  );
+}
+
+/** Whether one of the patterns covers the scope. */
+export function coversScope(
+  patterns: readonly string[],
+  scope: Scope,
+): boolean {
+  return patterns.some((pattern) =>
+    pattern === "admin" || matchesPattern(longForm(pattern), longForm(scope))
+  );
+}
+
+function longForm(scope: string): string {
+  return scope === "rollout" ? "rollout:*" : scope;
+}
+
+/** Never looks back, so no pattern takes long. */
+function matchesPattern(pattern: string, text: string): boolean {
+  const [first = "", ...others] = pattern.split("*");
+  const last = others.pop();
+  if (last === undefined) return pattern === text;
+  if (!text.startsWith(first)) return false;
+  let at = first.length;
+  for (const part of others) {
+    const found = text.indexOf(part, at);
+    if (found < 0) return false;
+    at = found + part.length;
+  }
+  return text.length - last.length >= at && text.endsWith(last);
+}

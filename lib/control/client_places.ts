@@ -1,0 +1,134 @@
+/**
+ * Which clients have a place at a port, and which one is evicted for another.
+ *
+ *     stranger ──may give commands──▶ admitted
+ *        │ ▲
+ *     waits for us: its token is held
+ *
+ * - An admitted client keeps its place until it disconnects.
+ * - A stranger can be evicted for a newcomer: the oldest stranger of the newcomer's
+ *   source if that source has used its share, or else of the source with the most
+ *   strangers. So an attacker evicts its own connections first, and silent ones cannot
+ *   keep out a client that introduces itself promptly.
+ * - A stranger whose token is held is not evicted; see `token_turns.ts`.
+ * - If no stranger can be evicted, the newcomer is refused.
+ */
+
+import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
+import type { Fit } from "../net/connection_budget.ts";
+import { UNIX_SCHEME } from "../net/endpoint.ts";
+import type { RpcLimits } from "./limits.ts";
+
+/**
+ * Whose limits a client shares. A Unix socket is a single source.
+ *
+ * @param from `ip:port`, or `unix:///path`
+ */
+export function sourceOf(from: string): string {
+  return from.startsWith(UNIX_SCHEME) ? "" : sourceOfIp(ipOfEndpoint(from));
+}
+
+/** Whether a newcomer gets a place, and who has lost it. */
+type Admission<T> =
+  | { readonly kind: "refused" }
+  | { readonly kind: "placed"; readonly evicted: T | undefined };
+
+type PlaceLimits = Pick<
+  RpcLimits,
+  "clientsMax" | "strangersMax" | "strangersPerSourceMax"
+>;
+
+export class ClientPlaces<T> {
+  readonly #limits: PlaceLimits;
+  readonly #fit: Fit;
+  readonly admitted = new Set<T>();
+  readonly #sources = new Map<T, string>();
+  /** The strangers of each source, oldest first; no set is empty. */
+  readonly #strangers = new Map<string, Set<T>>();
+  /** Strangers that cannot be evicted. */
+  readonly #held = new Set<T>();
+
+  /** @param fit lowers the limits if the process may open few files */
+  constructor(limits: PlaceLimits, fit: Fit = (usualMax) => usualMax) {
+    this.#limits = limits;
+    this.#fit = fit;
+  }
+
+  get size(): number {
+    return this.admitted.size + this.#sources.size;
+  }
+
+  all(): T[] {
+    return [...this.admitted, ...this.#sources.keys()];
+  }
+
+  /**
+   * Gives a newcomer a place, as a stranger.
+   *
+   * @param source where it comes from; clients with the same source share a limit
+   */
+  place(client: T, source: string): Admission<T> {
+    const { clientsMax, strangersMax, strangersPerSourceMax } = this.#limits;
+    const own = this.#strangers.get(source) ?? new Set<T>();
+    const isShareUsed = own.size >= this.#fit(strangersPerSourceMax);
+    const isFull = this.size >= this.#fit(clientsMax) ||
+      this.#sources.size >= this.#fit(strangersMax);
+    let evicted: T | undefined;
+    if (isShareUsed || isFull) {
+      evicted = this.#oldestOf(isShareUsed ? [own] : this.#strangers.values());
+      if (evicted === undefined) return { kind: "refused" };
+      this.remove(evicted);
+    }
+    this.#add(client, source);
+    return { kind: "placed", evicted };
+  }
+
+  admit(client: T): void {
+    if (!this.#sources.has(client)) return;
+    this.remove(client);
+    this.admitted.add(client);
+  }
+
+  /** The token of a stranger is held: it cannot be evicted. */
+  hold(client: T): void {
+    if (this.#sources.has(client)) this.#held.add(client);
+  }
+
+  /** The token is no longer held. The stranger counts as a newcomer. */
+  release(client: T): void {
+    const source = this.#sources.get(client);
+    if (source === undefined) return;
+    this.remove(client);
+    this.#add(client, source);
+  }
+
+  remove(client: T): void {
+    this.admitted.delete(client);
+    this.#held.delete(client);
+    const source = this.#sources.get(client) ?? "";
+    this.#sources.delete(client);
+    const others = this.#strangers.get(source);
+    others?.delete(client);
+    if (others?.size === 0) this.#strangers.delete(source);
+  }
+
+  #add(client: T, source: string): void {
+    this.#sources.set(client, source);
+    const others = this.#strangers.get(source) ?? new Set();
+    this.#strangers.set(source, others.add(client));
+  }
+
+  /** The oldest stranger that can be evicted, of the source with the most strangers. */
+  #oldestOf(sources: Iterable<ReadonlySet<T>>): T | undefined {
+    let oldest: T | undefined;
+    let most = 0;
+    for (const clients of sources) {
+      if (clients.size <= most) continue;
+      const found = clients.keys().find((each) => !this.#held.has(each));
+      if (found === undefined) continue;
+      oldest = found;
+      most = clients.size;
+    }
+    return oldest;
+  }
+}

@@ -1,0 +1,113 @@
+/**
+ * A client's connection to an agent, as a state machine without a socket.
+ *
+ * ## Theory
+ *
+ * The client numbers its requests. Everything the agent sends begins with a header
+ * that carries such a number, and only the number tells whether a body follows:
+ *
+ *     header ──of a request whose answer has no body──▶ header
+ *        │  ──with an unknown number──▶ header
+ *        │
+ *        └──of a request whose answer has a body, or of an open stream──▶ body ──▶ header
+ *
+ * A request for a stream is first answered like any other. If the answer is not an
+ * error, each further header with its number belongs to a record with a body.
+ *
+ * Headers with an unknown number are skipped, and so is a body after them: an agent that wants
+ * a token refuses a request with a body twice.
+ *
+ * Source: serf, `client/rpc_client.go`; `docs/protocol/rpc.md` 4 and 7.
+ */
+
+import { concatBytes, EMPTY_BYTES } from "../kit/bytes.ts";
+import { RESPONSE_LIMITS, RpcErrorText, ValueCutter } from "./protocol.ts";
+import { ANSWER_HEADER, REQUEST_HEADER } from "./records.ts";
+import {
+  type AnyRequest,
+  decodeBody,
+  encode,
+  type Request,
+} from "./request.ts";
+
+/** Errors that come before the command is run, and so never with a body. */
+const ERRORS_WITHOUT_BODY: readonly string[] = [
+  RpcErrorText.authRequired,
+  RpcErrorText.handshakeRequired,
+  RpcErrorText.unsupportedCommand,
+];
+
+export interface ClientOutput {
+  readonly kind: "response" | "record";
+  readonly seq: bigint;
+  /** Empty on success, and for records. */
+  readonly error: string;
+  /** As it came; see `decodeBody`. */
+  readonly body?: Uint8Array;
+}
+
+export class ClientSession {
+  readonly #cutter = new ValueCutter(RESPONSE_LIMITS);
+  readonly #waiting = new Map<bigint, AnyRequest>();
+  readonly #streams = new Set<bigint>();
+  readonly #outputs: ClientOutput[] = [];
+  /** What has come, but for its body. */
+  #begun: ClientOutput | undefined;
+  #lastSeq = 0n;
+
+  /** Starts a request. @returns its number, counted from 1, and the bytes to write */
+  startRequest<Args>(
+    request: Request<Args, unknown>,
+    args: Args,
+  ): { readonly seq: bigint; readonly bytes: Uint8Array } {
+    const seq = ++this.#lastSeq;
+    this.#waiting.set(seq, request);
+    const bytes = concatBytes([
+      encode(REQUEST_HEADER, { command: request.command, seq }),
+      request.args ? encode(request.args, args) : EMPTY_BYTES,
+    ]);
+    return { seq, bytes };
+  }
+
+  forgetStream(seq: bigint): void {
+    this.#streams.delete(seq);
+  }
+
+  /**
+   * Handles bytes from the agent, split in any way.
+   *
+   * @throws {WireError} when they cannot be decoded; the connection is then unusable,
+   * but earlier outputs remain valid
+   */
+  handleBytes(bytes: Uint8Array): void {
+    this.#cutter.push(bytes);
+    for (let value; (value = this.#cutter.next()) !== undefined;) {
+      const begun = this.#begun;
+      this.#begun = undefined;
+      if (begun === undefined) this.#onHeader(value);
+      else this.#outputs.push({ ...begun, body: value });
+    }
+  }
+
+  drain(): ClientOutput[] {
+    return this.#outputs.splice(0);
+  }
+
+  #onHeader(value: Uint8Array): void {
+    const { seq, error } = decodeBody(ANSWER_HEADER, value);
+    if (seq === undefined) return;
+    const request = this.#waiting.get(seq);
+    if (request === undefined) {
+      if (this.#streams.has(seq)) this.#begun = { kind: "record", seq, error };
+      return;
+    }
+    this.#waiting.delete(seq);
+    const { answer, form } = request;
+    if (form === "records" && error === "") this.#streams.add(seq);
+    const hasBody = answer !== undefined && (error === "" ||
+      form === "always" && !ERRORS_WITHOUT_BODY.includes(error));
+    const response = { kind: "response", seq, error } as const;
+    if (hasBody) this.#begun = response;
+    else this.#outputs.push(response);
+  }
+}

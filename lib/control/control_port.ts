@@ -1,0 +1,46 @@
+/** The control port of an agent (`rpc_addr`): a TCP port, or a Unix socket. */
+
+import type { RpcEndpoint } from "../net/endpoint.ts";
+import { removeDeadSocket, resolveEndpoint } from "../net/listener.ts";
+import type { RpcTarget } from "./port/answers.ts";
+import { RpcServer } from "./port/server.ts";
+import { checkFree, checkListen, listenFailure } from "../net/listen_check.ts";
+import { startErrorOf, starting } from "../net/start_error.ts";
+
+const FAILURE = "Error starting RPC listener: ";
+
+/** @throws {AgentStartError} if it cannot be opened */
+export async function openControlPort(
+  address: string,
+  target: RpcTarget,
+): Promise<RpcServer> {
+  const at = await controlEndpoint(address);
+  try {
+    if ("path" in at) await removeDeadSocket(at.path);
+    return new RpcServer({ target, at });
+  } catch (error) {
+    const cause = new Error(listenFailure(at, error), { cause: error });
+    throw startErrorOf(cause, FAILURE, "rpcAddr");
+  }
+}
+
+/** @throws {AgentStartError} if it could not be opened, whoever holds it now */
+export async function checkControlPort(address: string): Promise<void> {
+  const at = await controlEndpoint(address);
+  await starting("rpcAddr", FAILURE, () => checkListen(at));
+}
+
+/** @throws {AgentStartError} if it could not be opened now */
+export async function checkControlPortFree(address: string): Promise<void> {
+  const at = await controlEndpoint(address);
+  await starting("rpcAddr", FAILURE, () => checkFree(at));
+}
+
+/** @throws {AgentStartError} if the address is invalid */
+function controlEndpoint(address: string): Promise<RpcEndpoint> {
+  return starting(
+    "rpcAddr",
+    `${FAILURE}listen tcp: `,
+    () => resolveEndpoint(address),
+  );
+}

@@ -1,0 +1,74 @@
+/**
+ * Limits the log lines that any stranger can cause at the control port.
+ *
+ * Each kind of line has a budget. Further lines are only counted, and a summary
+ * is logged now and then: an attack shows in the log but does not fill the disk.
+ */
+
+import { Budget } from "../../kit/budget.ts";
+import type { LogLevel } from "../../kit/log.ts";
+import type { Counter } from "../../kit/metrics.ts";
+import type { RpcLimits } from "../limits.ts";
+import { monotonicMs } from "../../net/clock.ts";
+
+const SUMMARY_INTERVAL_MS = 10_000;
+
+export class ClientLines {
+  readonly #log: { log(level: LogLevel, text: string): void };
+  readonly #unlogged: Counter;
+  readonly #accepted;
+  readonly #complaints;
+  #timer: ReturnType<typeof setTimeout> | undefined;
+
+  /** @param unlogged counts the lines that are left out */
+  constructor(
+    log: { log(level: LogLevel, text: string): void },
+    unlogged: Counter,
+    limits: Pick<RpcLimits, "acceptedLines" | "complaintLines">,
+  ) {
+    this.#log = log;
+    this.#unlogged = unlogged;
+    this.#accepted = { budget: new Budget(limits.acceptedLines), leftOut: 0 };
+    this.#complaints = {
+      budget: new Budget(limits.complaintLines),
+      leftOut: 0,
+    };
+  }
+
+  accepted(peer: string): void {
+    this.#say(this.#accepted, "INFO", `agent.ipc: Accepted client: ${peer}`);
+  }
+
+  complain(level: LogLevel, text: string): void {
+    this.#say(this.#complaints, level, text);
+  }
+
+  close(): void {
+    clearTimeout(this.#timer);
+    this.#summarize();
+  }
+
+  #say(
+    kind: { readonly budget: Budget; leftOut: number },
+    level: LogLevel,
+    text: string,
+  ): void {
+    if (kind.budget.take(1, monotonicMs())) return this.#log.log(level, text);
+    kind.leftOut++;
+    this.#unlogged.add();
+    this.#timer ??= setTimeout(() => this.#summarize(), SUMMARY_INTERVAL_MS);
+  }
+
+  #summarize(): void {
+    this.#timer = undefined;
+    const clients = this.#accepted.leftOut;
+    const complaints = this.#complaints.leftOut;
+    this.#accepted.leftOut = this.#complaints.leftOut = 0;
+    const say = (level: LogLevel, what: string) =>
+      this.#log.log(level, `agent.ipc: ${what} in the last 10 s`);
+    if (clients > 0) say("INFO", `Accepted ${clients} more clients`);
+    if (complaints > 0) {
+      say("WARN", `Dropped ${complaints} more messages about clients`);
+    }
+  }
+}

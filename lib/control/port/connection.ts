@@ -1,0 +1,470 @@
+/**
+ * One client of the RPC port, between its socket, its session (`server_session.ts`, which has
+ * the protocol) and the agent.
+ *
+ * One loop reads and one writes, so a client that reads slowly does not delay the others. The
+ * data that waits for it is limited: the session bounds the records, and further requests are
+ * read only after the last answers have been written.
+ *
+ * Source: serf, `ipc.go`.
+ */
+
+import type { Author } from "../../access/rights.ts";
+import { unreachable } from "../../kit/assert.ts";
+import { errorDetails } from "../../kit/error_details.ts";
+import type { LogLevel } from "../../kit/log.ts";
+import { NO_TOKEN } from "../auth.ts";
+import { type ClientPlaces, sourceOf } from "../client_places.ts";
+import type { RpcLimits } from "../limits.ts";
+import { REQUEST_LIMITS, RpcErrorText } from "../protocol.ts";
+import { WRITE_BYTES } from "../record_streams.ts";
+import {
+  type Asked,
+  ServerSession,
+  type SessionOutput,
+  type SessionWrite,
+} from "../server_session.ts";
+import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
+import { limitPeers, monotonicMs } from "../../net/clock.ts";
+import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
+import type { Fit } from "../../net/connection_budget.ts";
+import { isSystemError, systemErrorText } from "../../net/system_error.ts";
+import {
+  answerTo,
+  type QueryStart,
+  type RpcTarget,
+  UnanswerableError,
+} from "./answers.ts";
+import type { ClientLines } from "./client_lines.ts";
+import type { RpcEndpoint } from "../../net/endpoint.ts";
+import { peerOf, type RpcConn } from "../../net/listener.ts";
+import type { RpcMetrics } from "../../net/metrics.ts";
+
+/** Buffer size of a read, and so the limit of pipelined requests, bytes. */
+const READ_BYTES = 16_384;
+/**
+ * How long the end of a query is delayed after its last ack or answer, ms. HashiCorp's command
+ * stops at the end even if answers wait in another channel of its client. Their agent rarely
+ * ends a query right after an answer; ours does.
+ */
+const QUERY_END_DELAY_MS = 200;
+/** How long a client that will be refused may take to send a request, ms. */
+const REFUSAL_LIMIT_MS = 1_000;
+/** How long the last writes may take after the end of a session, ms. */
+const CLOSE_LIMIT_MS = 10_000;
+/** How long a client may take to end its side after we have ended ours, ms. */
+const LINGER_MS = 1_000;
+/** How much input to discard after that, bytes: the largest request may be on its way. */
+const LINGER_BYTES_MAX = REQUEST_LIMITS.bytesMax;
+/** How long a shutdown waits for answers, mainly those to a leave or reload, ms. */
+const SHUTDOWN_LIMIT_MS = 1_000;
+
+/** How many refused clients may be told why at a time; others are closed silently. */
+export const REFUSALS_MAX = 64;
+
+/** What the clients of a port have in common. */
+export interface ClientPort {
+  readonly endpoint: RpcEndpoint;
+  readonly target: RpcTarget;
+  readonly limits: RpcLimits;
+  readonly counts: RpcMetrics;
+  readonly lines: ClientLines;
+  readonly places: ClientPlaces<Connection>;
+  /** Clients without a place that are being told so. */
+  readonly refused: Set<Connection>;
+  readonly fit: Fit;
+}
+
+export class Connection {
+  /** The client's address, for the log. */
+  readonly #peer: string;
+  readonly #source: string;
+  readonly #session: ServerSession;
+  #closeMonitor: (() => void) | undefined;
+  readonly #giveUps = new Set<() => void>();
+  #writing: SessionWrite["of"] | undefined;
+  #isWriteLoopRunning = false;
+  #isSettling = false;
+  /** Whether a shutdown waits for the answer to the present request. */
+  #isAwaited = false;
+  #isDropped = false;
+  #hasClientEnded = false;
+  /** Resolved and removed at the next change, if anything waits for one. */
+  #change: PromiseWithResolvers<void> | undefined;
+  #cancelLimit: () => void = () => {};
+
+  constructor(readonly conn: RpcConn, readonly port: ClientPort) {
+    const { endpoint, target, counts, limits } = port;
+    const { turns } = target.access;
+    const peer = peerOf(conn, endpoint);
+    const source = sourceOf(peer);
+    this.#peer = peer;
+    this.#source = source;
+    this.#session = new ServerSession({
+      known: target.access,
+      ...{ limits, peer, commands: target.commands },
+      requestCount: counts.commands,
+      guard: {
+        isOpen: () => turns.isOpen(source),
+        onWrong() {
+          counts.wrongTokens.add();
+          turns.onWrong(source);
+        },
+      },
+    });
+    disableDelay(conn);
+  }
+
+  /** Serves the client if there is a place for it. */
+  start(): void {
+    const { places, counts, lines, limits } = this.port;
+    const admission = places.place(this, this.#source);
+    if (admission.kind === "refused") return this.#refuse();
+    if (admission.evicted !== undefined) {
+      counts.evictions.add();
+      const what = "Too many clients that have not introduced themselves";
+      admission.evicted.#end(what);
+    }
+    counts.accepts.add();
+    lines.accepted(this.#peer);
+    this.#setLimit(limits.introductionMs, () => {
+      counts.lateIntroductions.add();
+      this.#end("Client did not introduce itself in time");
+    });
+    this.#readAll().catch(this.#fail);
+  }
+
+  /** Tells a client that there is no room, unless too many are being told. */
+  #refuse(): void {
+    const { refused, counts, lines, fit } = this.port;
+    const what = `Too many clients, refused: ${this.#peer}`;
+    counts.refusals.add();
+    lines.complain("WARN", `agent.ipc: ${what}`);
+    if (refused.size >= fit(REFUSALS_MAX)) return closeQuietly(this.conn);
+    refused.add(this);
+    this.#session.turnAway(RpcErrorText.tooManyClients);
+    this.#setLimit(REFUSAL_LIMIT_MS);
+    this.#readAll().catch(this.#fail);
+  }
+
+  /** An error that no answer can report ends this connection, and nothing else. */
+  readonly #fail = (error: unknown): void => {
+    const what = `Failed to serve ${this.#peer}: ${errorDetails(error)}`;
+    this.#complain("ERR", `agent.ipc: ${what}`);
+    this.#drop();
+  };
+
+  #end(why: string): void {
+    this.#complain("WARN", `agent.ipc: ${why}, closed: ${this.#peer}`);
+    this.#drop();
+  }
+
+  /** Must be called after tokens have expired or were revoked. */
+  reviewRights(): void {
+    this.#session.reviewRights();
+    this.#settle();
+  }
+
+  offerEvent(event: SerfEvent): void {
+    if (!this.#session.streams.hasEventStreams) return;
+    this.#session.streams.offerEvent(event);
+    this.#settle();
+  }
+
+  /** Whether the client gets this query, and is allowed to answer it. */
+  mayAnswer(query: QueryEvent): boolean {
+    const { holder, streams } = this.#session;
+    return streams.wants(query) && holder.rights.allows("respond");
+  }
+
+  /** Ends the connection after its pending answers. */
+  async shutdown(): Promise<void> {
+    const cancelLimit = limitPeers(SHUTDOWN_LIMIT_MS, () => this.#drop());
+    await this.#until(() => !this.#isAwaited && !this.#isAnswering);
+    cancelLimit();
+    this.#drop();
+  }
+
+  get #isAnswering(): boolean {
+    return this.#session.responseBytes > 0 || this.#writing === "answer";
+  }
+
+  /** Resolves when something is so, or the connection has ended. */
+  async #until(isSo: () => boolean): Promise<void> {
+    while (!this.#isDropped && !isSo()) {
+      this.#change ??= Promise.withResolvers<void>();
+      await this.#change.promise;
+    }
+  }
+
+  async #readAll(): Promise<void> {
+    const buffer = new Uint8Array(READ_BYTES);
+    const session = this.#session;
+    const mayRead = () =>
+      session.isClosed || !this.#isAnswering &&
+        (session.wantsBytes || session.isTokenHeld);
+    while (true) {
+      await this.#until(mayRead);
+      if (session.isClosed) return;
+      try {
+        const count = await this.conn.read(buffer);
+        if (count === null) {
+          this.#hasClientEnded = true;
+          session.handleEnd();
+        } else session.handleBytes(buffer.subarray(0, count));
+      } catch (error) {
+        if (this.#isDropped) return;
+        session.handleEnd(
+          isUsualEnd(error) ? undefined : systemErrorText(error),
+        );
+      }
+      this.#settle();
+    }
+  }
+
+  /** Processes the session's outputs, including those that this causes. */
+  #settle(): void {
+    if (this.#isSettling || this.#isDropped) return;
+    this.#isSettling = true;
+    let outputs: SessionOutput[];
+    while ((outputs = this.#session.drain()).length > 0) {
+      for (const output of outputs) this.#onOutput(output);
+    }
+    this.#isSettling = false;
+    if (!this.#isWriteLoopRunning) this.#writeAll().catch(this.#fail);
+    this.#announceChange();
+  }
+
+  /** Logs a client's mistake, within a limit unless it has proved that it may connect. */
+  #complain(level: LogLevel, text: string): void {
+    const { endpoint, lines, target } = this.port;
+    // The system restricts who can use a Unix socket, so that no token is needed.
+    const isKnown = this.#session.isOpen &&
+      (this.#session.holder.name !== NO_TOKEN || "path" in endpoint);
+    if (isKnown) target.log(level, text);
+    else lines.complain(level, text);
+  }
+
+  #announceChange(): void {
+    this.#change?.resolve();
+    this.#change = undefined;
+  }
+
+  #onOutput(output: SessionOutput): void {
+    switch (output.kind) {
+      case "open":
+        this.#cancelLimit();
+        this.port.places.admit(this);
+        return;
+      case "request":
+        this.#perform(output.asked).catch(this.#fail);
+        return;
+      case "openMonitor":
+        this.#openMonitor(output.level);
+        return;
+      case "closeMonitor":
+        this.#closeMonitor?.();
+        this.#closeMonitor = undefined;
+        return;
+      case "holdToken":
+        this.#holdToken();
+        return;
+      case "log":
+        if (output.isComplaint) this.#complain(output.level, output.text);
+        else this.port.target.log(output.level, output.text);
+        return;
+      case "refused": {
+        const { name, request, args } = output.asked;
+        const what = request.change?.(args) ?? name;
+        this.port.target.access.refuse(this.#author, what);
+        return;
+      }
+      case "close":
+        this.#setLimit(CLOSE_LIMIT_MS);
+        return;
+      default:
+        unreachable(output);
+    }
+  }
+
+  #holdToken(): void {
+    const { counts, places, target } = this.port;
+    counts.heldTokens.add();
+    places.hold(this);
+    const isWaiting = target.access.turns.wait(this, this.#source, () => {
+      places.release(this);
+      this.#session.compareToken();
+      this.#settle();
+    });
+    if (!isWaiting) this.#session.refuseToken();
+  }
+
+  #openMonitor(level: LogLevel): void {
+    const { backlog, unsubscribe } = this.port.target.subscribeLog(
+      level,
+      (line) => {
+        this.#session.streams.offerLog(line);
+        this.#settle();
+      },
+    );
+    this.#closeMonitor = unsubscribe;
+    this.#session.streams.startMonitor(backlog);
+  }
+
+  async #perform(asked: Asked): Promise<void> {
+    // A client must read its answers before it gets many new ones.
+    if (
+      this.#session.responseBytes >= WRITE_BYTES || this.#writing === "answer"
+    ) {
+      await this.#until(() => !this.#isAnswering);
+      if (this.#isDropped) return;
+      if (this.#session.refuseIfRightIsLost()) return this.#settle();
+    }
+    const { target } = this.port;
+    const { holder, streams } = this.#session;
+    const { endsAgent = false, closesPort = endsAgent } = asked.request;
+    this.#isAwaited = closesPort;
+    if (endsAgent) {
+      // Afterwards the log may be closed.
+      this.#audit(asked, "started");
+      target.log("INFO", "agent.ipc: Graceful leave triggered");
+    }
+    try {
+      const pending = answerTo(asked, target.answers, {
+        rights: holder.rights,
+        pendingQuery: (id) => streams.pendingQuery(id),
+        openQuery: (start) => this.#openQuery(start),
+      });
+      // Without a pause, the answers to requests that came together are sent together.
+      const answer = pending instanceof Promise ? await pending : pending;
+      if (!endsAgent) this.#audit(asked, answer.error || "ok");
+      else if (answer.error !== "") {
+        target.log("ERR", `agent.ipc: leave failed: ${answer.error}`);
+      }
+      this.#session.answer(answer);
+    } catch (error) {
+      if (!(error instanceof UnanswerableError)) throw error;
+      this.#session.refuse(error.message);
+    }
+    this.#isAwaited = false;
+    this.#settle();
+  }
+
+  get #author(): Author {
+    return { name: this.#session.holder.name, from: this.#peer };
+  }
+
+  #audit({ request, args }: Asked, result: string): void {
+    const change = request.change?.(args);
+    if (change === undefined) return;
+    this.port.target.access.audit(this.#author, change, result);
+  }
+
+  #openQuery(start: QueryStart): void {
+    // The client may have gone while its request waited.
+    if (this.#isDropped) return;
+    let lastReplyMs = -Infinity;
+    let giveUp = start({
+      onReply: (reply) => {
+        // HashiCorp's command never asks for results.
+        if (!stream.content.isLossless) lastReplyMs = monotonicMs();
+        stream.offer(reply);
+        this.#settle();
+      },
+      onDone: () => {
+        this.#giveUps.delete(giveUp);
+        // A disconnected client has given up the query already.
+        if (this.#isDropped) return;
+        const end = () => {
+          this.#giveUps.delete(giveUp);
+          stream.end({ kind: "done" });
+          this.#settle();
+        };
+        const waitMs = lastReplyMs + QUERY_END_DELAY_MS - monotonicMs();
+        if (waitMs <= 0) return end();
+        const timer = setTimeout(end, waitMs);
+        giveUp = () => clearTimeout(timer);
+        this.#giveUps.add(giveUp);
+      },
+    });
+    this.#giveUps.add(giveUp);
+    const stream = this.#session.openQuery();
+  }
+
+  async #writeAll(): Promise<void> {
+    this.#isWriteLoopRunning = true;
+    let write: SessionWrite | undefined;
+    while (
+      !this.#isDropped && (write = this.#session.takeWrite()) !== undefined
+    ) {
+      this.#writing = write.of;
+      try {
+        await writeAll(this.conn, write.bytes);
+      } catch (error) {
+        if (!this.#isDropped) {
+          const what = write.of === "answer"
+            ? "evaluate request"
+            : `stream ${write.of} to ipc.client: ${this.#peer}`;
+          const why = systemErrorText(error);
+          this.#complain("ERR", `agent.ipc: Failed to ${what}: ${why}`);
+        }
+        this.#drop();
+      }
+      this.#writing = undefined;
+      this.#announceChange();
+    }
+    this.#isWriteLoopRunning = false;
+    if (!this.#session.isClosed || this.#isDropped) return;
+    if (this.#hasClientEnded) this.#drop();
+    else await this.#finish();
+  }
+
+  /**
+   * Ends our side first and waits for the client to end its own. Closing with
+   * unread bytes would reset the connection and might destroy the last answer.
+   */
+  async #finish(): Promise<void> {
+    this.#setLimit(LINGER_MS);
+    try {
+      await this.conn.closeWrite();
+      const ignored = new Uint8Array(READ_BYTES);
+      let count: number | null;
+      let left = LINGER_BYTES_MAX;
+      while (left > 0 && (count = await this.conn.read(ignored)) !== null) {
+        left -= count;
+      }
+    } catch {
+      // The client is already gone.
+    }
+    this.#drop();
+  }
+
+  /** Ends the connection after this time, replacing any earlier limit. */
+  #setLimit(limitMs: number, end = () => this.#drop()): void {
+    this.#cancelLimit();
+    this.#cancelLimit = limitPeers(limitMs, end);
+  }
+
+  #drop(): void {
+    if (this.#isDropped) return;
+    this.#isDropped = true;
+    this.#cancelLimit();
+    this.#session.handleEnd();
+    this.#closeMonitor?.();
+    for (const giveUp of this.#giveUps) giveUp();
+    closeQuietly(this.conn);
+    this.#announceChange();
+    this.port.places.remove(this);
+    this.port.target.access.turns.forget(this);
+    this.port.refused.delete(this);
+  }
+}
+
+/**
+ * Whether a failed read only says that the client has ended. Our commands end TLS without
+ * `close_notify`, and Windows resets the connections of a process that ends.
+ */
+function isUsualEnd(error: unknown): boolean {
+  return error instanceof Deno.errors.UnexpectedEof ||
+    Deno.build.os === "windows" && isSystemError(error, "ECONNRESET");
+}

@@ -1,0 +1,138 @@
+/**
+ * The agent's RPC port: a listener, and a connection for each client. Strangers get a limited
+ * share of the connections, log lines and comparisons of tokens; see `limits.ts`.
+ *
+ * Source: serf, `ipc.go`.
+ */
+
+import { ClientPlaces } from "../client_places.ts";
+import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
+import type { CertificateSource } from "../../net/certificate.ts";
+import { ClientLines } from "./client_lines.ts";
+import { acceptClients } from "../../net/accept_loop.ts";
+import { CONNECTIONS } from "../../net/connection_budget.ts";
+import { RPC_METRICS } from "../../net/metrics.ts";
+import { type ClientPort, Connection, REFUSALS_MAX } from "./connection.ts";
+import type { RpcTarget } from "./answers.ts";
+import type { RpcEndpoint } from "../../net/endpoint.ts";
+import { RpcListener } from "../../net/listener.ts";
+import { reportError } from "../../platform/mod.ts";
+
+/** Time between two looks at the file of a Unix socket, ms. */
+const LOOK_INTERVAL_MS = 30_000;
+
+export interface RpcServerOptions {
+  readonly target: RpcTarget;
+  /** With port 0 the system chooses one. */
+  readonly at: RpcEndpoint;
+  /** For TLS; see `RpcListener.open`. */
+  readonly certificates?: CertificateSource;
+  readonly limits?: RpcLimits;
+}
+
+export class RpcServer {
+  /** The address with the actual port. */
+  readonly endpoint: RpcEndpoint;
+
+  readonly #port: ClientPort;
+  readonly #listener: RpcListener;
+  readonly #unsubscribe: readonly (() => void)[];
+  #isShutDown = false;
+
+  /** @throws the system's error when it cannot listen on the address */
+  constructor(
+    { target, at, certificates, limits = RPC_LIMITS }: RpcServerOptions,
+  ) {
+    const counts = target.metrics.of(RPC_METRICS);
+    const fit = CONNECTIONS.claim("rpc", limits.clientsMax + REFUSALS_MAX);
+    const places = new ClientPlaces<Connection>(limits, fit);
+    this.#listener = RpcListener.open(at, certificates);
+    this.endpoint = this.#listener.endpoint;
+    this.#port = {
+      endpoint: this.endpoint,
+      ...{ target, limits, counts, places },
+      lines: new ClientLines(target, counts.unloggedLines, limits),
+      refused: new Set(),
+      fit,
+    };
+    this.#unsubscribe = [
+      target.subscribeEvents((event) => {
+        for (const client of places.admitted) client.offerEvent(event);
+      }),
+      target.addResponder((query) =>
+        [...places.admitted].some((client) => client.mayAnswer(query))
+      ),
+      target.access.subscribe(() => {
+        for (const client of places.admitted) client.reviewRights();
+      }),
+      "path" in at ? watchSocket(at.path, target) : () => {},
+    ];
+    acceptClients({
+      accept: () => this.#listener.accept(),
+      isClosed: () => this.#isShutDown,
+      admit: (conn) => new Connection(conn, this.#port).start(),
+      onAborted: () => counts.aborts.add(),
+      log: (level, text) => target.log(level, `agent.ipc: ${text}`),
+    }).catch(reportError);
+  }
+
+  /** The TCP port; 0 for a Unix socket. */
+  get port(): number {
+    return "port" in this.endpoint ? this.endpoint.port : 0;
+  }
+
+  get connectionCount(): number {
+    return this.#port.places.size;
+  }
+
+  /**
+   * Closes the port and all connections. Answers that are ready, and those to a leave or a
+   * reload, are sent first. Then the port can be opened again.
+   */
+  async shutdown(): Promise<void> {
+    if (this.#isShutDown) return;
+    this.#isShutDown = true;
+    for (const unsubscribe of this.#unsubscribe) unsubscribe();
+    const closing = this.#listener.close();
+    const { places, refused, lines } = this.#port;
+    const connections = [...places.all(), ...refused];
+    await Promise.all(connections.map((each) => each.shutdown()));
+    await closing;
+    lines.close();
+  }
+}
+
+/**
+ * Warns when the file of a Unix socket is gone, as after a cleanup of its directory. Only a
+ * restart creates it again, and that is for the operator to decide.
+ *
+ * @returns stops watching
+ */
+export function watchSocket(
+  path: string,
+  target: Pick<RpcTarget, "log">,
+): () => void {
+  const atStart = inodeOf(path);
+  let isGone = false;
+  const timer = setInterval(() => {
+    const wasGone = isGone;
+    isGone = inodeOf(path) !== atStart;
+    if (!isGone || wasGone) return;
+    target.log(
+      "WARN",
+      `agent.ipc: Socket ${path} was removed or replaced, so that no command ` +
+        "reaches this agent until it is restarted",
+    );
+  }, LOOK_INTERVAL_MS);
+  return () => clearInterval(timer);
+}
+
+/** @returns `undefined` if there is no file */
+function inodeOf(path: string): string | undefined {
+  try {
+    const { dev, ino } = Deno.lstatSync(path);
+    return `${dev} ${ino}`;
+  } catch {
+    return undefined;
+  }
+}

@@ -1,0 +1,45 @@
+/**
+ * Answers clients that take a page of events with fewer records than they have asked for as the
+ * last one, such as version 0.1.1. It can be long, so it is read and encoded in pieces.
+ */
+
+import { defined } from "../../kit/assert.ts";
+import type { RpcEventPage, RpcEventRequest } from "../protocol.ts";
+import { encode } from "../request.ts";
+import { readEvents } from "../requests.ts";
+import { RpcWriter } from "../writer.ts";
+import { anyText } from "../../wire/record.ts";
+import { EncodedAnswer } from "./answers.ts";
+
+/** Most records, whatever the client asks for. */
+const RECORDS_MAX = 1_024;
+/** With one more record, clients still accept it: `RESPONSE_LIMITS`. */
+const BYTES_MAX = 62_000_000;
+
+/** @param read reads a page that may be short */
+export async function wholePage(
+  query: RpcEventRequest,
+  read: (query: RpcEventRequest) => Promise<RpcEventPage>,
+): Promise<EncodedAnswer> {
+  const max = Math.min(query.max, RECORDS_MAX);
+  let page = await read({ ...query, max });
+  let { lost } = page;
+  let bytes = 0;
+  const records: Uint8Array[] = [];
+  while (true) {
+    for (const json of page.records) {
+      const record = encode(anyText, json);
+      records.push(record);
+      bytes += record.length;
+    }
+    if (!page.hasMore || records.length >= max || bytes >= BYTES_MAX) break;
+    const since = page.next;
+    page = await read({ since, max: max - records.length, waitMs: 0 });
+    lost += page.lost;
+  }
+  // The records are the last field, so the empty list is the last byte.
+  const answer = defined(readEvents.answer, "the answer of read-events");
+  const fields = encode(answer, { ...page, lost, records: [] });
+  const list = new RpcWriter().array(records.length).finish();
+  return new EncodedAnswer([fields.subarray(0, -1), list, ...records]);
+}

@@ -1,0 +1,220 @@
+/**
+ * What travels besides the bodies of requests: headers, members, records of streams, and JSON.
+ *
+ * Source: serf, `cmd/serf/command/agent/ipc.go` and the `ipc_*_stream.go` files.
+ */
+
+import type { MemberEventType, SerfEvent, UserEvent } from "../serf/event.ts";
+import type { QueryReply } from "../serf/output.ts";
+import { concatBytes, EMPTY_BYTES } from "../kit/bytes.ts";
+import { transient } from "../kit/small_bytes.ts";
+import {
+  anyText,
+  bool,
+  bytesOrNil,
+  converted,
+  list,
+  map,
+  nullable,
+  record,
+  text,
+  type Type,
+  u16,
+  u64,
+  u8,
+} from "../wire/record.ts";
+import { WireError } from "../wire/wire_error.ts";
+import { EVENT_TYPES } from "./event_filter.ts";
+import type { RpcMember } from "./protocol.ts";
+import { decodeBody, encode } from "./request.ts";
+
+export type { QueryReply };
+/** The undecoded body of a record; see `lib/wire/msgpack_value.ts`. */
+export {
+  MsgpackText as RecordText,
+  type MsgpackValue as RecordValue,
+} from "../wire/msgpack_value.ts";
+
+/**
+ * Before every request. A missing field keeps its value from the previous header, because
+ * the original decodes all headers of a connection into one variable.
+ */
+export const REQUEST_HEADER = record({
+  command: ["Command", nullable(text)],
+  /** Chosen by the client and repeated in every answer. */
+  seq: ["Seq", nullable(u64)],
+});
+
+/** Before every answer and record. `seq` is absent in what is no header. */
+export const ANSWER_HEADER = record({
+  seq: ["Seq", nullable(u64)],
+  /** Empty on success. */
+  error: ["Error", anyText],
+});
+
+export const MEMBER: Type<RpcMember> = record({
+  name: ["Name", anyText],
+  addr: ["Addr", bytesOrNil],
+  port: ["Port", u16],
+  tags: ["Tags", nullable(map(anyText, anyText))],
+  status: ["Status", anyText],
+  protocolMin: ["ProtocolMin", u8],
+  protocolMax: ["ProtocolMax", u8],
+  protocolCur: ["ProtocolCur", u8],
+  delegateMin: ["DelegateMin", u8],
+  delegateMax: ["DelegateMax", u8],
+  delegateCur: ["DelegateCur", u8],
+});
+export const MEMBERS: Type<readonly RpcMember[]> = list(MEMBER);
+
+/** Reads and writes a body with a single field as the value of this field. */
+export function only<T>(key: string, type: Type<T>): Type<T> {
+  const body = record({ value: [key, type] }) as Type<{ value: T }>;
+  return converted(body, (value) => ({ value }), ({ value }) => value);
+}
+
+/** A header, followed by `body` if there is one. */
+export function encodeAnswer(
+  seq: bigint,
+  { error, body = EMPTY_BYTES }: {
+    readonly error: string;
+    readonly body?: Uint8Array;
+  },
+): Uint8Array {
+  return concatBytes([encode(ANSWER_HEADER, { seq, error }), body], transient);
+}
+
+/** A record of a stream, header included. */
+function encodeRecord<T>(seq: bigint, type: Type<T>, value: T): Uint8Array {
+  return encodeAnswer(seq, { error: "", body: encode(type, value) });
+}
+
+const TYPE = only("Event", text);
+const MEMBER_EVENT = record({
+  type: ["Event", text],
+  members: ["Members", MEMBERS],
+});
+const USER_EVENT = record({
+  type: ["Event", text],
+  ltime: ["LTime", u64],
+  name: ["Name", anyText],
+  payload: ["Payload", bytesOrNil],
+  coalesce: ["Coalesce", bool],
+});
+const QUERY_EVENT = record({
+  type: ["Event", text],
+  id: ["ID", u64],
+  ltime: ["LTime", u64],
+  name: ["Name", anyText],
+  payload: ["Payload", bytesOrNil],
+});
+
+/** A record of an event stream, as a client reads it. */
+export type EventRecord =
+  | {
+    readonly type: MemberEventType;
+    readonly members: readonly RpcMember[];
+  }
+  | UserEvent
+  | {
+    readonly type: "query";
+    /** The number to pass to `respond`. */
+    readonly id: bigint;
+    readonly ltime: bigint;
+    readonly name: string;
+    readonly payload: Uint8Array;
+  };
+
+function formOf(type: string): Type<unknown> {
+  const form = type === "user"
+    ? USER_EVENT
+    : type === "query"
+    ? QUERY_EVENT
+    : MEMBER_EVENT;
+  return form as Type<unknown>;
+}
+
+/** @param id the number by which the client can answer the event, if it is a query */
+export function encodeEvent(
+  seq: bigint,
+  event: SerfEvent,
+  id = 0n,
+): Uint8Array {
+  return encodeRecord(seq, formOf(event.type), { ...event, id });
+}
+
+/** @returns `undefined` for an unknown type of event */
+export function decodeEvent(body: Uint8Array): EventRecord | undefined {
+  const type = decodeBody(TYPE, body);
+  if (!EVENT_TYPES.includes(type) || type === "*") return undefined;
+  return decodeBody(formOf(type), body) as EventRecord;
+}
+
+const QUERY_RECORD = record({
+  from: ["From", anyText],
+  payload: ["Payload", bytesOrNil],
+  kind: ["Type", text],
+});
+
+/** A reply to a query; `done` is the last record. */
+export type QueryRecord = QueryReply | { readonly kind: "done" };
+
+export function encodeReply(seq: bigint, reply: QueryRecord): Uint8Array {
+  const empty = { from: "", payload: EMPTY_BYTES };
+  return encodeRecord(seq, QUERY_RECORD, { ...empty, ...reply });
+}
+
+/** @returns `undefined` for an unknown kind of record */
+export function decodeReply(body: Uint8Array): QueryRecord | undefined {
+  const { kind, from, payload } = decodeBody(QUERY_RECORD, body);
+  switch (kind) {
+    case "ack":
+      return { kind, from };
+    case "response":
+      return { kind, from, payload };
+    case "done":
+      return { kind };
+    default:
+      return undefined;
+  }
+}
+
+const LOG = only("Log", anyText);
+
+export function encodeLine(seq: bigint, line: string): Uint8Array {
+  return encodeRecord(seq, LOG, line);
+}
+
+export function decodeLine(body: Uint8Array): string {
+  return decodeBody(LOG, body);
+}
+
+// --- Answers of our own --------------------------------------------------------
+
+/** A text in JSON. */
+export function json<T>(): Type<T> {
+  return {
+    write: (writer, value) => writer.text(JSON.stringify(value)),
+    read(source, offset, name) {
+      const document = anyText.read(source, offset, name);
+      if (document === "") return undefined as T;
+      try {
+        return JSON.parse(document);
+      } catch (cause) {
+        if (!(cause instanceof SyntaxError)) throw cause;
+        throw new WireError("badValue", `${name} is no JSON`, { cause });
+      }
+    },
+  };
+}
+
+/** An answer of our own, as one JSON document. A refusal comes without one. */
+export function document<T>(): Type<T> {
+  const body = only("Document", json<T>());
+  return {
+    write(writer, value) {
+      if (value !== undefined) body.write(writer, value);
+    },
+    read: body.read,
+  };
+}

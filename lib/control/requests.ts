@@ -1,0 +1,488 @@
+/**
+ * The requests that every agent answers. Optional parts bring their own (`lib/parts/part.ts`).
+ * Nothing else is exported here, because the agent answers each export under its name
+ * (`lib/agent/answers.ts`).
+ *
+ * Fields are in the order of Go's declaration. What a person wrote in an answer is read
+ * with U+FFFD for bytes that are not UTF-8, so one odd tag does not make a list fail.
+ *
+ * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 5.
+ */
+
+import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
+import { queryChange, queryScopes } from "../access/query_rights.ts";
+import { EMPTY_BYTES } from "../kit/bytes.ts";
+import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
+import {
+  anyText,
+  bool,
+  bytes,
+  converted,
+  f64,
+  i64,
+  int,
+  list,
+  listOrNil,
+  map,
+  nullable,
+  record,
+  text,
+  type Type,
+  u32,
+  u64,
+  u8,
+} from "../wire/record.ts";
+import type { CoordinateRecord } from "../wire/serf_messages.ts";
+import { WireError } from "../wire/wire_error.ts";
+import type {
+  RpcConfigVersion,
+  RpcKeyDetails,
+  RpcMetricsReport,
+  RpcMetricTally,
+  RpcPlugin,
+  RpcReloadReport,
+  RpcSeedsReport,
+  RpcStats,
+} from "./protocol.ts";
+import { document, json, MEMBERS, only } from "./records.ts";
+import { type ArgsOf, request } from "./request.ts";
+
+/** Nil for what the client leaves out; empty means the same. */
+const payload = nullable(bytes);
+
+const version: Type<number> = {
+  write: int.write,
+  read(source, offset, name) {
+    const value = i64.read(source, offset, name);
+    if (value === BigInt.asIntN(32, value)) return Number(value);
+    throw new WireError(
+      "badValue",
+      `msgpack decode error: ${name} overflows int32`,
+    );
+  },
+};
+
+/** Milliseconds, which travel as nanoseconds. */
+const duration = converted(i64, nanosecondsOf, millisecondsOf);
+
+// --- The connection ---------------------------------------------------------------
+
+export const handshake = request("handshake", {
+  args: record({ version: ["Version", version] }),
+});
+
+export const auth = request("auth", {
+  args: record({ key: ["AuthKey", text] }),
+});
+
+export const stream = request("stream", {
+  args: record({ filter: ["Type", text] }),
+  form: "records",
+  scope: "stream",
+});
+
+/** Streams the log, which tells what other clients do, and with `DEBUG` their payloads. */
+export const monitor = request("monitor", {
+  args: record({ level: ["LogLevel", text] }),
+  form: "records",
+  scope: "admin",
+});
+
+/** Ends a stream of events or a monitor. */
+export const stop = request("stop", { args: record({ seq: ["Stop", u64] }) });
+
+// --- Members and their state --------------------------------------------------------
+
+const memberList = only("Members", MEMBERS);
+
+export const members = request("members", {
+  answer: memberList,
+  scope: "read",
+});
+
+/** See `lib/kit/selection.ts`. */
+export const membersFiltered = request("members-filtered", {
+  args: record({
+    tags: ["Tags", map(text, text)],
+    status: ["Status", text],
+    name: ["Name", text],
+  }),
+  answer: memberList,
+  scope: "read",
+});
+
+const NO_COORDINATE = { vec: [], error: 0, adjustment: 0, height: 0 };
+const coordinateRecord = record({
+  vec: ["Vec", listOrNil(f64)],
+  error: ["Error", f64],
+  adjustment: ["Adjustment", f64],
+  height: ["Height", f64],
+});
+const coordinateBody = record({
+  coordinate: ["Coord", coordinateRecord],
+  isKnown: ["Ok", bool],
+});
+
+/** `undefined` if the agent does not know the coordinate. */
+const coordinateOrNone: Type<CoordinateRecord | undefined> = {
+  write: (writer, coordinate = NO_COORDINATE) =>
+    coordinateBody.write(writer, {
+      coordinate,
+      isKnown: coordinate !== NO_COORDINATE,
+    }),
+  read(source, offset, name) {
+    const { coordinate, isKnown } = coordinateBody.read(source, offset, name);
+    return isKnown ? coordinate : undefined;
+  },
+};
+
+export const getCoordinate = request("get-coordinate", {
+  args: record({ node: ["Node", text] }),
+  answer: coordinateOrNone,
+  scope: "read",
+});
+
+export const forceLeave = request("force-leave", {
+  args: record({ node: ["Node", text], prune: ["Prune", bool] }),
+  scope: "force-leave",
+  change: ({ node, prune }) => `force-leave ${prune ? "-prune " : ""}${node}`,
+});
+
+/** Answers with what happened, by name of the member. */
+export const forceLeaveAll = request("force-leave-all", {
+  args: record({
+    nodes: ["Nodes", list(text)],
+    prune: ["Prune", bool],
+    /** Leaves out those that failed or left less than this long ago, ms. */
+    goneMs: ["GoneMs", int],
+    isDryRun: ["DryRun", bool],
+  }),
+  answer: only("Outcomes", map(anyText, anyText)),
+  scope: "force-leave",
+  change: ({ nodes, prune, isDryRun }) =>
+    isDryRun
+      ? undefined
+      : `force-leave ${prune ? "-prune " : ""}${nodes.join(" ")}`,
+});
+
+// --- Events and queries ---------------------------------------------------------------
+
+export const event = request("event", {
+  args: record({
+    name: ["Name", text],
+    payload: ["Payload", payload],
+    coalesce: ["Coalesce", bool],
+  }),
+  scope: ({ name }) => [`event:${name}`],
+  change: ({ name }) => `event ${name}`,
+});
+
+const part = {
+  /** Digest of the whole payload, 64 hexadecimal digits in lower case. */
+  sha256: ["Sha256", text],
+  size: ["Size", u32],
+  offset: ["Offset", u32],
+  payload: ["Payload", bytes],
+} as const;
+
+const room = {
+  /** Configs that the members may forget if there is no room for this one otherwise. */
+  displace: ["Displace", list(text)],
+} as const;
+
+/** To let the members forget a config takes the right to replace it. */
+function scopesToDisplace(
+  { displace = [] }: { readonly displace?: readonly string[] | undefined },
+) {
+  return displace.map((name) => `event:config:${name}` as const);
+}
+
+/**
+ * A part of an event whose payload is too large for gossip, or of a config. The parts come in
+ * order, and the event is sent after the last one. Answers with how many other members have
+ * the payload then.
+ */
+export const eventPart = request("event-part", {
+  args: record({
+    name: ["Name", text],
+    isConfig: ["Config", bool],
+    coalesce: ["Coalesce", bool],
+    ...part,
+  }, room),
+  answer: only("Copies", u32),
+  scope: (part) => [`event:${eventNameOf(part)}`, ...scopesToDisplace(part)],
+  // One line for all parts.
+  change: (part) =>
+    part.offset + part.payload.length < part.size
+      ? undefined
+      : `event ${eventNameOf(part)}`,
+});
+
+export type RpcEventPart = ArgsOf<typeof eventPart>;
+
+/** The name of the event that announces the payload. */
+function eventNameOf(
+  { name, isConfig }: { readonly name: string; readonly isConfig: boolean },
+): string {
+  return isConfig ? `config:${name}` : name;
+}
+
+/**
+ * A part of a config that some members try before it is pushed to all. Answers with the
+ * claim that they need (`lib/parts/pushed_files/claim.ts`); empty before the last part.
+ */
+export const keepConfig = request("keep-config", {
+  args: record({ name: ["Name", text], ...part }, room),
+  answer: only("Claim", anyText),
+  scope: (part) => [`event:config:${part.name}`, ...scopesToDisplace(part)],
+});
+
+/** The versions of a config that are remembered, the newest first. */
+export const configVersions = request("config-versions", {
+  args: record({ name: ["Name", text] }),
+  answer: document<readonly RpcConfigVersion[]>(),
+  scope: "read",
+});
+
+/** Answers with a part of the content of one version, which may be secret. */
+export const configContent = request("config-content", {
+  args: record({
+    name: ["Name", text],
+    sha256: ["Sha256", text],
+    offset: ["Offset", u32],
+  }),
+  answer: only("Payload", bytes),
+  scope: ({ name }) => [`event:config:${name}`],
+});
+
+export const readEvents = request("read-events", {
+  args: record({
+    since: ["Since", text],
+    max: ["Max", int],
+    waitMs: ["WaitMs", int],
+  }, { bytesMax: ["BytesMax", int], mayBePacked: ["Packed", bool] }),
+  answer: record({
+    records: ["Records", list(anyText)],
+    next: ["Next", anyText],
+    lost: ["Lost", u32],
+  }, {
+    hasMore: ["HasMore", bool],
+    inMemorySince: ["InMemorySince", anyText],
+  }),
+  scope: "stream",
+});
+
+/** The agent chooses the timeout if it is 0. */
+const queryFields = {
+  filterNodes: ["FilterNodes", listOrNil(text)],
+  filterTags: ["FilterTags", nullable(map(text, text))],
+  requestAck: ["RequestAck", bool],
+  relayFactor: ["RelayFactor", u8],
+  timeoutMs: ["Timeout", duration],
+  name: ["Name", text],
+  payload: ["Payload", payload],
+} as const;
+
+export const query = request("query", {
+  args: record(queryFields, {
+    /**
+     * Sends it as a query for results, so that lost packets are asked for again. The records
+     * stay those of an ordinary query, which is what agents send that don't know this field.
+     */
+    isReliable: ["Reliable", bool],
+  }),
+  form: "records",
+  scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
+  change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
+});
+
+/**
+ * A command of its own, so that an agent which does not know it sends no query. For its
+ * records, see `QueryParams.wantsResults`.
+ */
+export const queryResults = request("query-results", {
+  args: record(queryFields),
+  form: "records",
+  scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
+  change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
+});
+
+/** Answers a query from a stream of the same connection. */
+export const respond = request("respond", {
+  args: record({ id: ["ID", u64], payload: ["Payload", bytes] }),
+  scope: "respond",
+});
+
+// --- Keys -----------------------------------------------------------------------------
+
+/** Always nil: only a list tells of keys. */
+const noCounts: Type<ReadonlyMap<string, number> | undefined> = {
+  write: (writer) => void writer.nil(),
+  read: () => undefined,
+};
+
+function keyReport<T>(keyCounts: Type<T>) {
+  return record({
+    messages: ["Messages", map(anyText, anyText)],
+    keyCounts: ["Keys", keyCounts],
+    nodes: ["NumNodes", u32],
+    errors: ["NumErr", u32],
+    responses: ["NumResp", u32],
+  });
+}
+
+function changeOfKeys(kind: "install" | "use" | "remove") {
+  return request(`${kind}-key`, {
+    args: record({ key: ["Key", text] }),
+    answer: keyReport(noCounts),
+    form: "always",
+    scope: "keys",
+    change: () => `keys ${kind}`,
+  });
+}
+
+export const installKey = changeOfKeys("install");
+export const useKey = changeOfKeys("use");
+export const removeKey = changeOfKeys("remove");
+
+export const listKeys = request("list-keys", {
+  answer: keyReport(nullable(map(anyText, u32))),
+  form: "always",
+  scope: "keys",
+  change: () => "keys list",
+});
+
+const keyDetails: Type<RpcKeyDetails> = record({
+  messages: ["Messages", map(anyText, anyText)],
+  rings: ["Rings", map(anyText, list(anyText))],
+});
+
+export const keyRings = request("key-rings", {
+  answer: keyDetails,
+  scope: "keys",
+  change: () => "keys list",
+});
+
+/** Asks our agents how they handle their keys, and gives them a record; empty for none. */
+export const keyHabits = request("key-habits", {
+  args: record({ record: ["Record", text] }),
+  answer: keyDetails,
+  scope: "keys",
+  change: () => "keys habits",
+});
+
+// --- The agent -------------------------------------------------------------------------
+
+/** Answers with how many addresses were contacted. */
+export const join = request("join", {
+  args: record({
+    addresses: ["Existing", list(text)],
+    replay: ["Replay", bool],
+  }),
+  answer: only("Num", u32),
+  form: "always",
+  scope: "join",
+  change: ({ addresses }) => `join ${addresses.join(" ")}`,
+});
+
+export const leave = request("leave", {
+  scope: "leave",
+  change: () => "leave",
+  endsAgent: true,
+});
+
+export const tags = request("tags", {
+  args: record({
+    set: ["Tags", map(text, text)],
+    delete: ["DeleteTags", listOrNil(text)],
+  }),
+  scope: ({ set, delete: deleted }) => {
+    const names = [...set.keys(), ...deleted];
+    // Even a change of none is gossiped.
+    return (names.length === 0 ? [""] : names)
+      // Who may drain a member may also say why.
+      .map((name) => name === DRAIN_REASON_TAG ? "drain" : name)
+      .map((name) => `tags:${name}` as const);
+  },
+  change: ({ set, delete: deleted }) =>
+    ["tags", ...set.keys(), ...deleted.map((name) => `-${name}`)].join(" "),
+});
+
+/** A tag that is both deleted and set is set. */
+export type TagChanges = ArgsOf<typeof tags>;
+
+const sections: Type<RpcStats> = map(anyText, map(anyText, anyText));
+
+export const stats = request("stats", { answer: sections, scope: "read" });
+
+const metricTally: Type<RpcMetricTally> = record({
+  kind: ["Kind", anyText as Type<RpcMetricTally["kind"]>],
+  name: ["Name", anyText],
+  count: ["Count", f64],
+  sum: ["Sum", f64],
+  min: ["Min", f64],
+  max: ["Max", f64],
+  deviation: ["Deviation", f64],
+  last: ["Last", f64],
+  lastMs: ["LastUpdated", f64],
+});
+const metricsInterval = record({
+  startMs: ["Start", f64],
+  metrics: ["Metrics", list(metricTally)],
+});
+const metricsReport: Type<RpcMetricsReport> = record({
+  startedMs: ["Started", f64],
+  intervals: ["Intervals", list(metricsInterval)],
+});
+
+export const metrics = request("metrics", {
+  answer: metricsReport,
+  scope: "read",
+});
+
+const seedPlace = record({
+  address: ["Address", anyText],
+  member: ["Member", anyText],
+  status: ["Status", anyText],
+});
+const seed = record({
+  seed: ["Seed", anyText],
+  error: ["Error", anyText],
+  places: ["Places", list(seedPlace)],
+});
+const seedsReport: Type<RpcSeedsReport> = record({
+  alive: ["Alive", u32],
+  expected: ["Expected", u32],
+  seeds: ["Seeds", list(seed)],
+});
+
+export const seeds = request("seeds", { answer: seedsReport, scope: "read" });
+
+export const plugins = request("plugins", {
+  answer: record({
+    configPaths: ["ConfigPaths", list(anyText)],
+    plugins: ["Plugins", list(json<RpcPlugin>())],
+  }, { uid: ["Uid", u32], gid: ["Gid", u32] }),
+  scope: "read",
+});
+
+/** Lets go of the held list of a plug-in. */
+export const releasePlugin = request("release-plugin", {
+  args: record({ name: ["Name", text] }),
+  scope: "admin",
+  change: ({ name }) => `plugin release ${name}`,
+});
+
+/** Reads the configuration again, as SIGHUP does. */
+export const reload = request("reload", {
+  scope: "admin",
+  closesPort: true,
+  change: () => "reload",
+});
+
+export const reloadReport = request("reload-report", {
+  answer: document<RpcReloadReport>(),
+  scope: "admin",
+  closesPort: true,
+  change: () => "reload",
+});

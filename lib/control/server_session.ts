@@ -1,0 +1,600 @@
+/**
+ * One client's connection to an agent, as a state machine without a socket.
+ *
+ * ## Theory
+ *
+ *     access     new ──handshake──▶ shaken ──auth──▶ open
+ *                                     └─ immediately if the agent has no token
+ *
+ * While `new`, anything but a handshake ends the connection. While `shaken`,
+ * anything but a handshake or auth is refused, and the connection stays open. A
+ * client that is not `open` is a stranger: after a few requests or wrong tokens its
+ * connection ends, see `limits.ts`. An `open` client may do what its token allows.
+ *
+ *                ┌──────────────── answered by the session ─────────────┐
+ *                ▼                                                      │
+ *     reading  header ──command with body──▶ body ──▶ (what is it?) ────┤
+ *                │ ▲                                    │               │
+ *                │ └── droppedBody ◀─ refused, has body │ for the agent │
+ *                │                                      ▼               │
+ *                └──command without body────────▶ performing ──answer──┘
+ *
+ *     body of auth ──too many wrong tokens lately──▶ heldToken ──compareToken──▶ header
+ *
+ *                from any state: closed
+ *
+ * - There is one request at a time. While it is `performing`, further bytes wait; the
+ *   driver does not even read them, so TCP slows down a client that sends too fast.
+ * - Mistakes of the client never throw. They end the connection without an answer,
+ *   except where the protocol requires one.
+ * - Responses are written whole, and before any waiting record.
+ *
+ * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 3 to 6.
+ */
+
+import { type Holder, NO_RIGHTS, type Scope } from "../access/rights.ts";
+import { assert } from "../kit/assert.ts";
+import { concatBytes } from "../kit/bytes.ts";
+import { type LogLevel, parseLogLevel } from "../kit/log.ts";
+import type { Counter } from "../kit/metrics.ts";
+import type { Type } from "../wire/record.ts";
+import { WireError } from "../wire/wire_error.ts";
+import {
+  holderOf,
+  holderWithoutToken,
+  isOmnipotent,
+  type KnownTokens,
+  NO_TOKEN,
+} from "./auth.ts";
+import { parseEventFilters } from "./event_filter.ts";
+import { RPC_LIMITS, type RpcLimits } from "./limits.ts";
+import {
+  QUERIES_MAX,
+  REQUEST_LIMITS,
+  RESULT_QUERIES_MAX,
+  RPC_VERSION,
+  RpcErrorText,
+  STRANGER_LIMITS,
+  ValueCutter,
+} from "./protocol.ts";
+import {
+  type QueryStream,
+  RecordStreams,
+  type RecordWord,
+  WRITE_BYTES,
+} from "./record_streams.ts";
+import { encodeAnswer, REQUEST_HEADER } from "./records.ts";
+import {
+  type AnyRequest,
+  type ArgsOf,
+  decodeBody,
+  encode,
+  missingScope,
+  scopesOf,
+} from "./request.ts";
+import * as requests from "./requests.ts";
+
+export type Requests = typeof requests;
+
+/** The names of those that the session answers itself. */
+export type SessionRequests =
+  | "handshake"
+  | "auth"
+  | "stream"
+  | "monitor"
+  | "stop";
+
+export interface Asked {
+  /** That of its answer. */
+  readonly name: string;
+  readonly request: AnyRequest;
+  /** Of the type that the request declares. */
+  readonly args: unknown;
+}
+
+/** Requests by their command on the wire. */
+export type Commands = ReadonlyMap<string, Omit<Asked, "args">>;
+
+export function commandsOf(
+  requests: Readonly<Record<string, AnyRequest>>,
+): Commands {
+  return new Map(
+    Object.entries(requests).map(([name, request]) =>
+      [request.command, { name, request }] as const
+    ),
+  );
+}
+
+/** Those of every agent. */
+export const CORE_COMMANDS: Commands = commandsOf(requests);
+
+/** What the driver must do, in order. */
+export type SessionOutput =
+  /** The client may give commands from now on. */
+  | { readonly kind: "open" }
+  /** Perform it, then call `answer` or `refuse`. */
+  | { readonly kind: "request"; readonly asked: Asked }
+  /** Follow the log at this level: call `startMonitor`, then `offerLog`. */
+  | { readonly kind: "openMonitor"; readonly level: LogLevel }
+  | { readonly kind: "closeMonitor" }
+  /** Call `compareToken` or `refuseToken` when it is the token's turn. */
+  | { readonly kind: "holdToken" }
+  /** The client has tried something that its token does not allow. */
+  | { readonly kind: "refused"; readonly asked: Asked }
+  | {
+    readonly kind: "log";
+    readonly level: LogLevel;
+    readonly text: string;
+    /** Whether the client caused it with its input, and so can repeat it at will. */
+    readonly isComplaint: boolean;
+  }
+  /** Close the connection once the responses have been sent. */
+  | { readonly kind: "close" };
+
+export interface Answer {
+  readonly error: string;
+  /** A long one is in several parts, which are written one after another. */
+  readonly body?: Uint8Array | readonly Uint8Array[];
+}
+
+export interface SessionWrite {
+  /** An answer to a request, or the kind of the first record. */
+  readonly of: "answer" | RecordWord;
+  readonly bytes: Uint8Array;
+}
+
+export interface SessionOptions {
+  readonly known: KnownTokens;
+  /** The client's address as the log names it, `ip:port`. */
+  readonly peer: string;
+  /** All that the agent answers; unless given, what every agent does. */
+  readonly commands?: Commands;
+  /** Counts requests, beginning with the handshake. */
+  readonly requestCount?: Counter;
+  readonly limits?: Pick<RpcLimits, "strangerRequestsMax" | "wrongTokensMax">;
+  /** Limits how often tokens can be tried. */
+  readonly guard?: {
+    /** Whether a token of this client may be compared now. */
+    isOpen(): boolean;
+    onWrong(): void;
+  };
+}
+
+type Access = "new" | "shaken" | "open";
+
+type OwnAnswers = {
+  readonly [Name in SessionRequests]: (args: ArgsOf<Requests[Name]>) => void;
+};
+
+type Reading =
+  | { readonly kind: "header" }
+  | { readonly kind: "body"; readonly of: Omit<Asked, "args"> }
+  | { readonly kind: "droppedBody" }
+  | { readonly kind: "performing"; readonly asked: Asked }
+  | { readonly kind: "heldToken"; readonly key: string }
+  | { readonly kind: "closed" };
+
+export class ServerSession {
+  readonly streams: RecordStreams;
+  /** Who the client is. */
+  holder: Holder = { name: NO_TOKEN, rights: NO_RIGHTS };
+  /** How many bytes of answers wait. */
+  responseBytes = 0;
+
+  readonly #cutter = new ValueCutter(STRANGER_LIMITS);
+  #refusal: string | undefined;
+  #access: Access = "new";
+  #reading: Reading = { kind: "header" };
+  /** The last header. `seq` is chosen by the client and repeated in every answer. */
+  #header = { command: "", seq: 0n };
+  #strangerRequests = 0;
+  #wrongTokens = 0;
+  /** Whether a query has begun, and its request is not answered yet. Records must wait for that. */
+  #isOpeningQuery = false;
+  readonly #outputs: SessionOutput[] = [];
+  /** Headers and bodies that wait, in order; one write sends them all. */
+  readonly #responses: Uint8Array[] = [];
+  readonly #answers: OwnAnswers = {
+    handshake: ({ version }) => this.#respond(this.#shakeHands(version)),
+    auth: ({ key }) => this.#onToken(key),
+    stream: ({ filter }) => this.#respond(this.#openStream(filter)),
+    monitor: ({ level }) => this.#respond(this.#openMonitor(level)),
+    stop: ({ seq }) => this.#stop(seq),
+  };
+
+  constructor(readonly options: SessionOptions) {
+    const warn = (text: string) => this.#log("WARN", text);
+    this.streams = new RecordStreams(options.peer, warn);
+  }
+
+  get wantsBytes(): boolean {
+    return !["performing", "heldToken", "closed"].includes(this.#reading.kind);
+  }
+
+  /** Whether a token waits for its turn. We read on, to notice if the client disconnects. */
+  get isTokenHeld(): boolean {
+    return this.#reading.kind === "heldToken";
+  }
+
+  /** Whether the client may give commands. Once true, it stays true. */
+  get isOpen(): boolean {
+    return this.#access === "open";
+  }
+
+  get isClosed(): boolean {
+    return this.#reading.kind === "closed";
+  }
+
+  /** Answers the first request with this error, and ends the session. */
+  turnAway(error: string): void {
+    this.#refusal = error;
+  }
+
+  /** Handles bytes from the client, split in any way. */
+  handleBytes(bytes: Uint8Array): void {
+    if (this.isClosed) return;
+    this.#cutter.push(bytes);
+    if (this.isTokenHeld) {
+      if (this.#cutter.heldBytes <= STRANGER_LIMITS.bytesMax) return;
+      this.#logRequestError("too many bytes before the answer to auth");
+      this.#close();
+    }
+    this.#advance();
+  }
+
+  /**
+   * Handles the end of the client's side, or of the whole connection.
+   *
+   * @param reason why the connection broke; absent for an orderly end
+   */
+  handleEnd(reason?: string): void {
+    const { kind } = this.#reading;
+    if (
+      kind === "header" && (reason !== undefined || this.#cutter.heldBytes > 0)
+    ) {
+      this.#logHeaderError(reason ?? "unexpected EOF");
+    } else if (kind === "body") {
+      this.#logRequestError(`decode failed: ${reason ?? "EOF"}`);
+    }
+    this.#close();
+  }
+
+  /**
+   * Answers the request that was handed out last, and continues with the next.
+   *
+   * If the client has lost its right meanwhile, it gets a refusal instead of a body. A reload is
+   * the exception, because it may have ended the token itself.
+   */
+  answer(answer: Answer): void {
+    if (this.isClosed) return;
+    assert(this.#reading.kind === "performing", "a request is being performed");
+    const { request, args } = this.#reading.asked;
+    const scope = answer.body === undefined || request.closesPort
+      ? undefined
+      : missingScope(request, args, this.holder.rights);
+    if (scope === undefined) this.#queue(answer);
+    else this.#queueRefusal(request, scope);
+    this.#isOpeningQuery = false;
+    this.#reading = { kind: "header" };
+    this.#advance();
+  }
+
+  /**
+   * Refuses the request that was handed out last if the client has lost its right before the
+   * agent could begin, and then continues with the next.
+   *
+   * @returns whether the request must not be carried out
+   */
+  refuseIfRightIsLost(): boolean {
+    if (this.#reading.kind !== "performing") return true;
+    if (!this.#refuseUnlessAllowed(this.#reading.asked)) return false;
+    this.#reading = { kind: "header" };
+    this.#advance();
+    return true;
+  }
+
+  /** Opens the stream for the replies to the query that was handed out last. */
+  openQuery(): QueryStream {
+    const asked = this.#reading.kind === "performing"
+      ? this.#reading.asked
+      : undefined;
+    const scopes = asked ? scopesOf(asked.request, asked.args) : [];
+    this.#isOpeningQuery = asked !== undefined;
+    const hasResults = asked?.request === requests.queryResults;
+    return this.streams.openQuery(this.#header.seq, scopes, { hasResults });
+  }
+
+  /** Compares the held token, answers, and continues with the next request. */
+  compareToken(): void {
+    if (this.#reading.kind !== "heldToken") return;
+    const { key } = this.#reading;
+    this.#reading = { kind: "header" };
+    this.#authenticate(key);
+    this.#advance();
+  }
+
+  refuseToken(): void {
+    if (this.#reading.kind !== "heldToken") return;
+    this.#respond(RpcErrorText.tooManyTokens);
+    const { peer } = this.options;
+    this.#complain(`Too many tokens wait to be compared, refused: ${peer}`);
+    this.#close();
+  }
+
+  /** Ends the connection without answering the request handed out last. */
+  refuse(reason: string): void {
+    if (this.isClosed) return;
+    assert(this.#reading.kind === "performing", "a request is being performed");
+    this.#logRequestError(reason);
+    this.#close();
+  }
+
+  /** Ends the connection if it has a stream that its token allows no longer. */
+  reviewRights(): void {
+    const { rights } = this.holder;
+    const isAllowed =
+      (!this.streams.hasEventStreams || rights.allows("stream")) &&
+      (this.streams.monitorSeq === undefined || rights.allows("admin")) &&
+      this.streams.queryScopes.every((scope) => rights.allows(scope));
+    if (isAllowed) return;
+    this.#log("INFO", `Token ended, closed: ${this.options.peer}`);
+    this.#close();
+  }
+
+  drain(): SessionOutput[] {
+    return this.#outputs.splice(0);
+  }
+
+  /**
+   * Takes what to write next: responses, or else some records of one stream. A long part of a
+   * response comes alone, because other clients may be sent the same bytes.
+   *
+   * @returns `undefined` if nothing waits
+   */
+  takeWrite(): SessionWrite | undefined {
+    if (this.#responses.length > 0) {
+      const longAt = this.#responses.findIndex(({ length }) =>
+        length > WRITE_BYTES
+      );
+      const count = longAt < 0 ? this.#responses.length : Math.max(1, longAt);
+      const bytes = joined(this.#responses.splice(0, count));
+      this.responseBytes -= bytes.length;
+      return { of: "answer", bytes };
+    }
+    if (this.#isOpeningQuery) return undefined;
+    const write = this.streams.take();
+    return write && { of: write.word, bytes: joined(write.records) };
+  }
+
+  #advance(): void {
+    while (this.wantsBytes) {
+      let value: Uint8Array | undefined;
+      try {
+        value = this.#cutter.next();
+        if (value === undefined) return;
+        if (this.#reading.kind === "body") {
+          const { of } = this.#reading;
+          const args = decodeBody(of.request.args as Type<unknown>, value);
+          this.#onRequest({ ...of, args });
+        } else if (this.#reading.kind === "header") {
+          const { command, seq } = decodeBody(REQUEST_HEADER, value);
+          this.#header = {
+            command: command ?? this.#header.command,
+            seq: seq ?? this.#header.seq,
+          };
+          this.#onHeader();
+        } else {
+          this.#reading = { kind: "header" };
+        }
+      } catch (error) {
+        if (!(error instanceof WireError)) throw error;
+        const { detail } = error;
+        if (this.#reading.kind === "header") this.#logHeaderError(detail);
+        else this.#logRequestError(`decode failed: ${detail}`);
+        this.#close();
+      }
+    }
+  }
+
+  #onHeader(): void {
+    const { command } = this.#header;
+    const { peer, requestCount, limits = RPC_LIMITS } = this.options;
+    const { commands = CORE_COMMANDS } = this.options;
+    const known = commands.get(command);
+    const hasBody = known?.request.args !== undefined;
+    const isRequest = this.#access !== "new" || command === "handshake";
+    if (!this.isOpen) this.#strangerRequests++;
+    if (isRequest && this.#refusal === undefined) requestCount?.add();
+    if (this.#refusal !== undefined) {
+      this.#respond(this.#refusal);
+      this.#close();
+    } else if (this.#strangerRequests > limits.strangerRequestsMax) {
+      const what = "Too many requests before the client was let in";
+      this.#complain(`${what}, closed: ${peer}`);
+      this.#close();
+    } else if (this.#access === "new" && command !== "handshake") {
+      this.#respond(RpcErrorText.handshakeRequired);
+      this.#logRequestError(RpcErrorText.handshakeRequired);
+      this.#close();
+    } else if (
+      this.#access === "shaken" && command !== "handshake" && command !== "auth"
+    ) {
+      this.#complain("Client sending commands before auth");
+      this.#respond(RpcErrorText.authRequired);
+      if (hasBody) this.#reading = { kind: "droppedBody" };
+    } else if (known === undefined) {
+      this.#respond(RpcErrorText.unsupportedCommand);
+      this.#logRequestError(`command '${command}' not recognized`);
+      this.#close();
+    } else if (hasBody) {
+      this.#reading = { kind: "body", of: known };
+    } else {
+      this.#onRequest({ ...known, args: undefined });
+    }
+  }
+
+  #onRequest(asked: Asked): void {
+    this.#reading = { kind: "header" };
+    if (this.#refuseUnlessAllowed(asked)) return;
+    const answer = this.#answers[asked.name as keyof OwnAnswers];
+    if (answer !== undefined) return answer(asked.args as never);
+    if (this.#lacksRoomFor(asked.request)) {
+      return this.#respond(RpcErrorText.tooManyQueries);
+    }
+    this.#reading = { kind: "performing", asked };
+    this.#outputs.push({ kind: "request", asked });
+  }
+
+  #lacksRoomFor(request: AnyRequest): boolean {
+    const isForResults = request === requests.queryResults;
+    if (request !== requests.query && !isForResults) return false;
+    const { queryCount, resultQueryCount } = this.streams;
+    return queryCount >= QUERIES_MAX ||
+      isForResults && resultQueryCount >= RESULT_QUERIES_MAX;
+  }
+
+  #shakeHands(version: number): string {
+    if (version !== RPC_VERSION) return RpcErrorText.unsupportedVersion;
+    if (this.#access !== "new") return RpcErrorText.duplicateHandshake;
+    const holder = holderWithoutToken(this.options.known);
+    if (holder === undefined) this.#access = "shaken";
+    else this.#open(holder);
+    return "";
+  }
+
+  /** @returns whether the request was refused */
+  #refuseUnlessAllowed(asked: Asked): boolean {
+    const { request, args } = asked;
+    const scope = missingScope(request, args, this.holder.rights);
+    if (scope === undefined) return false;
+    this.#outputs.push({ kind: "refused", asked });
+    this.#queueRefusal(request, scope);
+    return true;
+  }
+
+  #queueRefusal(request: AnyRequest, scope: Scope): void {
+    const { name, rights } = this.holder;
+    if (name === NO_TOKEN) return this.#respond(RpcErrorText.authRequired);
+    const why = rights.end === undefined ? "" : ` any more: it ${rights.end}`;
+    const error = `${RpcErrorText.notAllowed} '${scope}'${why}`;
+    // Go's client reads a body after the refusal of some requests, too.
+    this.#queue({ error, ...emptyAnswer(request) });
+  }
+
+  #onToken(key: string): void {
+    const { guard } = this.options;
+    if (this.#isOmnipotent || !guard || guard.isOpen()) {
+      return this.#authenticate(key);
+    }
+    this.#reading = { kind: "heldToken", key };
+    this.#outputs.push({ kind: "holdToken" });
+  }
+
+  #authenticate(key: string): void {
+    const { known, peer, guard, limits = RPC_LIMITS } = this.options;
+    const holder = holderOf(key, known);
+    if (typeof holder !== "string") {
+      this.#open(holder);
+      return this.#respond("");
+    }
+    this.#respond(RpcErrorText.invalidAuthToken);
+    if (this.#isOmnipotent) return;
+    guard?.onWrong();
+    this.#wrongTokens++;
+    const isLast = this.#wrongTokens >= limits.wrongTokensMax;
+    const end = isLast ? `, closed after ${this.#wrongTokens}` : "";
+    const what = holder === "expired" ? "Expired" : "Wrong";
+    this.#complain(`${what} token of ${peer}${end}`);
+    if (isLast) this.#close();
+  }
+
+  /** Whether the client may do everything, and so learns nothing from a guess. */
+  get #isOmnipotent(): boolean {
+    return this.isOpen && isOmnipotent(this.holder, this.options.known);
+  }
+
+  #open(holder: Holder): void {
+    if (!this.isOpen) this.#outputs.push({ kind: "open" });
+    this.#access = "open";
+    this.holder = holder;
+    this.#cutter.setLimits(REQUEST_LIMITS);
+  }
+
+  #openStream(filterText: string): string {
+    const filters = parseEventFilters(filterText);
+    return filters === undefined
+      ? RpcErrorText.invalidFilter
+      : this.streams.openEvents(this.#header.seq, filters);
+  }
+
+  #openMonitor(levelText: string): string {
+    const level = parseLogLevel(levelText);
+    if (level === undefined) {
+      return `Unknown log level: ${levelText.toUpperCase()}`;
+    }
+    if (this.streams.monitorSeq !== undefined) {
+      return RpcErrorText.monitorExists;
+    }
+    this.streams.openMonitor(this.#header.seq);
+    this.#outputs.push({ kind: "openMonitor", level });
+    return "";
+  }
+
+  #stop(seq: bigint): void {
+    if (this.streams.monitorSeq === seq) {
+      this.#outputs.push({ kind: "closeMonitor" });
+    }
+    this.streams.stop(seq);
+    this.#respond("");
+  }
+
+  #close(): void {
+    if (this.isClosed) return;
+    this.#reading = { kind: "closed" };
+    if (this.streams.monitorSeq !== undefined) {
+      this.#outputs.push({ kind: "closeMonitor" });
+    }
+    this.streams.close();
+    this.#outputs.push({ kind: "close" });
+  }
+
+  #respond(error: string): void {
+    this.#queue({ error });
+  }
+
+  #queue({ error, body = [] }: Answer): void {
+    const parts = [
+      encodeAnswer(this.#header.seq, { error }),
+      ...body instanceof Uint8Array ? [body] : body,
+    ];
+    this.#responses.push(...parts);
+    for (const { length } of parts) this.responseBytes += length;
+  }
+
+  #logHeaderError(reason: string): void {
+    this.#complain(`failed to decode request header: ${reason}`, "ERR");
+  }
+
+  #logRequestError(reason: string): void {
+    this.#complain(`Failed to evaluate request: ${reason}`, "ERR");
+  }
+
+  #complain(text: string, level: LogLevel = "WARN"): void {
+    this.#log(level, text, true);
+  }
+
+  #log(level: LogLevel, what: string, isComplaint = false): void {
+    const text = `agent.ipc: ${what}`;
+    this.#outputs.push({ kind: "log", level, text, isComplaint });
+  }
+}
+
+/** Like `concatBytes`, but does not copy a single part. */
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  return parts.length === 1 ? parts[0] as Uint8Array : concatBytes(parts);
+}
+
+/** The body of an answer that says nothing. */
+export function emptyAnswer({ answer }: AnyRequest): Pick<Answer, "body"> {
+  return answer ? { body: encode(answer, decodeBody(answer)) } : {};
+}

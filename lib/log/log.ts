@@ -1,0 +1,193 @@
+/**
+ * The agent's log.
+ *
+ * Each entry goes to standard output, as text or JSON, if the agent's level
+ * shows it, and into a ring with the last lines of all levels, which `serf
+ * monitor` reads. `copyTo` adds the system's log.
+ *
+ * Lines for standard output are held back until the start-up text is printed. A
+ * start that fails never shows them.
+ *
+ * An entry is one line, even if it contains text of strangers: control
+ * characters become visible (`kit/visible.ts`) for all consumers. Only errors
+ * that list their causes have further lines, which begin with a tab.
+ *
+ * We use no library: the line format, the held-back lines and the ring are most of it.
+ *
+ * Source: serf `log_levels.go`, `gated_writer.go`, `log_writer.go`.
+ */
+
+import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { type LogLevel, logLevelRank } from "../kit/log.ts";
+import { RingBuffer } from "../kit/ring.ts";
+import { cutText } from "../kit/short_text.ts";
+import { visibleEntry } from "../kit/visible.ts";
+import { jsonLogLine, textLogLine } from "./line.ts";
+import { type LoggedTrouble, RecentTrouble } from "./recent_trouble.ts";
+
+/** Lines kept for monitors that connect later. */
+export const MONITOR_LINES_MAX = 512;
+const GATED_LINES_MAX = 4_096;
+/**
+ * Longest entry, characters; the rest is cut off. Clients can make us log text
+ * that is almost as long as a request may be, and the ring keeps it.
+ */
+const ENTRY_LENGTH_MAX = 16_384;
+const STDOUT_PREFIX = "    ";
+
+export interface AgentLogOptions {
+  /** Least important level that standard output shows. */
+  readonly level: LogLevel;
+  readonly isJson?: boolean;
+  /** Writes whole lines to standard output. */
+  write(text: string): void;
+  /** The time, ms since 1970; lines show it in the local time zone. */
+  now(): number;
+}
+
+export type LogListener = (line: string) => void;
+
+/**
+ * One entry. Its line is built when it is first read: an agent logs several entries for
+ * each message that arrives, and most are never read.
+ */
+class Entry {
+  readonly level: LogLevel;
+  readonly #atMs: number;
+  #text: string;
+  #line: string | undefined;
+
+  constructor(level: LogLevel, atMs: number, text: string) {
+    this.level = level;
+    this.#atMs = atMs;
+    this.#text = text;
+  }
+
+  get line(): string {
+    if (this.#line === undefined) {
+      const at = new Date(this.#atMs);
+      this.#line = textLogLine(at, this.level, entryText(this.#text));
+      this.#text = "";
+    }
+    return this.#line;
+  }
+}
+
+export class AgentLog {
+  isJson: boolean;
+  readonly #options: AgentLogOptions;
+  readonly #ring = new RingBuffer<Entry>(MONITOR_LINES_MAX);
+  readonly #trouble = new RecentTrouble();
+  readonly #subscribers = new Set<
+    { readonly rank: number; readonly listener: LogListener }
+  >();
+  #rank: number;
+  #copy: ((level: LogLevel, text: string) => void) | undefined;
+  /** The lines held back; absent after `open`. */
+  #gated: RingBuffer<string> | undefined = new RingBuffer<string>(
+    GATED_LINES_MAX,
+  );
+
+  constructor(options: AgentLogOptions) {
+    this.#options = options;
+    this.isJson = options.isJson ?? false;
+    this.#rank = logLevelRank(options.level);
+  }
+
+  /** @param text begins with its component: `agent: Received event: ...` */
+  log(level: LogLevel, text: string): void {
+    const atMs = this.#options.now();
+    const rank = logLevelRank(level);
+    const entry = new Entry(level, atMs, text);
+    this.#ring.push(entry);
+    this.#trouble.add(level, text, entry, atMs);
+    if (rank >= this.#rank) {
+      this.#show(
+        this.isJson
+          ? jsonLogLine(
+            new Date(atMs),
+            level,
+            shortened(withoutNewline(text)).trimEnd(),
+          )
+          : `${STDOUT_PREFIX}${entry.line}\n`,
+      );
+      this.#copy?.(level, entryText(text));
+    }
+    if (this.#subscribers.size > 0) {
+      for (const each of this.#subscribers) {
+        if (rank >= each.rank) each.listener(entry.line);
+      }
+    }
+    // The ring must not keep a long text.
+    if (text.length > ENTRY_LENGTH_MAX) void entry.line;
+  }
+
+  /**
+   * Also passes further entries that standard output shows to another consumer.
+   *
+   * @param copy gets the text without time and level; `undefined` for no other consumer
+   */
+  copyTo(
+    copy: ((level: LogLevel, text: string) => void) | undefined,
+  ): void {
+    this.#copy = copy;
+  }
+
+  open(): void {
+    const gated = this.#gated?.toArray() ?? [];
+    this.#gated = undefined;
+    for (const text of gated) this.#show(text);
+  }
+
+  setLevel(level: LogLevel): void {
+    this.#rank = logLevelRank(level);
+  }
+
+  /**
+   * Calls `listener` with each new line of `level` and above, before `log` returns.
+   *
+   * @returns `backlog`: the lines so far, oldest first
+   */
+  subscribe(
+    level: LogLevel,
+    listener: LogListener,
+  ): { backlog: string[]; unsubscribe(): void } {
+    const subscriber = { rank: logLevelRank(level), listener };
+    const backlog = this.#ring.toArray()
+      .filter((entry) => logLevelRank(entry.level) >= subscriber.rank)
+      .map(({ line }) => line);
+    this.#subscribers.add(subscriber);
+    return {
+      backlog,
+      unsubscribe: () => this.#subscribers.delete(subscriber),
+    };
+  }
+
+  /** The different errors or warnings of the last ten minutes, newest first. */
+  recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[] {
+    return this.#trouble.of(level, this.#options.now());
+  }
+
+  /** @param text with its newline */
+  #show(text: string): void {
+    if (this.#gated !== undefined) this.#gated.push(text);
+    else this.#options.write(text);
+  }
+}
+
+function entryText(text: string): string {
+  return shortened(visibleEntry(withoutNewline(text)));
+}
+
+/** Errors that list their causes end in a newline of their own. */
+function withoutNewline(text: string): string {
+  return text.endsWith("\n") ? text.slice(0, -1) : text;
+}
+
+function shortened(text: string): string {
+  const missing = text.length - ENTRY_LENGTH_MAX;
+  if (missing <= 0) return text;
+  // Encoded and decoded, because a slice would keep the whole string in memory.
+  const kept = utf8Text(utf8Bytes(cutText(text, ENTRY_LENGTH_MAX)));
+  return `${kept} ... (${missing} more characters)`;
+}

@@ -1,0 +1,195 @@
+/**
+ * Copies the log to the system's log daemon.
+ *
+ * The daemon listens on a datagram socket in the file system. Lines are sent in
+ * order and never waited for: if the daemon does not read, they are dropped. A
+ * line is
+ *
+ *     <facility * 8 + severity>Nov 21 14:05:09 serf[PID]: text
+ *
+ * where the text is that of our own log, without time and level. Packages for Node send it
+ * over UDP or need native code.
+ *
+ * Source: serf, `command.go` (setupLoggers), `syslog.go`; Go, package
+ * log/syslog; RFC 3164 for the numbers.
+ */
+
+import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
+import type { LogLevel } from "../../kit/log.ts";
+import type { Metrics } from "../../kit/metrics.ts";
+import type { LoadedPart, OpenPart } from "../part.ts";
+import { formatTime } from "../../log/line.ts";
+import type { AgentLog } from "../../log/log.ts";
+import { LOG_METRICS } from "../../log/metrics.ts";
+import type { SyslogSettings } from "./part.ts";
+
+const SEVERITIES: Readonly<Record<LogLevel, number>> = {
+  TRACE: 7,
+  DEBUG: 7,
+  INFO: 5,
+  WARN: 4,
+  ERR: 3,
+};
+
+/** By number. Those in lower case cannot be chosen. Source: RFC 3164, section 4.1.1. */
+const FACILITIES = [
+  ..."KERN USER MAIL DAEMON AUTH SYSLOG LPR NEWS UUCP CRON AUTHPRIV".split(" "),
+  ..."FTP ntp audit alert clock LOCAL0 LOCAL1 LOCAL2 LOCAL3 LOCAL4".split(" "),
+  ...["LOCAL5", "LOCAL6", "LOCAL7"],
+];
+
+const DAEMON_PATHS: readonly string[] = [
+  "/dev/log",
+  // The target of /dev/log on most systems; Deno may not let us use /dev.
+  "/run/systemd/journal/dev-log",
+  "/var/run/syslog",
+  "/var/run/log",
+];
+
+/** Lines being sent at the same time; further ones are dropped. */
+const WAITING_MAX = 1_024;
+/** Longest line, bytes; longer ones are cut, since many daemons refuse them. */
+const LINE_BYTES_MAX = 8_192;
+
+const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
+
+export const part: LoadedPart<SyslogSettings> = {
+  failure: "Syslog setup failed: ",
+  readers: {
+    async syslogFacility({ syslogFacility: facility }) {
+      using _ = await openSyslog({ facility, onDropped() {} });
+    },
+  },
+};
+
+/**
+ * Copies all further lines of the log to the daemon, until it is disposed of.
+ *
+ * @throws {Error} if no daemon listens
+ */
+export async function copyToSyslog(
+  log: AgentLog,
+  metrics: Metrics,
+  facility: string,
+): Promise<OpenPart> {
+  const { syslogDropped } = metrics.of(LOG_METRICS);
+  const onDropped = () => syslogDropped.add(1);
+  const syslog = await openSyslog({ facility, onDropped });
+  log.copyTo((level, text) => syslog.write(level, text).catch(onDropped));
+  return {
+    [Symbol.asyncDispose]() {
+      log.copyTo(undefined);
+      syslog[Symbol.dispose]();
+      return Promise.resolve();
+    },
+  };
+}
+
+interface Syslog extends Disposable {
+  write(level: LogLevel, text: string): Promise<void>;
+}
+
+/**
+ * Connects to the log daemon.
+ *
+ * @param options `facility`: in any case; `onDropped`: called for each dropped line, by `write`
+ * or later; `paths`: sockets to try
+ * @throws {Error} for an unknown facility, or without a daemon
+ */
+export async function openSyslog(
+  { facility, onDropped, now = () => new Date(), paths = DAEMON_PATHS }: {
+    readonly facility: string;
+    onDropped(): void;
+    now?(): Date;
+    readonly paths?: readonly string[];
+  },
+): Promise<Syslog> {
+  const number = FACILITIES.indexOf(facility.toUpperCase());
+  if (number < 0) throw new Error(`invalid syslog facility: ${facility}`);
+  const folder = await makeTempFolder();
+  let socket: Deno.DatagramConn;
+  try {
+    // Deno's datagram sockets need a path, but only while they are bound.
+    socket = Deno.listenDatagram({
+      transport: "unixpacket",
+      path: `${folder}/socket`,
+    });
+  } finally {
+    await Deno.remove(folder, { recursive: true });
+  }
+  const daemon = await listeningPath(socket, paths);
+  if (daemon === undefined) {
+    socket.close();
+    throw new Error("Unix syslog delivery error");
+  }
+  let sending = 0;
+  return {
+    async write(level, text) {
+      if (sending >= WAITING_MAX) return onDropped();
+      const priority = number * 8 + SEVERITIES[level];
+      const line = syslogLine({ priority, at: now(), pid: Deno.pid, text });
+      sending++;
+      try {
+        await socket.send(utf8Bytes(line).subarray(0, LINE_BYTES_MAX), {
+          transport: "unixpacket",
+          path: daemon,
+        });
+      } catch {
+        // The daemon is restarting, or we are closing. Our own log has the line.
+        onDropped();
+      }
+      sending--;
+    },
+    [Symbol.dispose]: () => socket.close(),
+  };
+}
+
+/**
+ * In memory if the usual place is full: a log must not keep the agent from starting. The
+ * service has the first of these folders, and root the other.
+ */
+async function makeTempFolder(): Promise<string> {
+  const options = { prefix: "serf-syslog-" };
+  try {
+    return await Deno.makeTempDir(options);
+  } catch (error) {
+    for (const dir of ["/run/serf", "/run"]) {
+      try {
+        return await Deno.makeTempDir({ ...options, dir });
+      } catch {
+        // The first error says more.
+      }
+    }
+    throw error;
+  }
+}
+
+export function syslogLine(
+  { priority, at, pid, text }: {
+    readonly priority: number;
+    readonly at: Date;
+    readonly pid: number;
+    readonly text: string;
+  },
+): string {
+  const day = String(at.getDate()).padStart(2);
+  const time = formatTime(at).split(" ")[1];
+  const stamp = `${MONTHS[at.getMonth()]} ${day} ${time}`;
+  return `<${priority}>${stamp} serf[${pid}]: ${text}\n`;
+}
+
+/** The first path where a daemon listens. It ignores an empty datagram. */
+async function listeningPath(
+  socket: Deno.DatagramConn,
+  paths: readonly string[],
+): Promise<string | undefined> {
+  for (const path of paths) {
+    try {
+      await socket.send(EMPTY_BYTES, { transport: "unixpacket", path });
+      return path;
+    } catch {
+      // Perhaps the next one.
+    }
+  }
+  return undefined;
+}

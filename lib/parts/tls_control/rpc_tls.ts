@@ -1,0 +1,49 @@
+/**
+ * The second control port of an agent, which speaks TLS (`rpc_tls_addr`). Clients without it,
+ * HashiCorp's among them, still have the first one, on loopback.
+ */
+
+import { checkListen } from "../../net/listen_check.ts";
+import { resolveListenAddress } from "../../net/resolve.ts";
+import { formatRpcEndpoint } from "../../net/endpoint.ts";
+import type { RpcTarget } from "../../control/port/answers.ts";
+import { RpcServer } from "../../control/port/server.ts";
+import { controlPort } from "../../access/open_ports.ts";
+import {
+  AgentCertificate,
+  type CertificateFiles,
+  certificateWarnings,
+} from "../certificate.ts";
+import type { LoadedPart, PartAgent } from "../part.ts";
+import type { TlsControlSettings } from "./part.ts";
+
+type Settings = TlsControlSettings & CertificateFiles;
+
+export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
+  failure: "Error starting RPC listener with TLS: ",
+  readers: {
+    rpcTlsAddr: async ({ rpcTlsAddr }) =>
+      await checkListen(await resolveListenAddress(rpcTlsAddr)),
+    tlsCertFile: (settings) => AgentCertificate.open(settings),
+  },
+
+  port: ({ rpcTlsAddr }, tokens) =>
+    controlPort("rpc_tls", "control, TLS", rpcTlsAddr, tokens),
+  warnings: certificateWarnings,
+
+  async open(agent, settings) {
+    const certificates = await AgentCertificate.open(settings);
+    const at = await resolveListenAddress(settings.rpcTlsAddr);
+    const server = new RpcServer({ target: agent, at, certificates });
+    agent.log(
+      "INFO",
+      `agent.ipc: Listening with TLS on ${formatRpcEndpoint(server.endpoint)}`,
+    );
+    return {
+      // Without the port in the new settings, the open one keeps its certificate.
+      prepareReload: async (next) =>
+        next.rpcTlsAddr === "" ? () => [] : await certificates.read(next),
+      [Symbol.asyncDispose]: () => server.shutdown(),
+    };
+  },
+};

@@ -1,0 +1,25 @@
+/** A file of tokens, each with its own rights. */
+
+import { PATH, type ValuesOf } from "../../kit/setting.ts";
+import type { Part } from "../part.ts";
+
+const SETTINGS = {
+  tokensFile: {
+    kind: "text",
+    key: "tokens_file",
+    flag: "tokens-file=FILE",
+    takes: PATH,
+    effect:
+      "File of further tokens, each with its own rights, as `serf token` writes it. A reload reads it again",
+    isReloaded: true,
+    needs: ["read"],
+    holds: "the hashes of the tokens",
+  },
+} satisfies Part["settings"];
+
+export type TokensSettings = ValuesOf<typeof SETTINGS>;
+
+export const tokens = {
+  settings: SETTINGS,
+  load: () => import("./tokens.ts"),
+} satisfies Part;

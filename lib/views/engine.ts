@@ -1,0 +1,225 @@
+/**
+ * All views of one agent, as a value that a driver feeds.
+ *
+ *     changed members, time ──▶ engine ──▶ stable list per selection
+ *
+ * It knows all members of the cluster and remembers when they failed. From that it answers
+ * the question behind the alone guard: how much of the cluster did we lose lately?
+ *
+ * After each call, look at what the lists publish, and ask `nextDeadlineMs` again.
+ */
+
+import { Census, type CensusChange, entryAfter } from "./census.ts";
+import type { ViewMember } from "./member.ts";
+import type { Held } from "./published.ts";
+import type { ViewSettings } from "./settings.ts";
+import type { Timed } from "../kit/engine.ts";
+import type { Selector } from "../kit/selection.ts";
+import { StableList } from "./stable_list.ts";
+import {
+  displacedBy,
+  giveUp,
+  keepForgotten,
+  neededByRoles,
+  remember,
+} from "./stopped.ts";
+
+export interface ViewEngineOptions {
+  readonly rules: ViewSettings;
+  readonly startedMs: number;
+  /** The wall clock at an instant of the caller's clock. */
+  wallMs(nowMs: number): number;
+  /** Whether a member that the node has just forgotten was removed by an operator. */
+  isPruned?(name: string): boolean;
+}
+
+/** A member that has changed; `undefined` if it was forgotten. */
+export type MemberChange = readonly [
+  name: string,
+  member: ViewMember | undefined,
+];
+
+export class ViewEngine implements Timed {
+  readonly census: Census;
+  readonly #startedMs: number;
+  readonly #lists = new Set<StableList>();
+  /** Why nothing is published yet; `undefined` once the cluster was met. */
+  #cold: Held | undefined;
+  /** Since when enough members are there, ms. */
+  #metMs: number | undefined;
+  #openMs = Infinity;
+  readonly #isPruned: (name: string) => boolean;
+  /** Until when all members of the last run are remembered, needed or not, ms. */
+  #restoredUntilMs: number | undefined;
+
+  constructor({ rules, startedMs, wallMs, isPruned }: ViewEngineOptions) {
+    this.census = new Census(rules, wallMs);
+    this.#startedMs = startedMs;
+    this.#isPruned = isPruned ?? (() => false);
+    this.#cold = {
+      by: "cold",
+      sinceMs: wallMs(startedMs),
+      untilMs: undefined,
+      text: `fewer than ${rules.expect} members were seen since the start`,
+    };
+  }
+
+  /** Takes the members of the agent's last run. Call it before the first `handleMembers`. */
+  restore(members: readonly ViewMember[]): void {
+    if (members.length === 0) return;
+    remember(this.census, members);
+    this.#restoredUntilMs = this.#startedMs + this.census.rules.viewHoldMs;
+  }
+
+  /**
+   * Takes all members at the first call, and those that have changed at later ones.
+   *
+   * @returns the members that have begun to flap, or must stay out for longer
+   */
+  handleMembers(
+    changed: Iterable<MemberChange>,
+    nowMs: number,
+  ): readonly ViewMember[] {
+    const { census } = this;
+    const { entries, metCount, rules } = census;
+    const forgotten = new Map(
+      census.forgotten.map((view) => [view.name, { view }]),
+    );
+    const arrivals: ViewMember[] = [];
+    const reaped: ViewMember[] = [];
+    const forcedOut: string[] = [];
+    const flapping: ViewMember[] = [];
+    const changes: CensusChange[] = [];
+    for (const [name, member] of changed) {
+      const known = entries.get(name);
+      if (member === undefined) {
+        entries.delete(name);
+        if (known === undefined) continue;
+        changes.push([name, undefined, true]);
+        reaped.push(known.view);
+        if (this.#isPruned(name)) forcedOut.push(name);
+        continue;
+      }
+      const before = known?.view.status;
+      if (member.status === "alive" && before !== "alive") {
+        arrivals.push(member);
+      }
+      // A failed member cannot leave by itself.
+      if (member.status === "left" && before === "failed") forcedOut.push(name);
+      const entry = entryAfter(
+        known ?? forgotten.get(name),
+        member,
+        rules,
+        nowMs,
+      );
+      entries.set(name, entry);
+      const { lost } = entry.flaps ?? {};
+      if (lost?.flapping !== known?.flaps?.lost.flapping && lost?.flapping) {
+        flapping.push(lost);
+      }
+      changes.push([name, entry, known?.view.tags !== member.tags]);
+    }
+    if (changes.length === 0) return flapping;
+    keepForgotten(census, ({ name }) => !entries.has(name));
+    remember(census, reaped);
+    const givenUp = giveUp(census, [
+      ...forcedOut,
+      ...displacedBy(census, arrivals),
+    ]);
+    this.#update([...changes, ...givenUp], nowMs);
+    if (this.#cold === undefined) return flapping;
+    this.#meet(nowMs);
+    // An agent that knows enough members when it opens its first view has met them.
+    if (metCount === 0 && this.#metMs !== undefined) this.#begin(nowMs);
+    return flapping;
+  }
+
+  /** An operator has removed these members. The node may not know them. */
+  giveUp(names: readonly string[], nowMs: number): void {
+    this.#update(giveUp(this.census, names), nowMs);
+  }
+
+  /** As `LiveView.release`. */
+  release(list: StableList, nowMs: number): void {
+    this.giveUp(list.stoppedNames, nowMs);
+    list.release(nowMs);
+  }
+
+  #update(changes: readonly CensusChange[], nowMs: number): void {
+    for (const list of this.#lists) list.update(changes, nowMs);
+  }
+
+  /** Drops the forgotten members that neither their role nor an open view needs. */
+  #dropUnneeded(nowMs: number): void {
+    const { census } = this;
+    const before = census.forgotten;
+    const isWaiting = this.#restoredUntilMs !== undefined ||
+      this.#cold !== undefined;
+    if (before.length === 0 || isWaiting) return;
+    const needed = new Set(neededByRoles(census));
+    for (const { published } of this.#lists) {
+      for (const { name } of published.lastServers) needed.add(name);
+    }
+    keepForgotten(census, ({ name }) => needed.has(name));
+    if (census.forgotten !== before) this.#update([], nowMs);
+  }
+
+  /** Call after the rules have changed; `handleTimeout` then does the rest. */
+  rulesChanged(nowMs: number): void {
+    if (this.#cold !== undefined) this.#meet(nowMs);
+  }
+
+  /** Opens the views soon if enough members are there; others may be on their way. */
+  #meet(nowMs: number): void {
+    const { rules, metCount } = this.census;
+    // An agent that has met no other member knows nothing, however long it waits.
+    this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
+    if (metCount < rules.expect) {
+      this.#metMs = undefined;
+      return;
+    }
+    this.#metMs ??= nowMs;
+    this.#openMs = Math.min(
+      this.#openMs,
+      nowMs + rules.viewWaitMinMs,
+      this.#metMs + rules.viewWaitMaxMs,
+    );
+  }
+
+  handleTimeout(nowMs: number): void {
+    if (this.#cold !== undefined && nowMs >= this.#openMs) this.#begin(nowMs);
+    for (const list of this.#lists) list.handleTimeout(nowMs);
+    if (nowMs >= (this.#restoredUntilMs ?? Infinity)) {
+      this.#restoredUntilMs = undefined;
+    }
+    this.#dropUnneeded(nowMs);
+  }
+
+  #begin(nowMs: number): void {
+    this.#cold = undefined;
+    for (const list of this.#lists) list.open(nowMs);
+  }
+
+  nextDeadlineMs(): number | undefined {
+    let nextMs = Math.min(
+      this.#cold === undefined ? Infinity : this.#openMs,
+      this.#restoredUntilMs ?? Infinity,
+    );
+    for (const list of this.#lists) {
+      nextMs = Math.min(nextMs, list.nextDeadlineMs);
+    }
+    return nextMs === Infinity ? undefined : nextMs;
+  }
+
+  /** @param epoch the first part of each index; different for each call */
+  open(selector: Selector, epoch: string, nowMs: number): StableList {
+    const cold = this.#cold;
+    const list = new StableList(this.census, selector, epoch, cold, nowMs);
+    this.#lists.add(list);
+    return list;
+  }
+
+  close(list: StableList): void {
+    this.#lists.delete(list);
+  }
+}

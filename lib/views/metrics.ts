@@ -1,0 +1,19 @@
+/** Metrics of views. They exist once a view was opened. */
+
+import { counter, gauge, MetricSet } from "../kit/metrics.ts";
+
+export const VIEW_METRICS = new MetricSet({
+  open: gauge(
+    "agent.view.open",
+    "Stabilised lists of members that are kept up to date",
+  ),
+  held: gauge(
+    "agent.view.held",
+    "Views that hold failures back, or show nothing yet. Any for long: most members failed, or this node is cut off",
+  ),
+  holds: counter(
+    "agent.view.holds",
+    "How often a view began to hold failures back",
+  ),
+  changes: counter("agent.view.changes", "Changes that views have published"),
+});

@@ -1,0 +1,190 @@
+/**
+ * The members that an agent has seen working, in a file beside its snapshot.
+ *
+ * An agent that restarts learns only of live members. If the servers of a list restart at the
+ * same time, as in an upgrade of all machines, it would publish the list without any. With this
+ * file, the floor (`traffic.ts`) still has them. Only agents that have views write it.
+ *
+ *     {"members": [{"name": "web1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "web"]],
+ *                   "stopped": 1767225600000}], "saved": 1767225660000, "format": 1, ...}
+ *
+ * Times are ms of the wall clock. A member without `stopped` was working.
+ */
+
+import { parseIp } from "../kit/address.ts";
+import { utf8Bytes } from "../kit/bytes.ts";
+import { monotonicMs, wallMs } from "../net/clock.ts";
+import { replaceFile } from "../net/disk/atomic_file.ts";
+import { FORMAT_FIELDS, readShared } from "../net/disk/stored_format.ts";
+import { fileErrorText } from "../net/system_error.ts";
+import { WakeUp } from "../net/wake_up.ts";
+import {
+  roleOfMember,
+  takesWork,
+  type ViewMember,
+  viewMemberOf,
+} from "./member.ts";
+import { FORGOTTEN_MAX } from "./stopped.ts";
+
+/** Time from a change until the file is written, ms. Changes come in bursts. */
+const SAVE_AFTER_MS = 2_000;
+/** Time until the next attempt if the file could not be written, ms. */
+const RETRY_AFTER_MS = 30_000;
+
+interface StoredMember {
+  readonly name: string;
+  readonly addr: string;
+  readonly port: number;
+  readonly tags: readonly (readonly [string, string])[];
+  readonly stopped?: number;
+}
+
+export interface ServersMemoryOptions {
+  readonly path: string;
+  /** All members that the views know, forgotten ones included. */
+  members(): readonly ViewMember[];
+  /** The wall clock at an instant of the monotonic clock. */
+  wallMs(nowMs: number): number;
+  warn(text: string): void;
+}
+
+export class ServersMemory {
+  readonly #options: ServersMemoryOptions;
+  readonly #wakeUp = new WakeUp(() => this.#save());
+  #isWaiting = false;
+  #isClosed = false;
+  #saving = Promise.resolve();
+  /** The members in the file, as JSON. */
+  #saved: string | undefined;
+  #hasFailed = false;
+
+  constructor(options: ServersMemoryOptions) {
+    this.#options = options;
+  }
+
+  /**
+   * Reads the members of the last run, as members that have left.
+   *
+   * @param startedMs when this run began, which counts as the end of the last one
+   */
+  async read(startedMs: number): Promise<readonly ViewMember[]> {
+    const { path, wallMs, warn } = this.#options;
+    const decode = (text: string) => decodeServers(text, startedMs, wallMs);
+    try {
+      return await readShared(path, decode, warn) ?? [];
+    } catch (error) {
+      warn(fileErrorText("open", path, error));
+      return [];
+    }
+  }
+
+  /** Call it after members have changed. */
+  saveSoon(afterMs = SAVE_AFTER_MS): void {
+    if (this.#isWaiting || this.#isClosed) return;
+    this.#isWaiting = true;
+    this.#wakeUp.set(monotonicMs() + afterMs);
+  }
+
+  /** Writes what has changed. Never rejects. */
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#wakeUp.set();
+    if (this.#isWaiting) this.#save();
+    await this.#saving;
+  }
+
+  #save(): void {
+    this.#isWaiting = false;
+    const members = this.#options.members();
+    const stored = storedOf(members, this.#options.wallMs);
+    this.#saving = this.#saving.then(() => this.#write(stored));
+  }
+
+  async #write(members: readonly StoredMember[]): Promise<void> {
+    const { path, warn } = this.#options;
+    const text = JSON.stringify(members);
+    if (text === this.#saved) return;
+    const file = { members, saved: Math.round(wallMs()), ...FORMAT_FIELDS };
+    try {
+      await replaceFile(path, utf8Bytes(`${JSON.stringify(file)}\n`), {
+        mode: 0o600,
+      });
+      this.#saved = text;
+      this.#hasFailed = false;
+    } catch (error) {
+      if (!this.#hasFailed) {
+        const reason = fileErrorText("write", path, error);
+        warn(
+          `Cannot remember the servers of the lists for the next start: ${reason}`,
+        );
+      }
+      this.#hasFailed = true;
+      this.saveSoon(RETRY_AFTER_MS);
+    }
+  }
+}
+
+/** The members that work or have worked. In a large cluster, each role gets an equal share. */
+function storedOf(
+  members: readonly ViewMember[],
+  wallMs: (nowMs: number) => number,
+): StoredMember[] {
+  const workedMs = ({ stoppedMs }: ViewMember) => stoppedMs ?? Number.MAX_VALUE;
+  const servers = members.filter((each) =>
+    takesWork(each) || each.stoppedMs !== undefined
+  )
+    .sort((a, b) => workedMs(b) - workedMs(a));
+  return [...Map.groupBy(servers, roleOfMember).values()]
+    .flatMap((role) => role.map((member, rank) => ({ member, rank })))
+    .sort((a, b) => a.rank - b.rank).slice(0, FORGOTTEN_MAX)
+    .map(({ member }) => ({
+      name: member.name,
+      addr: member.ip,
+      port: member.port,
+      tags: [...member.tags],
+      ...(member.stoppedMs !== undefined &&
+        { stopped: wallMs(member.stoppedMs) }),
+    }));
+}
+
+/** @returns `undefined` if the text is damaged */
+function decodeServers(
+  text: string,
+  startedMs: number,
+  wallMs: (nowMs: number) => number,
+): ViewMember[] | undefined {
+  let file: unknown;
+  try {
+    file = JSON.parse(text);
+  } catch {
+    return undefined;
+  }
+  const { members, saved } = Object(file);
+  const isValid = Array.isArray(members) && members.every(isStoredMember) &&
+    Number.isFinite(saved);
+  if (!isValid) return undefined;
+  const byName = new Map(members.map((each) => [each.name, each]));
+  return [...byName.values()].map(
+    ({ name, addr, port, tags, stopped = saved }) => {
+      const stoppedMs = startedMs - Math.max(0, saved - stopped);
+      const listed = {
+        name,
+        addr: parseIp(addr) as Uint8Array,
+        port,
+        status: "left",
+        tags: new Map(tags),
+      };
+      return { ...viewMemberOf(listed, wallMs(stoppedMs)), stoppedMs };
+    },
+  );
+}
+
+function isStoredMember(value: unknown): value is StoredMember {
+  const { name, addr, port, tags, stopped = 0 } = Object(value);
+  const isTag = (tag: unknown) =>
+    Array.isArray(tag) && tag.length === 2 &&
+    tag.every((each) => typeof each === "string");
+  return typeof name === "string" && typeof addr === "string" &&
+    parseIp(addr) !== undefined && Number.isInteger(port) &&
+    Array.isArray(tags) && tags.every(isTag) && Number.isFinite(stopped);
+}

@@ -1,0 +1,441 @@
+/**
+ * The views of a running agent: lists of members that programs can act on.
+ *
+ *     node ──changed names──▶ timer ──changed members──▶ view engine ──▶ subscribers
+ *
+ * Equal selections share a view. It stays up to date after its last reader has
+ * closed it, so that a reader who only looks from time to time still gets a stable
+ * list with an index that counts on.
+ *
+ * `lib/views/stable_list.ts` has the rules.
+ */
+
+import { Budget } from "../kit/budget.ts";
+import type { LogLevel } from "../kit/log.ts";
+import type { Metrics } from "../kit/metrics.ts";
+import { quoteText } from "../kit/quote.ts";
+import { looseYesTags } from "../kit/service_tags.ts";
+import { monotonicMs, wallMs } from "../net/clock.ts";
+import { rest } from "../net/rest.ts";
+import { newRunId } from "../net/entropy.ts";
+import { WakeUp } from "../net/wake_up.ts";
+import type { SerfView } from "../serf/engine.ts";
+import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
+import { type MemberChange, ViewEngine } from "./engine.ts";
+import { viewMember } from "./member.ts";
+import { VIEW_METRICS } from "./metrics.ts";
+import { type PastEvent, recall } from "./past.ts";
+import {
+  compileSelection,
+  needsCompiler,
+  type Selection,
+  selectionKey,
+  statusDoubt,
+} from "../kit/selection.ts";
+import type {
+  Held,
+  LiveView,
+  OpenOptions,
+  Published,
+  ViewSource,
+} from "./published.ts";
+import type { ViewSettings } from "./settings.ts";
+import { ServersMemory } from "./servers_memory.ts";
+import type { StableList } from "./stable_list.ts";
+import { allOf } from "./stopped.ts";
+import { lastingTroubleOf } from "./work_text.ts";
+
+/**
+ * Shortest time between two looks at the changed members, ms. In a large cluster a new list
+ * takes milliseconds, and thousands of members may join one by one.
+ */
+export const LOOK_EVERY_MS = 100;
+/**
+ * How long to wait for further changes, ms. When many members fail together, the news come in
+ * several packets, and each new list wakes all who wait for one.
+ */
+const GATHER_MS = 5;
+/** Members that are read at once for the first view. The agent does other work before more. */
+const READ_AT_ONCE = 256;
+/**
+ * The wall clock was set if it differs by more than this from what the monotonic clock says,
+ * ms. Many machines get the right time only after their agent has started.
+ */
+const CLOCK_SLACK_MS = 1_000;
+/** Views kept up to date. Beyond this, those without readers are closed. */
+const VIEWS_MAX = 64;
+/**
+ * Log lines about views that are held when they are opened. Clients of the HTTP port can
+ * open new ones in a loop.
+ */
+const OPENED_LINES = { perSecond: 1, burst: VIEWS_MAX };
+/**
+ * When the log warns of a view that is cold or keeps members without an end, ms: after more time
+ * than restarts take, and then again and again.
+ */
+const REMINDERS = { firstMs: 60_000, everyMs: 600_000 };
+
+/** The events that the agent has seen lately, from which a new view learns the past. */
+export interface RecentEvents {
+  recent(next: number, max: number): {
+    readonly records: readonly {
+      readonly atMs: number;
+      readonly event?: SerfEvent | undefined;
+    }[];
+  };
+}
+
+export interface ViewDriverOptions {
+  readonly rules: ViewSettings;
+  /** When the agent started, on the monotonic clock. */
+  readonly startedMs: number;
+  readonly metrics: Metrics;
+  readonly engine: Pick<
+    SerfView,
+    "isPruned" | "member" | "members" | "statusMs"
+  >;
+  /** Whether the machine of a live member is silent. */
+  isUnreachable?(name: string): boolean;
+  /** The file that keeps the servers over a restart; absent if the agent has no snapshot. */
+  readonly serversPath?: string | undefined;
+  /** Knows what has happened to them before the first view is opened. */
+  readonly journal?: RecentEvents;
+  log(level: LogLevel, text: string): void;
+}
+
+type Listener = Parameters<LiveView["subscribe"]>[0];
+
+interface SharedView {
+  readonly label: string;
+  readonly list: StableList;
+  readonly readers: Set<Set<Listener>>;
+  told: Published;
+  /** When the log warns of its trouble next; `Infinity` while it has none. */
+  remindMs: number;
+}
+
+export class ViewDriver implements ViewSource {
+  readonly #options: ViewDriverOptions;
+  readonly #engine: ViewEngine;
+  readonly #memory: ServersMemory | undefined;
+  /** By the key of their selection, the last one opened at the end. */
+  readonly #views = new Map<string, SharedView>();
+  readonly #openedLines = new Budget(OPENED_LINES);
+  /** By member, the tags such as `backup=true` that the log has named. */
+  readonly #looseTags = new Map<string, string>();
+  readonly #looseTagLines = new Budget(OPENED_LINES);
+  readonly #wakeUp = new WakeUp(() => this.#look());
+  #lookedMs = -Infinity;
+  /** When the first of the changed members has changed. */
+  #changedMs = -Infinity;
+  /** The wall clock when the monotonic clock was 0. */
+  #epochMs = wallEpochMs();
+  readonly #wallMs = (nowMs: number) => Math.round(this.#epochMs + nowMs);
+  /**
+   * The members that have changed since the last look; at first, all. Those that were read for
+   * the first view, and have not changed again, need not be read again.
+   */
+  readonly #changed = new Map<string, MemberChange | undefined>();
+  #reading: Promise<void> | undefined;
+  /** Whether the engine has the members of the last run, which must come before the others. */
+  #isRestored = false;
+  #isClosed = false;
+
+  constructor(options: ViewDriverOptions) {
+    this.#options = options;
+    this.#changeAll();
+    this.#engine = new ViewEngine({
+      ...options,
+      wallMs: this.#wallMs,
+      isPruned: (name) => options.engine.isPruned(name),
+    });
+    const { serversPath: path, log } = options;
+    this.#memory = path === undefined ? undefined : new ServersMemory({
+      path,
+      members: () => allOf(this.#engine.census),
+      wallMs: this.#wallMs,
+      warn: (text) => log("WARN", `agent: ${text}`),
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#wakeUp.set();
+    this.#views.clear();
+    await this.#memory?.close();
+  }
+
+  /** An operator has removed a member, so no floor may keep it. The node need not know it. */
+  giveUp(name: string): void {
+    if (this.#isClosed || this.#lookedMs === -Infinity) return;
+    this.#look();
+    this.#engine.giveUp([name], monotonicMs());
+    this.#publish();
+  }
+
+  /** Call whenever members have changed. Notes their names and sets the timer. */
+  membersChanged(names: ReadonlySet<string>): void {
+    const isWaiting = this.#changed.size > 0;
+    for (const name of names) this.#changed.set(name, undefined);
+    if (isWaiting) return;
+    this.#changedMs = monotonicMs();
+    this.#arm();
+  }
+
+  rulesChanged(): void {
+    if (this.#isClosed) return;
+    this.#engine.rulesChanged(monotonicMs());
+    this.#look();
+  }
+
+  async open(
+    selection: Selection,
+    { takesAnyStatus = false }: OpenOptions = {},
+  ): Promise<LiveView> {
+    const compile = needsCompiler(selection)
+      ? (await import("../kit/re2.ts")).compileExpression
+      : undefined;
+    await (this.#reading ??= this.#readAll());
+    const key = selectionKey(selection);
+    let view = this.#views.get(key);
+    this.#views.delete(key);
+    if (this.#followClock()) this.#look();
+    if (view === undefined) {
+      const selector = compileSelection(selection, compile);
+      const doubt = statusDoubt(selection, selector);
+      if (doubt !== undefined && !takesAnyStatus) throw new SyntaxError(doubt);
+      this.#look();
+      const nowMs = monotonicMs();
+      const list = this.#engine.open(selector, newRunId(), nowMs);
+      const told = list.published;
+      view = {
+        label: labelOf(selection),
+        list,
+        readers: new Set(),
+        told,
+        remindMs: Infinity,
+      };
+      const isLogged = this.#openedLines.take(1, nowMs);
+      this.#noteHold(view, undefined, isLogged);
+      this.#memory?.saveSoon();
+    }
+    const reader = this.#readerOf(view);
+    this.#views.set(key, view);
+    this.#closeIdle();
+    this.#publish();
+    return reader;
+  }
+
+  /** Reads the members before the first view is opened: thousands take long. */
+  async #readAll(): Promise<void> {
+    const { startedMs, rules } = this.#options;
+    // Later, the members of the last run have either returned or are gone.
+    if (this.#memory && monotonicMs() < startedMs + rules.viewHoldMs) {
+      this.#engine.restore(await this.#memory.read(startedMs));
+    }
+    this.#isRestored = true;
+    let count = 0;
+    for (const name of [...this.#changed.keys()]) {
+      this.#changed.set(name, this.#changeOf(name));
+      if (++count % READ_AT_ONCE === 0) await rest();
+    }
+    if (count < READ_AT_ONCE) return;
+    this.#look();
+    await rest();
+  }
+
+  #readerOf(view: SharedView): LiveView {
+    const own = new Set<Listener>();
+    view.readers.add(own);
+    return {
+      get published() {
+        return view.list.published;
+      },
+      subscribe: (call) => {
+        // The same function may be there twice.
+        const listener: Listener = (published) => call(published);
+        own.add(listener);
+        return () => own.delete(listener);
+      },
+      release: () => {
+        // Failures since the last look belong to what is released.
+        this.#look();
+        this.#engine.release(view.list, monotonicMs());
+        this.#publish();
+      },
+      workOf: (name, reader) => view.list.workOf(name, monotonicMs(), reader),
+      close: () => view.readers.delete(own),
+    };
+  }
+
+  /** If there are too many views, closes those that were not read for longest. */
+  #closeIdle(): void {
+    for (const [key, { readers, list }] of this.#views) {
+      if (this.#views.size <= VIEWS_MAX) return;
+      if (readers.size > 0) continue;
+      this.#views.delete(key);
+      this.#engine.close(list);
+    }
+  }
+
+  /** @returns whether the wall clock was set, so that the times of all members change */
+  #followClock(): boolean {
+    const epochMs = wallEpochMs();
+    if (Math.abs(epochMs - this.#epochMs) <= CLOCK_SLACK_MS) return false;
+    this.#epochMs = epochMs;
+    this.#changeAll();
+    return true;
+  }
+
+  #changeAll(): void {
+    for (const { name } of this.#options.engine.members()) {
+      this.#changed.set(name, undefined);
+    }
+  }
+
+  #changeOf(name: string): MemberChange {
+    const { engine } = this.#options;
+    const member = engine.member(name);
+    const statusMs = this.#wallMs(engine.statusMs(name) ?? 0);
+    const isUnreachable = this.#options.isUnreachable?.(name);
+    return [name, member && viewMember(member, statusMs, isUnreachable)];
+  }
+
+  #look(): void {
+    if (!this.#isRestored) return;
+    this.#followClock();
+    const nowMs = monotonicMs();
+    if (this.#changed.size > 0) {
+      const changes = [...this.#changed].map(([name, read]) =>
+        read ?? this.#changeOf(name)
+      );
+      this.#changed.clear();
+      for (const change of changes) this.#noteLooseTags(change, nowMs);
+      if (this.#lookedMs === -Infinity) {
+        recall(this.#engine, changes, this.#pastEvents(nowMs));
+      }
+      this.#lookedMs = nowMs;
+      const unsteady = this.#engine.handleMembers(changes, nowMs);
+      for (const { name, flapping } of unsteady) {
+        this.#options.log("WARN", `agent: ${quoteText(name)} ${flapping}`);
+      }
+    }
+    this.#engine.handleTimeout(nowMs);
+    this.#publish();
+  }
+
+  /** Logs tags that take traffic away here, and that agents before 0.2.0 ignore. */
+  #noteLooseTags([name, member]: MemberChange, nowMs: number): void {
+    const tags = member === undefined ? "" : looseYesTags(member.tags);
+    if (tags === "") return void this.#looseTags.delete(name);
+    if (this.#looseTags.get(name) === tags) return;
+    this.#looseTags.set(name, tags);
+    if (!this.#looseTagLines.take(1, nowMs)) return;
+    this.#options.log(
+      "WARN",
+      `agent: ${
+        quoteText(name)
+      } has the tag ${tags}, which counts as yes and ` +
+        'takes traffic away from it. Agents before 0.2.0 take only "yes"',
+    );
+  }
+
+  #pastEvents(nowMs: number): readonly PastEvent[] {
+    const { records = [] } = this.#options.journal?.recent(0, Infinity) ?? {};
+    let lastMs = -Infinity;
+    return records.flatMap(({ atMs, event }) => {
+      if (event === undefined || !isMemberEvent(event)) return [];
+      // The wall clock may have been set meanwhile.
+      lastMs = Math.min(Math.max(lastMs, atMs - this.#epochMs), nowMs);
+      return [{ ...event, atMs: lastMs }];
+    });
+  }
+
+  #publish(): void {
+    const { open, held, changes } = this.#options.metrics.of(VIEW_METRICS);
+    for (const view of this.#views.values()) {
+      const { list: { published }, readers, told } = view;
+      if (published === told) continue;
+      changes.add();
+      this.#memory?.saveSoon();
+      view.told = published;
+      this.#noteHold(view, told.held, true);
+      for (const call of [...readers].flatMap((each) => [...each])) {
+        try {
+          call(published);
+        } catch (error) {
+          // A bug of one reader must not keep the others from their lists.
+          reportError(error);
+        }
+      }
+    }
+    const views = [...this.#views.values()];
+    for (const view of views) this.#remind(view);
+    open.set(views.length);
+    held.set(views.filter(({ list }) => list.published.held).length);
+    this.#arm();
+  }
+
+  #noteHold(
+    { label, told: { held } }: SharedView,
+    before: Held | undefined,
+    isLogged: boolean,
+  ): void {
+    // The numbers in its text may change while it goes on.
+    if (held?.sinceMs === before?.sinceMs) return;
+    const { metrics, log } = this.#options;
+    const isHolding = held !== undefined && held.by !== "cold";
+    if (isHolding) metrics.of(VIEW_METRICS).holds.add();
+    if (!isLogged) return;
+    const name = `agent: View of ${label}`;
+    if (held === undefined) {
+      log("INFO", `${name} shows the members as they are`);
+    } else if (isHolding) {
+      log("WARN", `${name} holds failures back: ${held.text}`);
+    } else {
+      log("INFO", `${name} shows none yet: ${held.text}`);
+    }
+  }
+
+  /** Warns again and again while a view with readers waits for something that may never come. */
+  #remind(view: SharedView): void {
+    const nowMs = monotonicMs();
+    const text = view.readers.size > 0
+      ? lastingTroubleOf(view.told)
+      : undefined;
+    if (text === undefined) view.remindMs = Infinity;
+    else if (view.remindMs === Infinity) {
+      view.remindMs = nowMs + REMINDERS.firstMs;
+    } else if (nowMs >= view.remindMs) {
+      view.remindMs = nowMs + REMINDERS.everyMs;
+      this.#options.log("WARN", `agent: View of ${view.label} ${text}`);
+    }
+  }
+
+  #arm(): void {
+    if (this.#isClosed) return;
+    const lookMs = this.#changed.size > 0
+      ? Math.max(this.#lookedMs + LOOK_EVERY_MS, this.#changedMs + GATHER_MS)
+      : Infinity;
+    const dueMs = this.#engine.nextDeadlineMs() ?? Infinity;
+    const remindMs = this.#views.values()
+      .reduce((ms, { remindMs }) => Math.min(ms, remindMs), Infinity);
+    this.#wakeUp.set(Math.min(lookMs, dueMs, remindMs));
+  }
+}
+
+function wallEpochMs(): number {
+  return wallMs() - monotonicMs();
+}
+
+/** `all members`, or the conditions as the flags of `serf members`. */
+function labelOf({ name, status, tags }: Selection): string {
+  const conditions = [
+    ...(name ? [`name=${name}`] : []),
+    ...(status ? [`status=${status}`] : []),
+    ...[...tags ?? []].map(([tag, value]) => `tag ${tag}=${value}`),
+  ];
+  return conditions.length === 0
+    ? "all members"
+    : `members with ${quoteText(conditions.join(", "))}`;
+}

@@ -1,0 +1,213 @@
+/**
+ * Explains why a member gets work, or gets none, although it is reached.
+ *
+ * `traffic.ts` has the decision. Here it becomes a sentence, together with what the
+ * member says of its checks. That is certain, unless the agent was started after the failure.
+ */
+
+import { DRAIN_REASON_BYTES_MAX } from "../kit/drain_tags.ts";
+import { cutText, shortText } from "../kit/short_text.ts";
+import { oneLine } from "../kit/visible.ts";
+import { quoteText } from "../kit/quote.ts";
+import type { ViewMember } from "./member.ts";
+import type { Published, Work } from "./published.ts";
+
+/** Why a member gets no work, or does so in spite of something. */
+export type WorkCause =
+  | "drained"
+  | "held"
+  | "checkFails"
+  | "checkWarns"
+  | "flaps";
+
+/** The same with its sentence, see `lib/parts/why/words.ts`. */
+export interface WorkVerdict {
+  readonly cause: WorkCause;
+  readonly isCertain: boolean;
+  readonly detail: string;
+}
+
+/** A check of the member's own services that others go by. */
+export interface FailingCheck {
+  readonly name: string;
+  /** The service that it is about; empty for the whole member. */
+  readonly service?: string;
+  readonly isCritical: boolean;
+  /** What the service has said; empty if the member has not told. */
+  readonly output: string;
+  /** When it began to fail, such as `14:02 UTC`; empty if the member has not told. */
+  readonly since: string;
+  /** It passes, but others go by its failures until then, because it kept failing. */
+  readonly heldUntil?: string;
+}
+
+/** Whether a member gets work from those who follow the cluster, with texts for people. */
+export interface SeenWork extends Omit<Work, "held" | "returnsMs"> {
+  /** Why it gets work in spite of that, such as `5 of 5 members failed their checks`. */
+  readonly held?: string | undefined;
+  /** When that ends, or when it comes back, such as `14:02 UTC`; absent while it is unknown. */
+  readonly until?: string | undefined;
+  /** Since when it drains; absent if the agent does not remember. */
+  readonly drainsSince?: string | undefined;
+  /** Why it drains, in the words of whoever has drained it. */
+  readonly drainReason?: string | undefined;
+  /** The plug-ins of the asked agent that have it in their lists as one that takes work. */
+  readonly lists: readonly string[];
+}
+
+/** The same in reports, for programs. Agents of earlier releases do not have it. */
+export interface WorkReport {
+  readonly gets_work: boolean;
+  readonly lists: readonly string[];
+  /** What the verdict does not say, in a sentence; empty if there is nothing. */
+  readonly text: string;
+}
+
+/** What is left of the output of a check, characters. */
+const OUTPUT_CHARS = 120;
+/** Most members that a sentence names. */
+const NAMES_MAX = 5;
+/** Why a member that is well gets no work. Operators mostly intend that, so it is no verdict. */
+const UNUSED: Partial<Record<NonNullable<Work["obstacle"]>, string>> = {
+  port: "it has no port in its tags, unlike the others",
+  weight: "it has the weight 0",
+  standby: "it is a backup, and others get the work",
+};
+const MAYBE_HELD = "agents that have seen it work may still hold their lists";
+
+/** @returns `undefined` if there is nothing to explain */
+export function explainWork({ check, work }: {
+  readonly check: FailingCheck | undefined;
+  readonly work: SeenWork | undefined;
+}): WorkVerdict | undefined {
+  const verdict = (
+    cause: WorkCause,
+    detail: string,
+    isCertain = true,
+  ): WorkVerdict => ({ cause, detail, isCertain });
+  if (work?.obstacle === "drain") {
+    const { drainsSince, drainReason } = work;
+    const text = drainsSince === undefined
+      ? "it drains"
+      : `it has been draining since ${drainsSince}`;
+    const why = drainReason === undefined
+      ? ""
+      : ` (${oneLine(shortText(drainReason, DRAIN_REASON_BYTES_MAX))})`;
+    return verdict("drained", text + why);
+  }
+  const flapping = flappingText(work);
+  if (check?.isCritical) {
+    const text = checkText(check);
+    if (work?.held !== undefined || work?.isLastServer) {
+      return verdict("held", `${text}: ${heldText(work)}`);
+    }
+    const what = check.service ? ` for ${check.service}` : "";
+    const detail = `gets no work${what}: ${text}`;
+    if (flapping !== undefined) {
+      return verdict("checkFails", `${detail}; it ${flapping}`);
+    }
+    return work?.isUnseen
+      ? verdict("checkFails", `${detail}; ${MAYBE_HELD}`, false)
+      : verdict("checkFails", detail);
+  }
+  if (work?.obstacle === "flapping" && flapping !== undefined) {
+    return verdict("flaps", flapping);
+  }
+  return check && verdict("checkWarns", checkText(check));
+}
+
+/** Whether others give a member work, as the end of a sentence about its trouble. */
+export function workText(work: SeenWork): string {
+  const unused = unusedText(work);
+  if (unused !== undefined) return `it gets no work: ${unused}`;
+  if (!work.getsWork && work.obstacle === "unreachable") {
+    return "it gets no work: its machine answers nobody";
+  }
+  if (!work.getsWork) return "others give it no work";
+  return work.held === undefined && !work.isLastServer
+    ? "it gets work"
+    : `it still gets work: ${heldText(work)}`;
+}
+
+export function workReport(work: SeenWork, cause: string): WorkReport {
+  const { getsWork, lists, held, isLastServer } = work;
+  const isSaid = cause === "held" ||
+    held === undefined && !isLastServer && unusedText(work) === undefined &&
+      work.obstacle !== "unreachable";
+  const listText = lists.length === 1
+    ? `plug-in ${lists[0]} has it in its list`
+    : `plug-ins ${lists.join(", ")} have it in their lists`;
+  const text = [
+    ...(isSaid ? [] : [workText(work)]),
+    ...(lists.length === 0 ? [] : [listText]),
+  ].join("; ");
+  return {
+    gets_work: getsWork,
+    lists,
+    text: `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`,
+  };
+}
+
+/** Says that the floor keeps these members, and how an operator ends that. */
+export function lastServersText(members: readonly ViewMember[]): string {
+  const names = members.slice(0, NAMES_MAX).map(({ name }) => quoteText(name));
+  const more = members.length - names.length;
+  return `keeps ${names.join(", ")}${
+    more > 0 ? ` and ${more} more` : ""
+  }, which stopped ` +
+    "last, because no other server works. For a member that is gone for good, run " +
+    "`serf force-leave -prune NAME` at this agent";
+}
+
+/**
+ * What a view waits for that no timer ends, as the rest of a sentence about the view.
+ *
+ * @returns `undefined` if it follows the members, or will by itself
+ */
+export function lastingTroubleOf(
+  { held, members, forgotten, lastServers }: Published,
+): string | undefined {
+  if (held?.by === "cold") {
+    return `still shows no members, and its readers keep what they have: ${held.text}. ` +
+      "`serf doctor` looks for the cause";
+  }
+  if (held !== undefined && held.untilMs === undefined) {
+    return `holds failures back until members return: ${held.text}`;
+  }
+  const kept = new Set([
+    ...lastServers,
+    ...[...members, ...forgotten].filter(({ getsWork }) => getsWork === true),
+  ]);
+  return kept.size === 0 ? undefined : lastServersText([...kept]);
+}
+
+function unusedText({ obstacle }: SeenWork): string | undefined {
+  return obstacle && UNUSED[obstacle];
+}
+
+/** Why a list keeps a member that does not work. */
+export function heldText({ held, until }: SeenWork): string {
+  if (held === undefined) return "no other server of its list works";
+  const end = until === undefined ? "" : ` until ${until}`;
+  return `${held}, so the list is held${end}`;
+}
+
+function flappingText(work: SeenWork | undefined): string | undefined {
+  const { flapping, until } = work ?? {};
+  return flapping && until ? `${flapping} (${until})` : flapping;
+}
+
+function checkText(
+  { name, isCritical, output, since, heldUntil }: FailingCheck,
+): string {
+  if (heldUntil !== undefined) {
+    const [as, kept] = isCritical
+      ? ["failed", "failing"]
+      : ["a warning", "warning"];
+    return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${kept}`;
+  }
+  const said = cutText(output.split("\n")[0] ?? "", OUTPUT_CHARS);
+  return `its check ${name} has ${isCritical ? "failed" : "warned"}` +
+    (since === "" ? "" : ` since ${since}`) +
+    (said === "" ? "" : `, with "${said}"`);
+}
