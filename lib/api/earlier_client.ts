@@ -10,7 +10,7 @@ import type { RpcKeyReport, RpcQuery as Query } from "../control/protocol.ts";
 import { RecordText, type RecordValue } from "../control/records.ts";
 import type { QueryReply } from "../serf/output.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
-import * as is from "./checked_calls.ts";
+import { COMMON_CALLS, is, QUERY_OPTIONS } from "./argument_kinds.ts";
 import type { QueryReplies, QueryResult } from "./query_replies.ts";
 import type {
   EventStreamOptions,
@@ -202,7 +202,7 @@ const ALL = { options: is.maybe({ all: is.flag }) };
 const QUERY = {
   name: is.text,
   options: is.maybe({
-    ...is.QUERY_OPTIONS,
+    ...QUERY_OPTIONS,
     filterNodes: is.absent,
     filterTags: is.absent,
     requestAck: is.absent,
@@ -224,7 +224,7 @@ const EARLIER_QUERY = {
 
 /** What each method takes; `query` decides by its first argument. */
 checkCalls(RpcClient, {
-  ...is.COMMON_CALLS,
+  ...COMMON_CALLS,
   call: { request: is.openOptions({}, { command: is.text }) },
   members: {
     selection: is.maybe({
@@ -275,7 +275,7 @@ checkCalls(RpcClient, {
       waitMs: is.number,
     }),
   },
-  largeEvent: { ...is.COMMON_CALLS.userEvent, payload: is.payload },
+  largeEvent: { ...COMMON_CALLS.userEvent, payload: is.payload },
   pushConfig: {
     name: is.text,
     content: is.payload,

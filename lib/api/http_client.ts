@@ -15,7 +15,7 @@ import type { PayloadJson } from "../parts/journal/journal.ts";
 import type { MemberResultJson } from "../control/member_results.ts";
 import { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
-import * as is from "./checked_calls.ts";
+import { is, RESULTS_OPTIONS } from "./argument_kinds.ts";
 import { systemErrorText, withCode } from "../net/system_error.ts";
 import { fetchPooled } from "../net/tls_client.ts";
 import type { SocketFetcher } from "../platform/contract.ts";
@@ -339,7 +339,7 @@ checkCalls(HttpClient, {
     options: is.maybe({ types: is.text, signal: is.signal, lastId: is.text }),
   },
   userEvent: { name: is.text, payload: is.optional(is.payload) },
-  queryResults: { name: is.text, options: is.maybe(is.RESULTS_OPTIONS) },
+  queryResults: { name: is.text, options: is.maybe(RESULTS_OPTIONS) },
   respond: { id: is.text, payload: is.payload },
   request: { method: is.text, path: is.text },
 });

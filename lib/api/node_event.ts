@@ -8,7 +8,7 @@ import type {
   SerfEvent,
 } from "../serf/event.ts";
 import { checkCalls } from "./checked_calls.ts";
-import * as is from "./checked_calls.ts";
+import { is } from "./argument_kinds.ts";
 import {
   type LostEvents,
   ReceivedPayload,

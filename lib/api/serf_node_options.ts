@@ -21,7 +21,7 @@ import type { Keyring } from "../wire/keyring.ts";
 import { BindError } from "../net/bind.ts";
 import type { DriverConfig } from "../net/driver.ts";
 import { checkArguments } from "./checked_calls.ts";
-import * as is from "./checked_calls.ts";
+import { is, type Kind } from "./argument_kinds.ts";
 import { type EncryptKey, loadKeyring } from "./keyring_loader.ts";
 import type { Warn } from "./near_misses.ts";
 import { type TextMap, textMap } from "./requests.ts";
@@ -147,7 +147,7 @@ export interface SnapshotOptions {
 }
 
 /** Fields whose values `resolveOptions` and the engine check. */
-function named(names: readonly string[]): is.Kind {
+function named(names: readonly string[]): Kind {
   return is.options(
     Object.fromEntries(names.map((name) => [name, is.anything])),
   );

@@ -9,15 +9,15 @@ import type { QueryReply } from "../serf/output.ts";
 import { concatBytes, EMPTY_BYTES } from "../kit/bytes.ts";
 import { transient } from "../kit/small_bytes.ts";
 import {
-  anyText,
   bool,
   bytesOrNil,
   converted,
-  list,
+  lossyStr,
   map,
-  nullable,
-  record,
-  text,
+  nilable,
+  slice,
+  str,
+  struct,
   type Type,
   u16,
   u64,
@@ -39,25 +39,25 @@ export {
  * Before every request. A missing field keeps its value from the previous header, because
  * the original decodes all headers of a connection into one variable.
  */
-export const REQUEST_HEADER = record({
-  command: ["Command", nullable(text)],
+export const REQUEST_HEADER = struct({
+  command: ["Command", nilable(str)],
   /** Chosen by the client and repeated in every answer. */
-  seq: ["Seq", nullable(u64)],
+  seq: ["Seq", nilable(u64)],
 });
 
 /** Before every answer and record. `seq` is absent in what is no header. */
-export const ANSWER_HEADER = record({
-  seq: ["Seq", nullable(u64)],
+export const ANSWER_HEADER = struct({
+  seq: ["Seq", nilable(u64)],
   /** Empty on success. */
-  error: ["Error", anyText],
+  error: ["Error", lossyStr],
 });
 
-export const MEMBER: Type<RpcMember> = record({
-  name: ["Name", anyText],
+export const MEMBER: Type<RpcMember> = struct({
+  name: ["Name", lossyStr],
   addr: ["Addr", bytesOrNil],
   port: ["Port", u16],
-  tags: ["Tags", nullable(map(anyText, anyText))],
-  status: ["Status", anyText],
+  tags: ["Tags", nilable(map(lossyStr, lossyStr))],
+  status: ["Status", lossyStr],
   protocolMin: ["ProtocolMin", u8],
   protocolMax: ["ProtocolMax", u8],
   protocolCur: ["ProtocolCur", u8],
@@ -65,11 +65,11 @@ export const MEMBER: Type<RpcMember> = record({
   delegateMax: ["DelegateMax", u8],
   delegateCur: ["DelegateCur", u8],
 });
-export const MEMBERS: Type<readonly RpcMember[]> = list(MEMBER);
+export const MEMBERS: Type<readonly RpcMember[]> = slice(MEMBER);
 
 /** Reads and writes a body with a single field as the value of this field. */
 export function only<T>(key: string, type: Type<T>): Type<T> {
-  const body = record({ value: [key, type] }) as Type<{ value: T }>;
+  const body = struct({ value: [key, type] }) as Type<{ value: T }>;
   return converted(body, (value) => ({ value }), ({ value }) => value);
 }
 
@@ -89,23 +89,23 @@ function encodeRecord<T>(seq: bigint, type: Type<T>, value: T): Uint8Array {
   return encodeAnswer(seq, { error: "", body: encode(type, value) });
 }
 
-const TYPE = only("Event", text);
-const MEMBER_EVENT = record({
-  type: ["Event", text],
+const TYPE = only("Event", str);
+const MEMBER_EVENT = struct({
+  type: ["Event", str],
   members: ["Members", MEMBERS],
 });
-const USER_EVENT = record({
-  type: ["Event", text],
+const USER_EVENT = struct({
+  type: ["Event", str],
   ltime: ["LTime", u64],
-  name: ["Name", anyText],
+  name: ["Name", lossyStr],
   payload: ["Payload", bytesOrNil],
   coalesce: ["Coalesce", bool],
 });
-const QUERY_EVENT = record({
-  type: ["Event", text],
+const QUERY_EVENT = struct({
+  type: ["Event", str],
   id: ["ID", u64],
   ltime: ["LTime", u64],
-  name: ["Name", anyText],
+  name: ["Name", lossyStr],
   payload: ["Payload", bytesOrNil],
 });
 
@@ -150,10 +150,10 @@ export function decodeEvent(body: Uint8Array): EventRecord | undefined {
   return decodeBody(formOf(type), body) as EventRecord;
 }
 
-const QUERY_RECORD = record({
-  from: ["From", anyText],
+const QUERY_RECORD = struct({
+  from: ["From", lossyStr],
   payload: ["Payload", bytesOrNil],
-  kind: ["Type", text],
+  kind: ["Type", str],
 });
 
 /** A reply to a query; `done` is the last record. */
@@ -179,7 +179,7 @@ export function decodeReply(body: Uint8Array): QueryRecord | undefined {
   }
 }
 
-const LOG = only("Log", anyText);
+const LOG = only("Log", lossyStr);
 
 export function encodeLine(seq: bigint, line: string): Uint8Array {
   return encodeRecord(seq, LOG, line);
@@ -196,7 +196,7 @@ export function json<T>(): Type<T> {
   return {
     write: (writer, value) => writer.text(JSON.stringify(value)),
     read(source, offset, name) {
-      const document = anyText.read(source, offset, name);
+      const document = lossyStr.read(source, offset, name);
       if (document === "") return undefined as T;
       try {
         return JSON.parse(document);

@@ -14,19 +14,19 @@ import { queryChange, queryScopes } from "../access/query_rights.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
 import {
-  anyText,
   bool,
   bytes,
   converted,
   f64,
   i64,
   int,
-  list,
-  listOrNil,
+  lossyStr,
   map,
-  nullable,
-  record,
-  text,
+  nilable,
+  slice,
+  sliceOrNil,
+  str,
+  struct,
   type Type,
   u32,
   u64,
@@ -48,7 +48,7 @@ import { document, json, MEMBERS, only } from "./records.ts";
 import { type ArgsOf, request } from "./request.ts";
 
 /** Nil for what the client leaves out; empty means the same. */
-const payload = nullable(bytes);
+const payload = nilable(bytes);
 
 const version: Type<number> = {
   write: int.write,
@@ -68,28 +68,28 @@ const duration = converted(i64, nanosecondsOf, millisecondsOf);
 // --- The connection ---------------------------------------------------------------
 
 export const handshake = request("handshake", {
-  args: record({ version: ["Version", version] }),
+  args: struct({ version: ["Version", version] }),
 });
 
 export const auth = request("auth", {
-  args: record({ key: ["AuthKey", text] }),
+  args: struct({ key: ["AuthKey", str] }),
 });
 
 export const stream = request("stream", {
-  args: record({ filter: ["Type", text] }),
+  args: struct({ filter: ["Type", str] }),
   form: "records",
   scope: "stream",
 });
 
 /** Streams the log, which tells what other clients do, and with `DEBUG` their payloads. */
 export const monitor = request("monitor", {
-  args: record({ level: ["LogLevel", text] }),
+  args: struct({ level: ["LogLevel", str] }),
   form: "records",
   scope: "admin",
 });
 
 /** Ends a stream of events or a monitor. */
-export const stop = request("stop", { args: record({ seq: ["Stop", u64] }) });
+export const stop = request("stop", { args: struct({ seq: ["Stop", u64] }) });
 
 // --- Members and their state --------------------------------------------------------
 
@@ -102,23 +102,23 @@ export const members = request("members", {
 
 /** See `lib/kit/selection.ts`. */
 export const membersFiltered = request("members-filtered", {
-  args: record({
-    tags: ["Tags", map(text, text)],
-    status: ["Status", text],
-    name: ["Name", text],
+  args: struct({
+    tags: ["Tags", map(str, str)],
+    status: ["Status", str],
+    name: ["Name", str],
   }),
   answer: memberList,
   scope: "read",
 });
 
 const NO_COORDINATE = { vec: [], error: 0, adjustment: 0, height: 0 };
-const coordinateRecord = record({
-  vec: ["Vec", listOrNil(f64)],
+const coordinateRecord = struct({
+  vec: ["Vec", sliceOrNil(f64)],
   error: ["Error", f64],
   adjustment: ["Adjustment", f64],
   height: ["Height", f64],
 });
-const coordinateBody = record({
+const coordinateBody = struct({
   coordinate: ["Coord", coordinateRecord],
   isKnown: ["Ok", bool],
 });
@@ -137,27 +137,27 @@ const coordinateOrNone: Type<CoordinateRecord | undefined> = {
 };
 
 export const getCoordinate = request("get-coordinate", {
-  args: record({ node: ["Node", text] }),
+  args: struct({ node: ["Node", str] }),
   answer: coordinateOrNone,
   scope: "read",
 });
 
 export const forceLeave = request("force-leave", {
-  args: record({ node: ["Node", text], prune: ["Prune", bool] }),
+  args: struct({ node: ["Node", str], prune: ["Prune", bool] }),
   scope: "force-leave",
   change: ({ node, prune }) => `force-leave ${prune ? "-prune " : ""}${node}`,
 });
 
 /** Answers with what happened, by name of the member. */
 export const forceLeaveAll = request("force-leave-all", {
-  args: record({
-    nodes: ["Nodes", list(text)],
+  args: struct({
+    nodes: ["Nodes", slice(str)],
     prune: ["Prune", bool],
     /** Leaves out those that failed or left less than this long ago, ms. */
     goneMs: ["GoneMs", int],
     isDryRun: ["DryRun", bool],
   }),
-  answer: only("Outcomes", map(anyText, anyText)),
+  answer: only("Outcomes", map(lossyStr, lossyStr)),
   scope: "force-leave",
   change: ({ nodes, prune, isDryRun }) =>
     isDryRun
@@ -168,8 +168,8 @@ export const forceLeaveAll = request("force-leave-all", {
 // --- Events and queries ---------------------------------------------------------------
 
 export const event = request("event", {
-  args: record({
-    name: ["Name", text],
+  args: struct({
+    name: ["Name", str],
     payload: ["Payload", payload],
     coalesce: ["Coalesce", bool],
   }),
@@ -179,7 +179,7 @@ export const event = request("event", {
 
 const part = {
   /** Digest of the whole payload, 64 hexadecimal digits in lower case. */
-  sha256: ["Sha256", text],
+  sha256: ["Sha256", str],
   size: ["Size", u32],
   offset: ["Offset", u32],
   payload: ["Payload", bytes],
@@ -187,7 +187,7 @@ const part = {
 
 const room = {
   /** Configs that the members may forget if there is no room for this one otherwise. */
-  displace: ["Displace", list(text)],
+  displace: ["Displace", slice(str)],
 } as const;
 
 /** To let the members forget a config takes the right to replace it. */
@@ -203,8 +203,8 @@ function scopesToDisplace(
  * the payload then.
  */
 export const eventPart = request("event-part", {
-  args: record({
-    name: ["Name", text],
+  args: struct({
+    name: ["Name", str],
     isConfig: ["Config", bool],
     coalesce: ["Coalesce", bool],
     ...part,
@@ -232,23 +232,23 @@ function eventNameOf(
  * claim that they need (`lib/parts/pushed_files/claim.ts`); empty before the last part.
  */
 export const keepConfig = request("keep-config", {
-  args: record({ name: ["Name", text], ...part }, room),
-  answer: only("Claim", anyText),
+  args: struct({ name: ["Name", str], ...part }, room),
+  answer: only("Claim", lossyStr),
   scope: (part) => [`event:config:${part.name}`, ...scopesToDisplace(part)],
 });
 
 /** The versions of a config that are remembered, the newest first. */
 export const configVersions = request("config-versions", {
-  args: record({ name: ["Name", text] }),
+  args: struct({ name: ["Name", str] }),
   answer: document<readonly RpcConfigVersion[]>(),
   scope: "read",
 });
 
 /** Answers with a part of the content of one version, which may be secret. */
 export const configContent = request("config-content", {
-  args: record({
-    name: ["Name", text],
-    sha256: ["Sha256", text],
+  args: struct({
+    name: ["Name", str],
+    sha256: ["Sha256", str],
     offset: ["Offset", u32],
   }),
   answer: only("Payload", bytes),
@@ -256,35 +256,35 @@ export const configContent = request("config-content", {
 });
 
 export const readEvents = request("read-events", {
-  args: record({
-    since: ["Since", text],
+  args: struct({
+    since: ["Since", str],
     max: ["Max", int],
     waitMs: ["WaitMs", int],
   }, { bytesMax: ["BytesMax", int], mayBePacked: ["Packed", bool] }),
-  answer: record({
-    records: ["Records", list(anyText)],
-    next: ["Next", anyText],
+  answer: struct({
+    records: ["Records", slice(lossyStr)],
+    next: ["Next", lossyStr],
     lost: ["Lost", u32],
   }, {
     hasMore: ["HasMore", bool],
-    inMemorySince: ["InMemorySince", anyText],
+    inMemorySince: ["InMemorySince", lossyStr],
   }),
   scope: "stream",
 });
 
 /** The agent chooses the timeout if it is 0. */
 const queryFields = {
-  filterNodes: ["FilterNodes", listOrNil(text)],
-  filterTags: ["FilterTags", nullable(map(text, text))],
+  filterNodes: ["FilterNodes", sliceOrNil(str)],
+  filterTags: ["FilterTags", nilable(map(str, str))],
   requestAck: ["RequestAck", bool],
   relayFactor: ["RelayFactor", u8],
   timeoutMs: ["Timeout", duration],
-  name: ["Name", text],
+  name: ["Name", str],
   payload: ["Payload", payload],
 } as const;
 
 export const query = request("query", {
-  args: record(queryFields, {
+  args: struct(queryFields, {
     /**
      * Sends it as a query for results, so that lost packets are asked for again. The records
      * stay those of an ordinary query, which is what agents send that don't know this field.
@@ -301,7 +301,7 @@ export const query = request("query", {
  * records, see `QueryParams.wantsResults`.
  */
 export const queryResults = request("query-results", {
-  args: record(queryFields),
+  args: struct(queryFields),
   form: "records",
   scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
   change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
@@ -309,7 +309,7 @@ export const queryResults = request("query-results", {
 
 /** Answers a query from a stream of the same connection. */
 export const respond = request("respond", {
-  args: record({ id: ["ID", u64], payload: ["Payload", bytes] }),
+  args: struct({ id: ["ID", u64], payload: ["Payload", bytes] }),
   scope: "respond",
 });
 
@@ -322,8 +322,8 @@ const noCounts: Type<ReadonlyMap<string, number> | undefined> = {
 };
 
 function keyReport<T>(keyCounts: Type<T>) {
-  return record({
-    messages: ["Messages", map(anyText, anyText)],
+  return struct({
+    messages: ["Messages", map(lossyStr, lossyStr)],
     keyCounts: ["Keys", keyCounts],
     nodes: ["NumNodes", u32],
     errors: ["NumErr", u32],
@@ -333,7 +333,7 @@ function keyReport<T>(keyCounts: Type<T>) {
 
 function changeOfKeys(kind: "install" | "use" | "remove") {
   return request(`${kind}-key`, {
-    args: record({ key: ["Key", text] }),
+    args: struct({ key: ["Key", str] }),
     answer: keyReport(noCounts),
     form: "always",
     scope: "keys",
@@ -346,15 +346,15 @@ export const useKey = changeOfKeys("use");
 export const removeKey = changeOfKeys("remove");
 
 export const listKeys = request("list-keys", {
-  answer: keyReport(nullable(map(anyText, u32))),
+  answer: keyReport(nilable(map(lossyStr, u32))),
   form: "always",
   scope: "keys",
   change: () => "keys list",
 });
 
-const keyDetails: Type<RpcKeyDetails> = record({
-  messages: ["Messages", map(anyText, anyText)],
-  rings: ["Rings", map(anyText, list(anyText))],
+const keyDetails: Type<RpcKeyDetails> = struct({
+  messages: ["Messages", map(lossyStr, lossyStr)],
+  rings: ["Rings", map(lossyStr, slice(lossyStr))],
 });
 
 export const keyRings = request("key-rings", {
@@ -365,7 +365,7 @@ export const keyRings = request("key-rings", {
 
 /** Asks our agents how they handle their keys, and gives them a record; empty for none. */
 export const keyHabits = request("key-habits", {
-  args: record({ record: ["Record", text] }),
+  args: struct({ record: ["Record", str] }),
   answer: keyDetails,
   scope: "keys",
   change: () => "keys habits",
@@ -375,8 +375,8 @@ export const keyHabits = request("key-habits", {
 
 /** Answers with how many addresses were contacted. */
 export const join = request("join", {
-  args: record({
-    addresses: ["Existing", list(text)],
+  args: struct({
+    addresses: ["Existing", slice(str)],
     replay: ["Replay", bool],
   }),
   answer: only("Num", u32),
@@ -392,9 +392,9 @@ export const leave = request("leave", {
 });
 
 export const tags = request("tags", {
-  args: record({
-    set: ["Tags", map(text, text)],
-    delete: ["DeleteTags", listOrNil(text)],
+  args: struct({
+    set: ["Tags", map(str, str)],
+    delete: ["DeleteTags", sliceOrNil(str)],
   }),
   scope: ({ set, delete: deleted }) => {
     const names = [...set.keys(), ...deleted];
@@ -411,13 +411,13 @@ export const tags = request("tags", {
 /** A tag that is both deleted and set is set. */
 export type TagChanges = ArgsOf<typeof tags>;
 
-const sections: Type<RpcStats> = map(anyText, map(anyText, anyText));
+const sections: Type<RpcStats> = map(lossyStr, map(lossyStr, lossyStr));
 
 export const stats = request("stats", { answer: sections, scope: "read" });
 
-const metricTally: Type<RpcMetricTally> = record({
-  kind: ["Kind", anyText as Type<RpcMetricTally["kind"]>],
-  name: ["Name", anyText],
+const metricTally: Type<RpcMetricTally> = struct({
+  kind: ["Kind", lossyStr as Type<RpcMetricTally["kind"]>],
+  name: ["Name", lossyStr],
   count: ["Count", f64],
   sum: ["Sum", f64],
   min: ["Min", f64],
@@ -426,13 +426,13 @@ const metricTally: Type<RpcMetricTally> = record({
   last: ["Last", f64],
   lastMs: ["LastUpdated", f64],
 });
-const metricsInterval = record({
+const metricsInterval = struct({
   startMs: ["Start", f64],
-  metrics: ["Metrics", list(metricTally)],
+  metrics: ["Metrics", slice(metricTally)],
 });
-const metricsReport: Type<RpcMetricsReport> = record({
+const metricsReport: Type<RpcMetricsReport> = struct({
   startedMs: ["Started", f64],
-  intervals: ["Intervals", list(metricsInterval)],
+  intervals: ["Intervals", slice(metricsInterval)],
 });
 
 export const metrics = request("metrics", {
@@ -440,35 +440,35 @@ export const metrics = request("metrics", {
   scope: "read",
 });
 
-const seedPlace = record({
-  address: ["Address", anyText],
-  member: ["Member", anyText],
-  status: ["Status", anyText],
+const seedPlace = struct({
+  address: ["Address", lossyStr],
+  member: ["Member", lossyStr],
+  status: ["Status", lossyStr],
 });
-const seed = record({
-  seed: ["Seed", anyText],
-  error: ["Error", anyText],
-  places: ["Places", list(seedPlace)],
+const seed = struct({
+  seed: ["Seed", lossyStr],
+  error: ["Error", lossyStr],
+  places: ["Places", slice(seedPlace)],
 });
-const seedsReport: Type<RpcSeedsReport> = record({
+const seedsReport: Type<RpcSeedsReport> = struct({
   alive: ["Alive", u32],
   expected: ["Expected", u32],
-  seeds: ["Seeds", list(seed)],
+  seeds: ["Seeds", slice(seed)],
 });
 
 export const seeds = request("seeds", { answer: seedsReport, scope: "read" });
 
 export const plugins = request("plugins", {
-  answer: record({
-    configPaths: ["ConfigPaths", list(anyText)],
-    plugins: ["Plugins", list(json<RpcPlugin>())],
+  answer: struct({
+    configPaths: ["ConfigPaths", slice(lossyStr)],
+    plugins: ["Plugins", slice(json<RpcPlugin>())],
   }, { uid: ["Uid", u32], gid: ["Gid", u32] }),
   scope: "read",
 });
 
 /** Lets go of the held list of a plug-in. */
 export const releasePlugin = request("release-plugin", {
-  args: record({ name: ["Name", text] }),
+  args: struct({ name: ["Name", str] }),
   scope: "admin",
   change: ({ name }) => `plugin release ${name}`,
 });

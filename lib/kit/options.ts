@@ -3,9 +3,9 @@
  * them, and the entry is checked against it.
  *
  *     const OPTIONS = {
- *       file: path("The file to write"),                    required
- *       ttl: duration("How long others may keep it", 5_000),
- *       reload: optional(command("Runs after a change")),
+ *       file: pathOption("The file to write"), // Required, since it has no default.
+ *       ttl: durationOption("How long others may keep it", 5_000),
+ *       reload: omittable(commandOption("Runs after a change")),
  *     };
  *     type Options = OptionsOf<typeof OPTIONS>;
  */
@@ -77,27 +77,30 @@ function optionOf<V>(type: OptionType): MakeOption<V> {
     value === undefined ? { type, about } : { type, about, default: value };
 }
 
-export const text: MakeOption<string> = optionOf("text");
+export const textOption: MakeOption<string> = optionOf("text");
 /** The absolute path of a file. */
-export const path: MakeOption<string> = optionOf("path");
+export const pathOption: MakeOption<string> = optionOf("path");
 /** The number of a port or the name of a tag `port.NAME`, as text. */
-export const port: MakeOption<string> = optionOf("port");
+export const portOption: MakeOption<string> = optionOf("port");
 /** A program with its arguments. */
-export const command: MakeOption<readonly string[]> = optionOf("command");
-/** The same, or a command line for the shell. */
-export const script: MakeOption<string | readonly string[]> = optionOf(
+export const commandOption: MakeOption<readonly string[]> = optionOf("command");
+/** A program with its arguments, or a command line for the shell. */
+export const scriptOption: MakeOption<string | readonly string[]> = optionOf(
   "script",
 );
 /** A whole number, or ranges of them such as "200-299,404"; arrives as text. */
-export const range: MakeOption<string> = optionOf("range");
-export const list: MakeOption<readonly string[]> = optionOf("list");
-export const texts: MakeOption<ReadonlyMap<string, string>> = optionOf("texts");
-export const number: MakeOption<number> = optionOf("number");
+export const rangeOption: MakeOption<string> = optionOf("range");
+export const listOption: MakeOption<readonly string[]> = optionOf("list");
+export const textMapOption: MakeOption<ReadonlyMap<string, string>> = optionOf(
+  "texts",
+);
+export const numberOption: MakeOption<number> = optionOf("number");
 /** Written as "5s"; arrives as milliseconds. */
-export const duration: MakeOption<number> = optionOf("duration");
-export const flag: MakeOption<boolean> = optionOf("boolean");
+export const durationOption: MakeOption<number> = optionOf("duration");
+export const flagOption: MakeOption<boolean> = optionOf("boolean");
 
-export function optional<V>(spec: OptionSpec<V>): OptionSpec<V | undefined> {
+/** Allows an option without a default to be absent. Its value is then `undefined`. */
+export function omittable<V>(spec: OptionSpec<V>): OptionSpec<V | undefined> {
   return { ...spec, isOptional: true };
 }
 

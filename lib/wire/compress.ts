@@ -9,12 +9,12 @@ import { atOnce, type Chore } from "../kit/chores.ts";
 import { encodeStruct } from "./message_codec.ts";
 import { lzwDecode, lzwEncode } from "./lzw.ts";
 import { MessageType } from "./messages.ts";
-import { bytes, decode, record, u8 } from "./record.ts";
+import { bytes, decode, struct, u8 } from "./record.ts";
 import { WireError } from "./wire_error.ts";
 
 /** Value of the field `Algo`. */
 const LZW = 0;
-const COMPRESS = record({ algorithm: ["Algo", u8], buffer: ["Buf", bytes] });
+const COMPRESS = struct({ algorithm: ["Algo", u8], buffer: ["Buf", bytes] });
 
 /** Least overhead of a compress message with a buffer of less than 65,536 bytes. */
 const OVERHEAD_BYTES_MIN = 1 + 1 + 5 + 1 + 4 + 1;

@@ -13,16 +13,16 @@ import { SharedBuffer } from "../kit/small_bytes.ts";
 import { MessageCodec } from "./message_codec.ts";
 import {
   anyName,
-  anyText,
   bool,
   bytes,
   bytesOrNil,
   converted,
   int,
+  lossyStr,
   message,
   type Of,
   omitEmpty,
-  record,
+  struct,
   type Type,
   u16,
   u32,
@@ -153,7 +153,7 @@ export interface Alive {
 }
 
 const ALIVE: Type<Alive> = converted(
-  record({
+  struct({
     incarnation: ["Incarnation", u32],
     name: ["Node", anyName],
     addr: ["Addr", bytesOrNil],
@@ -244,7 +244,7 @@ export interface NodeState {
 }
 
 export const NODE_STATE: Type<NodeState> = converted(
-  record({
+  struct({
     name: ["Name", anyName],
     addr: ["Addr", bytesOrNil],
     port: ["Port", u16],
@@ -279,7 +279,7 @@ export interface PushPull {
 }
 
 /** Answers a stream whose outer layers could not be read. */
-export const ERROR = message("error", { text: ["Error", anyText] });
+export const ERROR = message("error", { text: ["Error", lossyStr] });
 
 /**
  * Ends a watch connection on purpose. A close without it means that the sender's process has ended.

@@ -16,16 +16,16 @@
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { decodeStruct, encodeStruct } from "./message_codec.ts";
 import {
-  anyText,
   bool,
   bytesOrNil,
   converted,
   f64,
   int,
-  list,
+  lossyStr,
   type Of,
-  record,
-  text,
+  slice,
+  str,
+  struct,
   type Type,
   u16,
   u32,
@@ -72,7 +72,7 @@ export type ResultState =
 
 /** A later release may have more states. They are read as `unknown`, never as a success. */
 const STATE: Type<ResultState> = converted(
-  text,
+  str,
   (state: ResultState): string => state,
   (word) => RESULT_STATES.find((state) => state === word) ?? "unknown",
 );
@@ -80,7 +80,7 @@ const STATE: Type<ResultState> = converted(
 const OUTCOME_FIELDS = {
   state: ["State", STATE],
   /** Why it is not `ok`, in one line. */
-  error: ["Error", anyText],
+  error: ["Error", lossyStr],
   /** Whether a part of the output or of standard error is missing. */
   isTruncated: ["Cut", bool],
 } as const;
@@ -93,7 +93,7 @@ const OUTCOME_OPTIONS = {
 } as const;
 
 /** A result without its output. The pieces hold standard output, then standard error. */
-const HEAD = record({
+const HEAD = struct({
   ...OUTCOME_FIELDS,
   outputBytes: ["Out", u32],
   stderrBytes: ["Err", u32],
@@ -101,18 +101,18 @@ const HEAD = record({
 export type ResultHead = Of<typeof HEAD>;
 
 /** One piece of a result. Piece 0 comes with the head; without a head, it means "no result yet". */
-const REPORT = record({
+const REPORT = struct({
   index: ["Index", u16],
   piece: ["Piece", bytesOrNil],
 }, { head: ["Head", HEAD], isRunning: ["Running", bool] });
 export type Report = Of<typeof REPORT>;
 
-const REMINDER = record({
+const REMINDER = struct({
   /** `ltime` and `id` identify the query that the reminder is about. */
   ltime: ["LTime", u64],
   id: ["ID", u32],
   /** The indexes of the pieces that are wanted. */
-  pieces: ["Pieces", list(u16)],
+  pieces: ["Pieces", slice(u16)],
   /** The whole query if the member has not confirmed it; empty otherwise. */
   query: ["Query", bytesOrNil],
   /** How long ago the query began, ms. */
@@ -121,7 +121,7 @@ const REMINDER = record({
 export type Reminder = Of<typeof REMINDER>;
 
 /** The result of one member, as the engine hands it out and the control port sends it. */
-const RESULT = record({
+const RESULT = struct({
   ...OUTCOME_FIELDS,
   output: ["Output", bytesOrNil],
   stderr: ["Stderr", bytesOrNil],

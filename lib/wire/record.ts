@@ -1,7 +1,7 @@
 /**
  * Describes a struct on the wire once. Its type, its writer and its reader follow:
  *
- *     const JOIN = record({ ltime: ["LTime", u64], node: ["Node", text] });
+ *     const JOIN = struct({ ltime: ["LTime", u64], node: ["Node", str] });
  *     type Join = Of<typeof JOIN>;
  *     JOIN.write(writer.begin(), { ltime: 7n, node: "web-1" });
  *     const { ltime, node }: Join = decode(JOIN, bytes);
@@ -197,7 +197,7 @@ function orNil<T extends { readonly length: number }>(type: Type<T>): Type<T> {
 export const bytesOrNil: Type<Uint8Array> = orNil(bytes);
 
 /** Text that is refused if it is not UTF-8. */
-export const text: Type<string> = {
+export const str: Type<string> = {
   write: (writer, value) => writer.text(value),
   read: (bytes, offset, name) => {
     const text = readText(bytes, offset, name);
@@ -210,8 +210,8 @@ export const text: Type<string> = {
  * Text in which U+FFFD replaces what is not UTF-8. For what a user reads: one odd tag
  * must not make a list of members fail.
  */
-export const anyText: Type<string> = {
-  write: text.write,
+export const lossyStr: Type<string> = {
+  write: str.write,
   read: (source, offset, name) =>
     readText(source, offset, name) ??
       utf8Text(bytes.read(source, offset, name)),
@@ -248,7 +248,7 @@ function readText(
  * Like Go, it reads a map as a list of alternating keys and values. This matters for
  * empty lists, which languages with a single table type encode as an empty map.
  */
-export function list<T>(item: Type<T>): Type<readonly T[]> {
+export function slice<T>(item: Type<T>): Type<readonly T[]> {
   return {
     write: (writer, values) => {
       writer.array(values.length);
@@ -270,10 +270,10 @@ export function list<T>(item: Type<T>): Type<readonly T[]> {
   };
 }
 
-const octets = list(u8);
+const octets = slice(u8);
 
-export function listOrNil<T>(item: Type<T>): Type<readonly T[]> {
-  return orNil(list(item));
+export function sliceOrNil<T>(item: Type<T>): Type<readonly T[]> {
+  return orNil(slice(item));
 }
 
 /** If a key is repeated, the last one counts, as in Go. */
@@ -323,7 +323,7 @@ export const encoded: Type<Uint8Array> = {
 };
 
 /** Nil stands for `undefined`, not for the zero value. */
-export function nullable<T>(type: Type<T>): Type<T | undefined> {
+export function nilable<T>(type: Type<T>): Type<T | undefined> {
   return {
     write: (writer, value) =>
       value === undefined ? writer.nil() : type.write(writer, value),
@@ -379,7 +379,7 @@ function isUndefined(value: unknown): boolean {
  * @param optional fields of our own, which are left out if they are `undefined`;
  * only maps have them
  */
-export function record<F extends Fields, O extends Fields = NoFields>(
+export function struct<F extends Fields, O extends Fields = NoFields>(
   fields: F,
   optional?: O,
 ): Type<Values<F> & Partial<Values<O>>> {

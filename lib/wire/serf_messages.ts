@@ -26,7 +26,6 @@ import { endOfValue, type ScanLimits } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
 import {
   anyName,
-  anyText,
   bool,
   bytes,
   bytesOrNil,
@@ -35,15 +34,16 @@ import {
   f64,
   i64,
   int,
-  list,
-  listOrNil,
+  lossyStr,
   map,
   message,
-  nullable,
+  nilable,
   type Of,
   readMap,
-  record,
-  text,
+  slice,
+  sliceOrNil,
+  str,
+  struct,
   type Type,
   u16,
   u32,
@@ -114,12 +114,12 @@ export type JoinIntent = Of<typeof JOIN>;
  * Names the event that the same member sent a moment before; see `user_events.ts` in
  * `lib/serf`. HashiCorp's agents send none, and ignore ours.
  */
-const PREVIOUS = { previous: ["Prev", nullable(u32)] } as const;
+const PREVIOUS = { previous: ["Prev", nilable(u32)] } as const;
 
 const USER_EVENT = message("userEvent", {
   /** Time of the event clock. */
   ltime: ["LTime", u64],
-  name: ["Name", text],
+  name: ["Name", str],
   /** Empty for none. */
   payload: ["Payload", bytesOrNil],
   /** Whether receivers may keep only the newest event with this name. */
@@ -137,16 +137,16 @@ const QUERY = message("query", {
   /** Gossip port of the sender. */
   port: ["Port", u16],
   /** Name of the sender; empty from very old versions. */
-  sourceNode: ["SourceNode", anyText],
+  sourceNode: ["SourceNode", lossyStr],
   /** Encoded filters, all of which must match; see `decodeFilter`. */
-  filters: ["Filters", listOrNil(bytes)],
+  filters: ["Filters", sliceOrNil(bytes)],
   /** Bits of `QueryFlag`. */
   flags: ["Flags", u32],
   /** How many other members also relay each answer. */
   relayFactor: ["RelayFactor", u8],
   /** How long the sender waits for answers, nanoseconds. */
   timeoutNs: ["Timeout", i64],
-  name: ["Name", text],
+  name: ["Name", str],
   /** Empty for none. */
   payload: ["Payload", bytesOrNil],
 });
@@ -157,7 +157,7 @@ const QUERY_RESPONSE = message("queryResponse", {
   ltime: ["LTime", u64],
   id: ["ID", u32],
   /** Name of the member that answers. */
-  from: ["From", anyText],
+  from: ["From", lossyStr],
   /** Bits of `ResponseFlag`. */
   flags: ["Flags", u32],
   /** Empty in an ack. */
@@ -169,17 +169,17 @@ const RELAY_HEADER = message("relay", {
   /** Where to forward the message to. */
   dest: [
     "DestAddr",
-    record({
+    struct({
       /** 4 or 16 raw bytes. */
       addr: ["IP", bytesOrNil],
       // Go has a signed 64-bit integer here, but only these ports exist.
       port: ["Port", u16],
       /** Of a link-local IPv6 address; usually empty. */
-      zone: ["Zone", text],
+      zone: ["Zone", str],
     }),
   ],
   /** Name of the receiver; may be empty. */
-  destName: ["DestName", anyText],
+  destName: ["DestName", lossyStr],
 });
 
 /** A message to forward unchanged. */
@@ -236,13 +236,13 @@ export function decodeSerfMessage(bytes: Uint8Array): SerfMessage {
 }
 
 /** All events with the same time of the event clock. */
-const EVENT_GROUP = record({
+const EVENT_GROUP = struct({
   ltime: ["LTime", u64],
   /** A push/pull does not say whether an event may be coalesced. */
   events: [
     "Events",
-    list(
-      record(
+    slice(
+      struct(
         { name: ["Name", anyName], payload: ["Payload", bytesOrNil] },
         // `ageMs` is how long ago the sender of the state got the event. Only our agents send it.
         { ...PREVIOUS, ageMs: ["Age", u32] },
@@ -261,16 +261,16 @@ const PUSH_PULL_FIELDS = {
   ltime: ["LTime", u64],
   /** Status time of every member it knows, including left and failed ones. */
   statusLTimes: ["StatusLTimes", map(anyName, u64)],
-  leftMembers: ["LeftMembers", list(anyName)],
+  leftMembers: ["LeftMembers", slice(anyName)],
   /** The sender's event clock. */
   eventLTime: ["EventLTime", u64],
-  events: ["Events", list(nullable(EVENT_GROUP))],
+  events: ["Events", slice(nilable(EVENT_GROUP))],
   /** The sender's query clock. */
   queryLTime: ["QueryLTime", u64],
 } as const;
-const PUSH_PULL = record(PUSH_PULL_FIELDS);
+const PUSH_PULL = struct(PUSH_PULL_FIELDS);
 /** For a decoder that reads the largest field in pieces. */
-const ENCODED_PUSH_PULL = record({
+const ENCODED_PUSH_PULL = struct({
   ...PUSH_PULL_FIELDS,
   statusLTimes: ["StatusLTimes", encoded],
 });
@@ -312,7 +312,7 @@ function withoutBadNames(group: EventGroup): EventGroup {
   return { ...group, events: group.events.filter(({ name }) => isUtf8(name)) };
 }
 
-const KEY_REQUEST = record({ key: ["Key", bytes] });
+const KEY_REQUEST = struct({ key: ["Key", bytes] });
 
 /** Encodes the payload of a query that installs, uses, removes or lists keys. */
 export function encodeKeyRequest(key: Uint8Array): Uint8Array {
@@ -329,14 +329,14 @@ export function decodeKeyRequest(payload: Uint8Array): Uint8Array {
 }
 
 /** Answer to a key query. */
-const KEY_RESPONSE = record({
+const KEY_RESPONSE = struct({
   result: ["Result", bool],
   /** The reason for a failure, or a note; may be empty. */
-  message: ["Message", anyText],
+  message: ["Message", lossyStr],
   /** All keys in base64; only if the query lists keys. */
-  keys: ["Keys", listOrNil(text)],
+  keys: ["Keys", sliceOrNil(str)],
   /** The primary key in base64; only if the query lists keys. */
-  primaryKey: ["PrimaryKey", text],
+  primaryKey: ["PrimaryKey", str],
 });
 export type KeyResponse = Of<typeof KEY_RESPONSE>;
 
@@ -351,12 +351,12 @@ export function decodeKeyResponse(payload: Uint8Array): KeyResponse {
 }
 
 /** How a node describes a member to another node in a name conflict. */
-const MEMBER = record({
-  name: ["Name", text],
+const MEMBER = struct({
+  name: ["Name", str],
   /** Raw address, 4 or 16 bytes. */
   addr: ["Addr", bytesOrNil],
   port: ["Port", u16],
-  tags: ["Tags", map(anyText, anyText)],
+  tags: ["Tags", map(lossyStr, lossyStr)],
   /** 0 none, 1 alive, 2 leaving, 3 left, 4 failed. */
   status: ["Status", int],
   protocolMin: ["ProtocolMin", u8],
@@ -373,7 +373,7 @@ export function encodeConflictResponse(
   member: MemberRecord | undefined,
 ): Uint8Array {
   const type = SerfMessageType.conflictResponse;
-  return encodeStruct(type, nullable(MEMBER), member);
+  return encodeStruct(type, nilable(MEMBER), member);
 }
 
 /**
@@ -386,18 +386,18 @@ export function decodeConflictResponse(
   payload: Uint8Array,
 ): MemberRecord | undefined {
   const type = SerfMessageType.conflictResponse;
-  return decodeResponse(payload, type, nullable(MEMBER), "conflict");
+  return decodeResponse(payload, type, nilable(MEMBER), "conflict");
 }
 
 function decodeResponse<T>(
   payload: Uint8Array,
   type: number,
-  struct: Type<T>,
+  body: Type<T>,
   query: string,
 ): T {
   const name = `${query} query response`;
   if (payload[0] === type) {
-    return decodeStruct(struct, payload, `Failed to decode ${name}`);
+    return decodeStruct(body, payload, `Failed to decode ${name}`);
   }
   const shown = payload.subarray(0, SHOWN_BYTES_MAX).join(" ");
   const rest = payload.length > SHOWN_BYTES_MAX ? " ..." : "";
@@ -408,9 +408,9 @@ function decodeResponse<T>(
 const SHOWN_BYTES_MAX = 1_024;
 
 /** A network coordinate on the wire; see `Coordinate`. */
-const COORDINATE = record({
+const COORDINATE = struct({
   /** Position, seconds in each dimension. */
-  vec: ["Vec", list(f64)],
+  vec: ["Vec", slice(f64)],
   /** Relative uncertainty; smaller is better. */
   error: ["Error", f64],
   /** Correction of the distance, seconds; may be negative. */
@@ -439,7 +439,7 @@ export function decodePingPayload(payload: Uint8Array): CoordinateRecord {
 }
 
 /** What a member knows of recent user events; see `user_events.ts` in `lib/serf`. */
-const EVENT_DIGEST = record({
+const EVENT_DIGEST = struct({
   /** The first Lamport time that the hash covers. */
   from: ["From", u64],
   /** How many times it covers. */

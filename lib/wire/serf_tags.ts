@@ -18,7 +18,7 @@ import { contentAt, kindAt, sizeAt } from "./msgpack_reader.ts";
 import { endOfValue } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
 import { decodeText, isUtf8 } from "./text.ts";
-import { anyName, list, type Of, record, text, wrongType } from "./record.ts";
+import { anyName, type Of, slice, str, struct, wrongType } from "./record.ts";
 import { msgpackError, WireError } from "./wire_error.ts";
 
 /** First byte of a meta that contains a map. */
@@ -32,11 +32,11 @@ const ECHO_MARK = 0xc1;
 const MARKS_PACKETS = [0xc1, 0x6e] as const;
 
 const FilterType = { node: 0, tag: 1 } as const;
-const NODE_FILTER = list(anyName);
-const TAG_FILTER = record({
-  tag: ["Tag", text],
+const NODE_FILTER = slice(anyName);
+const TAG_FILTER = struct({
+  tag: ["Tag", str],
   /** RE2 expression that the value of the tag must match. */
-  expr: ["Expr", text],
+  expr: ["Expr", str],
 });
 
 const writer = new MsgpackWriter();

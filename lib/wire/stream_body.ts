@@ -29,7 +29,7 @@ import {
 import { endAt } from "./msgpack_reader.ts";
 import { MsgpackScanner, STRUCT_LIMITS } from "./msgpack_scanner.ts";
 import { MsgpackWriter } from "./msgpack_writer.ts";
-import { bool, decode, int, type Of, record } from "./record.ts";
+import { bool, decode, int, type Of, struct } from "./record.ts";
 import { WireError } from "./wire_error.ts";
 
 /**
@@ -43,14 +43,14 @@ export const STREAM_BYTES_MAX = 20_971_520;
 export const BODY_BYTES_MAX = 41_943_040;
 
 /** The header of a push/pull, before the node states and the user state. */
-const PUSH_PULL = record({
+const PUSH_PULL = struct({
   nodes: ["Nodes", int],
   userStateBytes: ["UserStateLen", int],
   join: ["Join", bool],
 });
 
 /** What precedes a user message. */
-const USER = record({ bodyBytes: ["UserMsgLen", int] });
+const USER = struct({ bodyBytes: ["UserMsgLen", int] });
 
 /** Encodes a message without layers, type byte included. */
 export function encodeStreamMessage(message: StreamMessage): Uint8Array {

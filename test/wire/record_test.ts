@@ -8,12 +8,12 @@ import {
   converted,
   decode,
   i64,
-  list,
   map,
   type Of,
   omitEmpty,
-  record,
-  text,
+  slice,
+  str,
+  struct,
   type Type,
   u16,
   u32,
@@ -35,7 +35,7 @@ function valueOf<T>(type: Type<T>, hex: string): T {
   return decode(type, Uint8Array.fromHex(hex));
 }
 
-const POINT = record({ y: ["Y", u8], x: ["X", i64] });
+const POINT = struct({ y: ["Y", u8], x: ["X", i64] });
 
 Deno.test("record() writes keys in byte order and reads them in any order", () => {
   const point: Of<typeof POINT> = { y: 1, x: -1n };
@@ -51,8 +51,8 @@ Deno.test("record() reads arrays in the order of the declaration", () => {
 });
 
 Deno.test("optional and empty fields are left out", () => {
-  const type = record(
-    { port: omitEmpty("B", u16), name: omitEmpty("C", text) },
+  const type = struct(
+    { port: omitEmpty("B", u16), name: omitEmpty("C", str) },
     { previous: ["A", u32] },
   );
   const value: Of<typeof type> = { port: 0, name: "" };
@@ -65,7 +65,7 @@ Deno.test("optional and empty fields are left out", () => {
 });
 
 Deno.test("the writer decides how texts and byte strings are marked", () => {
-  const type = record({ name: ["N", text], payload: ["P", bytes] });
+  const type = struct({ name: ["N", str], payload: ["P", bytes] });
   const value = { name: "n".repeat(32), payload: utf8Bytes("p") };
   const name = "6e".repeat(32);
   assert.equal(hexOf(type, value), `82a14eda0020${name}a150a170`);
@@ -175,7 +175,7 @@ Deno.test("bytes accepts raw, bin, and arrays and maps of small integers", () =>
 });
 
 Deno.test("list() accepts lists and maps", () => {
-  table(list(text), [
+  table(slice(str), [
     ["90", []],
     ["80", []],
     ["c0", []],
@@ -189,7 +189,7 @@ Deno.test("list() accepts lists and maps", () => {
 });
 
 Deno.test("text accepts the same as bytes if it is UTF-8, except maps", () => {
-  table(text, [
+  table(str, [
     ["a161", "a"],
     ["c40161", "a"],
     ["9161", "a"],
@@ -215,10 +215,10 @@ Deno.test("map() accepts any text as a key", () => {
   );
   const size = Uint8Array.of(0x80 | keys.length);
   assert.deepEqual(
-    decode(map(text, u64), concatBytes([size, ...pairs])),
+    decode(map(str, u64), concatBytes([size, ...pairs])),
     new Map(keys.map((key, i) => [key, BigInt(i)])),
   );
-  table(map(text, text), [
+  table(map(str, str), [
     ["c0", new Map()],
     ["8105a161", WireError],
     ["81a2c080a161", WireError],
@@ -227,7 +227,7 @@ Deno.test("map() accepts any text as a key", () => {
 });
 
 /** A struct of two numbers. */
-const AB = record({ a: ["A", u8], b: ["B", u8] });
+const AB = struct({ a: ["A", u8], b: ["B", u8] });
 
 Deno.test("a record skips unknown fields with any content", () => {
   for (

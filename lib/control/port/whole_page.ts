@@ -8,7 +8,7 @@ import type { RpcEventPage, RpcEventRequest } from "../protocol.ts";
 import { encode } from "../request.ts";
 import { readEvents } from "../requests.ts";
 import { RpcWriter } from "../writer.ts";
-import { anyText } from "../../wire/record.ts";
+import { lossyStr } from "../../wire/record.ts";
 import { EncodedAnswer } from "./answers.ts";
 
 /** Most records, whatever the client asks for. */
@@ -28,7 +28,7 @@ export async function wholePage(
   const records: Uint8Array[] = [];
   while (true) {
     for (const json of page.records) {
-      const record = encode(anyText, json);
+      const record = encode(lossyStr, json);
       records.push(record);
       bytes += record.length;
     }

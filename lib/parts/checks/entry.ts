@@ -9,18 +9,18 @@ import { formatEndpoint, splitHostPort } from "../../kit/address.ts";
 import type { JsonRead } from "../../kit/json_reader.ts";
 import { nearest } from "../../kit/nearest.ts";
 import {
-  duration,
-  flag,
-  number,
-  optional,
+  durationOption,
+  flagOption,
+  numberOption,
+  omittable,
   type OptionsOf,
-  path,
-  range,
+  pathOption,
+  rangeOption,
   rangesIn,
   readOptions,
-  script,
-  text,
-  texts,
+  scriptOption,
+  textMapOption,
+  textOption,
 } from "../../kit/options.ts";
 import { MORE_CHECKS } from "../../views/member.ts";
 
@@ -37,37 +37,39 @@ const TIMEOUT_MS = 5_000;
 const MS_MAX = 2 ** 31 - 1;
 
 const EVERY_KIND = {
-  name: text("A name of letters, digits, _, . and -, at most 32"),
-  service: optional(
-    text("The NAME of a tag port.NAME, if it is about this service alone"),
+  name: textOption("A name of letters, digits, _, . and -, at most 32"),
+  service: omittable(
+    textOption(
+      "The NAME of a tag port.NAME, if it is about this service alone",
+    ),
   ),
 };
 
 const RUNS = {
   ...EVERY_KIND,
-  interval: duration("Time from one run to the next", 10_000),
-  timeout: optional(duration("Longest time for a run")),
-  rise: number("Successes in a row after which it passes again", 2),
-  fall: number("Failures in a row after which it fails", 3),
-  start: duration("How long the service may take to start", 0),
+  interval: durationOption("Time from one run to the next", 10_000),
+  timeout: omittable(durationOption("Longest time for a run")),
+  rise: numberOption("Successes in a row after which it passes again", 2),
+  fall: numberOption("Failures in a row after which it fails", 3),
+  start: durationOption("How long the service may take to start", 0),
 };
 
 const HTTP = {
   ...RUNS,
-  http: text("The URL to ask for"),
-  status: range("Status codes that pass", "200-299"),
-  text: optional(text("Text that the answer must contain")),
-  headers: texts("Headers of the request", new Map()),
-  tls_verify: flag("Whether the certificate must be valid", true),
-  tls_ca_file: optional(
-    path("Its own certificate, or those that may have signed it, in PEM"),
+  http: textOption("The URL to ask for"),
+  status: rangeOption("Status codes that pass", "200-299"),
+  text: omittable(textOption("Text that the answer must contain")),
+  headers: textMapOption("Headers of the request", new Map()),
+  tls_verify: flagOption("Whether the certificate must be valid", true),
+  tls_ca_file: omittable(
+    pathOption("Its own certificate, or those that may have signed it, in PEM"),
   ),
 };
-const TCP = { ...RUNS, tcp: text("HOST:PORT to connect to") };
-const EXEC = { ...RUNS, exec: script("The program to run") };
+const TCP = { ...RUNS, tcp: textOption("HOST:PORT to connect to") };
+const EXEC = { ...RUNS, exec: scriptOption("The program to run") };
 const TTL = {
   ...EVERY_KIND,
-  ttl: duration("Longest pause between two reports of the application"),
+  ttl: durationOption("Longest pause between two reports of the application"),
   start: RUNS.start,
 };
 

@@ -1,6 +1,6 @@
 /** What clients can ask about checks, and report for them. */
 
-import { list, record, text } from "../../wire/record.ts";
+import { slice, str, struct } from "../../wire/record.ts";
 import { json, only } from "../../control/records.ts";
 import { request } from "../../control/request.ts";
 import type { CheckRow } from "./report.ts";
@@ -8,7 +8,7 @@ import type { CheckRow } from "./report.ts";
 /** Who may set the tag that tells others of checks may also say how they are. */
 const CHECK_SCOPE = "tags:check";
 
-const checkRows = only("Checks", list(json<CheckRow>()));
+const checkRows = only("Checks", slice(json<CheckRow>()));
 
 export const checks = request("checks", {
   answer: checkRows,
@@ -17,17 +17,17 @@ export const checks = request("checks", {
 
 /** Runs a check now, or all if the name is empty. Answers with those that have run. */
 export const runChecks = request("run-checks", {
-  args: record({ name: ["Name", text] }),
+  args: struct({ name: ["Name", str] }),
   answer: checkRows,
   scope: CHECK_SCOPE,
 });
 
 /** What an application says of itself, every few seconds: no change to record. */
 export const reportCheck = request("report-check", {
-  args: record({
-    name: ["Name", text],
-    state: ["State", text],
-    output: ["Output", text],
+  args: struct({
+    name: ["Name", str],
+    state: ["State", str],
+    output: ["Output", str],
   }),
   scope: CHECK_SCOPE,
 });

@@ -1,6 +1,10 @@
 /** The options `check` and `reload`: commands with which another program tests and reads its file. */
 
-import { command, optional, type OptionSpec } from "../../kit/options.ts";
+import {
+  commandOption,
+  omittable,
+  type OptionSpec,
+} from "../../kit/options.ts";
 import { runCommand } from "./command.ts";
 import { candidateOf } from "./target_file.ts";
 
@@ -10,13 +14,13 @@ const CANDIDATE = "{file}";
 type Command = readonly string[];
 
 /** For kinds whose users say how the other program checks and reads its file. */
-export const CHECK: OptionSpec<Command | undefined> = optional(
-  command(
+export const CHECK: OptionSpec<Command | undefined> = omittable(
+  commandOption(
     `Command that checks the new file, whose path replaces ${CANDIDATE}`,
   ),
 );
-export const RELOAD: OptionSpec<Command | undefined> = optional(
-  command("Command to run after a change"),
+export const RELOAD: OptionSpec<Command | undefined> = omittable(
+  commandOption("Command to run after a change"),
 );
 
 /** What is odd about the value of `CHECK`, for `Plugin.warnings`. */

@@ -9,7 +9,7 @@
 import { formatIp, parseIp } from "../../kit/address.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { trafficOf } from "../../views/traffic.ts";
-import { type OptionsOf, text } from "../../kit/options.ts";
+import { type OptionsOf, textOption } from "../../kit/options.ts";
 import { safeNames } from "./servers.ts";
 
 export interface NamedHost {
@@ -98,8 +98,8 @@ function ipOf({ ip, service }: ViewMember): string | undefined {
 // --- Lines of a hosts file, for the C library and for dnsmasq ------------------
 
 export const NAME_OPTIONS = {
-  domain: text("Adds names in this domain, such as web1.example.com", ""),
-  shared_name: text(
+  domain: textOption("Adds names in this domain, such as web1.example.com", ""),
+  shared_name: textOption(
     "A name with the addresses of all members that take work",
     "",
   ),

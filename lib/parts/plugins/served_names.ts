@@ -10,7 +10,7 @@ import {
   parseIp,
   splitHostPort,
 } from "../../kit/address.ts";
-import { type OptionSpec, text } from "../../kit/options.ts";
+import { type OptionSpec, textOption } from "../../kit/options.ts";
 import { askNameServer } from "../../net/name_server_client.ts";
 import { TYPE } from "../../wire/dns/record.ts";
 import type { DnsQuestion, DnsResponse } from "../../wire/dns/response.ts";
@@ -21,7 +21,7 @@ type Addresses = ReadonlySet<string>;
 /** Addresses by "web1.serf.example A". */
 type NameTable = ReadonlyMap<string, Addresses>;
 
-export const SERVER: OptionSpec<string> = text(
+export const SERVER: OptionSpec<string> = textOption(
   "Where it answers DNS questions, to see what it serves",
   "127.0.0.1:53",
 );

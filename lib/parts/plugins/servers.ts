@@ -30,9 +30,9 @@ import {
   type Traffic,
   trafficOf,
 } from "../../views/traffic.ts";
-import { type OptionSpec, port } from "../../kit/options.ts";
+import { type OptionSpec, portOption } from "../../kit/options.ts";
 
-export const PORT: OptionSpec<string> = port(
+export const PORT: OptionSpec<string> = portOption(
   'Port of the servers: a number, or NAME for the tag "port.NAME"; the tag "port" unless given',
   "",
 );

@@ -1,6 +1,6 @@
 /** What clients can ask about the health of members. */
 
-import { anyText, bool, list, map, record, text } from "../../wire/record.ts";
+import { bool, lossyStr, map, slice, str, struct } from "../../wire/record.ts";
 import { document, json, only } from "../../control/records.ts";
 import { request } from "../../control/request.ts";
 import type { FailedCheck } from "../../views/failed_check.ts";
@@ -8,20 +8,20 @@ import type { DoctorReport } from "./check.ts";
 import type { WhyReport } from "./report.ts";
 
 export const why = request("why", {
-  args: record({ node: ["Node", text], all: ["All", bool] }),
+  args: struct({ node: ["Node", str], all: ["All", bool] }),
   answer: document<WhyReport>(),
   scope: "read",
 });
 
 export const doctor = request("doctor", {
-  args: record({ all: ["All", bool] }),
+  args: struct({ all: ["All", bool] }),
   answer: document<DoctorReport>(),
   scope: "read",
 });
 
 /** What members say of their failing checks. It takes 2 s if one does not answer. */
 export const failedChecks = request("failed-checks", {
-  args: record({ nodes: ["Nodes", list(text)] }),
-  answer: only("Members", map(anyText, json<readonly FailedCheck[]>())),
+  args: struct({ nodes: ["Nodes", slice(str)] }),
+  answer: only("Members", map(lossyStr, json<readonly FailedCheck[]>())),
   scope: "read",
 });

@@ -20,7 +20,12 @@ import {
   rootCheckOf,
 } from "../check_and_reload.ts";
 import { runCommand } from "../command.ts";
-import { command, optional, path, text } from "../../../kit/options.ts";
+import {
+  commandOption,
+  omittable,
+  pathOption,
+  textOption,
+} from "../../../kit/options.ts";
 import { isPushedName } from "../../pushed_files/claim.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";
 
@@ -28,13 +33,13 @@ import { PluginError, type PluginKind } from "../plugin.ts";
 const MODE = /^0?[0-7]{3}$/;
 
 const OPTIONS = {
-  config: text("The name that it is pushed under"),
-  file: path("The file to write"),
-  mode: text("Permissions of a new file, in octal digits", "0644"),
+  config: textOption("The name that it is pushed under"),
+  file: pathOption("The file to write"),
+  mode: textOption("Permissions of a new file, in octal digits", "0644"),
   check: CHECK,
   reload: RELOAD,
-  verify: optional(
-    command(
+  verify: omittable(
+    commandOption(
       "Command that fails if the program does not work with the new file; the old one then returns",
     ),
   ),

@@ -7,18 +7,18 @@
  */
 
 import { parseIp, splitHostPort } from "../../../kit/address.ts";
-import { type OptionsOf, text } from "../../../kit/options.ts";
+import { type OptionsOf, textOption } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";
 
 /** Longest wait for an answer, ms. */
 const ANSWER_MS = 5_000;
 
 const OPTIONS = {
-  address: text(
+  address: textOption(
     "The agent's DNS port, an IP address with a port (-dns-addr)",
     "127.0.0.1:7353",
   ),
-  domain: text("The agent's domain (dns.domain)", "serf"),
+  domain: textOption("The agent's domain (dns.domain)", "serf"),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {

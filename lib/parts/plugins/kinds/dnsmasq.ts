@@ -9,7 +9,7 @@
  * Source: dnsmasq(8), `--hostsdir` and "NOTES"; its changelog; tried with 2.85 and 2.90.
  */
 
-import { path } from "../../../kit/options.ts";
+import { pathOption } from "../../../kit/options.ts";
 import { folderOf } from "../../../net/disk/paths.ts";
 import { CLASS_CHAOS } from "../../../wire/dns/response.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
@@ -29,13 +29,13 @@ const READING = { msMax: 2_000, everyMs: 50 };
 const VERSION = { name: "version.bind", type: TYPE.TXT, class: CLASS_CHAOS };
 
 const OPTIONS = {
-  file: path(
+  file: pathOption(
     "The file to write, in a folder that only dnsmasq reads",
     "/var/lib/serf/dnsmasq/members",
   ),
   ...NAME_OPTIONS,
   server: SERVER,
-  pid_file: path(
+  pid_file: pathOption(
     "Names the process, which gets SIGHUP if it does not follow the file",
     "/run/dnsmasq/dnsmasq.pid",
   ),

@@ -24,7 +24,11 @@ import { memberJson } from "../../../views/member_json.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { offerAt, trafficOf } from "../../../views/traffic.ts";
 import { runCommand, startProgram } from "../command.ts";
-import { command, duration, flag } from "../../../kit/options.ts";
+import {
+  commandOption,
+  durationOption,
+  flagOption,
+} from "../../../kit/options.ts";
 import { parseJson } from "../../../kit/schema.ts";
 import { cutText } from "../../../kit/short_text.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
@@ -37,12 +41,12 @@ const END_MS = 2_000;
 const TIMEOUT_MS_MAX = 60_000;
 
 const OPTIONS = {
-  command: command("The program"),
-  stays: flag(
+  command: commandOption("The program"),
+  stays: flagOption(
     "Whether it stays and answers a line of JSON for each change",
     false,
   ),
-  timeout: duration(
+  timeout: durationOption(
     "Time after which it is killed, unless it has ended or answered",
     30_000,
   ),

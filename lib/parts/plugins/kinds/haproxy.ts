@@ -26,11 +26,11 @@ import type { ViewMember } from "../../../views/member.ts";
 import { SERVER_ARGS } from "../as_root.ts";
 import { tryCommand } from "../command.ts";
 import {
-  command,
-  number,
+  commandOption,
+  numberOption,
   type OptionsOf,
-  path,
-  text,
+  pathOption,
+  textOption,
 } from "../../../kit/options.ts";
 import {
   type Plugin,
@@ -82,25 +82,25 @@ const NAMES_MAX = 10;
 const SHOWN_MAX = 5;
 
 const OPTIONS = {
-  backend: text("Name of the backend, as in haproxy.cfg"),
-  file: path(
+  backend: textOption("Name of the backend, as in haproxy.cfg"),
+  file: pathOption(
     "The file with the backend; the servers are written into it",
     "/etc/haproxy/haproxy.cfg",
   ),
-  socket: path(
+  socket: pathOption(
     'The "stats socket" of HAProxy, with "level admin"',
     "/run/haproxy/admin.sock",
   ),
   port: PORT,
-  server_args: text(
+  server_args: textOption(
     'Arguments of each server, such as "check inter 1s maxconn 100"',
     "check",
   ),
-  slots: number(
+  slots: numberOption(
     "Fixed number of servers, for HAProxy before 2.6 and static balancing",
     0,
   ),
-  haproxy: command(
+  haproxy: commandOption(
     "The program; with further files if the configuration has several",
     ["haproxy"],
   ),

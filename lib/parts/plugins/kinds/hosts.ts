@@ -19,7 +19,7 @@ import {
   readNameOptions,
 } from "../host_names.ts";
 import { writeFinding } from "../inspect.ts";
-import { path, text } from "../../../kit/options.ts";
+import { pathOption, textOption } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import { readBlock, writeBlock } from "../target_file.ts";
 
@@ -34,9 +34,12 @@ const RESOLVER_HINT = Deno.build.os === "linux"
 const LOOKUPS_MAX = 10;
 
 const OPTIONS = {
-  file: path("The hosts file. Lines of others stay as they are", SYSTEM_FILE),
+  file: pathOption(
+    "The hosts file. Lines of others stay as they are",
+    SYSTEM_FILE,
+  ),
   ...NAME_OPTIONS,
-  block: text(
+  block: textOption(
     "Name of the block; another one for each plug-in of a file",
     "members",
   ),

@@ -22,12 +22,12 @@ import { tryCommand } from "../command.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
-  command,
-  flag,
-  list,
+  commandOption,
+  flagOption,
+  listOption,
   type OptionsOf,
-  path,
-  text,
+  pathOption,
+  textOption,
 } from "../../../kit/options.ts";
 import {
   type Plugin,
@@ -47,21 +47,21 @@ const FULL_PIPE = { msMax: 10_000, everyMs: 50 };
 const HEARING_MS = 2_000;
 
 const OPTIONS = {
-  file: path("The file to write", "/etc/nagios4/serf.cfg"),
-  config: path(
+  file: pathOption("The file to write", "/etc/nagios4/serf.cfg"),
+  config: pathOption(
     "The main configuration file of Nagios",
     "/etc/nagios4/nagios.cfg",
   ),
-  host: text("The template of the hosts", "linux-server"),
-  services: list(
+  host: textOption("The template of the hosts", "linux-server"),
+  services: listOption(
     'Templates of services: "TEMPLATE" for all hosts, "TAG=VALUE TEMPLATE" for some',
     [],
   ),
-  report: flag(
+  report: flagOption(
     "Tell Nagios which hosts are down; with false it checks them itself",
     true,
   ),
-  nagios: command(
+  nagios: commandOption(
     "The program, which checks each configuration before it is used",
     ["nagios4"],
   ),

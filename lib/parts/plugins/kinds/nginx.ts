@@ -22,12 +22,12 @@ import { hasEnded, readPid } from "../pid_file.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
-  command,
-  duration,
-  optional,
+  commandOption,
+  durationOption,
+  omittable,
   type OptionsOf,
-  path,
-  text,
+  pathOption,
+  textOption,
 } from "../../../kit/options.ts";
 import {
   type Plugin,
@@ -60,18 +60,23 @@ const CONFIG = [
 const DEAD = "nginx does not run";
 
 const OPTIONS = {
-  file: path("The file to include in the upstream", "/etc/nginx/serf.servers"),
+  file: pathOption(
+    "The file to include in the upstream",
+    "/etc/nginx/serf.servers",
+  ),
   port: PORT,
-  server_args: text(
+  server_args: textOption(
     'Parameters of each server, such as "max_fails=1 fail_timeout=5s"',
     "",
   ),
-  nginx: command(
+  nginx: commandOption(
     'The program, such as ["nginx", "-c", "/srv/nginx.conf"]',
     ["nginx"],
   ),
-  reload: optional(command('Reloads nginx; "nginx -s reload" unless given')),
-  reload_every: duration("Shortest time between two reloads", 5_000),
+  reload: omittable(
+    commandOption('Reloads nginx; "nginx -s reload" unless given'),
+  ),
+  reload_every: durationOption("Shortest time between two reloads", 5_000),
 };
 
 type Options = OptionsOf<typeof OPTIONS>;

@@ -17,7 +17,7 @@ import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { utf8Text } from "../../../kit/bytes.ts";
 import { httpGet } from "../../../net/http_request.ts";
-import { path, text } from "../../../kit/options.ts";
+import { pathOption, textOption } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import { PORT } from "../servers.ts";
 import { writeTarget } from "../target_file.ts";
@@ -33,12 +33,12 @@ const READ_TIMES =
   /^prometheus_sd_file_mtime_seconds\{filename="(.*)"\} (\S+)$/gm;
 
 const OPTIONS = {
-  file: path(
+  file: pathOption(
     "The file to write; its name ends in .json",
     "/etc/prometheus/serf.json",
   ),
   port: PORT,
-  url: text(
+  url: textOption(
     "Where Prometheus answers, to see whether it has read the file",
     "http://127.0.0.1:9090",
   ),

@@ -16,7 +16,7 @@ import { RELOAD } from "../check_and_reload.ts";
 import { runCommand } from "../command.ts";
 import { signalByPidFile } from "../pid_file.ts";
 import { ESCAPES } from "../escape.ts";
-import { optional, path, text } from "../../../kit/options.ts";
+import { omittable, pathOption, textOption } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";
 import { PORT, type Server, serversOf } from "../servers.ts";
 
@@ -39,14 +39,14 @@ const FORMATS: Readonly<Record<string, (servers: Server[]) => string>> = {
 const SIGNALS = ["SIGHUP", "SIGUSR1", "SIGUSR2"] as const;
 
 const OPTIONS = {
-  file: path("The file to write"),
-  format: text("json, yaml or lines (ADDRESS:PORT)", "json"),
+  file: pathOption("The file to write"),
+  format: textOption("json, yaml or lines (ADDRESS:PORT)", "json"),
   port: PORT,
   reload: RELOAD,
-  pid_file: optional(
-    path("File with the process that gets a signal after a change"),
+  pid_file: omittable(
+    pathOption("File with the process that gets a signal after a change"),
   ),
-  signal: text(`That signal: ${SIGNALS.join(", ")}`, "SIGHUP"),
+  signal: textOption(`That signal: ${SIGNALS.join(", ")}`, "SIGHUP"),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {

@@ -30,7 +30,11 @@ import {
 } from "../check_and_reload.ts";
 import { runCommand } from "../command.ts";
 import { type EscapeFormat, ESCAPES } from "../escape.ts";
-import { duration, path, text } from "../../../kit/options.ts";
+import {
+  durationOption,
+  pathOption,
+  textOption,
+} from "../../../kit/options.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";
 import { PORT, serversOf } from "../servers.ts";
 import { escapeJoinedItems } from "../template_join.ts";
@@ -48,16 +52,16 @@ const MEMBER_MS_MAX = 0.5;
 const MEMORY_MAX = 50_000_000;
 
 const OPTIONS = {
-  template: path("The template, in Liquid"),
-  file: path("The file to write"),
-  format: text(
+  template: pathOption("The template, in Liquid"),
+  file: pathOption("The file to write"),
+  format: textOption(
     `How values are written: ${Object.keys(ESCAPES).join(", ")}`,
     "words",
   ),
   port: PORT,
   check: CHECK,
   reload: RELOAD,
-  reload_every: duration("Shortest time between two reloads", 0),
+  reload_every: durationOption("Shortest time between two reloads", 0),
 };
 
 export const KIND: PluginKind<typeof OPTIONS> = {

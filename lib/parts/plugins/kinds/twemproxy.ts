@@ -23,13 +23,13 @@ import { readPid } from "../pid_file.ts";
 import { isSoInTime } from "../waiting.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
-  command,
-  duration,
-  number,
-  optional,
+  commandOption,
+  durationOption,
+  numberOption,
+  omittable,
   type OptionsOf,
-  path,
-  text,
+  pathOption,
+  textOption,
 } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import {
@@ -57,27 +57,27 @@ const PATIENCE = { msMax: 20_000, everyMs: 10 };
 const VERBOSITY = "4";
 
 const OPTIONS = {
-  pool: text("Name of the pool, as in nutcracker.yml"),
-  file: path(
+  pool: textOption("Name of the pool, as in nutcracker.yml"),
+  file: pathOption(
     "The file with the pool; the servers are written into it",
     "/etc/nutcracker/nutcracker.yml",
   ),
   port: PORT,
-  restart: optional(
-    command(
+  restart: omittable(
+    commandOption(
       'Restarts twemproxy, such as ["systemctl", "restart", "nutcracker"]; unless given, the agent runs it',
     ),
   ),
-  restart_every: duration("Shortest time between two restarts", 30_000),
-  nutcracker: command(
+  restart_every: durationOption("Shortest time between two restarts", 30_000),
+  nutcracker: commandOption(
     "The program and its arguments",
     ["nutcracker", "-a", "127.0.0.1"],
   ),
-  stats_port: number(
+  stats_port: numberOption(
     "Port for statistics; while a new process takes over, it has the next one",
     22_222,
   ),
-  pid_file: path("Where the process is noted", "/run/serf/twemproxy.pid"),
+  pid_file: pathOption("Where the process is noted", "/run/serf/twemproxy.pid"),
 };
 type Options = OptionsOf<typeof OPTIONS>;
 

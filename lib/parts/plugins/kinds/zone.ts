@@ -23,12 +23,12 @@
  */
 
 import {
-  command,
-  duration,
-  list,
+  commandOption,
+  durationOption,
+  listOption,
   type OptionsOf,
-  path,
-  text,
+  pathOption,
+  textOption,
 } from "../../../kit/options.ts";
 import { wallMs } from "../../../net/clock.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
@@ -60,17 +60,24 @@ const SRV_BYTES = 20;
 const HEADING = "; Written by the Serf agent; changes are lost";
 
 const OPTIONS = {
-  zone: text("Name of the zone, such as serf.example.com"),
-  file: path("The zone file to write", "/var/lib/bind/serf.zone"),
+  zone: textOption("Name of the zone, such as serf.example.com"),
+  file: pathOption("The zone file to write", "/var/lib/bind/serf.zone"),
   shared_name: NAME_OPTIONS.shared_name,
-  name_servers: list(
+  name_servers: listOption(
     "Servers of the zone, for other name servers; not in the zone",
     ["localhost"],
   ),
-  ttl: duration("How long others may keep an answer", 5_000),
-  checkzone: command("The program that checks the zone", ["named-checkzone"]),
-  rndc: command("The program that controls BIND, with its flags", ["rndc"]),
-  views: list("The views of BIND that read the file, if it has several", []),
+  ttl: durationOption("How long others may keep an answer", 5_000),
+  checkzone: commandOption("The program that checks the zone", [
+    "named-checkzone",
+  ]),
+  rndc: commandOption("The program that controls BIND, with its flags", [
+    "rndc",
+  ]),
+  views: listOption(
+    "The views of BIND that read the file, if it has several",
+    [],
+  ),
   server: SERVER,
 };
 type Options = OptionsOf<typeof OPTIONS>;

@@ -1,0 +1,235 @@
+/**
+ * The kinds of value that the library's methods accept, such as `is.text` or
+ * `is.list(is.number)`. `checked_calls.ts` applies them to the arguments of a call.
+ *
+ * Unknown fields of an options object are ignored, with a warning if one looks like a
+ * misspelled option (`near_misses.ts`). A misspelling is an error only if a key or a token
+ * would be lost.
+ */
+
+import { nearMissesIn, type Warn } from "./near_misses.ts";
+
+/**
+ * Returns what is wrong with a value, or `undefined`.
+ *
+ * @param name of the argument
+ * @param warn gets what is doubtful, but allowed
+ */
+export type Kind = (
+  value: unknown,
+  name: string,
+  warn?: Warn,
+) => string | undefined;
+
+/** @param what in words, after "must be" */
+function kind(what: string, isRight: (value: unknown) => boolean): Kind {
+  return (value, name) =>
+    isRight(value)
+      ? undefined
+      : `${name} must be ${what}, not ${described(value)}`;
+}
+
+function described(value: unknown): string {
+  if (typeof value === "string") return `"${value}"`;
+  if (typeof value === "function") return "a function";
+  if (typeof value !== "object" || value === null) return String(value);
+  return Array.isArray(value)
+    ? "an array"
+    : `an object of class ${value.constructor?.name ?? "null"}`;
+}
+
+function typed(what: string, type: string): Kind {
+  // deno-lint-ignore valid-typeof
+  return kind(what, (value) => typeof value === type);
+}
+
+const isBytes = (value: unknown) => value instanceof Uint8Array;
+
+const text: Kind = typed("a text", "string");
+const flag: Kind = typed("true or false", "boolean");
+const number: Kind = typed("a number", "number");
+const bigint: Kind = typed("a bigint", "bigint");
+const callback: Kind = typed("a function", "function");
+const payload: Kind = kind(
+  "a text or a Uint8Array",
+  (value) => typeof value === "string" || isBytes(value),
+);
+const signal: Kind = kind(
+  "an AbortSignal",
+  (value) => value instanceof AbortSignal,
+);
+const pattern: Kind = kind(
+  "a text or a RegExp",
+  (value) => typeof value === "string" || value instanceof RegExp,
+);
+
+/** For values that are checked elsewhere. */
+const anything: Kind = (): undefined => undefined;
+
+/** For names of another form of the call, which would be ignored here. */
+const absent: Kind = kind(
+  "left out",
+  (value) => value === undefined,
+);
+
+function word(words: readonly string[]): Kind {
+  return kind(
+    `one of ${words.join(", ")}`,
+    (value) => words.includes(value as string),
+  );
+}
+
+function list(item: Kind): Kind {
+  return (value, name) =>
+    Array.isArray(value)
+      ? first(value.map((each, i) => item(each, `${name}[${i}]`)))
+      : kind("an array", () => false)(value, name);
+}
+
+/** An object, or a map, whose values are all of one kind. */
+function record(item: Kind): Kind {
+  return (value, name) => {
+    const isMap = value instanceof Map;
+    if (!isMap && !isObject(value)) {
+      return kind("an object or a Map", () => false)(value, name);
+    }
+    const entries = isMap ? [...value] : Object.entries(value);
+    return first(
+      entries.map(([key, each]) =>
+        text(key, `A name in ${name}`) ?? item(each, `${name}.${key}`)
+      ),
+    );
+  };
+}
+
+/** The options that turn on encryption or authentication. */
+const GUARDS: readonly string[] = ["encryptKey", "authKey", "token", "ca"];
+
+/**
+ * An object with some fields, whose other fields are searched for misspelled ones.
+ *
+ * @param fields which may be absent
+ * @param needed which may not
+ */
+function options(
+  fields: Readonly<Record<string, Kind>>,
+  needed: Readonly<Record<string, Kind>> = {},
+): Kind {
+  const kinds = { ...needed, ...fields };
+  const names = Object.keys(kinds).filter((key) => kinds[key] !== absent);
+  const known = openOptions(fields, needed);
+  return (value, name, warn) => {
+    const problem = known(value, name, warn);
+    if (problem !== undefined || !isObject(value)) return problem;
+    for (const { field, meant } of nearMissesIn(value, names)) {
+      const advice = `${name}.${field} is unknown. Did you mean "${meant}"?`;
+      const given = value[field];
+      // A field such as `tokens: 5` cannot have been meant as the token.
+      const losesGuard = GUARDS.includes(meant) && given !== "" &&
+        kinds[meant]?.(given, name) === undefined;
+      if (losesGuard) return advice;
+      warn?.(advice);
+    }
+    return undefined;
+  };
+}
+
+/** As `options`, but other fields are not looked at. */
+function openOptions(
+  fields: Readonly<Record<string, Kind>>,
+  needed: Readonly<Record<string, Kind>> = {},
+): Kind {
+  return (value, name, warn) =>
+    isObject(value)
+      ? first([
+        ...Object.entries(needed).map(([key, field]) =>
+          field(value[key], `${name}.${key}`, warn)
+        ),
+        ...Object.entries(fields).map(([key, field]) =>
+          optional(field)(value[key], `${name}.${key}`, warn)
+        ),
+      ])
+      : kind("an object", () => false)(value, name);
+}
+
+function optional(inner: Kind): Kind {
+  return (value, name, warn) =>
+    value === undefined ? undefined : inner(value, name, warn);
+}
+
+/** An object with options, which may be left out as a whole. */
+function maybe(fields: Readonly<Record<string, Kind>>): Kind {
+  return optional(options(fields));
+}
+
+/** Any of these; the error is that of the last one. */
+function either(...kinds: readonly Kind[]): Kind {
+  return (value, name, warn) => {
+    const problems = kinds.map((each) => each(value, name, warn));
+    return problems.includes(undefined) ? undefined : problems.at(-1);
+  };
+}
+
+function first(problems: readonly (string | undefined)[]): string | undefined {
+  return problems.find((problem) => problem !== undefined);
+}
+
+function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
+  return typeof value === "object" && value !== null && !Array.isArray(value) &&
+    !(value instanceof Map) && !isBytes(value);
+}
+
+/** All kinds. They are exported as one object, because `kit/schema.ts` has the same short names. */
+export const is = {
+  text,
+  flag,
+  number,
+  bigint,
+  callback,
+  payload,
+  signal,
+  pattern,
+  anything,
+  absent,
+  word,
+  list,
+  record,
+  options,
+  openOptions,
+  optional,
+  maybe,
+  either,
+} as const;
+
+/** The options of a query, which a node and a client have in common. */
+export const QUERY_OPTIONS = {
+  payload,
+  nodes: list(text),
+  tags: record(text),
+  acks: flag,
+  relayFactor: number,
+  timeoutMs: number,
+  signal,
+};
+
+/** Those of a query for results, in which members always ack. */
+export const RESULTS_OPTIONS = { ...QUERY_OPTIONS, acks: absent };
+
+const KEY = { key: text };
+
+/** The methods that a node and a client have in common. */
+export const COMMON_CALLS = {
+  queryResults: {
+    name: text,
+    options: maybe({ ...RESULTS_OPTIONS, onProgress: callback }),
+  },
+  installKey: KEY,
+  useKey: KEY,
+  removeKey: KEY,
+  changeTags: { changes: options({ set: record(text), delete: list(text) }) },
+  userEvent: {
+    name: text,
+    payload: optional(payload),
+    options: maybe({ coalesce: flag }),
+  },
+};
