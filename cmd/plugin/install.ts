@@ -116,7 +116,11 @@ function findingText({ isGood, text, advice }: Finding): string {
 /** @throws {SyntaxError} if the plug-in could not write anything, or an agent would warn of it */
 export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   const [checked] = await checkEntries([entry]) as [CheckedEntry];
-  const trouble = checked.plugin.trouble ?? checked.doubts[0];
+  const { plugin } = checked;
+  const renderError = plugin.mode === "pushedFile"
+    ? undefined
+    : plugin.renderError;
+  const trouble = renderError ?? checked.doubts[0];
   if (trouble === undefined) return checked;
   throw new SyntaxError(`${checked.name}: ${trouble}`);
 }

@@ -74,6 +74,7 @@ export async function measure(
       ...kind,
       open(options, tools) {
         const plugin = kind.open(options, tools);
+        if (plugin.mode === "pushedFile") return plugin;
         const { render } = plugin;
         plugin.render = (...given) => {
           renders++;

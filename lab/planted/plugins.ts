@@ -4,7 +4,7 @@ export const PLUGINS_MISTAKES: readonly Mistake[] = [
   {
     effect: "a file that the other program refuses is left in its place",
     file: "lib/parts/plugins/cycle.ts",
-    right: "await inTurn(file, () => this.#restore(file, versions));",
+    right: "await inTurn(plugin.file, () => this.#restore(plugin, versions));",
     wrong: "",
     tests: ["test/plugins/cycle_test.ts"],
   },

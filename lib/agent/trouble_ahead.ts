@@ -139,7 +139,10 @@ async function pluginWarnings(
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
   for (const { name, plugin, doubts } of entries) {
-    const { file, trouble, warnings: others = [] } = plugin;
+    const { file, warnings: others = [] } = plugin;
+    const trouble = plugin.mode === "pushedFile"
+      ? undefined
+      : plugin.renderError;
     if (trouble !== undefined) {
       warnings.push(`The plug-in ${name} changes nothing: ${trouble}`);
     }

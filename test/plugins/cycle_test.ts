@@ -8,7 +8,7 @@
 import assert from "node:assert/strict";
 import { Cycle } from "../../lib/parts/plugins/cycle.ts";
 import {
-  type Plugin,
+  type OwnFilePlugin,
   PluginError,
   type Verdict,
 } from "../../lib/parts/plugins/plugin.ts";
@@ -239,9 +239,9 @@ Deno.test("several plug-ins may write parts of one file", async () => {
 });
 
 /** A program that is told its members, and forgets or ignores them as the test wants. */
-class ToldProgram implements Plugin {
+class ToldProgram implements OwnFilePlugin {
+  readonly mode = "ownFile";
   readonly file = `${Deno.makeTempDirSync({ prefix: "serf_told_" })}/members`;
-  isLive = false;
   served = "";
   isDeaf = false;
   isMute = false;
@@ -316,8 +316,17 @@ Deno.test("a program that cannot be asked is told once", async () => {
 
 Deno.test("a refused file does not keep the running program from the members", async () => {
   const program = new ToldProgram();
-  program.isLive = true;
-  const cycle = new Cycle(program);
+  let rendered = "";
+  const cycle = new Cycle({
+    mode: "live",
+    file: program.file,
+    part: "members",
+    render: (members) => rendered = program.render(members),
+    renderAgain: () => rendered,
+    check: (candidate) => program.check(candidate),
+    apply: (members) => program.apply(members),
+    verify: (members) => program.verify(members),
+  });
   const run = async (members: readonly ViewMember[]) => {
     await cycle.run(members);
     await cycle.settled();

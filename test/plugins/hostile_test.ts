@@ -190,6 +190,7 @@ Deno.test("no name and no tag of a member can write configuration", async (t) =>
       const options = { file: `${stage.folder}/out`, ...row.options };
       await t.step(`${use} ${i + 1}`, async () => {
         const plugin = await openPlugin({ use, ...options });
+        assert.ok(plugin.mode !== "pushedFile" && plugin.mode !== "noFile");
         const text = plugin.render(HOSTILE_MEMBERS, row.current);
         if (row.namesIn !== undefined) {
           assert.deepEqual(row.namesIn(text), HOSTILE);

@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { Backup } from "../../lib/parts/plugins/backup.ts";
 import { Cycle } from "../../lib/parts/plugins/cycle.ts";
-import { type Plugin, PluginError } from "../../lib/parts/plugins/plugin.ts";
+import {
+  type OwnFilePlugin,
+  PluginError,
+} from "../../lib/parts/plugins/plugin.ts";
 import { SmallDisk } from "../faults/small_disk.ts";
 import { lacksAbility } from "../programs.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -14,7 +17,8 @@ const LACKS_DISK = lacksAbility(
 );
 
 /** Refuses content that begins with `bad`, and does not try it again, as config-sync. */
-class PickyProgram implements Plugin {
+class PickyProgram implements OwnFilePlugin {
+  readonly mode = "ownFile";
   readonly file: string;
   wanted = "good";
   served = "";

@@ -7,7 +7,10 @@ const APPLIED = { isDone: true, hasApplied: true };
 const FAILED = { isDone: false, hasApplied: true };
 
 /** The times at which cycles begin, if each ends at once, as given. */
-function times(pace: Partial<Plugin>, ...ends: (typeof OK)[]): number[] {
+function times(
+  pace: Pick<Plugin, "pollMs" | "applyEveryMs">,
+  ...ends: (typeof OK)[]
+): number[] {
   const schedule = new Schedule(pace, 0);
   return ends.map((end) => {
     const { nextMs } = schedule;

@@ -6,6 +6,7 @@ import {
   type OptionSpec,
 } from "../../kit/options.ts";
 import { runCommand } from "./command.ts";
+import type { RootWrite } from "./plugin.ts";
 import { candidateOf } from "./target_file.ts";
 
 /** Stands for the path of the candidate in the command that checks it. */
@@ -45,4 +46,9 @@ function commandFor(check: Command, candidate: string): Command {
 /** The command with which root checks a file that it writes for the agent. */
 export function rootCheckOf(check: Command | undefined, file: string): Command {
   return commandFor(check ?? ["test", "-s", CANDIDATE], candidateOf(file));
+}
+
+/** For a plug-in that says nothing else: any content, which root only checks for being empty. */
+export function defaultRootWrite(file: string): RootWrite {
+  return { check: rootCheckOf(undefined, file), hasOnlyServers: false };
 }

@@ -10,7 +10,7 @@
  * The old content stays in a backup (`backup.ts`) until the other program has accepted the new
  * file. If it cannot be restored, the error says so, and each later cycle tries again.
  *
- * A program that takes members while it runs (`isLive`) is told first, and its file follows in
+ * A program that takes members while it runs (mode `live`) is told first, and its file follows in
  * the background (`live_file.ts`). If its check refuses the file, that is only a warning.
  *
  * After a failure, the other program goes on with what it has. Since each cycle starts from
@@ -27,10 +27,12 @@ import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
 import { Backup } from "./backup.ts";
-import { rootCheckOf } from "./check_and_reload.ts";
+import { defaultRootWrite } from "./check_and_reload.ts";
 import { LiveFile } from "./live_file.ts";
 import {
   contentFor,
+  type FilePlugin,
+  type LivePlugin,
   type Plugin,
   PluginError,
   type Verdict,
@@ -113,8 +115,8 @@ export class Cycle {
   #refused: FileVersions | undefined;
   /** Whether the file has had this plug-in's content, so that no copy of it needs to be kept. */
   #isOwnFile = false;
-  /** Absent unless the plug-in is live. */
-  readonly #liveFile: LiveFile | undefined;
+  /** The file of a live plug-in, from its first cycle on. */
+  #liveFile: LiveFile | undefined;
   readonly #onWriteEnd: () => void;
   /** What a live plug-in has rendered last. */
   #rendered = "";
@@ -130,13 +132,10 @@ export class Cycle {
     onWriteEnd: () => void = () => {},
     spareFolder?: string,
   ) {
-    const { file, isLive, part } = plugin;
     this.#plugin = plugin;
-    const needsBackup = file !== undefined && part === undefined && !isLive &&
-      plugin.apply !== undefined;
-    this.#backup = needsBackup ? new Backup(file, spareFolder) : undefined;
-    this.#liveFile = isLive && file !== undefined
-      ? new LiveFile(file)
+    const ownsFile = plugin.mode === "ownFile" || plugin.mode === "pushedFile";
+    this.#backup = ownsFile && plugin.apply !== undefined
+      ? new Backup(plugin.file, spareFolder)
       : undefined;
     this.#onWriteEnd = onWriteEnd;
   }
@@ -158,9 +157,10 @@ export class Cycle {
   ): Promise<CycleOutcome> {
     if (isWoken) this.#failure = undefined;
     const outcome: CycleOutcome = { isDone: false, hasApplied: false };
+    const plugin = this.#plugin;
     try {
-      if (this.#liveFile === undefined) await this.#run(members, outcome);
-      else await this.#runLive(this.#liveFile, members, outcome);
+      if (plugin.mode === "live") await this.#runLive(plugin, members, outcome);
+      else await this.#run(members, outcome);
     } catch (error) {
       outcome.error = error;
       await this.#rollBack(outcome);
@@ -170,11 +170,11 @@ export class Cycle {
 
   /** Restores the file if it has refused content. Adds a failure of that to the outcome. */
   async #rollBack(outcome: CycleOutcome): Promise<void> {
-    const { file } = this.#plugin;
+    const plugin = this.#plugin;
     const versions = this.#refused;
-    if (file === undefined || versions === undefined) return;
+    if (plugin.mode === "noFile" || versions === undefined) return;
     try {
-      await inTurn(file, () => this.#restore(file, versions));
+      await inTurn(plugin.file, () => this.#restore(plugin, versions));
       this.#refused = undefined;
       outcome.diff = undefined;
     } catch (cause) {
@@ -191,10 +191,10 @@ export class Cycle {
     members: readonly ViewMember[],
     outcome: CycleOutcome,
   ): Promise<void> {
-    const { file } = this.#plugin;
-    const versions: FileVersions = file === undefined
+    const plugin = this.#plugin;
+    const versions: FileVersions = plugin.mode === "noFile"
       ? {}
-      : await inTurn(file, () => this.#write(file, members));
+      : await inTurn(plugin.file, () => this.#write(plugin, members));
     const { text, before } = versions;
     if (!isSame(text, before)) {
       outcome.diff = differences(before, text);
@@ -215,21 +215,22 @@ export class Cycle {
 
   /** Tells the running program, and lets the file follow. It is done when both have the members. */
   async #runLive(
-    file: LiveFile,
+    plugin: LivePlugin,
     members: readonly ViewMember[],
     outcome: CycleOutcome,
   ): Promise<void> {
+    const file = this.#liveFile ??= new LiveFile(plugin.file);
     const before = await file.read();
     const ended = this.#endedWrite;
     this.#endedWrite = undefined;
     outcome.diff = ended?.diff;
-    const text = contentFor(this.#plugin, members, before);
+    const text = plugin.render(members, before);
     if (text !== this.#rendered) this.#phase = "changed";
     this.#rendered = text;
     const failure = this.#failureOf(text);
     if (text !== before) outcome.fileError = this.#failure?.error;
     const isDue = text !== before && monotonicMs() >= (failure?.untilMs ?? 0);
-    if (isDue && !file.isWriting) this.#startWrite(file);
+    if (isDue && !file.isWriting) this.#startWrite(plugin, file);
     // Content that was refused is tried again, but nobody waits for that.
     const waitsForFile = file.isWriting && failure === undefined;
     try {
@@ -242,14 +243,14 @@ export class Cycle {
     outcome.isDone = !waitsForFile;
   }
 
-  #startWrite(file: LiveFile): void {
+  #startWrite(plugin: LivePlugin, file: LiveFile): void {
     let text = this.#rendered;
     let diff: readonly string[] | undefined;
     file.startWrite(async (before) => {
       // Members may have changed, and others may have written their parts, since the start.
-      text = this.#plugin.renderAgain?.(before) ?? this.#rendered;
+      text = plugin.renderAgain(before);
       if (text === before) return text;
-      await this.#replaceChecked(file.path, text);
+      await this.#replaceChecked(plugin, text);
       diff = differences(before, text);
       return text;
     }, (error) => {
@@ -283,18 +284,18 @@ export class Cycle {
 
   /** Writes the file if it is not as it should be. */
   async #write(
-    file: string,
+    plugin: FilePlugin,
     members: readonly ViewMember[],
   ): Promise<FileVersions> {
-    const plugin = this.#plugin;
+    const { file } = plugin;
     let before: FileContent | undefined;
     let text: FileContent | undefined;
-    if (plugin.content === undefined) {
-      before = await readTarget(file);
-      text = contentFor(plugin, members, before);
-    } else {
+    if (plugin.mode === "pushedFile") {
       text = await plugin.content();
       before = await readTargetBytes(file);
+    } else {
+      before = await readTarget(file);
+      text = contentFor(plugin, members, before);
     }
     if (isSame(text, before)) {
       this.#isOwnFile = true;
@@ -308,7 +309,7 @@ export class Cycle {
     const backup = await this.#backup?.read() ? undefined : this.#backup;
     try {
       await backup?.save(this.#good?.text ?? before);
-      await this.#replaceChecked(file, text);
+      await this.#replaceChecked(plugin, text);
       return { text, before };
     } catch (error) {
       await backup?.discard();
@@ -327,8 +328,8 @@ export class Cycle {
     this.#failure = { text, error, count, untilMs };
   }
 
-  async #replaceChecked(file: string, text: FileContent): Promise<void> {
-    await this.#replace(file, text, this.#plugin.check?.bind(this.#plugin));
+  async #replaceChecked(plugin: FilePlugin, text: FileContent): Promise<void> {
+    await this.#replace(plugin, text, plugin.check?.bind(plugin));
     this.#failure = undefined;
     this.#isOwnFile = true;
   }
@@ -339,14 +340,14 @@ export class Cycle {
    * @throws {PluginError} the old file is unchanged then
    */
   async #replace(
-    file: string,
+    plugin: FilePlugin,
     content: FileContent,
     check?: TargetOptions["check"],
   ): Promise<void> {
-    const plugin = this.#plugin;
+    const { file } = plugin;
     try {
       await writeTarget(file, content, {
-        mode: plugin.fileMode,
+        mode: plugin.mode === "pushedFile" ? plugin.fileMode : undefined,
         keepsOld: plugin.part === undefined && !this.#isOwnFile,
         check,
       });
@@ -355,43 +356,43 @@ export class Cycle {
       if (!(error instanceof PluginError && isOnlyWritable(error.cause))) {
         throw error;
       }
-      const command = plugin.rootCheck ?? rootCheckOf(undefined, file);
-      const { code, output } = await runAsRoot(["write", ...command], {
+      const root = plugin.rootWrite ?? defaultRootWrite(file);
+      const { code, output } = await runAsRoot(["write", ...root.check], {
         content: bytesOf(content),
       });
       if (code === 0) return;
-      const line = rootLine(command);
+      const line = rootLine(root.check);
       if (line === undefined) throw error;
-      const allowed = plugin.hasOnlyServers ? line : `${ANY_CONTENT} ${line}`;
+      const allowed = root.hasOnlyServers ? line : `${ANY_CONTENT} ${line}`;
       const text = code === undefined && output === ""
         ? `${error.message}. To let root write it, add to ${ROOT_COMMANDS}: ${allowed}`
-        : plugin.reasonIn?.(output) ?? `${output || line}: exit status ${code}`;
+        : root.reasonIn?.(output) ?? `${output || line}: exit status ${code}`;
       throw new PluginError(text, { cause: error });
     }
   }
 
   /** Puts the last good content back, so that the other program can restart. */
   async #restore(
-    file: string,
+    plugin: FilePlugin,
     { text: refused, before }: FileVersions,
   ): Promise<void> {
-    const plugin = this.#plugin;
+    const { file } = plugin;
     const good = this.#good;
     const saved = await this.#backup?.read();
     const text = saved !== undefined
       ? saved.content
       : good === undefined
       ? before
-      : plugin.part === undefined
+      : plugin.mode === "ownFile" || plugin.mode === "pushedFile"
       ? good.text
       // Others may have written their parts since.
       : plugin.render(good.members, await readTarget(file));
     if (isSame(text, refused)) return;
     if (text === undefined) await removeTarget(file);
-    else if (!await this.#backup?.moveBack()) await this.#replace(file, text);
+    else if (!await this.#backup?.moveBack()) await this.#replace(plugin, text);
     await this.#backup?.discard();
     // It may have ended because of the refused content. If not, this does no harm.
-    const isPushed = plugin.content !== undefined && text !== undefined;
+    const isPushed = plugin.mode === "pushedFile" && text !== undefined;
     const members = good?.members ?? (isPushed ? [] : undefined);
     if (members !== undefined) await plugin.apply?.(members).catch(() => {});
   }

@@ -23,7 +23,7 @@ export class FirstServers {
   /** @param plugin an instance that does not run, because some kinds remember what they render */
   constructor(plugin: Plugin) {
     this.#plugin = plugin;
-    this.#isOver = plugin.content !== undefined;
+    this.#isOver = plugin.mode === "pushedFile";
   }
 
   /** Whether a cycle with these members must not run. Never rejects. */
@@ -49,13 +49,12 @@ export class FirstServers {
   }
 
   async #wouldLoseLines(): Promise<boolean> {
-    const { file } = this.#plugin;
+    const plugin = this.#plugin;
+    if (plugin.mode === "noFile" || plugin.mode === "pushedFile") return false;
     try {
-      const before = file === undefined ? undefined : await readTarget(file);
+      const before = await readTarget(plugin.file);
       if (before === undefined) return false;
-      const after = new Set(
-        contentFor(this.#plugin, [], before).split("\n"),
-      );
+      const after = new Set(contentFor(plugin, [], before).split("\n"));
       return before.split("\n").some((line) =>
         line.trim() !== "" && !after.has(line)
       );

@@ -105,91 +105,164 @@ export type Verdict =
   | { readonly is: "unknown"; readonly text?: string };
 
 /**
- * A running entry. Each promise settles within a minute, whatever the other program does:
- * the cycle waits for it.
+ * One configured instance of a kind. Its `mode` says what the host does with its file:
+ *
+ * | mode         | the host writes                        | the content comes from | example     |
+ * | ------------ | -------------------------------------- | ---------------------- | ----------- |
+ * | `noFile`     | nothing                                | the members            | exec        |
+ * | `ownFile`    | a whole file, before `apply`           | the members            | nginx       |
+ * | `sharedFile` | a block in a file, before `apply`      | the members            | hosts       |
+ * | `live`       | a block in a file, in the background   | the members            | haproxy     |
+ * | `pushedFile` | a whole file, before `apply`           | `serf config push`     | config-sync |
+ *
+ * Every promise of a plug-in must settle within a minute, whatever the other program does,
+ * because the cycle waits for it.
  */
-export interface Plugin {
-  /** The file that the host writes; absent for plug-ins that only apply. */
-  readonly file?: string;
-  /** What it writes of the file, if not all: "backend web". Others may write the rest. */
-  readonly part?: string;
-  /** Its first line. A file that begins otherwise belongs to somebody else, and stays. */
+export type Plugin =
+  | NoFilePlugin
+  | OwnFilePlugin
+  | SharedFilePlugin
+  | LivePlugin
+  | PushedFilePlugin;
+
+/** A plug-in whose output is computed from the members. */
+export type RenderingPlugin = Exclude<Plugin, PushedFilePlugin>;
+
+/** A plug-in for which the host writes a file. */
+export type FilePlugin = Exclude<Plugin, NoFilePlugin>;
+
+/** Gives the members to the other program in `apply`, or only verifies that it has them. */
+export interface NoFilePlugin extends BasePlugin, Renders {
+  readonly mode: "noFile";
+  readonly file?: never;
+  readonly part?: never;
+}
+
+/** Owns a whole file, which the other program reads. */
+export interface OwnFilePlugin extends BasePlugin, Renders, WritesFile {
+  readonly mode: "ownFile";
+  readonly part?: never;
+  /** The first line of the file. An existing file that begins differently is not overwritten. */
   readonly heading?: string;
-  /** Permission bits of a new file; 0o644 if absent. An existing one keeps its own. */
-  readonly fileMode?: number;
-  /** Why `render` will fail, if that is known. The agent starts all the same. */
-  readonly trouble?: string | undefined;
+}
+
+/** Owns one block of a file. People and other plug-ins may write the remainder. */
+export interface SharedFilePlugin extends BasePlugin, Renders, WritesFile {
+  readonly mode: "sharedFile";
+  /** Names the block, such as "pool cache". No two plug-ins may own the same block. */
+  readonly part: string;
+}
+
+/**
+ * Gives the members directly to the running program, which needs its file only for its next
+ * start. `apply` does not wait for the file, so `check` may run at the same time.
+ */
+export interface LivePlugin extends BasePlugin, Renders, WritesFile {
+  readonly mode: "live";
+  /** Names the block, such as "backend web". No two plug-ins may own the same block. */
+  readonly part: string;
+  apply(members: readonly ViewMember[]): Promise<void>;
   /**
-   * What is probably a mistake in its options or its template. An agent warns and runs the
-   * plug-in; `serf plugin install` and `render` refuse it.
+   * Puts the block of the last `render` into the present content of the file. It must not change
+   * the state that `apply` and `verify` use, because they may be running.
+   */
+  renderAgain(current: string | undefined): string;
+}
+
+/** Installs a file from `serf config push`. It does not follow the members. */
+export interface PushedFilePlugin extends BasePlugin, WritesFile {
+  readonly mode: "pushedFile";
+  readonly part?: never;
+  /** The permission bits of a new file. An existing file keeps its own. */
+  readonly fileMode: number;
+  /**
+   * Returns the content that the file should have. Each cycle begins with this call, even
+   * before any member is known.
+   *
+   * @throws {PluginError} if there is no usable version; the file then stays as it is
+   */
+  content(): Promise<Uint8Array>;
+  /**
+   * Called after each cycle.
+   *
+   * @param problem why the cycle failed; absent if the other program has the file
+   */
+  onCycleEnd(problem?: string): void;
+}
+
+/** What plug-ins of every mode may have. */
+interface BasePlugin {
+  /**
+   * Probable mistakes in the options or the template. An agent logs them and runs the plug-in;
+   * `serf plugin install` and `serf plugin render` refuse the entry.
    */
   readonly doubts?: readonly string[];
+  /** Warnings for the status, such as a member without a port. They do not fail a cycle. */
+  readonly warnings?: readonly string[];
+  /** The time between two cycles while nothing changes, ms. The default is a minute. */
+  readonly pollMs?: number;
+  /** The shortest time between two calls of `apply`, ms, for programs whose reload is costly. */
+  readonly applyEveryMs?: number;
   /**
-   * The whole content. The same members give the same text. Strangers write names and tags,
-   * and must not be able to write configuration.
+   * Makes the other program use the members, for example by a reload. It is called after each
+   * change and repeated until it succeeds, so it must be idempotent.
    *
-   * Each cycle begins with it, so `apply` and `verify` may use what it has kept.
-   *
-   * @param current the present content
-   * @throws {PluginError} if no valid content is possible
-   */
-  render(members: readonly ViewMember[], current: string | undefined): string;
-  /**
-   * For a file that does not follow from the members: asked instead of `render`, at
-   * the start and after each `wake`, even before any members are known.
-   *
-   * @throws {PluginError} if there is none; the file stays as it is
-   */
-  content?(): Promise<Uint8Array>;
-  /**
-   * Lets the other program check the new file, before it replaces the old one beside it.
-   *
-   * @throws {PluginError} with the words of the program
-   */
-  check?(candidate: string): Promise<unknown>;
-  /** The same for a file that root writes, because the agent may not; `test -s` if absent. */
-  readonly rootCheck?: readonly string[];
-  /** Whether root need not allow any other lines in the file than those of servers. */
-  readonly hasOnlyServers?: boolean;
-  /** The reason in what that command has printed; all of it if absent. */
-  reasonIn?(output: string): string;
-  /**
-   * Makes the other program use the members. Called after the file was replaced, and
-   * again until it succeeds; it must do no harm when nothing is to be done.
-   *
-   * @throws {PluginError} if it could not; the host tries again later
+   * @throws {PluginError} if it fails; the host retries later
    */
   apply?(members: readonly ViewMember[]): Promise<void>;
   /**
-   * Whether `apply` gives the members to the running program, which needs the file for its
-   * next start only. Then `apply` does not wait for the file, and `check` may run during it.
-   */
-  readonly isLive?: boolean;
-  /**
-   * For a live plug-in with a `part`: the last result of `render`, with the rest of the file as
-   * it is now. It must not change what `apply` and `verify` use, since they may be running.
-   */
-  renderAgain?(current: string | undefined): string;
-  /**
-   * Asks the other program what it serves now, in each cycle and after each `apply`.
+   * Asks the other program what it serves now. It is called in each cycle and after `apply`.
    *
-   * If it is different, `apply` follows once, and another look. What is different then
-   * stands in the status, and the host tries again later. Without this method the status
-   * says "written, not verified".
+   * If the verdict is "different", the host calls `apply` once and verifies again. A difference
+   * that remains becomes the error in the status, and the host retries later. Without this
+   * method, the status says "written, not verified".
    *
-   * @throws {PluginError} if the program is away, so that `apply` would be in vain
+   * @throws {PluginError} if the program is unreachable, so that `apply` would be useless
    */
   verify?(members: readonly ViewMember[]): Promise<Verdict>;
-  /** Time between two cycles if nothing changes, ms; a minute if absent. */
-  readonly pollMs?: number;
-  /** Shortest time between two calls of `apply`, ms, for programs that suffer by it. */
-  readonly applyEveryMs?: number;
-  /** What people should know although all is done, such as a member without a port. */
-  readonly warnings?: readonly string[];
-  /** Called after each cycle. @param problem absent if the other program has the file */
-  onCycleEnd?(problem?: string): void;
-  /** Ends processes and connections. The other program goes on with what it has. */
+  /** Ends the plug-in's processes and connections. The other program keeps its last list. */
   close?(): Promise<void>;
+}
+
+interface Renders {
+  /**
+   * Returns the whole content of the file, or without a file, the text that previews show. The
+   * same members must give the same text. Names and tags are untrusted input, and must never
+   * be able to inject configuration.
+   *
+   * Each cycle of a plug-in with a file begins with this call, so `apply` and `verify` may use
+   * state that it has saved.
+   *
+   * @param current the present content; `undefined` if there is no file
+   * @throws {PluginError} if no valid content is possible
+   */
+  render(members: readonly ViewMember[], current: string | undefined): string;
+  /** Why `render` will fail, if that is known in advance. The agent starts anyway. */
+  readonly renderError?: string | undefined;
+}
+
+interface WritesFile {
+  /** The path of the file that the host writes. */
+  readonly file: string;
+  /**
+   * Lets the other program check the new content before it replaces the file.
+   *
+   * @param candidate the path of a temporary file with that content, in the same folder
+   * @throws {PluginError} with the program's own message
+   */
+  check?(candidate: string): Promise<unknown>;
+  /** How root writes the file if the agent may not. The default is `defaultRootWrite`. */
+  readonly rootWrite?: RootWrite;
+}
+
+/** How root checks a file that it writes on behalf of the agent (`as_root.ts`). */
+export interface RootWrite {
+  /** The command that checks the candidate. It must be in root's list of allowed commands. */
+  readonly check: readonly string[];
+  /** Whether only lines of servers change. If not, root's list must allow any content. */
+  readonly hasOnlyServers: boolean;
+  /** Extracts the reason from the output of a failed check. The default is the whole output. */
+  reasonIn?(output: string): string;
 }
 
 /** The other program, its file or its socket refused; the plug-in is fine. */
@@ -211,13 +284,18 @@ export class PluginError extends Error {
   }
 }
 
-/** @throws {PluginError} as `render`, and if the file belongs to somebody else */
+/**
+ * Renders the content, but refuses to overwrite a file that lacks the plug-in's heading.
+ *
+ * @throws {PluginError} if `render` fails, or if the file belongs to somebody else
+ */
 export function contentFor(
-  plugin: Plugin,
+  plugin: RenderingPlugin,
   members: readonly ViewMember[],
   current: string | undefined,
 ): string {
-  const { file, heading = "" } = plugin;
+  const { file } = plugin;
+  const heading = plugin.mode === "ownFile" ? plugin.heading ?? "" : "";
   if (!current?.trim() || current.startsWith(heading)) {
     return plugin.render(members, current);
   }

@@ -23,7 +23,10 @@ export async function previewOf(
     selector.hasNameAndTags(member) && selector.hasStatus(member.status)
   ).sort((a, b) => a.name < b.name ? -1 : 1);
   const current = plugin.file && await readTarget(plugin.file);
-  const text = await contentFor(plugin, selected, current);
+  // A pushed file does not depend on the members, so its preview is the present file.
+  const text = plugin.mode === "pushedFile"
+    ? current ?? ""
+    : contentFor(plugin, selected, current);
   if (plugin.file !== undefined) bytesToWrite(plugin.file, text);
   return text;
 }

@@ -86,7 +86,7 @@ export class RunningPlugin {
         this.hurry();
       },
     });
-    this.#followsMembers = this.#plugin.content === undefined;
+    this.#followsMembers = this.#plugin.mode !== "pushedFile";
     const { port } = entry.options as { readonly port?: unknown };
     this.#port = typeof port === "string" ? port : undefined;
     this.#firstServers = new FirstServers(entry.plugin);
@@ -275,7 +275,9 @@ export class RunningPlugin {
     this.#running = undefined;
     if (outcome.isDone) this.#done = published;
     if (!isDone) this.#isWoken ||= isWoken;
-    this.#plugin.onCycleEnd?.((outcome.error as Error | undefined)?.message);
+    if (this.#plugin.mode === "pushedFile") {
+      this.#plugin.onCycleEnd((outcome.error as Error | undefined)?.message);
+    }
     this.#note(outcome);
     this.#arm();
   }
@@ -294,7 +296,7 @@ export class RunningPlugin {
       }
     }
     const hasHandedOver = isDone && hasApplied &&
-      this.#plugin.file === undefined;
+      this.#plugin.mode === "noFile";
     if (diff !== undefined || hasHandedOver) {
       changes.add();
       this.#lastChange = { at: timeText(wallMs()), diff: diff ?? [] };
@@ -345,7 +347,10 @@ export class Schedule {
   #earliestMs = -Infinity;
 
   constructor(
-    { pollMs = LOOK_EVERY_MS, applyEveryMs = 0 }: Partial<Plugin>,
+    { pollMs = LOOK_EVERY_MS, applyEveryMs = 0 }: Pick<
+      Plugin,
+      "pollMs" | "applyEveryMs"
+    >,
     nowMs: number,
   ) {
     this.#pollMs = pollMs;

@@ -85,15 +85,14 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       }
     };
     return {
+      mode: "pushedFile",
       file,
       doubts: isPushedName(config) ? [] : [
         '"config" must be a name of 1 to 64 letters, digits, "_", "." and "-"',
       ],
       fileMode: parseInt(mode, 8),
       warnings: checkDoubts(check),
-      rootCheck: rootCheckOf(check, file),
-      // Not asked, because there is `content`.
-      render: (_, current = "") => current,
+      rootWrite: { check: rootCheckOf(check, file), hasOnlyServers: false },
       async content() {
         if (pushedFiles === undefined) {
           throw new PluginError(

@@ -50,6 +50,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   open(options) {
     const { domain } = readServer(options);
     return {
+      mode: "noFile",
       render: () => "",
       verify: async () =>
         await findServer(domain) ? { is: "same" } : {

@@ -68,6 +68,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const follows = () =>
       isSoInTime(async () => await server.difference() === undefined, READING);
     return {
+      mode: "ownFile",
       file,
       heading: HEADING,
       // Somebody may have ended it.

@@ -68,6 +68,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     /** The last list that the program has accepted. */
     let told: readonly ViewMember[] | undefined;
     return {
+      mode: "noFile",
       render: lineOf,
       async apply(members) {
         told = undefined;

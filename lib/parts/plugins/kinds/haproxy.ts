@@ -33,9 +33,10 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import {
-  type Plugin,
+  type LivePlugin,
   PluginError,
   type PluginKind,
+  type RootWrite,
   type Verdict,
 } from "../plugin.ts";
 import {
@@ -141,14 +142,13 @@ function checkOf({ haproxy }: Options, candidate: string): string[] {
 /** Stands for words that we do not know. */
 const UNKNOWN = "?";
 
-class Haproxy implements Plugin {
+class Haproxy implements LivePlugin {
+  readonly mode = "live";
   readonly file: string;
   readonly part: string;
-  readonly isLive = true;
   /** Somebody may have restarted it. */
   readonly pollMs = 1_000;
-  readonly rootCheck: readonly string[];
-  readonly hasOnlyServers = true;
+  readonly rootWrite: RootWrite;
   readonly #options: Options;
   warnings: readonly string[] = [];
   /** What the file should have in our block. */
@@ -173,7 +173,11 @@ class Haproxy implements Plugin {
     this.#options = options;
     this.file = file;
     this.part = `backend ${backend}`;
-    this.rootCheck = checkOf(options, candidateOf(file));
+    this.rootWrite = {
+      check: checkOf(options, candidateOf(file)),
+      hasOnlyServers: true,
+      reasonIn,
+    };
     if (!/^[\w.:-]+$/.test(backend)) {
       throw new SyntaxError('"backend" must be the name of a backend');
     }
@@ -313,19 +317,7 @@ class Haproxy implements Plugin {
     const { code, output } = await tryCommand(
       checkOf(this.#options, candidate),
     );
-    if (code !== 0) throw new PluginError(this.reasonIn(output));
-  }
-
-  reasonIn(output: string): string {
-    // Root gives its own reasons. They come first, because they say what to do, and a long
-    // warning is cut short.
-    const errors = [
-      /^(Root .*)/gm,
-      /^\[ALERT\]\s+\(\d+\) : (?:config : )?(.*)/gm,
-    ]
-      .flatMap((pattern) => [...output.matchAll(pattern)])
-      .map(([, text = ""]) => text);
-    return `HAProxy refuses the file: ${errors.join("; ") || output}`;
+    if (code !== 0) throw new PluginError(reasonIn(output));
   }
 
   async apply(): Promise<void> {
@@ -463,6 +455,19 @@ class Haproxy implements Plugin {
       if (commands.length > 0) await askHaproxy(socket, commands);
     }
   }
+}
+
+/** Extracts the errors from the output of `haproxy -c`. */
+function reasonIn(output: string): string {
+  // Root gives its own reasons. They come first, because they say what to do, and a long
+  // warning is cut short.
+  const errors = [
+    /^(Root .*)/gm,
+    /^\[ALERT\]\s+\(\d+\) : (?:config : )?(.*)/gm,
+  ]
+    .flatMap((pattern) => [...output.matchAll(pattern)])
+    .map(([, text = ""]) => text);
+  return `HAProxy refuses the file: ${errors.join("; ") || output}`;
 }
 
 /** Answers of HAProxy that are no refusal. */

@@ -62,6 +62,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     }
     let text = "";
     return {
+      mode: "sharedFile",
       file,
       part: `block ${block}`,
       render: (members, current = "") =>

@@ -30,7 +30,7 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import {
-  type Plugin,
+  type OwnFilePlugin,
   PluginError,
   type PluginKind,
   type Verdict,
@@ -83,7 +83,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   open: (options) => new Nagios(options),
 };
 
-class Nagios implements Plugin {
+class Nagios implements OwnFilePlugin {
+  readonly mode = "ownFile";
   readonly file: string;
   readonly heading = HEADING;
   /** Somebody may have restarted it. */

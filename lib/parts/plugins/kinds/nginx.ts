@@ -30,9 +30,10 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import {
-  type Plugin,
+  type OwnFilePlugin,
   PluginError,
   type PluginKind,
+  type RootWrite,
   type Verdict,
 } from "../plugin.ts";
 import {
@@ -123,12 +124,13 @@ const WEIGHT_MAX = 100;
 /** Longest time until new workers run, and the pause between looks, ms. */
 const STARTING = { msMax: 10_000, everyMs: 20 };
 
-class Nginx implements Plugin {
+class Nginx implements OwnFilePlugin {
+  readonly mode = "ownFile";
   readonly file: string;
   readonly applyEveryMs: number;
   /** Somebody may have ended it. */
   readonly pollMs = 5_000;
-  readonly hasOnlyServers = true;
+  readonly rootWrite: RootWrite;
   warnings: readonly string[] = [];
   readonly #options: Options;
   /** Where nginx notes its process; `undefined` until its configuration was read. */
@@ -141,6 +143,10 @@ class Nginx implements Plugin {
   constructor(options: Options) {
     this.#options = options;
     this.file = options.file;
+    this.rootWrite = {
+      check: rootCheckOf(undefined, this.file),
+      hasOnlyServers: true,
+    };
     this.applyEveryMs = options.reload_every;
     if (/[;{}\n\r]/.test(options.server_args)) {
       throw new SyntaxError('"server_args" must be words without ";"');

@@ -82,6 +82,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const hasRead = () =>
       isSoInTime(async () => (await verify()).is !== "different", READING);
     return {
+      mode: "ownFile",
       file,
       // Somebody may have ended it.
       pollMs: 10_000,

@@ -68,6 +68,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       throw new SyntaxError(`"signal" must be one of ${SIGNALS.join(", ")}`);
     }
     return {
+      mode: "ownFile",
       file,
       render: (members) =>
         write(

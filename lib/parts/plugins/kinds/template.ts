@@ -134,10 +134,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     }
 
     return {
+      mode: "ownFile",
       file,
-      rootCheck: rootCheckOf(check, file),
+      rootWrite: { check: rootCheckOf(check, file), hasOnlyServers: false },
       applyEveryMs: options.reload_every,
-      get trouble() {
+      get renderError() {
         return trouble?.message;
       },
       get doubts() {

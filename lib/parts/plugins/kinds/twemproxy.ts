@@ -127,6 +127,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     };
 
     return {
+      mode: "sharedFile",
       file,
       part: `pool ${pool}`,
       doubts: isPort ? [] : ['"stats_port" must be a port from 1 to 65534'],

@@ -150,6 +150,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     };
 
     return {
+      mode: "ownFile",
       file,
       heading: HEADING,
       // Somebody may have restarted it.
