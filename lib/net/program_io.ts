@@ -56,6 +56,7 @@ export class ProgramOutput {
   readonly #bytesMax: number;
   readonly #tail: OutputTail;
   readonly #errorTail: OutputTail | undefined;
+  readonly #cancelled = new AbortController();
   #bytesTotal = 0;
   #isClosed = false;
   #isTaken = false;
@@ -111,6 +112,7 @@ export class ProgramOutput {
 
   /** Closes our end. Processes that still write then get a broken pipe. */
   cancel(): void {
+    this.#cancelled.abort();
     for (const reader of this.#readers) reader.cancel().catch(() => {});
   }
 
@@ -123,13 +125,13 @@ export class ProgramOutput {
         const { value, done } = await reader.read();
         if (done) return;
         if (this.#isTaken) {
-          await pause(LEFTOVER_PAUSE_MS);
+          await pause(LEFTOVER_PAUSE_MS, this.#cancelled.signal);
           continue;
         }
         this.#bytesTotal += value.length;
         tail.push(value);
         if (tail.bytesTotal > this.#bytesMax) {
-          await pause(FLOOD_PAUSE_MS);
+          await pause(FLOOD_PAUSE_MS, this.#cancelled.signal);
         }
       }
     } catch {
