@@ -1,23 +1,57 @@
 /**
  * The test command loads this file before each file of tests.
  *
- * The product does long work in pieces, and yields to the event loop between them with timers
- * of 0 ms (`lib/net/rest.ts`, `lib/net/accept_loop.ts`). A test may end in between. Work that
- * ends by itself is no leak, so it may finish before Deno looks.
+ * Deno looks for leaks at the moment when a test ends. Some things end by themselves a little
+ * later: a process whose pipe we have closed, a connection whose other side has closed, long
+ * work that yields to the event loop between its pieces. These are no leaks, and whether Deno
+ * still sees them would depend on the speed of the machine. So after each test we wait until
+ * they are gone. What is still there after a few seconds is left for Deno to report.
  */
 
-import { isTurnOpen } from "../lib/net/rest.ts";
+import process from "node:process";
 
+const GRACE_MS = 3_000;
+const POLL_MS = 5;
 /** The product yields with two timers in a row, and timers fire in order. */
-const YIELDS_MIN = 3;
-/** Work that goes on for longer is left for Deno to report. */
-const YIELDS_MAX = 1_000;
-/** A test may replace the global function. */
+const YIELDS = 3;
+
+/** A test may replace these globals. */
 const startTimer = setTimeout;
+const nowMs = performance.now.bind(performance);
+
+/** The table of open files, sockets and processes. Deno's own check reads it, too. */
+interface Internals {
+  readonly core: { resources(): Record<string, string> };
+}
+const { core } = Reflect.get(Deno, Reflect.get(Deno, "internal")) as Internals;
+
+let resourcesBefore = new Set<string>();
+let timersBefore = 0;
+
+Deno.test.beforeEach(() => {
+  resourcesBefore = new Set(Object.keys(core.resources()));
+  timersBefore = timerCount();
+});
 
 Deno.test.afterEach(async () => {
-  for (let yields = 0; yields < YIELDS_MAX; yields++) {
-    if (yields >= YIELDS_MIN && !isTurnOpen()) return;
-    await new Promise((done) => startTimer(done, 0));
+  const endMs = nowMs() + GRACE_MS;
+  while (true) {
+    for (let count = 0; count < YIELDS; count++) await sleep(0);
+    if (!isAnythingLeft() || nowMs() >= endMs) return;
+    await sleep(POLL_MS);
   }
 });
+
+function isAnythingLeft(): boolean {
+  return timerCount() > timersBefore ||
+    Object.keys(core.resources()).some((id) => !resourcesBefore.has(id));
+}
+
+function timerCount(): number {
+  const kinds = process.getActiveResourcesInfo();
+  return kinds.filter((kind) => kind === "Timeout").length;
+}
+
+function sleep(ms: number): Promise<void> {
+  return new Promise((done) => startTimer(done, ms));
+}

@@ -54,11 +54,6 @@ export function takeTurn(source: string): Promise<void> {
   });
 }
 
-/** Whether a job has done a piece in this turn, and so may have another one to do. */
-export function isTurnOpen(): boolean {
-  return resting !== undefined;
-}
-
 async function work(): Promise<void> {
   isWorking = true;
   for (const [source, jobs] of waiting) {
