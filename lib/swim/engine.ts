@@ -66,6 +66,8 @@ function isClaim(part: Uint8Array): boolean {
 
 /** Work that is overdue by this much is noted, ms. Others notice it as a missed ping. */
 const LATE_MS = 500;
+/** A timer that is overdue by this much shows that our process has stood still, ms. */
+const PAUSE_MS = 1_000;
 /** How many members are asked to reach us at another address. */
 const ADDRESS_HELPERS = 3;
 
@@ -198,7 +200,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const core = this.#core;
     this.#packetsReceived.add();
     this.#udpReceived.add(bytes.length);
-    this.#silence.noticePause();
+    this.#detectPause();
     core.replies.beginPacket();
     try {
       const { parts, errors, clusterMark } = core.codec.open(bytes);
@@ -250,7 +252,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   handleTimeout(): void {
     this.#noteDelay();
-    this.#silence.noticePause();
+    this.#detectPause();
     this.#core.handleDue();
     this.#settle();
   }
@@ -527,10 +529,21 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Notes that our process or our clock stood still, or that we are overloaded. */
   #noteDelay(): void {
-    const { deadlines, facts, config, nowMs } = this.#core;
-    const overdueMs = nowMs - (deadlines.nextMs() ?? nowMs);
+    const { facts, config, nowMs } = this.#core;
+    const overdueMs = this.#overdueMs();
     if (overdueMs < LATE_MS) return;
     facts?.add(FactKind.late, nowMs, config.name, "", overdueMs);
+  }
+
+  /** Runs before each packet too, because packets may be read before the late timer fires. */
+  #detectPause(): void {
+    if (this.#overdueMs() >= PAUSE_MS) this.#silence.handlePause();
+  }
+
+  /** How long ago the earliest timer should have fired, ms; negative if it is not due yet. */
+  #overdueMs(): number {
+    const { deadlines, nowMs } = this.#core;
+    return nowMs - (deadlines.nextMs() ?? nowMs);
   }
 
   #refuse(error: WireError, from: string): void {

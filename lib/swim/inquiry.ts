@@ -18,10 +18,16 @@ import type { KnownMember, Member } from "./member.ts";
 import type { DialListener } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
-/** `confirmed`: what was feared is true. `unclear`: the suspicion decides. */
+/**
+ * How an inquiry has ended.
+ *
+ * - `confirmed`: the process has crashed, or the machine is silent, depending on the rules.
+ * - `answered`: the member has shown a sign of life.
+ * - `unclear`: the inquiry has found nothing, so the ordinary suspicion decides.
+ */
 export type InquiryEnd = "confirmed" | "answered" | "unclear";
 
-/** The rules that lead one inquiry. */
+/** The callbacks that decide what one inquiry sends, and when it ends. */
 export interface InquiryRules {
   /** The timer has fired, and the member has shown no sign of life. */
   onDue(): void;
@@ -66,7 +72,7 @@ export class Inquiries {
     for (const inquiry of [...running]) inquiry.end("answered");
   }
 
-  /** Members whose inquiry waits for nothing, and so would never end. For the simulator. */
+  /** Names the members whose inquiry has neither a timer nor a dial. The simulator expects none. */
   stalled(): string[] {
     if (this.#running.size === 0) return [];
     return [...this.#running.values()].flatMap((running) => [...running])
@@ -81,13 +87,13 @@ interface InquiryListener extends InquiryRules {
 
 export class Inquiry {
   readonly member: Member;
-  /** At the start; a newer one is a sign of life. */
+  /** The member's incarnation at the start. A newer one is a sign of life. */
   readonly incarnation: number;
   /** The same for all pings of this inquiry, and for the requests to other members. */
   readonly seqNo: number;
   /** Fires when the last ping is overdue. An inquiry always waits for this timer or a dial. */
   readonly timer: Timer;
-  /** At the start. What we have found out there says nothing about another address. */
+  /** The member's address at the start. Our findings say nothing about another address. */
   readonly #address: string;
   readonly #core: SwimCore;
   readonly #streams: Streams;
@@ -145,12 +151,18 @@ export class Inquiry {
     if (this.timer.isClosed) return;
     this.#core.acks.forget(this.seqNo);
     this.timer.close();
-    this.#rules.onEnd(how);
+    // The answer of a witness may confirm it between two timeouts.
+    const isOutdated = how === "confirmed" && this.#hasMoved;
+    this.#rules.onEnd(isOutdated ? "unclear" : how);
+  }
+
+  get #hasMoved(): boolean {
+    return this.member.address !== this.#address;
   }
 
   #due(): void {
-    const { isLive, incarnation, address } = this.member;
-    if (!isLive || address !== this.#address) this.end("unclear");
+    const { isLive, incarnation } = this.member;
+    if (!isLive || this.#hasMoved) this.end("unclear");
     else if (incarnation !== this.incarnation) this.end("answered");
     else this.#rules.onDue();
   }

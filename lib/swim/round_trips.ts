@@ -16,9 +16,9 @@ const OVERDUE_MS_MIN = 100;
 const MEAN_GAIN = 1 / 8;
 const DEVIATION_GAIN = 1 / 4;
 const DEVIATIONS = 4;
-/** So many round trips have probably included members that are far away. */
+/** This many samples have probably included the members that are far away. */
 const SAMPLES_MIN = 4;
-/** An answer is late from this time on, ms, and from this many times the mean on. */
+/** An answer counts as late if it takes at least this long, ms, and this many times the mean. */
 const LATE_MS = 30;
 const LATE_MEANS = 4;
 
@@ -57,7 +57,7 @@ export class RoundTrips {
     return rttMs >= Math.max(LATE_MS, LATE_MEANS * (this.#meanMs ?? rttMs));
   }
 
-  /** How long to wait before an answer is overdue, ms: the probe timeout at most, and at first. */
+  /** How long to wait for an answer, ms. The probe timeout is the limit, and applies without samples. */
   overdueMs(member: KnownMember): number {
     const { crashEvidence, profile: { probeTimeoutMs } } = this.#config;
     if (!crashEvidence || this.#meanMs === undefined) return probeTimeoutMs;

@@ -6,7 +6,8 @@
  * machine looks the same and comes back, so the result is only the mark `unreachable`
  * (`unreachable.ts`). It begins no suspicion and shortens none.
  *
- * Three kinds of members run an inquiry (`inquiry.ts`), one after the other:
+ * Three kinds of members run an inquiry (`inquiry.ts`), one after the other. A reader is an agent
+ * that has views, and so needs the marks:
  *
  *     finder    a probe is overdue: pings and dials three times, and asks witnesses
  *     witness   does the same, and answers with an ack, or with a nack if it heard nothing
@@ -28,7 +29,7 @@
  *   probes, and its listen queue does not fill.
  * - If a firewall drops dials, silence proves nothing. The members that open lines to the target
  *   know that. They are always asked, and answer with an ack.
- * - A notice may be forged, or cross a cut that has just healed. So each reader looks for itself.
+ * - A notice may be forged, or cross a cut that has just healed. So each reader checks for itself.
  *
  * Source: our own. Falcon (Leners et al. 2011) also asks the layers below a process.
  */
@@ -56,11 +57,8 @@ const STEPS_PER_ROUND = TRIES + 1;
 const ASKERS_MAX = 4;
 /** Most inquiries at a time, by our role. Further ones are not begun. */
 const CASES_MAX = { finder: 16, witness: 32, reader: 256 } as const;
-/** For so many probe intervals after a notice, nobody looks for the same member again. */
+/** For this many probe intervals after a notice, no finder begins on the same member again. */
 const NOTICE_INTERVALS = 3;
-
-/** A timer that is so late shows that our process has stood still, ms. */
-const PAUSE_MS = 1_000;
 
 type Role = keyof typeof CASES_MAX;
 
@@ -77,9 +75,9 @@ interface Case {
   readonly inquiry: Inquiry;
   /** How often the timer has fired. */
   steps: number;
-  /** For a finder: the witnesses asked, by address, with what each has done in vain. */
+  /** For a finder: the witnesses asked, by address, with what each has tried without an answer. */
   readonly witnesses: Map<string, "asked" | "pinged" | "dialed">;
-  /** For a witness: the numbers that finders wait for, by address. */
+  /** For a witness: the sequence numbers that finders wait for, by address. */
   readonly askers: Map<string, number>;
 }
 
@@ -105,7 +103,7 @@ export class SilenceEvidence {
     this.marks = new UnreachableMarks(core);
   }
 
-  /** From now on somebody reads the marks. Until then, we only pass notices on. */
+  /** Makes this agent a reader, which checks notices and sets marks. Others only pass notices on. */
   watch(): void {
     if (this.#hasReaders) return;
     this.#hasReaders = true;
@@ -118,14 +116,12 @@ export class SilenceEvidence {
     }
   }
 
-  /** Call this before each packet and each timeout: our process may have stood still. */
-  noticePause(): void {
-    const { deadlines, nowMs } = this.#core;
-    const overdueMs = nowMs - (deadlines.nextMs() ?? nowMs);
-    if (overdueMs >= PAUSE_MS) this.#notices.dropStale();
+  /** Our process has stood still, so the notices that wait for us may be outdated. */
+  handlePause(): void {
+    this.#notices.dropStale();
   }
 
-  /** Any dial to a member has ended. */
+  /** Ends the inquiries about a member if any dial to it was accepted or refused. */
   dialEnded(member: KnownMember | undefined, outcome: DialOutcome): void {
     if (member === undefined || outcome === "failed") return;
     for (const cases of Object.values(this.#cases)) {
@@ -157,7 +153,7 @@ export class SilenceEvidence {
     this.#find(member);
   }
 
-  /** Gives the caller's own ping or dial a moment, before we ask witnesses. */
+  /** Begins a finder's inquiry. It first waits a moment for the ping or dial of the caller. */
   #find(member: KnownMember): Case | undefined {
     const isWanted = this.#core.members.liveCount > 2 &&
       !this.#isNoticed(member.name) && !this.#lines.isUndialable(member);
@@ -273,7 +269,7 @@ export class SilenceEvidence {
 
   // --- A reader -------------------------------------------------------------
 
-  /** Others say that a machine is silent. A ping mostly shows it if they are wrong. */
+  /** Checks a notice. If it is wrong, the first ping is usually answered, and we need not dial. */
   #check(member: KnownMember): void {
     if (!this.#hasReaders || this.marks.renew(member.name)) return;
     const found = this.#open("reader", member);
@@ -291,7 +287,11 @@ export class SilenceEvidence {
 
   // --- All three ------------------------------------------------------------
 
-  /** @returns `undefined` if such an inquiry runs already, or may not begin */
+  /**
+   * Opens an inquiry in one role.
+   *
+   * @returns `undefined` if such an inquiry runs already, or may not begin
+   */
   #open(role: Role, known: KnownMember): Case | undefined {
     const core = this.#core;
     const cases = this.#cases[role];
@@ -335,7 +335,11 @@ export class SilenceEvidence {
     this.#core.sendAlone(inquiry.member.address, inquiry.ping);
   }
 
-  /** @param share of the time after which an answer is overdue */
+  /**
+   * Sets the timer for the next step.
+   *
+   * @param share the wait as a fraction of the time after which an answer is overdue
+   */
   #wait({ inquiry }: Case, share = 1): void {
     const { config, nowMs, roundTrips } = this.#core;
     const overdueMs = roundTrips.isGuessFor(inquiry.member)

@@ -1,15 +1,18 @@
 /**
  * The gossip that a machine is silent; `silence_evidence.ts` decides when it is sent.
  *
- * A notice is a nack with the number 0 and two further fields. HashiCorp's agents and our earlier
+ * A notice is a nack with the number 0 and three further fields. HashiCorp's agents and our earlier
  * releases wait for no such nack, and drop it without a log line. It changes no state of a member,
  * so it has a random number instead of an incarnation, and each member passes it on once.
+ *
+ * A notice names the address that was silent. After a member has moved, those who have not heard
+ * of the move find its old address silent, and that says nothing about the new one.
  *
  * Anybody who can send us packets can forge notices. A budget limits how many we accept, and
  * only the newest one about a member waits in the queue, beside the claims about that member.
  *
  * A notice has no age. After a pause of our process, those in our queue and in our socket may be
- * minutes old, and a reader whose one look fails would take a healthy member out. So we drop them.
+ * minutes old, and a reader whose one check fails would take a healthy member out. So we drop them.
  */
 
 import { putNewest } from "../kit/newest.ts";
@@ -22,7 +25,7 @@ import { RateBudget } from "./replies.ts";
 
 /** Most members whose latest notice we remember; beyond this, the oldest is dropped. */
 const MEMBERS_MAX = 512;
-/** The same for the numbers of notices. */
+/** Most notice numbers that we remember, in order to recognise copies. */
 const IDS_MAX = 2_048;
 
 /** After a pause, packets that come within this time may have waited in our socket, ms. */
@@ -30,7 +33,7 @@ const BACKLOG_MS = 1_000;
 
 interface Notice {
   readonly atMs: number;
-  /** As it was queued. */
+  /** The queued message, by which we can withdraw it. */
   readonly bytes: Uint8Array;
 }
 
@@ -56,35 +59,49 @@ export class SilenceNotices {
     return this.#core.nowMs - (this.#latest.get(name)?.atMs ?? -Infinity);
   }
 
-  /** Our process has stood still, for who knows how long. */
+  /** Drops the notices in our queue and in our socket. Call it after a pause of our process. */
   dropStale(): void {
     const { broadcasts, nowMs } = this.#core;
     for (const { bytes } of this.#latest.values()) broadcasts.withdraw(bytes);
     this.#acceptsFromMs = nowMs + BACKLOG_MS;
   }
 
-  announce({ name }: KnownMember): void {
-    this.#spread(name, this.#core.random.below(2 ** 31), "own");
+  announce(member: KnownMember): void {
+    this.#spread(member, this.#core.random.below(2 ** 31), "own");
   }
 
-  /** Passes a notice on if it is new to us. @returns its member in that case */
-  accept({ silent = "", noticeId = 0 }: Nack): KnownMember | undefined {
+  /**
+   * Passes a notice on if it is new to us, and names the address at which we know its member.
+   *
+   * @returns the member in that case
+   */
+  accept(
+    { silent = "", silentAt, noticeId = 0 }: Nack,
+  ): KnownMember | undefined {
     const core = this.#core;
     const member = core.members.get(silent);
     if (!member?.isLive || core.isSelf(silent)) return undefined;
+    if (member.address !== silentAt) return undefined;
     if (core.nowMs < this.#acceptsFromMs) return undefined;
     if (this.#ids.has(noticeId)) return undefined;
     if (!this.#budget.take(member.address, core.nowMs)) {
       core.metrics.silenceNoticesRefused.add();
       return undefined;
     }
-    this.#spread(member.name, noticeId, "others");
+    this.#spread(member, noticeId, "others");
     return member;
   }
 
-  #spread(silent: string, noticeId: number, origin: Origin): void {
+  #spread(member: KnownMember, noticeId: number, origin: Origin): void {
+    const { name: silent, address: silentAt } = member;
     const { broadcasts, nowMs } = this.#core;
-    const bytes = encodeMessage({ kind: "nack", seqNo: 0, silent, noticeId });
+    const bytes = encodeMessage({
+      kind: "nack",
+      seqNo: 0,
+      silent,
+      silentAt,
+      noticeId,
+    });
     const isFull = this.#latest.size >= MEMBERS_MAX;
     const replaced = this.#latest.get(silent) ??
       (isFull ? this.#latest.values().next().value : undefined);

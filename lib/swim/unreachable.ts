@@ -16,7 +16,7 @@
  * - Fewer than half of the members are marked. If more are silent, we are probably cut off.
  *
  * A member that loses most of its packets would go out and in every few seconds. So from its
- * third mark in a row, it stays out for a while after it has answered. Those waits end when
+ * third consecutive mark, it stays out for a while after it has answered. Those waits end when
  * another member is lost: a view would take both for lost, and might hold the one that is dead.
  */
 
@@ -27,28 +27,28 @@ import type { KnownMember } from "./member.ts";
 
 /** Most marks at a time, and most members whose earlier marks we remember. */
 const MARKS_MAX = 512;
-/** Time between two looks at the marks, as a share of the probe interval. */
-const LOOK_SHARE = 0.2;
-/** Marked members that we ping at each look, and after each answer. */
-const PINGS_PER_LOOK = 8;
+/** Time between two checks of the marks, as a share of the probe interval. */
+const CHECK_SHARE = 0.2;
+/** Marked members that we ping at each check, and after each answer. */
+const PINGS_PER_CHECK = 8;
 const PINGS_PER_ANSWER = 2;
 /** Probe intervals after the latest evidence at which a mark ends, unless the member is suspect. */
-const LIFE_INTERVALS = 5;
-/** Marks are in a row if each comes within this time after the end of the one before, ms. */
-const ROW_MS = 60_000;
-/** Marks in a row that end with the first answer. */
+const EXPIRY_INTERVALS = 5;
+/** Marks are consecutive if each comes within this time after the end of the one before, ms. */
+const FLAP_WINDOW_MS = 60_000;
+/** This many consecutive marks end with the member's first answer. */
 const FREE_MARKS = 2;
-/** The wait after the next one, ms. It doubles with each further mark, up to the longest. */
+/** The wait after the answer that ends the next mark, ms. It doubles with each further mark, up to the longest. */
 const WAIT_MS = 2_000;
 export const UNREACHABLE_WAIT_MS_MAX = 32_000;
 
 interface Mark {
   readonly member: KnownMember;
-  /** When it was set; a newer one is a sign of life. */
+  /** The member's incarnation when the mark was set. A newer one is a sign of life. */
   readonly incarnation: number;
-  /** Of our pings. */
+  /** The sequence number of our pings to the member. */
   readonly seqNo: number;
-  /** Which one in a row it is, from 1. */
+  /** How many consecutive marks the member has had, including this one. */
   readonly count: number;
   /** When we or others last found the machine silent, ms. */
   evidenceMs: number;
@@ -64,13 +64,13 @@ export class UnreachableMarks {
   readonly #ended = new Map<string, { count: number; atMs: number }>();
   readonly #timer: Timer;
   /** `Ring.changes` when we last dropped the members that are gone. */
-  #ring = 0;
+  #ringVersion = 0;
   /** The number of live members at that time. */
   #liveCount = 0;
 
   constructor(core: SwimCore) {
     this.#core = core;
-    this.#timer = core.deadlines.add(Infinity, () => this.#look());
+    this.#timer = core.deadlines.add(Infinity, () => this.#checkMarks());
   }
 
   has(name: string): boolean {
@@ -84,8 +84,8 @@ export class UnreachableMarks {
   /** Drops the marks of members that have failed or left. Call it after each input. */
   dropGone(): void {
     const { changes } = this.#core.members.ring;
-    if (changes === this.#ring) return;
-    this.#ring = changes;
+    if (changes === this.#ringVersion) return;
+    this.#ringVersion = changes;
     for (const mark of this.#marks.values()) {
       if (!mark.member.isLive) this.#remove(mark);
     }
@@ -94,7 +94,11 @@ export class UnreachableMarks {
     this.#liveCount = liveCount;
   }
 
-  /** Others have found the machine silent again. @returns whether we know that already */
+  /**
+   * Postpones the expiry of a mark, because others have found the machine silent again.
+   *
+   * @returns whether the member is marked, and has not answered since
+   */
   renew(name: string): boolean {
     const mark = this.#marks.get(name);
     if (mark === undefined || mark.endMs !== undefined) return false;
@@ -102,7 +106,7 @@ export class UnreachableMarks {
     return true;
   }
 
-  /** The machine of a member has answered neither witnesses nor us. */
+  /** Marks a member whose machine has answered neither witnesses nor us, unless too many are marked. */
   add(member: KnownMember): void {
     const core = this.#core;
     const { name, incarnation } = member;
@@ -110,8 +114,8 @@ export class UnreachableMarks {
     const waiting = this.#marks.get(name);
     if (waiting === undefined) this.#endWaits();
     const count = this.#marks.size + 1;
-    const hasRoom = count <= MARKS_MAX && 2 * count < core.members.liveCount;
-    if (waiting === undefined && !hasRoom) return;
+    const isAllowed = count <= MARKS_MAX && 2 * count < core.members.liveCount;
+    if (waiting === undefined && !isAllowed) return;
     const mark: Mark = {
       member,
       incarnation,
@@ -121,7 +125,7 @@ export class UnreachableMarks {
       endMs: undefined,
     };
     this.#marks.set(name, mark);
-    if (!this.#timer.isSet) this.#planLook();
+    if (!this.#timer.isSet) this.#scheduleCheck();
     if (waiting !== undefined) return;
     core.metrics.unreachable.add();
     core.log("INFO", `${name} is unreachable: its machine answers nobody`);
@@ -136,7 +140,7 @@ export class UnreachableMarks {
 
   #countBefore(name: string): number {
     const { count = 0, atMs = -Infinity } = this.#ended.get(name) ?? {};
-    return this.#core.nowMs - atMs < ROW_MS ? count : 0;
+    return this.#core.nowMs - atMs < FLAP_WINDOW_MS ? count : 0;
   }
 
   #acked(mark: Mark): void {
@@ -152,26 +156,26 @@ export class UnreachableMarks {
     mark.endMs = nowMs + Math.min(waitMs, UNREACHABLE_WAIT_MS_MAX);
   }
 
-  #look(): void {
+  #checkMarks(): void {
     const { config, looksForSilence, nowMs } = this.#core;
-    const lifeMs = LIFE_INTERVALS * config.profile.probeIntervalMs;
+    const expiryMs = EXPIRY_INTERVALS * config.profile.probeIntervalMs;
     for (const mark of this.#marks.values()) {
       const { member, incarnation, evidenceMs, endMs } = mark;
       if (!looksForSilence || !member.isLive) this.#remove(mark);
       else if (endMs !== undefined) {
         if (nowMs >= endMs) this.#remove(mark);
       } else if (member.incarnation !== incarnation) this.#answered(mark);
-      else if (member.state === "alive" && nowMs >= evidenceMs + lifeMs) {
+      else if (member.state === "alive" && nowMs >= evidenceMs + expiryMs) {
         this.#remove(mark);
       }
     }
-    this.#pingNext(PINGS_PER_LOOK);
-    if (this.#marks.size > 0) this.#planLook();
+    this.#pingNext(PINGS_PER_CHECK);
+    if (this.#marks.size > 0) this.#scheduleCheck();
   }
 
-  #planLook(): void {
+  #scheduleCheck(): void {
     const { config, nowMs } = this.#core;
-    this.#timer.set(nowMs + LOOK_SHARE * config.profile.probeIntervalMs);
+    this.#timer.set(nowMs + CHECK_SHARE * config.profile.probeIntervalMs);
   }
 
   /** Pings the silent members that have waited longest for a ping. */

@@ -110,6 +110,8 @@ const NACK = message("nack", { seqNo: ["SeqNo", u32] }, {
   dialed: ["Dialed", bool],
   /** Makes it a notice that the machine of this member is silent, see `swim/silence_notices.ts`. */
   silent: ["Silent", anyName],
+  /** The address that was found silent, as `host:port`. */
+  silentAt: ["Address", anyName],
   /** Tells a new notice from a copy. */
   noticeId: ["Notice", u32],
 });

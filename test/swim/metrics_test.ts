@@ -295,8 +295,9 @@ const SITUATIONS: readonly Situation[] = [
     "packets.received=4 udp.received+ silence.refused",
     (s) => {
       s.know(4);
+      const silentAt = s.a.engine.member("m0")?.address ?? "";
       for (const noticeId of [1, 2, 3, 4]) {
-        s.hear({ kind: "nack", seqNo: 0, silent: "m0", noticeId });
+        s.hear({ kind: "nack", seqNo: 0, silent: "m0", silentAt, noticeId });
       }
     },
   ],

@@ -1,12 +1,17 @@
 /** Silence counts only where dials can get through. `test/sim/stories` has the times. */
 
 import assert from "node:assert/strict";
+import type { Nack } from "../../lib/wire/messages.ts";
 import { Arena, feed, type Node } from "./arena.ts";
 
 const NAMES = ["n0", "n1", "n2", "n3", "n4", "n5"];
 
 function marksOf(nodes: readonly Node[]): string[] {
   return nodes.flatMap(({ engine }) => engine.unreachableNames());
+}
+
+function noticeAbout(silent: string, silentAt: string): Nack {
+  return { kind: "nack", seqNo: 0, silent, silentAt, noticeId: 1 };
 }
 
 Deno.test("a paused member behind a firewall that drops dials is not unreachable", () => {
@@ -47,10 +52,22 @@ Deno.test("a mark ends by itself if only its reader cannot reach the member", ()
   reader.engine.watchReachability();
   arena.advance(10_000);
   arena.block = ({ from, to }) => from === reader.address && to === address;
-  feed(arena, reader, { kind: "nack", seqNo: 0, silent: name, noticeId: 1 });
+  feed(arena, reader, noticeAbout(name, address));
   arena.advance(200);
   assert.deepEqual(marksOf([reader]), [name]);
   arena.advance(5_400);
+  assert.deepEqual(marksOf([reader]), []);
+});
+
+Deno.test("a notice about an address that a member has given up sets no mark", () => {
+  const arena = new Arena();
+  const [reader, { address, name }] = arena.cluster(NAMES) as [Node, Node];
+  reader.engine.watchReachability();
+  arena.advance(10_000);
+  // The reader's own check fails, as it does now and then when packets are lost.
+  arena.block = ({ from, to }) => from === reader.address && to === address;
+  feed(arena, reader, noticeAbout(name, "10.8.8.8:7946"));
+  arena.advance(200);
   assert.deepEqual(marksOf([reader]), []);
 });
 

@@ -182,18 +182,23 @@ Deno.test("members of both kinds are out early in a mixed cluster", () => {
   }
 });
 
+function noticeAbout({ name, address }: SimNode, noticeId: number): Uint8Array {
+  return encodeMessage({
+    kind: "nack",
+    seqNo: 0,
+    silent: name,
+    silentAt: address,
+    noticeId,
+  });
+}
+
 Deno.test("a member that was paused passes on no notices from that time", () => {
   for (const seed of seeds(5)) {
     const [run] = runOf({ seed });
     const [paused, slow, node] = run.pick(3) as [SimNode, SimNode, SimNode];
     const { cluster } = run;
     cluster.pause(paused);
-    const bytes = encodeMessage({
-      kind: "nack",
-      seqNo: 0,
-      silent: node.name,
-      noticeId: 1,
-    });
+    const bytes = noticeAbout(node, 1);
     run.wait(3_000);
     // This reader's own look at the member fails, so it would believe a notice.
     cluster.slow(slow, 1_000);
@@ -210,8 +215,7 @@ Deno.test("a member that was paused passes on no notices from that time", () => 
 /** Gives a node a thousand forged notices in ten seconds. */
 function forgeNotices(run: SilenceRun, to: SimNode, about: SimNode): void {
   for (let noticeId = 1; noticeId <= 1_000; noticeId++) {
-    const silent = about.name;
-    const bytes = encodeMessage({ kind: "nack", seqNo: 0, silent, noticeId });
+    const bytes = noticeAbout(about, noticeId);
     run.cluster.call(
       to,
       (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
