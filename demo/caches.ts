@@ -1,7 +1,7 @@
 /** Real caches on loopback behind a real twemproxy. */
 
 import { pause } from "../lib/net/clock.ts";
-import type { ProgramName } from "../test/programs.ts";
+import type { ProgramName } from "../test/tools/programs.ts";
 import type { Stage } from "./stage.ts";
 
 /** How to start a cache, and the commands of its protocol. */

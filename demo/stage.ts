@@ -4,8 +4,8 @@
  */
 
 import { dirname } from "node:path";
-import { PortSource } from "../test/e2e/ports.ts";
-import { packagesOf, type ProgramName } from "../test/programs.ts";
+import { PortSource } from "../test/tools/e2e/ports.ts";
+import { packagesOf, type ProgramName } from "../test/tools/programs.ts";
 
 /** Debian has servers where only root looks for programs. */
 const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];

@@ -17,7 +17,7 @@ import {
   missingPrograms,
   packagesOf,
   type ProgramName,
-} from "./programs.ts";
+} from "./tools/programs.ts";
 
 const ROOT = new URL("..", import.meta.url);
 

@@ -13,12 +13,16 @@
 
 import { join, resolve } from "node:path";
 import { TIMES } from "./times.ts";
+import { filesIn } from "./tools/files_in.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
-/** Folders whose tests start agents as processes, or attack whole engines. */
+/** Folders and files whose tests start agents as processes, or attack whole engines. */
 const PROGRAM_FOLDERS = [
   "lab/bench/cluster",
   "lab/bench/crowd",
+  "lab/faults/compare_test.ts",
+  "lab/faults/floods_test.ts",
+  "lab/operation/operation_test.ts",
   "test/build",
   "test/demo",
   "test/e2e",
@@ -122,18 +126,6 @@ function testFilesIn(path: string): string[] {
   return filesIn(path).filter((file) =>
     file === path || file.endsWith("_test.ts")
   );
-}
-
-/** All files at or below `path`; also one that is not there. */
-export function filesIn(path: string): string[] {
-  try {
-    if (!Deno.statSync(resolve(ROOT, path)).isDirectory) return [path];
-  } catch {
-    return [path];
-  }
-  return [...Deno.readDirSync(resolve(ROOT, path))]
-    .map(({ name }) => `${path.replace(/\/+$/, "")}/${name}`).sort()
-    .flatMap(filesIn);
 }
 
 function hasExample(file: string): boolean {

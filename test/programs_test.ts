@@ -8,7 +8,7 @@ import {
   lacksAbility,
   missingPrograms,
   SKIPPED_FILE,
-} from "./programs.ts";
+} from "./tools/programs.ts";
 import { withEnv } from "./with_env.ts";
 
 Deno.test(

@@ -38,10 +38,14 @@
  * Each test runs once, because a second try would hide races.
  */
 
-import { Executable } from "./executable.ts";
+import { Executable } from "./tools/executable.ts";
 import { installMissing } from "./installing.ts";
 import { type Batch, type Plan, planOf } from "./plan.ts";
-import { addFoldersOfRoot, listOfSkipped, SKIPPED_FILE } from "./programs.ts";
+import {
+  addFoldersOfRoot,
+  listOfSkipped,
+  SKIPPED_FILE,
+} from "./tools/programs.ts";
 import { TIMES, timesAfter, writeTimes } from "./times.ts";
 
 const ROOT = new URL("..", import.meta.url);

@@ -4,7 +4,12 @@
  */
 
 import assert from "node:assert/strict";
-import { describe, isDebian, listOfSkipped, packagesOf } from "./programs.ts";
+import {
+  describe,
+  isDebian,
+  listOfSkipped,
+  packagesOf,
+} from "./tools/programs.ts";
 import { planOf } from "./plan.ts";
 import { countsOf, lastLine, skippedIn, slowestOf, sum } from "./run.ts";
 import { TIMES, timesAfter } from "./times.ts";

@@ -8,13 +8,13 @@
  */
 
 import assert from "node:assert/strict";
-import { Scenario } from "../lab/sim/stories/scenario.ts";
+import { Scenario } from "./tools/sim/scenario.ts";
 import {
   commandsOf,
   parseTranscript,
   renderTranscript,
   rerunTranscript,
-} from "../lab/sim/stories/transcript.ts";
+} from "./tools/transcript.ts";
 
 const FOLDER = new URL("scenarios/", import.meta.url);
 const isUpdate = Deno.args.includes("--update");

@@ -450,6 +450,28 @@ Deno.test("every room is in a layering table", () => {
   );
 });
 
+Deno.test("nothing imports lab/, and lab/ takes only the tools of the tests", () => {
+  const files = sourceFiles("lib", "cmd", "build", "demo", "lab", "test");
+  const problems = [...files].flatMap(({ path, code }) =>
+    importsOf(code).filter(({ specifier }) => specifier.startsWith("."))
+      .map(({ specifier }) => targetOf(path, specifier))
+      .filter((target) => crossesLabBoundary(path, target))
+      .map((target) => `${path} may not import ${target}`)
+  );
+  assert.deepEqual(problems, []);
+  assert.ok(crossesLabBoundary("test/a_test.ts", "lab/a.ts"));
+  assert.ok(crossesLabBoundary("lab/a.ts", "test/e2e/a.ts"));
+  assert.ok(crossesLabBoundary("test/tools/a.ts", "test/e2e/a.ts"));
+});
+
+/** The rule includes the tools themselves, or lab/ could reach other tests through them. */
+function crossesLabBoundary(importer: string, target: string): boolean {
+  if (target.startsWith("lab/")) return !importer.startsWith("lab/");
+  const isSuite = (path: string) =>
+    path.startsWith("test/") && !path.startsWith("test/tools/");
+  return isSuite(target) && !isSuite(importer);
+}
+
 Deno.test("imports have no cycles", () => {
   const files = [...sourceFiles("lib", "cmd", "build")];
   assert.deepEqual(cyclesOf(files), []);

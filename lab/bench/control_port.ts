@@ -21,7 +21,7 @@ import {
   Cluster,
   type Kind,
   KINDS,
-} from "../../test/e2e/harness.ts";
+} from "../../test/tools/e2e/harness.ts";
 import { cpuSecondsOf, median, pause, print } from "./footprint.ts";
 import {
   LoadClient,

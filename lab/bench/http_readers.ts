@@ -12,7 +12,7 @@
  */
 
 import { SerfNode } from "../../lib/mod.ts";
-import { Cluster } from "../../test/e2e/harness.ts";
+import { Cluster } from "../../test/tools/e2e/harness.ts";
 import { cpuSecondsOf, memoryOf, pause, print } from "./footprint.ts";
 
 const READERS = 1_000;

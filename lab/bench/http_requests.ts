@@ -11,7 +11,7 @@
 
 import { createServer } from "node:http";
 import { SerfNode } from "../../lib/mod.ts";
-import { Cluster } from "../../test/e2e/harness.ts";
+import { Cluster } from "../../test/tools/e2e/harness.ts";
 import { cpuSecondsOf, median } from "./footprint.ts";
 import { HttpLoadClient } from "./http_load.ts";
 

@@ -17,8 +17,8 @@ import { AgentPlugins } from "../../lib/parts/plugins/agent_plugins.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { member as fakeMember } from "../../test/tools/fake_agent.ts";
 import { until } from "../../test/tools/until.ts";
-import { type EntryJson, rawEntry } from "../../test/plugins/harness.ts";
-import { RULES } from "../../test/view/cluster.ts";
+import { type EntryJson, rawEntry } from "../../test/tools/plugins/harness.ts";
+import { RULES } from "../../test/tools/view/cluster.ts";
 import { cpuSecondsOf, memoryOf } from "./footprint.ts";
 
 const MEMBERS = 1_000;

@@ -41,7 +41,7 @@ import {
   lzwEncode,
   push,
   sealStream,
-} from "../../test/wire/whole.ts";
+} from "../../test/tools/wire/whole.ts";
 
 /** One piece of work. */
 export interface WireCase {

@@ -22,7 +22,7 @@
 import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { tableText } from "../../build/markdown.ts";
-import { Executable } from "../../test/executable.ts";
+import { Executable } from "../../test/tools/executable.ts";
 import { compareLinks } from "./compare/links.ts";
 import { compare } from "./compare/rounds.ts";
 import { whatIsMissing } from "./compare/sandbox.ts";

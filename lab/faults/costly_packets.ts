@@ -16,7 +16,7 @@ import {
   type QueryMessage,
 } from "../../lib/wire/serf_messages.ts";
 import { nested } from "../fuzz/work/attack.ts";
-import { compress } from "../../test/wire/whole.ts";
+import { compress } from "../../test/tools/wire/whole.ts";
 
 /** Name of the agent that is attacked. */
 export const VICTIM = "victim";

@@ -11,7 +11,7 @@
  */
 
 import { COSTLY_PACKETS } from "./costly_packets.ts";
-import { compress } from "../../test/wire/whole.ts";
+import { compress } from "../../test/tools/wire/whole.ts";
 
 /** Different packets of a kind, which take turns. */
 const VARIANTS = 64;

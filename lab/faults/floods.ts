@@ -15,7 +15,7 @@ import {
   type Kind,
   KINDS,
   requireHashicorp,
-} from "../../test/e2e/harness.ts";
+} from "../../test/tools/e2e/harness.ts";
 import {
   broken,
   type Figures,

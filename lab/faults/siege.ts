@@ -13,8 +13,8 @@ import {
   Cluster,
   type EventLog,
   type Kind,
-} from "../../test/e2e/harness.ts";
-import { codecConfig } from "../../test/wire/vectors.ts";
+} from "../../test/tools/e2e/harness.ts";
+import { codecConfig } from "../../test/tools/wire/vectors.ts";
 import { VICTIM } from "./costly_packets.ts";
 
 const TOKEN = "token-of-the-victim";

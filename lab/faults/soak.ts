@@ -30,7 +30,7 @@ import {
   Cluster,
   poll,
   randomKey,
-} from "../../test/e2e/harness.ts";
+} from "../../test/tools/e2e/harness.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { childrenOf, markOf } from "./soak_children.ts";
 import { Features } from "./soak_features.ts";

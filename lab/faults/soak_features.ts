@@ -10,7 +10,7 @@ import { dirname } from "node:path";
 import { HttpClient } from "../../lib/api/http_client.ts";
 import type { CheckRow } from "../../lib/parts/checks/report.ts";
 import type { HttpMemberList } from "../../lib/views/member_json.ts";
-import { type Cluster, poll } from "../../test/e2e/harness.ts";
+import { type Cluster, poll } from "../../test/tools/e2e/harness.ts";
 import type { Troubles } from "./soak_troubles.ts";
 
 const METRICS_EVERY_MS = 5_000;

@@ -10,8 +10,8 @@ import { decodeQuery, type DnsQuery } from "../../lib/wire/dns/query.ts";
 import { decodeResponse } from "../../lib/wire/dns/response.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
-import { zoneOf } from "../../test/dns/answers.ts";
-import { question, read } from "../../test/dns/dns_packet.ts";
+import { zoneOf } from "../../test/tools/dns/answers.ts";
+import { question, read } from "../../test/tools/dns/dns_packet.ts";
 import { viewMember } from "../../test/tools/fake_agent.ts";
 import type { FuzzTarget } from "./target.ts";
 

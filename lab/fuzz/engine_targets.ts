@@ -26,15 +26,15 @@ import { Keyring } from "../../lib/wire/keyring.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
-import { nodeOf } from "../../test/serf/parts.ts";
+import { nodeOf } from "../../test/tools/serf/parts.ts";
 import {
   bytesIn,
   codecConfig,
   serfEntries,
   vectorsOf,
-} from "../../test/wire/vectors.ts";
+} from "../../test/tools/wire/vectors.ts";
 import type { FuzzTarget } from "./target.ts";
-import { sealStream } from "../../test/wire/whole.ts";
+import { sealStream } from "../../test/tools/wire/whole.ts";
 
 const KEY = new Uint8Array(32).fill(7);
 const SEALED = codecConfig({ keys: [KEY], compression: true });

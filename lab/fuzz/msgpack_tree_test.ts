@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Random } from "../../lib/kit/random.ts";
-import { bytesIn, vectorsOf } from "../../test/wire/vectors.ts";
+import { bytesIn, vectorsOf } from "../../test/tools/wire/vectors.ts";
 import {
   encodeMessage,
   parseMessage,

@@ -17,7 +17,7 @@ import {
   encodeMonitor,
   encodeStop,
   encodeStream,
-} from "../../test/rpc/bodies.ts";
+} from "../../test/tools/rpc/bodies.ts";
 import { ClientSession } from "../../lib/control/client_session.ts";
 import { ServerSession } from "../../lib/control/server_session.ts";
 import { RpcWriter } from "../../lib/control/writer.ts";
@@ -26,7 +26,7 @@ import { decodeValue } from "../../lib/wire/msgpack_value.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
 import { member } from "../../test/tools/fake_agent.ts";
 import type { FuzzTarget } from "./target.ts";
-import { answerOf, readAnswer, written } from "../../test/rpc/bodies.ts";
+import { answerOf, readAnswer, written } from "../../test/tools/rpc/bodies.ts";
 import type { AnyRequest } from "../../lib/control/request.ts";
 import * as requests from "../../lib/control/requests.ts";
 import {

@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { FAR_LTIME } from "../../lib/serf/lamport.ts";
 import { readSnapshot } from "../../lib/serf/snapshot/file.ts";
-import { Life } from "../../test/serf/snapshot/snapshots.ts";
-import { serfEntries } from "../../test/wire/vectors.ts";
+import { Life } from "../../test/tools/serf/snapshots.ts";
+import { serfEntries } from "../../test/tools/wire/vectors.ts";
 import type { FuzzTarget } from "./target.ts";
 
 const COMPLAINTS_MAX = 66;

@@ -39,7 +39,7 @@ import {
   codecConfig,
   serfEntries,
   vectorsOf,
-} from "../../test/wire/vectors.ts";
+} from "../../test/tools/wire/vectors.ts";
 import type { FuzzTarget } from "./target.ts";
 import {
   decodePushPull,
@@ -47,7 +47,7 @@ import {
   lzwDecode,
   push,
   sealStream,
-} from "../../test/wire/whole.ts";
+} from "../../test/tools/wire/whole.ts";
 
 const KEY = new Uint8Array(16).fill(1);
 const PLAIN = codecConfig();

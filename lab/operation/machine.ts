@@ -5,8 +5,8 @@
  * crashes during a reboot starts only when both are over.
  */
 
-import { type RpcMember, RpcProbe } from "../../test/e2e/rpc_probe.ts";
-import { SmallDisk } from "../../test/faults/small_disk.ts";
+import { type RpcMember, RpcProbe } from "../../test/tools/e2e/rpc_probe.ts";
+import { SmallDisk } from "../../test/tools/faults/small_disk.ts";
 import { delay, eventually } from "./clock.ts";
 import { Daemon, signalIfRunning } from "./daemon.ts";
 import { ipOf, isServer, type Name } from "./names.ts";

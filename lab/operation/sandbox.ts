@@ -8,7 +8,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { lacks, lacksAbility } from "../../test/programs.ts";
+import { lacks, lacksAbility } from "../../test/tools/programs.ts";
 import type { History } from "./history.ts";
 import type { Plan } from "./plan.ts";
 import { play } from "./play.ts";

@@ -5,7 +5,7 @@
  */
 
 import { LEFT, picture, text, TOP, WIDTH } from "../bench/cluster/plot.ts";
-import type { Table } from "./tables.ts";
+import type { Table } from "../../build/markdown.ts";
 
 export interface Chart {
   readonly title: string;

@@ -16,7 +16,7 @@
 import { join } from "node:path";
 import { taskFlags } from "../../build/task_flags.ts";
 import { booleanFlag, textFlag } from "../../cmd/flags.ts";
-import { Executable } from "../../test/executable.ts";
+import { Executable } from "../../test/tools/executable.ts";
 import { machine } from "../bench/machine.ts";
 import { PARTS } from "./parts.ts";
 import { fill, measure, type Parts } from "./record.ts";

@@ -9,13 +9,13 @@
 
 import { formatValue } from "../bench/cluster/report.ts";
 import type { Chart } from "./chart.ts";
+import type { Table } from "../../build/markdown.ts";
 import {
   columns,
   groupsOf,
   lasts,
   rowsWith,
   sorted,
-  type Table,
   turned,
 } from "./tables.ts";
 

@@ -12,7 +12,7 @@ import { OtherWork } from "../bench/machine.ts";
 import { renderChart } from "./chart.ts";
 import { filled, textIn } from "./pages.ts";
 import type { PageChart, Part } from "./parts.ts";
-import { type Table, tablesOf } from "./tables.ts";
+import { type Table, tablesOf } from "../../build/markdown.ts";
 
 /** With more processors taken by other work, a machine is not calm. */
 const OTHER_CORES_MAX = 0.1;

@@ -1,7 +1,7 @@
 /** The chain from a command to a page, with tiny parts; and the places of the real ones. */
 
 import assert from "node:assert/strict";
-import { poll } from "../../test/e2e/harness.ts";
+import { poll } from "../../test/tools/e2e/harness.ts";
 import { filled, placesOf } from "./pages.ts";
 import { type Part, PARTS } from "./parts.ts";
 import {
@@ -11,14 +11,13 @@ import {
   type RecordOptions,
   resultOf,
 } from "./record.ts";
+import { type Table, tablesOf } from "../../build/markdown.ts";
 import {
   columns,
   groupsOf,
   lasts,
   rowsWith,
   sorted,
-  type Table,
-  tablesOf,
   turned,
 } from "./tables.ts";
 

@@ -1,21 +1,6 @@
 /** The Markdown tables that measurements print, and what a page shows of them. */
 
-import { cellsOf } from "../../build/markdown.ts";
-
-/** The cells by row. The first row is the header. */
-export type Table = readonly (readonly string[])[];
-
-/** All tables in an output. Those with the same header become one. */
-export function tablesOf(output: string): Table[] {
-  const tables = new Map<string, (readonly string[])[]>();
-  for (const [text] of output.matchAll(/(?:^\|.*(?:\n|$))+/gm)) {
-    const [header = [], , ...rows] = text.trimEnd().split("\n").map(cellsOf);
-    const known = tables.get(header.join("|"));
-    if (known === undefined) tables.set(header.join("|"), [header, ...rows]);
-    else known.push(...rows);
-  }
-  return [...tables.values()];
-}
+import type { Table } from "../../build/markdown.ts";
 
 /**
  * Some columns, with other titles.

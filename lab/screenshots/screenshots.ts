@@ -8,7 +8,7 @@
 
 import { join } from "node:path";
 import { servePort } from "../../test/tools/http_port.ts";
-import { openBrowser } from "../../test/http/ui/browser.ts";
+import { openBrowser } from "../../test/tools/browser.ts";
 import { exampleCluster } from "./example_cluster.ts";
 
 const PICTURES = [

@@ -10,8 +10,8 @@ import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { Cluster, ClusterObserver } from "../../lib/sim/cluster.ts";
 import type { SimNode } from "../../lib/sim/node.ts";
 import { sentBy } from "../../lib/sim/runs/simulate.ts";
-import { INCIDENT_NAMES, INCIDENTS } from "./stories/incidents.ts";
-import { investigate } from "./stories/investigation.ts";
+import { INCIDENT_NAMES, INCIDENTS } from "../../test/tools/sim/incidents.ts";
+import { investigate } from "../../test/tools/sim/investigation.ts";
 import {
   type Curve,
   type CurveReport,

@@ -27,7 +27,7 @@ import {
   type StreamRole,
 } from "../../lib/wire/stream_frame.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
-import { push, sealStream } from "../../test/wire/whole.ts";
+import { push, sealStream } from "../../test/tools/wire/whole.ts";
 
 /** A mistake to plant. */
 export interface Mistake {

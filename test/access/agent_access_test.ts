@@ -15,7 +15,7 @@ import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 
 interface Token {

@@ -11,7 +11,7 @@ import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { decodeBody, scopesOf } from "../../lib/control/request.ts";
 import { COMMANDS } from "../../lib/agent/answers.ts";
 import type { ServerSession } from "../../lib/control/server_session.ts";
-import { encodeAuth } from "../rpc/bodies.ts";
+import { encodeAuth } from "../tools/rpc/bodies.ts";
 import { request, shaken, written } from "../rpc/sessions.ts";
 
 /** HashiCorp's commands, and whether Go's client reads a body after an error, too. */

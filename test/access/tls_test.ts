@@ -15,7 +15,7 @@ import { RpcListener } from "../../lib/net/listener.ts";
 import { RpcServer } from "../../lib/control/port/server.ts";
 import { readSettings } from "../agent/read_settings.ts";
 import { TestAgent } from "../agent/test_agent.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 

@@ -13,7 +13,7 @@ import { AgentAccess } from "../../lib/access/access.ts";
 import { utf8Text } from "../../lib/kit/bytes.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { answerTo } from "../../lib/control/port/answers.ts";
-import { encodeAuth } from "../rpc/bodies.ts";
+import { encodeAuth } from "../tools/rpc/bodies.ts";
 import { NO_RPC_LIMITS } from "../rpc/no_limits.ts";
 import { request, shaken } from "../rpc/sessions.ts";
 import { COMMANDS } from "../../lib/agent/answers.ts";

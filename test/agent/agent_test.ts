@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { type Asker, EncodedAnswer } from "../../lib/control/port/answers.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until, untilReleased } from "../tools/until.ts";
 import { sendQuery, TestAgent } from "./test_agent.ts";

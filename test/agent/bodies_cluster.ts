@@ -9,7 +9,7 @@ import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
-import { type EntryJson, rawEntry } from "../plugins/harness.ts";
+import { type EntryJson, rawEntry } from "../tools/plugins/harness.ts";
 import { TestAgent } from "./test_agent.ts";
 
 /** Agents that all know each other, and a folder for their files. */

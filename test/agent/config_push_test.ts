@@ -6,10 +6,10 @@ import { command } from "../../cmd/config.ts";
 import { command as leave } from "../../cmd/leave.ts";
 import { command as rollout } from "../../cmd/rollout.ts";
 import { PUSHED_FILES_MAX } from "../../lib/parts/pushed_files/limits.ts";
-import { SmallDisk } from "../faults/small_disk.ts";
+import { SmallDisk } from "../tools/faults/small_disk.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
-import { lacksAbility } from "../programs.ts";
+import { lacksAbility } from "../tools/programs.ts";
 import {
   Cluster,
   hasContent,

@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { OpenParts } from "../../lib/agent/open_parts.ts";
-import { answers } from "../dns/answers.ts";
+import { answers } from "../tools/dns/answers.ts";
 import { DnsCluster } from "../dns/cluster.ts";
-import { question, read } from "../dns/dns_packet.ts";
+import { question, read } from "../tools/dns/dns_packet.ts";
 import { until } from "../tools/until.ts";
 import { readSettings } from "./read_settings.ts";
 import { TestAgent } from "./test_agent.ts";
-import { lacksMoreLoopbacks } from "../programs.ts";
+import { lacksMoreLoopbacks } from "../tools/programs.ts";
 
 /** What the port answers, as `short` does. */
 async function ask(

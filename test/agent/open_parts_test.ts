@@ -12,7 +12,7 @@ import { Reloader } from "../../lib/agent/reload.ts";
 import type { AnswersTo } from "../../lib/control/port/answers.ts";
 import { PARTS } from "../../lib/parts/list.ts";
 import type { Part } from "../../lib/parts/part.ts";
-import { type FreeAddress, freeAddress } from "../e2e/ports.ts";
+import { type FreeAddress, freeAddress } from "../tools/e2e/ports.ts";
 import { OPERATOR, TestAgent } from "./test_agent.ts";
 
 /** An agent with an HTTP port that follows its settings. */

@@ -11,7 +11,7 @@ import { WAITING_MAX } from "../../lib/parts/handlers/lane.ts";
 import type { Outcome } from "../../lib/serf/engine.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
 import { Nodes, sees } from "../api/serf_nodes.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { serf } from "../tools/command.ts";
 import { until } from "../tools/until.ts";
 import { TestAgent } from "./test_agent.ts";

@@ -20,7 +20,7 @@ import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { previewOf } from "../../lib/parts/plugins/preview.ts";
 import { readBlock } from "../../lib/parts/plugins/target_file.ts";
 import { savedMembers } from "../../cmd/plugin/render.ts";
-import { type EntryJson, rawEntry } from "../plugins/harness.ts";
+import { type EntryJson, rawEntry } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
 

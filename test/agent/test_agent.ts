@@ -19,7 +19,7 @@ import { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { HostPort } from "../../lib/kit/address.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { formatRpcEndpoint, type RpcEndpoint } from "../../lib/net/endpoint.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { readSettings } from "./read_settings.ts";
 import "../net/patience.ts";

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { mountedZoneIn } from "../../lib/agent/time_zone.ts";
-import { lacksAbility } from "../programs.ts";
+import { lacksAbility } from "../tools/programs.ts";
 
 const LIB = new URL("../../lib/", import.meta.url).href;
 

@@ -10,7 +10,7 @@ import { monotonicMs, pause } from "../../lib/net/clock.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
-import { rosterOf } from "../view/cluster.ts";
+import { rosterOf } from "../tools/view/cluster.ts";
 import { readSettings } from "./read_settings.ts";
 import { TestAgent } from "./test_agent.ts";
 

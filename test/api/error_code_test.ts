@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { HttpClient } from "../../lib/api/http_client.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { Nodes } from "./serf_nodes.ts";
 
 Deno.test("an error says that a connection was refused", async () => {

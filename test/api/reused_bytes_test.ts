@@ -11,7 +11,7 @@ import { payloadBytes } from "../../lib/api/requests.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { Keyring } from "../../lib/wire/keyring.ts";
 import { Memo } from "../../lib/wire/message_codec.ts";
-import { joined, type Node } from "../serf/cluster.ts";
+import { joined, type Node } from "../tools/serf/cluster.ts";
 
 /** Calls `use` with the bytes of a text, and overwrites them right afterwards. */
 function lend<T>(text: string, use: (bytes: Uint8Array) => T): T {

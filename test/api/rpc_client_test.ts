@@ -9,7 +9,7 @@ import { RpcCaller } from "../../lib/api/rpc_caller.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { RpcEvent } from "../../lib/api/rpc_event.ts";
 import { RpcServer } from "../../lib/control/port/server.ts";
-import { written } from "../rpc/bodies.ts";
+import { written } from "../tools/rpc/bodies.ts";
 import { FakeTarget, member, queryEvent } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { SerfNode } from "../../lib/api/serf_node.ts";
 import type { SerfNodeOptions } from "../../lib/api/serf_node_options.ts";
 import { PROFILES } from "../../lib/swim/config.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { isFree, Nodes, sees } from "./serf_nodes.ts";
 
 Deno.test("each invalid option has its own error, and nothing stays open", async () => {

@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { BindError } from "../../lib/net/bind.ts";
 import { SerfNode } from "../../lib/api/serf_node.ts";
 import type { SerfNodeOptions } from "../../lib/api/serf_node_options.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until, untilReleased } from "../tools/until.ts";
 import { tempFolder } from "../tools/folder.ts";
 

@@ -6,7 +6,7 @@
 import { base64Text } from "../../lib/kit/bytes.ts";
 import assert from "node:assert/strict";
 import { SerfNode } from "../../lib/api/serf_node.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { isFree, Nodes, sees, shortText } from "./serf_nodes.ts";
 

@@ -6,7 +6,7 @@ import { SerfNode } from "../../lib/api/serf_node.ts";
 import type { SerfNodeOptions } from "../../lib/api/serf_node_options.ts";
 import { splitHostPort } from "../../lib/kit/address.ts";
 import { bindSockets } from "../../lib/net/bind.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 
 /** Nodes of one test; shut down, without a leave, at its end. */

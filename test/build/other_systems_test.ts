@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { denoFor } from "../../build/deno_for.ts";
 import { buildSelfExtracting } from "../../build/self_extracting.ts";
-import { freeAddress } from "../e2e/ports.ts";
-import { lacksRegistry } from "../fetched.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
+import { lacksRegistry } from "../tools/fetched.ts";
 import { until } from "../tools/until.ts";
 import { run } from "../tools/run.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { unpackedIn, Workshop } from "./workshop.ts";
 
 /** Where Debian has the C library for programs that qemu runs. */

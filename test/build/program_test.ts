@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import { commitOf } from "../../build/bundle.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { FROM_SOURCE } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
-import { lacks, lacksAbility } from "../programs.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
 import {
   namesIn,
   NEEDS_ROOT,

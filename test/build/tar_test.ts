@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { tar } from "../../build/tar.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";
 

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { basename, join } from "node:path";
 import { until } from "../tools/until.ts";
-import { lacks, lacksAbility } from "../programs.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
 import {
   namesIn,
   NEEDS_ROOT,

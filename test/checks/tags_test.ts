@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import type { Trouble } from "../../lib/parts/checks/engine.ts";
 import { tagsOf } from "../../lib/parts/checks/tags.ts";
 import { healthOf, viewMember } from "../../lib/views/member.ts";
-import { memberNamed } from "../view/cluster.ts";
+import { memberNamed } from "../tools/view/cluster.ts";
 
 const LONG = "a-check-with-a-name-of-32-letters";
 

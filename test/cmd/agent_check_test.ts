@@ -1,7 +1,7 @@
 /** `serf agent -check`: the problems it finds and the settings it shows. */
 
 import assert from "node:assert/strict";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { check, KEY, messages, rowsOf } from "./agent_check.ts";
 
 Deno.test("-check shows the settings in force and their sources", async () => {

@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { startUpFacts, startUpTable } from "../../lib/agent/console.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { readSettings } from "../agent/read_settings.ts";
-import { PortSource } from "../e2e/ports.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { tempFolder } from "../tools/folder.ts";

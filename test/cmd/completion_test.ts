@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { knownCommands } from "../../cmd/completion.ts";
 import { COMMANDS } from "../../cmd/mod.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { run } from "../tools/run.ts";

@@ -14,7 +14,7 @@ import {
   commandsOf,
   parseTranscript,
   renderTranscript,
-} from "../../lab/sim/stories/transcript.ts";
+} from "../tools/transcript.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 import { tempFolder } from "../tools/folder.ts";

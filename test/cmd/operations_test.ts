@@ -16,11 +16,8 @@ import { reportOf } from "../../lib/parts/why/report.ts";
 import { type Cause, type Verdict, WORDS } from "../../lib/parts/why/words.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { until } from "../tools/until.ts";
-import type { IncidentName, Role } from "../../lab/sim/stories/incidents.ts";
-import {
-  investigate,
-  type Moment,
-} from "../../lab/sim/stories/investigation.ts";
+import type { IncidentName, Role } from "../tools/sim/incidents.ts";
+import { investigate, type Moment } from "../tools/sim/investigation.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { WELL } from "../why/well.ts";

@@ -6,7 +6,7 @@ import assert from "node:assert/strict";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { PidFile } from "../agent/processes.ts";
 import { TestAgent } from "../agent/test_agent.ts";
-import { rawEntry } from "../plugins/harness.ts";
+import { rawEntry } from "../tools/plugins/harness.ts";
 import { serf } from "../tools/command.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
 import type { Outcome } from "../tools/run.ts";

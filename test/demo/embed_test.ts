@@ -5,7 +5,7 @@ import { RpcClient } from "../../lib/mod.ts";
 import { DemoCluster, type Slot } from "../../demo/cluster.ts";
 import { Leadership } from "../../demo/leader.ts";
 import { play, table } from "../../demo/simulate_leader.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { ROOT, run } from "../tools/run.ts";
 

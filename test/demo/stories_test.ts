@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { canLookUp } from "../../demo/hosts/look_up.ts";
-import { lacks, lacksAbility, type ProgramName } from "../programs.ts";
+import { lacks, lacksAbility, type ProgramName } from "../tools/programs.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { testAtOnce } from "../tools/steps.ts";
 

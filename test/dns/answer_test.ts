@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { parseIp } from "../../lib/kit/address.ts";
 import { viewMember } from "../tools/fake_agent.ts";
-import { ask, short, zoneOf } from "./answers.ts";
-import { line } from "./dns_packet.ts";
+import { ask, short, zoneOf } from "../tools/dns/answers.ts";
+import { line } from "../tools/dns/dns_packet.ts";
 
 const WEB = { role: "web", port: "80", dc: "eu" };
 

@@ -5,9 +5,13 @@ import type { DnsSettings } from "../../lib/parts/dns/part.ts";
 import type { SettingsLayer } from "../../lib/agent/config/table.ts";
 import { readSettings } from "../agent/read_settings.ts";
 import { TestAgent } from "../agent/test_agent.ts";
-import { type FreeAddress, freeAddress, PortSource } from "../e2e/ports.ts";
+import {
+  type FreeAddress,
+  freeAddress,
+  PortSource,
+} from "../tools/e2e/ports.ts";
 import { run } from "../tools/run.ts";
-import { poll } from "../e2e/harness.ts";
+import { poll } from "../tools/e2e/harness.ts";
 
 const DEADLINE_MS = 60_000;
 

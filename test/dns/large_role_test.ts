@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { placeOf } from "../../lib/parts/dns/record_ring.ts";
-import { ask, manyMembers, zoneOf } from "./answers.ts";
-import { line } from "./dns_packet.ts";
+import { ask, manyMembers, zoneOf } from "../tools/dns/answers.ts";
+import { line } from "../tools/dns/dns_packet.ts";
 
 const MEMBERS = manyMembers(10_000);
 const ZONE = zoneOf(MEMBERS);

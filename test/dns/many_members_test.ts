@@ -13,12 +13,12 @@ import type { HostPort } from "../../lib/kit/address.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { FakeViews } from "../tools/fake_views.ts";
-import { manyMembers } from "./answers.ts";
+import { manyMembers } from "../tools/dns/answers.ts";
 import { answers, bindConfig, Program, serversInUse } from "./cluster.ts";
 
 /** So many that BIND would refuse a zone with all SRV records of a name. */

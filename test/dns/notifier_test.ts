@@ -3,7 +3,7 @@ import { Random } from "../../lib/kit/random.ts";
 import { Notifier } from "../../lib/parts/dns/secondaries.ts";
 import { answerQuery } from "../../lib/parts/dns/answer.ts";
 import { decodeQuery, type DnsQuery } from "../../lib/wire/dns/query.ts";
-import { zoneOf } from "./answers.ts";
+import { zoneOf } from "../tools/dns/answers.ts";
 import { until } from "../tools/until.ts";
 
 Deno.test("only a confirmation keeps a secondary from being told", async () => {

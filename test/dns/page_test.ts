@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { decodeConfig } from "../../lib/agent/config/decode.ts";
-import { lacks, lacksMoreLoopbacks } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../tools/programs.ts";
 import { answers, DnsCluster } from "./cluster.ts";
 
 const PAGE = Deno.readTextFileSync(

@@ -1,9 +1,9 @@
 /** Other programs follow the members by DNS: BIND, Knot, NSD and HAProxy. */
 
 import assert from "node:assert/strict";
-import { PortSource } from "../e2e/ports.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
-import { lacks, lacksMoreLoopbacks } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../tools/programs.ts";
 import { answers, dig, DnsCluster, serversInUse } from "./cluster.ts";
 import { SECONDARIES } from "./secondaries.ts";
 

@@ -4,8 +4,8 @@ import assert from "node:assert/strict";
 import { answerQuery } from "../../lib/parts/dns/answer.ts";
 import { decodeQuery, type DnsQuery } from "../../lib/wire/dns/query.ts";
 import { Random } from "../../lib/kit/random.ts";
-import { zoneOf } from "./answers.ts";
-import { question, read } from "./dns_packet.ts";
+import { zoneOf } from "../tools/dns/answers.ts";
+import { question, read } from "../tools/dns/dns_packet.ts";
 
 function rcodeOf(bytes: Uint8Array): string | undefined {
   const query = decodeQuery(bytes);

@@ -11,14 +11,18 @@ import type { HostPort } from "../../lib/kit/address.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { readPacket, writePacket } from "../../lib/net/dns_stream.ts";
 import { UdpSocket } from "../../lib/net/udp.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { run } from "../tools/run.ts";
 import { viewMember } from "../tools/fake_agent.ts";
-import { lacks, lacksMoreLoopbacks, lacksOwnMounts } from "../programs.ts";
-import { zoneOf } from "./answers.ts";
+import {
+  lacks,
+  lacksMoreLoopbacks,
+  lacksOwnMounts,
+} from "../tools/programs.ts";
+import { zoneOf } from "../tools/dns/answers.ts";
 import { answers, dig, Program } from "./cluster.ts";
-import { question, read } from "./dns_packet.ts";
+import { question, read } from "../tools/dns/dns_packet.ts";
 
 const ZONE = zoneOf([viewMember("web1")]);
 /** A port that glibc asks, at an address that is no one else's. */

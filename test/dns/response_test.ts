@@ -6,8 +6,8 @@ import { decodeResponse, encodeQuestion } from "../../lib/wire/dns/response.ts";
 import { answerQuery } from "../../lib/parts/dns/answer.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { viewMember } from "../tools/fake_agent.ts";
-import { zoneOf } from "./answers.ts";
-import { read } from "./dns_packet.ts";
+import { zoneOf } from "../tools/dns/answers.ts";
+import { read } from "../tools/dns/dns_packet.ts";
 
 const ZONE = zoneOf(
   Array.from(

@@ -1,7 +1,7 @@
 /** Real name servers as secondaries of the zone `serf`. */
 
 import type { HostPort } from "../../lib/kit/address.ts";
-import type { ProgramName } from "../programs.ts";
+import type { ProgramName } from "../tools/programs.ts";
 import { bindConfig, type DnsCluster, type Program } from "./cluster.ts";
 
 export interface Secondary {

@@ -11,8 +11,13 @@ import {
 } from "../../lib/parts/dns/answer.ts";
 import type { Zone } from "../../lib/parts/dns/zone.ts";
 import { viewMember } from "../tools/fake_agent.ts";
-import { ask, zoneOf } from "./answers.ts";
-import { line, type OracleRecord, question, read } from "./dns_packet.ts";
+import { ask, zoneOf } from "../tools/dns/answers.ts";
+import {
+  line,
+  type OracleRecord,
+  question,
+  read,
+} from "../tools/dns/dns_packet.ts";
 
 const WEB = { role: "web", port: "80" };
 

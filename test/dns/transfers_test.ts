@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { decodeQuery, type DnsQuery } from "../../lib/wire/dns/query.ts";
 import { Transfers } from "../../lib/parts/dns/secondaries.ts";
-import { zoneOf } from "./answers.ts";
-import { question } from "./dns_packet.ts";
+import { zoneOf } from "../tools/dns/answers.ts";
+import { question } from "../tools/dns/dns_packet.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 
 const WEB = { role: "web", port: "80" };

@@ -4,7 +4,12 @@
  */
 
 import assert from "node:assert/strict";
-import { type Agent, type Cluster, runCli, testCluster } from "./harness.ts";
+import {
+  type Agent,
+  type Cluster,
+  runCli,
+  testCluster,
+} from "../tools/e2e/harness.ts";
 
 const CERTIFICATES = new URL("../access/certificates/", import.meta.url);
 const certificate = (file: string) =>

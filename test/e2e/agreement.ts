@@ -12,7 +12,7 @@
  */
 
 import assert from "node:assert/strict";
-import { type Agent, type Cluster, poll } from "./harness.ts";
+import { type Agent, type Cluster, poll } from "../tools/e2e/harness.ts";
 
 /** The expected state of one member. */
 export interface Expected {

@@ -1,7 +1,7 @@
 /** Runs a situation with our agent and with HashiCorp's. */
 
 import assert from "node:assert/strict";
-import { type Agent, type Kind, KINDS } from "./harness.ts";
+import { type Agent, type Kind, KINDS } from "../tools/e2e/harness.ts";
 
 /** Returns the result for both kinds, which must be the same. */
 export async function withBoth<T>(run: (kind: Kind) => Promise<T>): Promise<T> {

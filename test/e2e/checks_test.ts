@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { testCluster } from "./harness.ts";
+import { testCluster } from "../tools/e2e/harness.ts";
 
 testCluster(
   "HashiCorp's members show which checks fail",

@@ -18,7 +18,7 @@ import {
   runCli,
   Running,
   testCluster,
-} from "./harness.ts";
+} from "../tools/e2e/harness.ts";
 
 const TOKEN = "s3cret";
 const KEY = randomKey(32);

@@ -13,7 +13,7 @@ import {
   type Kind,
   KINDS,
   testCluster,
-} from "./harness.ts";
+} from "../tools/e2e/harness.ts";
 
 /** The output before the log begins, without the own addresses. */
 function startUp(agent: Agent): string {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { untangled, wholeLines } from "./console_text.ts";
+import { untangled, wholeLines } from "../tools/e2e/console_text.ts";
 
 const ONE = "    2026/12/20 14:39:22 [INFO] serf: one";
 const TWO = "    2026/12/20 14:39:22 [WARN] agent: two";

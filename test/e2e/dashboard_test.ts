@@ -1,10 +1,10 @@
 /** Chromium shows the dashboard of a real agent, which follows its cluster. */
 
 import assert from "node:assert/strict";
-import { lacksPackages } from "../fetched.ts";
-import { openBrowser, PLAYWRIGHT } from "../http/ui/browser.ts";
-import { runCli, testCluster } from "./harness.ts";
-import { lacks } from "../programs.ts";
+import { lacksPackages } from "../tools/fetched.ts";
+import { openBrowser, PLAYWRIGHT } from "../tools/browser.ts";
+import { runCli, testCluster } from "../tools/e2e/harness.ts";
+import { lacks } from "../tools/programs.ts";
 
 /** A machine may be busy; a page waits for what it should show. */
 const DEADLINE_MS = 60_000;

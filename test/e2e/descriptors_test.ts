@@ -6,7 +6,7 @@ import { tempFolder } from "../tools/folder.ts";
 import { connectTo, SerfProcess } from "../tools/process.ts";
 import { SERF } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
-import { type FreeAddress, freeAddress } from "./ports.ts";
+import { type FreeAddress, freeAddress } from "../tools/e2e/ports.ts";
 
 const READY = "Log data will now stream in";
 const WARNING = "[WARN] agent: The limit of open files is";

@@ -5,8 +5,12 @@
 
 import assert from "node:assert/strict";
 import { run } from "../tools/run.ts";
-import { lacksNamespaces, Namespaces, type Placed } from "./namespaces.ts";
-import type { Kind } from "./programs.ts";
+import {
+  lacksNamespaces,
+  Namespaces,
+  type Placed,
+} from "../tools/e2e/namespaces.ts";
+import type { Kind } from "../tools/e2e/programs.ts";
 
 /** An agent that is not heard within a second after a question is asked again 60 s later. */
 const DEADLINE_MS = 150_000;

@@ -1,7 +1,7 @@
 /** A DNS port of every interface, on a machine with several addresses. */
 
-import { lacks } from "../programs.ts";
-import { lacksNamespaces, Namespaces } from "./namespaces.ts";
+import { lacks } from "../tools/programs.ts";
+import { lacksNamespaces, Namespaces } from "../tools/e2e/namespaces.ts";
 
 const DEADLINE_MS = 60_000;
 

@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import type { Check, DoctorReport } from "../../lib/parts/why/check.ts";
-import { type Agent, testCluster } from "./harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 
 async function checkOf(agent: Agent, wanted: string): Promise<Check> {
   const { stdout } = await agent.command("ours", "doctor", [

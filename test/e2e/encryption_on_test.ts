@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Agreement } from "./agreement.ts";
-import { type Agent, randomKey, testCluster } from "./harness.ts";
+import { type Agent, randomKey, testCluster } from "../tools/e2e/harness.ts";
 
 const NAMES = ["n1", "n2", "n3"];
 

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { type Agent, KINDS, testCluster } from "./harness.ts";
+import { type Agent, KINDS, testCluster } from "../tools/e2e/harness.ts";
 
 testCluster(
   "an event that ends its agent comes once, with and without a snapshot",

@@ -12,7 +12,7 @@
 import assert from "node:assert/strict";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { pause } from "../../lib/net/clock.ts";
-import { type Agent, testCluster } from "./harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 
 const EVENT_EVERY_MS = 20;
 const KILLS = 60;

@@ -1,7 +1,7 @@
 /** What users see when the machine refuses a start, and when the agent has a bug. */
 
 import assert from "node:assert/strict";
-import { lacks, lacksAbility } from "../programs.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { type Outcome, ROOT, run } from "../tools/run.ts";

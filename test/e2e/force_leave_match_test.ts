@@ -1,7 +1,7 @@
 /** `serf force-leave -match` removes many members, and says what happened to each. */
 
 import assert from "node:assert/strict";
-import { type Agent, testCluster } from "./harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 
 testCluster("many failed members are forced out at once", async (cluster) => {
   const first = await cluster.start({ kind: "ours", name: "n1" });

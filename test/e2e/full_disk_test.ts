@@ -6,9 +6,9 @@
 
 import assert from "node:assert/strict";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
-import { lacksAbility } from "../programs.ts";
-import { SmallDisk } from "../faults/small_disk.ts";
-import { randomKey, testCluster } from "./harness.ts";
+import { lacksAbility } from "../tools/programs.ts";
+import { SmallDisk } from "../tools/faults/small_disk.ts";
+import { randomKey, testCluster } from "../tools/e2e/harness.ts";
 
 const ignore = lacksAbility(
   "the right to mount a disk",

@@ -5,13 +5,13 @@
  */
 
 import assert from "node:assert/strict";
-import { lacks, lacksAbility } from "../programs.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { SERF } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";
-import { freeAddress } from "./ports.ts";
-import { runCli } from "./programs.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
+import { runCli } from "../tools/e2e/programs.ts";
 
 const UNSHARE = ["--pid", "--fork", "--kill-child", "--mount-proc"];
 

@@ -16,7 +16,7 @@ import {
   randomKey,
   Running,
   testCluster,
-} from "./harness.ts";
+} from "../tools/e2e/harness.ts";
 
 const NAMES = ["o1", "h1", "o2", "h2", "o3", "h3"];
 /** What the command says when it begins a step, in their order. */

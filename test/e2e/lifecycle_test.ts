@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { outputSinceSignal, unlessLate, withBoth } from "./both_kinds.ts";
-import { type Agent, testCluster } from "./harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 
 /** The output from the first signal on, without times and what depends on chance. */
 function lastWords(agent: Agent): string {

@@ -18,7 +18,7 @@ import {
   KINDS,
   randomKey,
   testCluster,
-} from "./harness.ts";
+} from "../tools/e2e/harness.ts";
 
 /** A member as `serf members -format=json` tells it. */
 interface ListedMember {

@@ -12,7 +12,7 @@ import { encodeMessage } from "../../lib/wire/messages.ts";
 import type { SerfMessage } from "../../lib/wire/serf_messages.ts";
 import { packetOf, sealParts } from "../hostile/traffic.ts";
 import { query } from "../serf/query/queries.ts";
-import { type Agent, KINDS, testCluster } from "./harness.ts";
+import { type Agent, KINDS, testCluster } from "../tools/e2e/harness.ts";
 
 /** A vote that misses half of the members has no result, and the next comes after 30 s. */
 const VOTES_DEADLINE_MS = 200_000;

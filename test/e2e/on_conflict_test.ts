@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import { FakeSystemd } from "../agent/fake_systemd.ts";
-import { type Agent, testCluster } from "./harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 
 /** A vote that misses half of the members has no result, and the next comes after 30 s. */
 const VOTES_DEADLINE_MS = 200_000;

@@ -13,8 +13,8 @@ import {
   runCli,
   Running,
   testCluster,
-} from "./harness.ts";
-import type { FreeAddress } from "./ports.ts";
+} from "../tools/e2e/harness.ts";
+import type { FreeAddress } from "../tools/e2e/ports.ts";
 
 /** How Deno words a missing right, and how it shows an error that nobody has caught. */
 const LACKING = /Requires .* access|NotCapable|--allow-|\n {4}at /;

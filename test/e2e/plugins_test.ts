@@ -6,7 +6,12 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { SERF } from "../tools/serf.ts";
-import { type Agent, type Cluster, runCli, testCluster } from "./harness.ts";
+import {
+  type Agent,
+  type Cluster,
+  runCli,
+  testCluster,
+} from "../tools/e2e/harness.ts";
 
 interface Status {
   readonly in_step: boolean;

@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import { isAlive, PidFile } from "../agent/processes.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { connectTo, SerfProcess } from "../tools/process.ts";
 import { run } from "../tools/run.ts";
 import { SERF } from "../tools/serf.ts";
-import { freeAddress } from "./ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 
 const ARGS = [
   ...["agent", "-node=n1", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"],

@@ -6,8 +6,8 @@
  * has another program that can.
  */
 
-import { type Agent, type Cluster, testCluster } from "./harness.ts";
-import type { FreeAddress } from "./ports.ts";
+import { type Agent, type Cluster, testCluster } from "../tools/e2e/harness.ts";
+import type { FreeAddress } from "../tools/e2e/ports.ts";
 
 interface Target {
   readonly labels: { readonly instance: string };

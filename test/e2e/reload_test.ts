@@ -2,7 +2,12 @@
 
 import assert from "node:assert/strict";
 import { withBoth } from "./both_kinds.ts";
-import { type Agent, type Cluster, type Kind, testCluster } from "./harness.ts";
+import {
+  type Agent,
+  type Cluster,
+  type Kind,
+  testCluster,
+} from "../tools/e2e/harness.ts";
 
 /** An agent with a file of its own, which can be changed. */
 class Reloadable {

@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import { testCluster } from "./harness.ts";
+import { testCluster } from "../tools/e2e/harness.ts";
 
 /** How often the agent is killed at a random moment. */
 const KILLS = Number(Deno.env.get("SERF_KILLS") ?? "3");

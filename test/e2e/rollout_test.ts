@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { type Agent, testCluster } from "./harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 
 testCluster("members with HashiCorp's agent take part", async (cluster) => {
   const log = cluster.writeFile("log", "");

@@ -1,7 +1,7 @@
 /** Providers of seeds for `serf join` and `-join`, which ask once. */
 
 import assert from "node:assert/strict";
-import { testCluster } from "./harness.ts";
+import { testCluster } from "../tools/e2e/harness.ts";
 
 testCluster("serf join asks providers itself", async (cluster) => {
   const ours = await cluster.start({ kind: "ours", name: "n1" });

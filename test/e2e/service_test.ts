@@ -4,7 +4,7 @@
 
 import assert from "node:assert/strict";
 import { FakeSystemd } from "../agent/fake_systemd.ts";
-import { testCluster } from "./harness.ts";
+import { testCluster } from "../tools/e2e/harness.ts";
 
 testCluster(
   "an agent notifies systemd when it is ready, alive, reloading and stopping",

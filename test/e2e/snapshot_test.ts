@@ -4,7 +4,12 @@
  */
 
 import assert from "node:assert/strict";
-import { type Agent, type Kind, randomKey, testCluster } from "./harness.ts";
+import {
+  type Agent,
+  type Kind,
+  randomKey,
+  testCluster,
+} from "../tools/e2e/harness.ts";
 
 const RECEIVED = "[INFO] agent: Received event: user-event: ";
 const REJOINED = "[INFO] serf: Re-joined to previously known node: ";

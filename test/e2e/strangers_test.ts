@@ -13,7 +13,7 @@ import {
   KINDS,
   randomKey,
   testCluster,
-} from "./harness.ts";
+} from "../tools/e2e/harness.ts";
 
 /** Starts an agent of ours with these settings. */
 function startOurs(

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { RpcServer } from "../../lib/control/port/server.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
 import { IS_COMPILED, SERF } from "../tools/serf.ts";

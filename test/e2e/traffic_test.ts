@@ -8,8 +8,8 @@
 import assert from "node:assert/strict";
 import { askDns } from "../../demo/ask_dns.ts";
 import { get, WebServers } from "../plugins/web_servers.ts";
-import { lacks, pathOf } from "../programs.ts";
-import { type Agent, type Cluster, testCluster } from "./harness.ts";
+import { lacks, pathOf } from "../tools/programs.ts";
+import { type Agent, type Cluster, testCluster } from "../tools/e2e/harness.ts";
 
 /** Tags beside the role and the port. */
 const MEMBERS: Readonly<Record<string, Record<string, string>>> = {

@@ -4,16 +4,6 @@ import assert from "node:assert/strict";
 import { Cluster } from "../../lib/sim/cluster.ts";
 import { startPlan } from "../../lib/sim/runs/simulate.ts";
 import type { SerfEngine } from "../../lib/serf/engine.ts";
-import { storm } from "../../lab/bench/facts_workload.ts";
-
-Deno.test("facts change nothing that an engine does", () => {
-  const [on, off] = [2_048, 0].map((factsMax) =>
-    storm({ factsMax, seconds: 4 })
-  );
-  assert.equal(on?.hash, off?.hash);
-  assert.equal(off?.facts, 0);
-  assert.ok((on?.facts ?? 0) > 500);
-});
 
 Deno.test("a quiet cluster notes nothing", () => {
   const cluster = new Cluster({

@@ -4,7 +4,12 @@
  */
 
 import assert from "node:assert/strict";
-import { type Host, type Place, testLan, UNBOUND } from "./lan.ts";
+import {
+  type Host,
+  type Place,
+  testLan,
+  UNBOUND,
+} from "../tools/faults/lan.ts";
 
 const DEADLINE_MS = 60_000;
 

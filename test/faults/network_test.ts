@@ -8,8 +8,8 @@
  */
 
 import assert from "node:assert/strict";
-import type { EventRecord } from "../e2e/rpc_probe.ts";
-import { FIVE, type Host, type Lan, testLan } from "./lan.ts";
+import type { EventRecord } from "../tools/e2e/rpc_probe.ts";
+import { FIVE, type Host, type Lan, testLan } from "../tools/faults/lan.ts";
 
 /**
  * How long gossip, or the exchange of states behind it, may take to bring an

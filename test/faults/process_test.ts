@@ -7,7 +7,13 @@
  */
 
 import assert from "node:assert/strict";
-import { FIVE, type Host, IS_LONG, type Lan, testLan } from "./lan.ts";
+import {
+  FIVE,
+  type Host,
+  IS_LONG,
+  type Lan,
+  testLan,
+} from "../tools/faults/lan.ts";
 
 /**
  * Until a member that was away for a moment is alive for all, itself included.

@@ -5,10 +5,15 @@
  */
 
 import assert from "node:assert/strict";
-import { randomKey } from "../e2e/harness.ts";
+import { randomKey } from "../tools/e2e/harness.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
 import type { WhyReport } from "../../lib/parts/why/report.ts";
-import { type Host, type Lan, type Place, testLan } from "./lan.ts";
+import {
+  type Host,
+  type Lan,
+  type Place,
+  testLan,
+} from "../tools/faults/lan.ts";
 
 /** Suspicions take up to 24 s, and five members are probed in turn. */
 const DEADLINE_MS = 150_000;

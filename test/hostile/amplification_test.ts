@@ -30,9 +30,9 @@ import {
 import { META_BYTES_MAX } from "../../lib/swim/config.ts";
 import { SWIM_METRICS } from "../../lib/swim/metrics.ts";
 import { type SwimLimits } from "../../lib/swim/limits.ts";
-import { NO_SWIM_LIMITS } from "../swim/no_limits.ts";
-import { nodeOf } from "../serf/parts.ts";
-import { codecConfig } from "../wire/vectors.ts";
+import { NO_SWIM_LIMITS } from "../tools/swim/no_limits.ts";
+import { nodeOf } from "../tools/serf/parts.ts";
+import { codecConfig } from "../tools/wire/vectors.ts";
 
 const SELF = "self";
 const STRANGER = "203.0.113.9:4242";

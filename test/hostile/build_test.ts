@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { commitOf } from "../../build/bundle.ts";
-import { lacks, lacksAbility } from "../programs.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
 import { NEEDS_ROOT, NOBODY } from "../build/workshop.ts";
 
 /**

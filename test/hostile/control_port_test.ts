@@ -22,7 +22,11 @@ import {
 } from "../../lib/net/endpoint.ts";
 import { closeQuietly } from "../../lib/net/conn.ts";
 import { RpcServer } from "../../lib/control/port/server.ts";
-import { encodeAuth, encodeHandshake, encodeStream } from "../rpc/bodies.ts";
+import {
+  encodeAuth,
+  encodeHandshake,
+  encodeStream,
+} from "../tools/rpc/bodies.ts";
 import { RPC_LIMITS, type RpcLimits } from "../../lib/control/limits.ts";
 import { RpcWriter } from "../../lib/control/writer.ts";
 import { until } from "../tools/until.ts";

@@ -6,7 +6,7 @@
 
 import assert from "node:assert/strict";
 import { Workshop } from "../build/workshop.ts";
-import { PortSource } from "../e2e/ports.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { FROM_SOURCE, SERF } from "../tools/serf.ts";
 import { hasSignal, listeningPorts, statusOf } from "./linux_process.ts";

@@ -21,9 +21,9 @@ import {
   encodeSerfMessage,
   QueryFlag,
 } from "../../lib/wire/serf_messages.ts";
-import { type Agent, randomKey, testCluster } from "../e2e/harness.ts";
+import { type Agent, randomKey, testCluster } from "../tools/e2e/harness.ts";
 import { until } from "../tools/until.ts";
-import { codecConfig } from "../wire/vectors.ts";
+import { codecConfig } from "../tools/wire/vectors.ts";
 
 const KEY = new Uint8Array(32).fill(1);
 

@@ -11,7 +11,7 @@
 
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
-import { NO_SERF_LIMITS } from "../swim/no_limits.ts";
+import { NO_SERF_LIMITS } from "../tools/swim/no_limits.ts";
 import { SERF_METRICS } from "../../lib/serf/metrics.ts";
 import { readSnapshot } from "../../lib/serf/snapshot/file.ts";
 import { SWIM_METRICS } from "../../lib/swim/metrics.ts";
@@ -22,8 +22,8 @@ import {
   type SerfMessage,
 } from "../../lib/wire/serf_messages.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
-import { joined, type Node } from "../serf/cluster.ts";
-import { nodeOf, type SerfOptions } from "../serf/parts.ts";
+import { joined, type Node } from "../tools/serf/cluster.ts";
+import { nodeOf, type SerfOptions } from "../tools/serf/parts.ts";
 import { query } from "../serf/query/queries.ts";
 import { packetOf, sealParts, VictimEngine } from "./traffic.ts";
 

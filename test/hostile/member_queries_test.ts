@@ -21,7 +21,7 @@ import {
   encodeSerfMessage,
   type QueryMessage,
 } from "../../lib/wire/serf_messages.ts";
-import { nodeOf } from "../serf/parts.ts";
+import { nodeOf } from "../tools/serf/parts.ts";
 
 const MEMBER = nodeOf("member", 2);
 const STRANGER = {

@@ -17,9 +17,9 @@ import {
   encodeSerfMessage,
   type QueryMessage,
 } from "../../lib/wire/serf_messages.ts";
-import { Cluster, joined, type Node } from "../serf/cluster.ts";
-import { nodeOf } from "../serf/parts.ts";
-import { codecConfig } from "../wire/vectors.ts";
+import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
+import { nodeOf } from "../tools/serf/parts.ts";
+import { codecConfig } from "../tools/wire/vectors.ts";
 
 /** Where the attacker is. */
 const STRANGER = "10.0.9.9:7946";

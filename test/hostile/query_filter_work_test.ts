@@ -11,11 +11,11 @@ import assert from "node:assert/strict";
 import { expressionSize, type Matcher } from "../../lib/kit/expression.ts";
 import { compileExpression } from "../../lib/kit/re2.ts";
 import { SERF_LIMITS } from "../../lib/serf/limits.ts";
-import { NO_SERF_LIMITS } from "../swim/no_limits.ts";
+import { NO_SERF_LIMITS } from "../tools/swim/no_limits.ts";
 import { SERF_METRICS } from "../../lib/serf/metrics.ts";
 import { encodeFilter } from "../../lib/wire/serf_messages.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
-import { nodeOf } from "../serf/parts.ts";
+import { nodeOf } from "../tools/serf/parts.ts";
 import { query } from "../serf/query/queries.ts";
 import { packetOf, sealParts, VictimEngine } from "./traffic.ts";
 

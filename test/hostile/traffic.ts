@@ -12,8 +12,8 @@ import {
   type SerfMessage,
 } from "../../lib/wire/serf_messages.ts";
 import { MessageType } from "../../lib/wire/messages.ts";
-import type { SerfOptions } from "../serf/parts.ts";
-import { codecConfig } from "../wire/vectors.ts";
+import type { SerfOptions } from "../tools/serf/parts.ts";
+import { codecConfig } from "../tools/wire/vectors.ts";
 
 /** Most parts of a compound. More parts need a compound of compounds. */
 const PARTS_MAX = 255;

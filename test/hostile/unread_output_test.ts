@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
-import { type FreeAddress, PortSource } from "../e2e/ports.ts";
+import { type FreeAddress, PortSource } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import {
   connectTo,

@@ -4,7 +4,7 @@ import { httpRecords } from "../../lib/api/http_records.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
 import { RECENT_MAX } from "../../lib/parts/journal/journal.ts";
 import type { SerfEvent, UserEvent } from "../../lib/serf/event.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { FakeTarget, member, OpenAccess } from "../tools/fake_agent.ts";
 import { servePort, type TestPort } from "../tools/http_port.ts";

@@ -7,7 +7,7 @@ import type {
 import type { MEMBER } from "../../lib/parts/http/member_schema.ts";
 import type { ValueOf } from "../../lib/kit/schema.ts";
 import type { Coordinate } from "../../lib/coordinate/coordinate.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import {
   FakeTarget,

@@ -8,7 +8,7 @@ import {
   type HttpConnectionOptions,
 } from "../../lib/parts/http/connection.ts";
 import { HTTP_LIMITS } from "../../lib/parts/http/limits.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
 import { HeldClock } from "../net/held_clock.ts";

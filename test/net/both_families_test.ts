@@ -4,7 +4,7 @@ import { formatEndpoint } from "../../lib/kit/address.ts";
 import { bindSockets } from "../../lib/net/bind.ts";
 import { listenHostOf } from "../../lib/net/system_address.ts";
 import { UdpSocket } from "../../lib/net/udp.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 
 /** Loopback addresses of the families that this machine gives to one socket. */

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import type { HostPort } from "../../lib/kit/address.ts";
 import { connectTcp } from "../../lib/net/connect.ts";
 import { dialRpc } from "../../lib/net/endpoint.ts";
-import { freeAddress } from "../e2e/ports.ts";
-import { lacksMoreLoopbacks } from "../programs.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
+import { lacksMoreLoopbacks } from "../tools/programs.ts";
 
 /** Longer than any test takes: nothing here ends because of the time. */
 const TIMEOUT_MS = 600_000;

@@ -9,7 +9,7 @@ import { SnapshotStore } from "../../lib/net/disk/snapshot_store.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import { PROFILES } from "../../lib/swim/config.ts";
 import { Keyring } from "../../lib/wire/keyring.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 
 /** A driver on loopback, with what it said. */

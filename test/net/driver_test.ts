@@ -5,11 +5,11 @@
 
 import assert from "node:assert/strict";
 import { KeyError } from "../../lib/net/driver.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { pause } from "../../lib/net/clock.ts";
 import { until } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
-import { lacksMoreLoopbacks } from "../programs.ts";
+import { lacksMoreLoopbacks } from "../tools/programs.ts";
 
 Deno.test("NodeDriver.join() lists the errors in the order of the addresses", async () => {
   using a = new Node("a");

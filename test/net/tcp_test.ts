@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import net from "node:net";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import { StreamTable } from "../../lib/net/tcp.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import { readToEnd } from "./rpc/served.ts";
-import { lacksMoreLoopbacks } from "../programs.ts";
+import { lacksMoreLoopbacks } from "../tools/programs.ts";
 
 /** A table that notes what it is told; inputs have numbers from 1, dials choose theirs. */
 class Notes {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { UdpSocket } from "../../lib/net/udp.ts";
 import { bindUdp } from "../../lib/platform/deno.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 
 function open() {

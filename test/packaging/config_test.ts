@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { testCluster } from "../e2e/harness.ts";
+import { testCluster } from "../tools/e2e/harness.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { filesBelow, read, serf } from "./tools.ts";
 

@@ -10,7 +10,7 @@ import assert from "node:assert/strict";
 import { linuxPackages } from "../../build/linux_packages.ts";
 import { commonFiles } from "../../build/package.ts";
 import { VERSION } from "../../lib/kit/version.ts";
-import { lacks, lacksAbility, lacksOwnMounts } from "../programs.ts";
+import { lacks, lacksAbility, lacksOwnMounts } from "../tools/programs.ts";
 import { type Outcome, run } from "../tools/run.ts";
 import { SERF_FILE } from "../tools/serf.ts";
 import { until } from "../tools/until.ts";

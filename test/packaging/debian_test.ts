@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import { VERSION } from "../../lib/kit/version.ts";
 import { until } from "../tools/until.ts";
-import { noteSkipped } from "../programs.ts";
+import { noteSkipped } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { DebianMachine, lacksDebianMachine } from "./debian_machine.ts";
 import { run } from "../tools/run.ts";

@@ -10,7 +10,7 @@ import {
   withTable,
 } from "../../build/docs.ts";
 import { FILE_SETTINGS, needsRestart } from "../../lib/agent/config/table.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { filesBelow, read, serf } from "./tools.ts";

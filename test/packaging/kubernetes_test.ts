@@ -9,10 +9,14 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { poll, randomKey } from "../e2e/harness.ts";
-import { runCli } from "../e2e/programs.ts";
-import { freeAddress } from "../e2e/ports.ts";
-import { lacks, lacksMoreLoopbacks, lacksOwnMounts } from "../programs.ts";
+import { poll, randomKey } from "../tools/e2e/harness.ts";
+import { runCli } from "../tools/e2e/programs.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
+import {
+  lacks,
+  lacksMoreLoopbacks,
+  lacksOwnMounts,
+} from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";

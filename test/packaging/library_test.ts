@@ -14,8 +14,8 @@ import manifest from "../../package.json" with { type: "json" };
 import { writeLibrary } from "../../build/library.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import { blocksOf } from "../e2e/pages/page.ts";
-import { freeAddress } from "../e2e/ports.ts";
-import { lacksRegistry } from "../fetched.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
+import { lacksRegistry } from "../tools/fetched.ts";
 import { until } from "../tools/until.ts";
 import {
   HAS_RUN_TIMES,

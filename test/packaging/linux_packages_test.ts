@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { linuxPackages } from "../../build/linux_packages.ts";
 import { commonFiles } from "../../build/package.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 

@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import { dirname, join } from "node:path";
 import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
-import { testCluster } from "../e2e/harness.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { testCluster } from "../tools/e2e/harness.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 import {
   HAS_RUN_TIMES,
@@ -18,7 +18,7 @@ import {
 } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { lacksRegistry } from "../fetched.ts";
+import { lacksRegistry } from "../tools/fetched.ts";
 
 const USER = new URL("npm_user.mjs", import.meta.url).pathname;
 

@@ -10,7 +10,7 @@ import {
   SWIM_LIMITS,
   WITNESS_REQUESTS,
 } from "../../lib/swim/limits.ts";
-import { type Table, tablesOf } from "../../lab/record/tables.ts";
+import { type Table, tablesOf } from "../../build/markdown.ts";
 import { anchorsOf, filesBelow, read } from "./tools.ts";
 
 const PAGES = [

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { dirname, normalize } from "node:path/posix";
 import { VERSION } from "../../lib/kit/version.ts";
-import { has, lacks } from "../programs.ts";
+import { has, lacks } from "../tools/programs.ts";
 import { type Outcome, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { anchorsOf, filesBelow } from "./tools.ts";

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { until } from "../tools/until.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { DebianMachine, lacksDebianMachine } from "./debian_machine.ts";
 

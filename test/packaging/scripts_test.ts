@@ -3,9 +3,9 @@
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
 import { startScript } from "../../build/start_script.ts";
-import { type FreeAddress, PortSource } from "../e2e/ports.ts";
+import { type FreeAddress, PortSource } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
-import { INSTALLER, lacks, lacksAbility } from "../programs.ts";
+import { INSTALLER, lacks, lacksAbility } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { type Outcome, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";

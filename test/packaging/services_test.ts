@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { AGENT_FLAGS } from "../../cmd/agent.ts";
 import { allHelp } from "../../build/man.ts";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { read } from "./tools.ts";

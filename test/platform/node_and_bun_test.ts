@@ -7,7 +7,7 @@
 
 import assert from "node:assert/strict";
 import { writeScripts } from "../../build/library.ts";
-import { PortSource } from "../e2e/ports.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { HAS_RUN_TIMES, linkPackages, pathOf, RUN_TIMES } from "./run_times.ts";
@@ -83,7 +83,7 @@ Deno.test({
     });
     const { path } = folder;
     writeScripts(ROOT, [RUNNER, ...TESTS.flat()], path);
-    folder.write("test/e2e/ports.js", PORTS);
+    folder.write("test/tools/e2e/ports.js", PORTS);
     linkPackages(path);
     for (const name of RUN_TIMES) {
       const program = await pathOf(name);

@@ -5,7 +5,7 @@ import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import type { Conn, Platform } from "../../lib/platform/contract.ts";
 import * as deno from "../../lib/platform/deno.ts";
 import * as node from "../../lib/platform/node.ts";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 const PLATFORMS: Readonly<Record<string, Platform>> = { deno, node };

@@ -1,6 +1,6 @@
 /** Other run-times for the library, and the packages that it needs there. */
 
-import { fetched, lacksPackages } from "../fetched.ts";
+import { fetched, lacksPackages } from "../tools/fetched.ts";
 
 /** Packages that have the program itself, and where. */
 const PROGRAMS = {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 
 Deno.test("runCommand() finds servers where ordinary users do not look", {

@@ -7,7 +7,7 @@ import type {
 } from "../../lib/parts/plugins/plugin.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { type Folder, tempFolder } from "../tools/folder.ts";
-import { PluginBench } from "./harness.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { COLD } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";
 

@@ -13,9 +13,9 @@ import {
   type Verdict,
 } from "../../lib/parts/plugins/plugin.ts";
 import type { ViewMember } from "../../lib/views/member.ts";
-import { SmallDisk } from "../faults/small_disk.ts";
-import { lacksAbility } from "../programs.ts";
-import { type EntryJson, PluginBench } from "./harness.ts";
+import { SmallDisk } from "../tools/faults/small_disk.ts";
+import { lacksAbility } from "../tools/programs.ts";
+import { type EntryJson, PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { COLD } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
 import { answers, DnsCluster } from "../dns/cluster.ts";
 import { until } from "../tools/until.ts";
-import { lacks, lacksMoreLoopbacks } from "../programs.ts";
+import { lacks, lacksMoreLoopbacks } from "../tools/programs.ts";
 
 /** The lines for a program: the paragraphs below its name. */
 function linesFor(program: string, address: string): string {

@@ -1,7 +1,7 @@
 /** What a plug-in answers to a rollout that drains members. */
 
 import assert from "node:assert/strict";
-import { PluginBench } from "./harness.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { COLD } from "../tools/fake_views.ts";
 import { until } from "../tools/until.ts";

@@ -4,7 +4,7 @@ import {
   writeFinding,
 } from "../../lib/parts/plugins/inspect.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
-import { rawEntry } from "./harness.ts";
+import { rawEntry } from "../tools/plugins/harness.ts";
 
 Deno.test("a port is a number or the name of a tag", async () => {
   const portOf = async (port: unknown) => {

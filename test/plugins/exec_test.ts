@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { PluginBench } from "./harness.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 

@@ -3,8 +3,8 @@
 import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
-import { lacks } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 import { HaproxyBench } from "./haproxy_bench.ts";

@@ -15,8 +15,8 @@ import { defined } from "../../lib/kit/assert.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import type { Plugin } from "../../lib/parts/plugins/plugin.ts";
 import { KIND_NAMES } from "../../lib/parts/plugins/registry.ts";
-import { lacks, type ProgramName } from "../programs.ts";
-import { type EntryJson, rawEntry } from "./harness.ts";
+import { lacks, type ProgramName } from "../tools/programs.ts";
+import { type EntryJson, rawEntry } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 
 const HOSTILE = [

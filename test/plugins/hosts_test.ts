@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { Stage } from "../../demo/stage.ts";
 import { readNameOptions } from "../../lib/parts/plugins/host_names.ts";
 import { renderHosts } from "../../lib/parts/plugins/kinds/hosts.ts";
-import { lacks, lacksOwnMounts } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks, lacksOwnMounts } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { run } from "../tools/run.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 

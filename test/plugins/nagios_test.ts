@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Nagios } from "../../demo/nagios/server.ts";
 import { Stage } from "../../demo/stage.ts";
-import { lacks, lacksAbility } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 

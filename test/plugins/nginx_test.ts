@@ -1,8 +1,8 @@
 /** The plug-in for nginx against a real one. */
 
 import assert from "node:assert/strict";
-import { lacks } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 import { NginxBench } from "./nginx_bench.ts";

@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { KIND_NAMES, loadKind } from "../../lib/parts/plugins/registry.ts";
-import { lacks } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 
 function page(name: string): string {

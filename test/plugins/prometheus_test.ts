@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { Prometheus } from "../../demo/prometheus/server.ts";
 import { Stage } from "../../demo/stage.ts";
-import { lacks } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 

@@ -7,8 +7,8 @@ import {
   type OwnFilePlugin,
   PluginError,
 } from "../../lib/parts/plugins/plugin.ts";
-import { SmallDisk } from "../faults/small_disk.ts";
-import { lacksAbility } from "../programs.ts";
+import { SmallDisk } from "../tools/faults/small_disk.ts";
+import { lacksAbility } from "../tools/programs.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 const LACKS_DISK = lacksAbility(

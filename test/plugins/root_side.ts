@@ -6,8 +6,8 @@
 import { ROOT_SOCKET } from "../../lib/parts/plugins/as_root.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
-import { lacks, lacksAbility } from "../programs.ts";
-import { type EntryJson, rawEntry } from "./harness.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
+import { type EntryJson, rawEntry } from "../tools/plugins/harness.ts";
 import { type Outcome, run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 

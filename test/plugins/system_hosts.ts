@@ -1,6 +1,6 @@
 /** Keeps this machine's own hosts file in step, and prints the status. For `hosts_test.ts`. */
 
-import { PluginBench } from "./harness.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 
 await using plugin = await PluginBench.start({ use: "hosts" }, [

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { writeTarget } from "../../lib/parts/plugins/target_file.ts";
 import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
-import { lacks, lacksAbility } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { lacks, lacksAbility } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";

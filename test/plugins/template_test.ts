@@ -1,7 +1,11 @@
 import assert from "node:assert/strict";
 import { ESCAPES, safeWord } from "../../lib/parts/plugins/escape.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
-import { type EntryJson, PluginBench, rawEntry } from "./harness.ts";
+import {
+  type EntryJson,
+  PluginBench,
+  rawEntry,
+} from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 

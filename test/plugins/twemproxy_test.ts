@@ -1,10 +1,10 @@
 /** The plug-in for twemproxy against a real one, with real caches. */
 
 import assert from "node:assert/strict";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 import { type CacheKind, Caches } from "../../demo/caches.ts";
 import { pathOf, Stage } from "../../demo/stage.ts";
-import { PluginBench } from "./harness.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 

@@ -1,6 +1,6 @@
 /** Small web servers on loopback, and the requests of a client. */
 
-import { PortSource } from "../e2e/ports.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 
 /** Debian has proxies where only root looks. */
 export const PATH: Readonly<Record<string, string>> = {

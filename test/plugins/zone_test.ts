@@ -7,9 +7,9 @@ import {
   renderZone,
   type Zone,
 } from "../../lib/parts/plugins/kinds/zone.ts";
-import { manyMembers } from "../dns/answers.ts";
-import { lacks } from "../programs.ts";
-import { PluginBench } from "./harness.ts";
+import { manyMembers } from "../tools/dns/answers.ts";
+import { lacks } from "../tools/programs.ts";
+import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";

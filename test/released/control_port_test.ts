@@ -9,7 +9,7 @@ import assert from "node:assert/strict";
 import { decodeMulti, encode } from "@msgpack/msgpack";
 import { COMMANDS } from "../../cmd/mod.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
-import { type Agent, testCluster } from "../e2e/harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 import type { Conversation } from "./conversations.ts";
 import { readReleases } from "./releases.ts";
 import { pathsIn, pathsOf, startAgents } from "./surface.ts";

@@ -4,7 +4,7 @@
  * (`control_port_test.ts`).
  */
 
-import { Cluster, runCli } from "../e2e/harness.ts";
+import { Cluster, runCli } from "../tools/e2e/harness.ts";
 import { callsOf, startAgents } from "./surface.ts";
 
 export interface Conversation {

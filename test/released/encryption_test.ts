@@ -7,10 +7,10 @@
  */
 
 import assert from "node:assert/strict";
-import { randomKey } from "../e2e/harness.ts";
-import { PortSource } from "../e2e/ports.ts";
+import { randomKey } from "../tools/e2e/harness.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 import { SerfProcess } from "../tools/process.ts";
-import { lacksAbility } from "../programs.ts";
+import { lacksAbility } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
 import { hasRelease, type Program, ReleasedProgram } from "./releases.ts";
 

@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import { randomKey, testCluster } from "../e2e/harness.ts";
+import { randomKey, testCluster } from "../tools/e2e/harness.ts";
 
 const FOLDER = import.meta.dirname ?? "";
 /** Longer than any of them takes on a busy machine. */

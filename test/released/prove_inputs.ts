@@ -5,7 +5,7 @@
  */
 
 import assert from "node:assert/strict";
-import { freeAddress } from "../e2e/ports.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 import { ACCEPTED, ACCEPTED_TEMPLATES } from "./accepted_inputs.ts";

@@ -7,7 +7,7 @@
 import assert from "node:assert/strict";
 import type { MemberResultJson } from "../../lib/mod.ts";
 import { SerfEngine } from "../../lib/serf/engine.ts";
-import { type Agent, testCluster } from "../e2e/harness.ts";
+import { type Agent, testCluster } from "../tools/e2e/harness.ts";
 import { prints, ResultCluster } from "../serf/query/result_cluster.ts";
 import { serf } from "../tools/command.ts";
 import { hasRelease, ReleasedProgram } from "./releases.ts";

@@ -3,7 +3,7 @@
 import { run } from "../tools/run.ts";
 import assert from "node:assert/strict";
 import { pathToFileURL } from "node:url";
-import { lacks } from "../programs.ts";
+import { lacks } from "../tools/programs.ts";
 
 const FOLDER = import.meta.dirname ?? "";
 

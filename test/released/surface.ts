@@ -7,7 +7,7 @@
  */
 
 import { existsSync } from "node:fs";
-import { type Agent, Cluster, runCli } from "../e2e/harness.ts";
+import { type Agent, Cluster, runCli } from "../tools/e2e/harness.ts";
 
 /** Names of things, each with the names of what belongs to it. */
 type Names = Readonly<Record<string, readonly string[]>>;
@@ -67,7 +67,7 @@ const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
 /** Objects of these paths have names of members, tags and so on as their keys. */
 const MAPS = /(^|\.)(tags|set|responses|errors|messages|keys)$/i;
 
-/** Asks the program under test (see `test/e2e/programs.ts`), whose files are in `root`. */
+/** Asks the program under test (see `test/tools/e2e/programs.ts`), whose files are in `root`. */
 export async function surfaceOf(root: string): Promise<Surface> {
   const commands = await commandsOfProgram();
   const flags = await Promise.all(commands.map(async (name) => {

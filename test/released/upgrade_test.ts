@@ -6,8 +6,8 @@
 
 import assert from "node:assert/strict";
 import { until } from "../tools/until.ts";
-import { lacksAbility } from "../programs.ts";
-import { PortSource } from "../e2e/ports.ts";
+import { lacksAbility } from "../tools/programs.ts";
+import { PortSource } from "../tools/e2e/ports.ts";
 import { SERF } from "../tools/serf.ts";
 import {
   hasRelease,

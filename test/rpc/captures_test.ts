@@ -27,7 +27,7 @@ import {
   seqOf,
 } from "./captures.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
-import { answerOf, readAnswer } from "./bodies.ts";
+import { answerOf, readAnswer } from "../tools/rpc/bodies.ts";
 import { encode } from "../../lib/control/request.ts";
 import {
   decodeEvent,

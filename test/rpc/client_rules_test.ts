@@ -21,7 +21,7 @@ import {
   encodeMonitor,
   encodeStop,
   encodeStream,
-} from "./bodies.ts";
+} from "../tools/rpc/bodies.ts";
 import { PEER, request, shaken, valuesOf, written } from "./sessions.ts";
 
 /** Every command with a body of HashiCorp's, with Go's order of the fields. */

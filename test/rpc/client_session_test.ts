@@ -8,7 +8,7 @@ import { concatBytes } from "../../lib/kit/bytes.ts";
 import { ClientSession } from "../../lib/control/client_session.ts";
 import { RpcWriter } from "../../lib/control/writer.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";
-import { readAnswer, written } from "./bodies.ts";
+import { readAnswer, written } from "../tools/rpc/bodies.ts";
 import * as requests from "../../lib/control/requests.ts";
 import {
   decodeEvent,

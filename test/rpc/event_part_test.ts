@@ -9,7 +9,7 @@ import {
   scopesOf,
 } from "../../lib/control/request.ts";
 import { eventPart } from "../../lib/control/requests.ts";
-import { argsOf } from "./bodies.ts";
+import { argsOf } from "../tools/rpc/bodies.ts";
 
 type Part = ArgsOf<typeof eventPart>;
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { concatBytes } from "../../lib/kit/bytes.ts";
-import { encodeAuth } from "./bodies.ts";
+import { encodeAuth } from "../tools/rpc/bodies.ts";
 import { request, shaken } from "./sessions.ts";
 import { ClientPlaces } from "../../lib/control/client_places.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";

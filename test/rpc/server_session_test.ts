@@ -28,7 +28,7 @@ import {
   encodeQuery,
   encodeStop,
   encodeStream,
-} from "./bodies.ts";
+} from "../tools/rpc/bodies.ts";
 import {
   HANDSHAKE,
   PEER,

@@ -11,7 +11,7 @@ import {
   decodeValue,
   type MsgpackValue,
 } from "../../lib/wire/msgpack_value.ts";
-import { encodeHandshake } from "./bodies.ts";
+import { encodeHandshake } from "../tools/rpc/bodies.ts";
 
 export const PEER = "127.0.0.1:40000";
 

@@ -3,7 +3,7 @@ import { decode } from "@msgpack/msgpack";
 import { RpcWriter } from "../../lib/control/writer.ts";
 import { MsgpackWriter } from "../../lib/wire/msgpack_writer.ts";
 import { member } from "../tools/fake_agent.ts";
-import { answerOf } from "./bodies.ts";
+import { answerOf } from "../tools/rpc/bodies.ts";
 import * as requests from "../../lib/control/requests.ts";
 
 Deno.test("RpcWriter writes a list of members without the platform's text encoder", () => {

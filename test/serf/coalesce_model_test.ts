@@ -27,7 +27,7 @@ import {
   type SerfEvent,
 } from "../../lib/serf/event.ts";
 import { memberOf } from "../../lib/serf/member/member.ts";
-import { nodeOf } from "./parts.ts";
+import { nodeOf } from "../tools/serf/parts.ts";
 
 /** Something that happens. Its number tells it from all others. */
 type Step =

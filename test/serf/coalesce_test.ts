@@ -9,8 +9,8 @@ import type {
   UserEvent,
 } from "../../lib/serf/event.ts";
 import { memberOf } from "../../lib/serf/member/member.ts";
-import { eventLine } from "./cluster.ts";
-import { nodeOf, type SerfOptions } from "./parts.ts";
+import { eventLine } from "../tools/serf/cluster.ts";
+import { nodeOf, type SerfOptions } from "../tools/serf/parts.ts";
 
 const BOTH_ON: SerfOptions = {
   coalescePeriodMs: 3_000,

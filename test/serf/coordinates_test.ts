@@ -12,9 +12,9 @@ import type { Output } from "../../lib/serf/output.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
 import { encodePingPayload } from "../../lib/wire/serf_messages.ts";
-import { codecConfig } from "../wire/vectors.ts";
-import { Cluster, joined, type Node } from "./cluster.ts";
-import { nodeOf, Parts, SELF } from "./parts.ts";
+import { codecConfig } from "../tools/wire/vectors.ts";
+import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
+import { nodeOf, Parts, SELF } from "../tools/serf/parts.ts";
 
 const SEED = 1;
 const THEIRS: Coordinate = {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Parts } from "./parts.ts";
+import { Parts } from "../tools/serf/parts.ts";
 
 Deno.test("SerfCore ends each request once, and those that are left with a shutdown", () => {
   const { core } = new Parts();

@@ -13,7 +13,7 @@ import {
 } from "../../lib/wire/serf_messages.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
-import { Cluster, joined, type Node } from "./cluster.ts";
+import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
 
 Deno.test("SerfEngine: a user event reaches each member once, the sender first", () => {
   const { cluster, nodes } = joined(["a", "b", "c"]);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { decodeEventDigest } from "../../lib/wire/serf_messages.ts";
-import { Parts } from "./parts.ts";
+import { Parts } from "../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -10,8 +10,8 @@ import {
   encodeSerfMessage,
   type UserEventMessage,
 } from "../../lib/wire/serf_messages.ts";
-import { eventLine, joined, type Node } from "./cluster.ts";
-import { Parts } from "./parts.ts";
+import { eventLine, joined, type Node } from "../tools/serf/cluster.ts";
+import { Parts } from "../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { Keyring } from "../../lib/wire/keyring.ts";
-import { Cluster, joined, type Node } from "./cluster.ts";
+import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -6,7 +6,7 @@ import {
   encodeSerfMessage,
   type SerfMessage,
 } from "../../lib/wire/serf_messages.ts";
-import { bodyOf, nodeOf, Parts, room, SELF } from "./parts.ts";
+import { bodyOf, nodeOf, Parts, room, SELF } from "../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

@@ -15,7 +15,7 @@ import fc from "../properties.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { LamportClock } from "../../lib/serf/lamport.ts";
 import { encodePushPull } from "../../lib/wire/serf_messages.ts";
-import { mergeState, Parts } from "./parts.ts";
+import { mergeState, Parts } from "../tools/serf/parts.ts";
 import { query } from "./query/queries.ts";
 
 const TIMES = 2n ** 64n;

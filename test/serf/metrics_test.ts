@@ -19,8 +19,8 @@ import {
   encodePushPull,
 } from "../../lib/wire/serf_messages.ts";
 import { ChangeWatch, unmentioned } from "../kit/metric_changes.ts";
-import { type Cluster, joined, type Node } from "./cluster.ts";
-import { mergeState, nodeOf, Parts, room, SELF } from "./parts.ts";
+import { type Cluster, joined, type Node } from "../tools/serf/cluster.ts";
+import { mergeState, nodeOf, Parts, room, SELF } from "../tools/serf/parts.ts";
 import { query, reply } from "./query/queries.ts";
 
 const PREFIX = "serf.";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { MissedEvents } from "../../lib/serf/missed_events.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
 import { encodeSerfMessage } from "../../lib/wire/serf_messages.ts";
-import { type Cluster, joined, type Node } from "./cluster.ts";
+import { type Cluster, joined, type Node } from "../tools/serf/cluster.ts";
 
 /** Times at which events arrive, in a cluster whose members remember so many. */
 function missedAfter(timesMax: number, ...times: bigint[]): MissedEvents {

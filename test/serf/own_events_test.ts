@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { EARLY_MS_MAX } from "../../lib/serf/own_events.ts";
 import { readSnapshot } from "../../lib/serf/snapshot/file.ts";
-import { Cluster, joined, type Node } from "./cluster.ts";
+import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** Time in which each member exchanges its state with others, ms. */

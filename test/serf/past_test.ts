@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { readSnapshot } from "../../lib/serf/snapshot/file.ts";
 import { encodePushPull } from "../../lib/wire/serf_messages.ts";
-import { Cluster, joined, type Node } from "./cluster.ts";
-import { mergeState, Parts } from "./parts.ts";
+import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
+import { mergeState, Parts } from "../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 /** Time in which each member exchanges its state with others, ms. */

@@ -8,8 +8,8 @@ import {
   encodePushPull,
   type SerfPushPull,
 } from "../../lib/wire/serf_messages.ts";
-import { mergeState, nodeOf, Parts, SELF } from "./parts.ts";
-import { decodePushPull } from "../wire/whole.ts";
+import { mergeState, nodeOf, Parts, SELF } from "../tools/serf/parts.ts";
+import { decodePushPull } from "../tools/wire/whole.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

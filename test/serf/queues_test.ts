@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { userMessage } from "../../lib/serf/queues.ts";
-import { bodyOf, Parts, room } from "./parts.ts";
+import { bodyOf, Parts, room } from "../tools/serf/parts.ts";
 
 /** What a packet spends on each part. */
 const OVERHEAD_BYTES = 2;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Parts } from "./parts.ts";
+import { Parts } from "../tools/serf/parts.ts";
 
 const NO_BYTES = new Uint8Array(0);
 

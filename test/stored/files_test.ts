@@ -22,7 +22,7 @@ import { viewMemberOf } from "../../lib/views/member.ts";
 import { ServersMemory } from "../../lib/views/servers_memory.ts";
 import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
-import { Life, readText } from "../serf/snapshot/snapshots.ts";
+import { Life, readText } from "../tools/serf/snapshots.ts";
 import { member } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
 

@@ -10,7 +10,7 @@ import { SWIM_LIMITS, type SwimLimits } from "../../lib/swim/limits.ts";
 import { Descriptor, Member } from "../../lib/swim/member.ts";
 import type { Replies } from "../../lib/swim/replies.ts";
 import { aliveOf, coreOf } from "./arena.ts";
-import { NO_SWIM_LIMITS } from "./no_limits.ts";
+import { NO_SWIM_LIMITS } from "../tools/swim/no_limits.ts";
 
 const FROM = "10.9.9.9:7946";
 const B = { name: "b", address: "10.0.0.2:7946" };

@@ -1,4 +1,4 @@
-/** Silence counts only where dials can get through. `test/sim/stories` has the times. */
+/** Silence counts only where dials can get through. `lab/sim/stories` has the times. */
 
 import assert from "node:assert/strict";
 import type { Nack } from "../../lib/wire/messages.ts";

@@ -8,8 +8,8 @@ import {
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
 import { Arena } from "./arena.ts";
-import { codecConfig } from "../wire/vectors.ts";
-import { sealStream } from "../wire/whole.ts";
+import { codecConfig } from "../tools/wire/vectors.ts";
+import { sealStream } from "../tools/wire/whole.ts";
 
 Deno.test("streams that never end are cut by time, and there is a most of them", () => {
   const arena = new Arena();

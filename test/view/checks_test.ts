@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { takesWork } from "../../lib/views/member.ts";
-import { current, FakeCluster, formed, shown } from "./cluster.ts";
+import { current, FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web" };
 const CRITICAL = { ...WEB, check: "critical:http" };

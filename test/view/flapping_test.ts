@@ -1,7 +1,12 @@
 /** Members that flap stay out of views until they have been well for a while. */
 
 import assert from "node:assert/strict";
-import { current, type FakeCluster, formed, shown } from "./cluster.ts";
+import {
+  current,
+  type FakeCluster,
+  formed,
+  shown,
+} from "../tools/view/cluster.ts";
 
 /** Members fail for 20 s, and are well for 20 s. */
 function flap(cluster: FakeCluster, names: string, times = 1): void {

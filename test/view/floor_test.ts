@@ -13,7 +13,13 @@ import {
   trafficOf,
 } from "../../lib/views/traffic.ts";
 import { lastingTroubleOf } from "../../lib/views/work_text.ts";
-import { current, FakeCluster, formed, memberNamed, shown } from "./cluster.ts";
+import {
+  current,
+  FakeCluster,
+  formed,
+  memberNamed,
+  shown,
+} from "../tools/view/cluster.ts";
 
 const WEB = { role: "web", port: "80" };
 const SICK = { ...WEB, check: "critical:http" };

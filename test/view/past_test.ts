@@ -6,7 +6,12 @@ import { type MemberChange, ViewEngine } from "../../lib/views/engine.ts";
 import { viewMember } from "../../lib/views/member.ts";
 import { type PastEvent, recall } from "../../lib/views/past.ts";
 import { compileSelection } from "../../lib/kit/selection.ts";
-import { type FakeCluster, formed, RULES, shown } from "./cluster.ts";
+import {
+  type FakeCluster,
+  formed,
+  RULES,
+  shown,
+} from "../tools/view/cluster.ts";
 
 const WEB = { role: "web" };
 const CRITICAL = { ...WEB, check: "critical:http" };

@@ -10,9 +10,9 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
-import { ViewChecker } from "../../lab/sim/check/view_checker.ts";
+import { ViewChecker } from "../tools/view/view_checker.ts";
 import type { ViewSettings } from "../../lib/views/settings.ts";
-import { FakeCluster, RULES } from "./cluster.ts";
+import { FakeCluster, RULES } from "../tools/view/cluster.ts";
 
 const NAMES = ["a", "b", "c", "d", "e", "f", "g", "h", "i"];
 /** Half a window is common, and long enough to fill several. */

@@ -1,7 +1,7 @@
 /** The rules of stabilising, one by one; `lib/views/stable_list.ts` states them. */
 
 import assert from "node:assert/strict";
-import { current, FakeCluster, formed, shown } from "./cluster.ts";
+import { current, FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
 Deno.test("a burst of joins is one change, after a quiet moment", () => {
   const cluster = formed("a");

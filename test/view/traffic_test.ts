@@ -10,7 +10,7 @@ import {
   trafficOf,
 } from "../../lib/views/traffic.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
-import { memberNamed } from "./cluster.ts";
+import { memberNamed } from "../tools/view/cluster.ts";
 
 /**
  * Members in few words, with commas between them: `a left @5 port=80` has left, and stopped

@@ -7,7 +7,12 @@ import { serversOf } from "../../lib/parts/plugins/servers.ts";
 import { viewMember } from "../../lib/views/member.ts";
 import { memberJson } from "../../lib/views/member_json.ts";
 import { workReport } from "../../lib/views/work_text.ts";
-import { type FakeCluster, formed, memberNamed, shown } from "./cluster.ts";
+import {
+  type FakeCluster,
+  formed,
+  memberNamed,
+  shown,
+} from "../tools/view/cluster.ts";
 
 const WEB = { role: "web", port: "80" };
 

@@ -1,7 +1,7 @@
 /** Whether a member gets work: checks, drains, flapping and held lists together. */
 
 import assert from "node:assert/strict";
-import { current, type FakeCluster, formed } from "./cluster.ts";
+import { current, type FakeCluster, formed } from "../tools/view/cluster.ts";
 import { memberText } from "../../lib/parts/http/member_changes.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
 

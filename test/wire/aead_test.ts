@@ -6,7 +6,7 @@ import {
   sealedLength,
 } from "../../lib/wire/seal_size.ts";
 import { peelLabel } from "../../lib/wire/label.ts";
-import { bytesIn, type Vector, vectorsOf } from "./vectors.ts";
+import { bytesIn, type Vector, vectorsOf } from "../tools/wire/vectors.ts";
 
 /** One vector is a whole packet, with the label that it authenticates in front. */
 function sealedBytesIn(vector: Vector): Uint8Array {

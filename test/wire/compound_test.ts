@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { decodeCompound, encodeCompound } from "../../lib/wire/compound.ts";
-import { bytesIn, type Vector, vectorsOf, withTrailing } from "./vectors.ts";
+import {
+  bytesIn,
+  type Vector,
+  vectorsOf,
+  withTrailing,
+} from "../tools/wire/vectors.ts";
 
 /** The two largest are given by rule: parts 08 NN with NN counting up. */
 function partsOf(vector: Vector): string[] {

@@ -6,8 +6,8 @@ import {
   bytesOfRecipe,
   vectorsOf,
   withTrailing,
-} from "./vectors.ts";
-import { compress, decompress } from "./whole.ts";
+} from "../tools/wire/vectors.ts";
+import { compress, decompress } from "../tools/wire/whole.ts";
 
 const LIMIT = 1 << 20;
 

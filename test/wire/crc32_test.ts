@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { crc32 } from "../../lib/wire/crc32.ts";
-import { bytesIn, bytesOfRecipe, vectorsOf } from "./vectors.ts";
+import { bytesIn, bytesOfRecipe, vectorsOf } from "../tools/wire/vectors.ts";
 
 Deno.test("crc32() agrees with Go's hash/crc32", () => {
   for (const vector of vectorsOf("crc", 8)) {

@@ -6,8 +6,8 @@ import {
   type Vector,
   vectorsOf,
   withTrailing,
-} from "./vectors.ts";
-import { lzwDecode, lzwEncode } from "./whole.ts";
+} from "../tools/wire/vectors.ts";
+import { lzwDecode, lzwEncode } from "../tools/wire/whole.ts";
 
 const LIMIT = 1 << 20;
 

@@ -9,7 +9,7 @@ import {
   type Vector,
   vectorsOf,
   withTrailing,
-} from "./vectors.ts";
+} from "../tools/wire/vectors.ts";
 
 /** Types that only streams carry, and the rows of a push/pull, are tested there. */
 const STREAM_TYPES: unknown[] = [6, 8, 13, undefined];

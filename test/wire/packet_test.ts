@@ -13,8 +13,8 @@ import {
   goFields,
   type Vector,
   vectorsOf,
-} from "./vectors.ts";
-import { compress } from "./whole.ts";
+} from "../tools/wire/vectors.ts";
+import { compress } from "../tools/wire/whole.ts";
 
 const KEY = Uint8Array.fromHex("766021eeaa3181c808ef44abc86e2c96");
 

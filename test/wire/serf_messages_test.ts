@@ -10,7 +10,7 @@ import {
   serfEntries,
   type SerfEntry,
   withTrailing,
-} from "./vectors.ts";
+} from "../tools/wire/vectors.ts";
 
 const NAMES = /^(capture_)?(leave|join|userevent|query|response|relay)_/;
 const COUNT = 97;

@@ -10,7 +10,11 @@ import {
   encodePingPayload,
   type MemberRecord,
 } from "../../lib/wire/serf_messages.ts";
-import { comparable, serfEntries, withTrailing } from "./vectors.ts";
+import {
+  comparable,
+  serfEntries,
+  withTrailing,
+} from "../tools/wire/vectors.ts";
 
 Deno.test("decodeKeyRequest() and encodeKeyRequest() agree with Serf's bytes", () => {
   for (const entry of serfEntries(/^key_request_/, 4)) {

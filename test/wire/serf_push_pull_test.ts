@@ -4,8 +4,12 @@ import {
   type EventGroup,
   type SerfPushPull,
 } from "../../lib/wire/serf_messages.ts";
-import { comparable, serfEntries, withTrailing } from "./vectors.ts";
-import { decodePushPull } from "./whole.ts";
+import {
+  comparable,
+  serfEntries,
+  withTrailing,
+} from "../tools/wire/vectors.ts";
+import { decodePushPull } from "../tools/wire/whole.ts";
 
 const NAMES = /^(capture_)?pushpull_/;
 

@@ -6,7 +6,7 @@ import {
   encodeTags,
   type Filter,
 } from "../../lib/wire/serf_tags.ts";
-import { serfEntries, withTrailing } from "./vectors.ts";
+import { serfEntries, withTrailing } from "../tools/wire/vectors.ts";
 
 Deno.test("decodeTags() decodes Serf's bytes", () => {
   for (const entry of serfEntries(/^(tags|capture_meta)_/, 13)) {

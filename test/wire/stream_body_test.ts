@@ -12,8 +12,8 @@ import {
   type Vector,
   vectorsOf,
   withTrailing,
-} from "./vectors.ts";
-import { decodeStreamBody } from "./whole.ts";
+} from "../tools/wire/vectors.ts";
+import { decodeStreamBody } from "../tools/wire/whole.ts";
 
 /** A body that must be complete, with or without something behind it. */
 function decodeWhole(bytes: Uint8Array): StreamMessage {

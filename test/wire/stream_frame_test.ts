@@ -18,8 +18,8 @@ import {
   type Vector,
   vectorsOf,
   withTrailing,
-} from "./vectors.ts";
-import { push, sealStream } from "./whole.ts";
+} from "../tools/wire/vectors.ts";
+import { push, sealStream } from "../tools/wire/whole.ts";
 
 const KEY = Uint8Array.fromHex("766021eeaa3181c808ef44abc86e2c96");
 

@@ -1,7 +1,7 @@
 /** Checks that a test uses every recorded vector. */
 
 import assert from "node:assert/strict";
-import { groupSizes, serfEntries } from "./vectors.ts";
+import { groupSizes, serfEntries } from "../tools/wire/vectors.ts";
 
 /** Tests name how many vectors of a group they take; these are the sums. */
 const HANDLED: Readonly<Record<string, number>> = {

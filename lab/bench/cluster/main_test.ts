@@ -4,8 +4,8 @@
  */
 
 import assert from "node:assert/strict";
-import { poll } from "../../../test/e2e/harness.ts";
-import { lacks, lacksMoreLoopbacks } from "../../../test/programs.ts";
+import { poll } from "../../../test/tools/e2e/harness.ts";
+import { lacks, lacksMoreLoopbacks } from "../../../test/tools/programs.ts";
 import { ROWS } from "./results.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;

@@ -1,7 +1,7 @@
 /** The benchmark with a small crowd: that jobs of every kind are done, not how long they take. */
 
 import assert from "node:assert/strict";
-import { lacks, lacksAbility } from "../../../test/programs.ts";
+import { lacks, lacksAbility } from "../../../test/tools/programs.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;
 const JOBS = "members,transfer,consul,log,restart";

@@ -33,7 +33,7 @@ import {
   type StreamRole,
 } from "../../../lib/wire/stream_frame.ts";
 import { pause } from "../footprint.ts";
-import { push, sealStream } from "../../../test/wire/whole.ts";
+import { push, sealStream } from "../../../test/tools/wire/whole.ts";
 
 /** What the members do, one after another. */
 export type Order =

@@ -14,8 +14,8 @@
  */
 
 import { tableText } from "../../../build/markdown.ts";
-import type { Kind } from "../../../test/e2e/programs.ts";
-import type { Lan as Cluster, Place } from "../../../test/faults/lan.ts";
+import type { Kind } from "../../../test/tools/e2e/programs.ts";
+import type { Lan as Cluster, Place } from "../../../test/tools/faults/lan.ts";
 import { endure, ORDEALS, type Outcome } from "../trial.ts";
 
 const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
@@ -82,7 +82,7 @@ export async function compareLinks(
     throw new RangeError(`No fault has '${only}' in its name: ${names}`);
   }
   // It reads which program to test.
-  const { Lan, MACHINE } = await import("../../../test/faults/lan.ts");
+  const { Lan, MACHINE } = await import("../../../test/tools/faults/lan.ts");
   const missing = MACHINE.missing ??
     (MACHINE.hasDelays ? undefined : "needs socat and TAP devices");
   if (missing !== undefined) throw new Error(`No faults here: ${missing}`);

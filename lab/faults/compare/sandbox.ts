@@ -8,7 +8,7 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { lacks, lacksAbility } from "../../../test/programs.ts";
+import { lacks, lacksAbility } from "../../../test/tools/programs.ts";
 import type { Mistake } from "./ledger.ts";
 import { type Programs, Site } from "./site.ts";
 import { PATIENCE_SECONDS } from "./situation.ts";

@@ -16,7 +16,7 @@ import {
   encodeSerfMessage,
 } from "../../../lib/wire/serf_messages.ts";
 import { encodeStreamMessage } from "../../../lib/wire/stream_frame.ts";
-import { codecConfig } from "../../../test/wire/vectors.ts";
+import { codecConfig } from "../../../test/tools/wire/vectors.ts";
 import {
   descriptors,
   drawSeries,
@@ -25,7 +25,7 @@ import {
   type Series,
 } from "./messages.ts";
 import { ATTACKER, HONEST, PORT, VICTIM } from "./scene.ts";
-import { sealStream } from "../../../test/wire/whole.ts";
+import { sealStream } from "../../../test/tools/wire/whole.ts";
 
 /**
  * Longest content of a packet, bytes: what is longer when decompressed is

@@ -2,7 +2,7 @@
 
 import { encodeMessage } from "../../../lib/wire/messages.ts";
 import { encodeSerfMessage } from "../../../lib/wire/serf_messages.ts";
-import { Cluster } from "../../../test/serf/cluster.ts";
+import { Cluster } from "../../../test/tools/serf/cluster.ts";
 
 const MESSAGES = 4_000;
 const FROM = "10.0.0.9:7946";

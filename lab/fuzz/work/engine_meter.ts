@@ -18,7 +18,7 @@ import {
   encodeSerfMessage,
   type SerfMessage,
 } from "../../../lib/wire/serf_messages.ts";
-import { Cluster, type Node } from "../../../test/serf/cluster.ts";
+import { Cluster, type Node } from "../../../test/tools/serf/cluster.ts";
 import type { Attack, AttackInput } from "./attack.ts";
 import { BOUNDS } from "./bounds.ts";
 import { bytesOfIp, HONEST, ipOf, MEMBERS, PORT, VICTIM } from "./scene.ts";

@@ -17,7 +17,7 @@ import {
   encodeStop,
   encodeStream,
   written as asWritten,
-} from "../../../test/rpc/bodies.ts";
+} from "../../../test/tools/rpc/bodies.ts";
 import { ClientSession } from "../../../lib/control/client_session.ts";
 import { filterMembers } from "../../../lib/kit/selection.ts";
 import type { ArgsOf } from "../../../lib/control/request.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { AgentSettings } from "../../../lib/agent/config/agent_settings.ts";
 import { SettingsSources } from "../../../lib/agent/config/settings.ts";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
-import { rawEntry } from "../../plugins/harness.ts";
+import { rawEntry } from "../../tools/plugins/harness.ts";
 import { type Folder, tempFolder } from "../../tools/folder.ts";
 
 const WORLD = { hostname: () => "a" };

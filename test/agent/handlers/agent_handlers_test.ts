@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import type { Agent } from "../../../lib/agent/agent.ts";
 import { utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
-import { RpcProbe } from "../../e2e/rpc_probe.ts";
+import { RpcProbe } from "../../tools/e2e/rpc_probe.ts";
 import { until } from "../../tools/until.ts";
 import { PidFile } from "../processes.ts";
 import { OPERATOR, sendQuery, TestAgent } from "../test_agent.ts";

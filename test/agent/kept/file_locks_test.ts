@@ -6,7 +6,7 @@ import {
   lockPathInFolder,
   takeLock,
 } from "../../../lib/net/disk/file_lock.ts";
-import { freeAddress } from "../../e2e/ports.ts";
+import { freeAddress } from "../../tools/e2e/ports.ts";
 import { type Folder, tempFolder } from "../../tools/folder.ts";
 import { until } from "../../tools/until.ts";
 import { TestAgent } from "../test_agent.ts";

@@ -9,9 +9,9 @@ import {
 } from "../../../lib/parts/discovery/providers/kubernetes.ts";
 import { ANSWER_BYTES_MAX } from "../../../lib/parts/discovery/providers/lists.ts";
 import { parseProvider } from "../../../lib/parts/discovery/providers/spec.ts";
-import { freeAddress } from "../../e2e/ports.ts";
+import { freeAddress } from "../../tools/e2e/ports.ts";
 import { until } from "../../tools/until.ts";
-import { lacks } from "../../programs.ts";
+import { lacks } from "../../tools/programs.ts";
 import { Named } from "./named.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { PidFile } from "../processes.ts";

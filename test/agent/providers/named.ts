@@ -1,6 +1,6 @@
 /** BIND's name server with one zone, for the time of a test. */
 
-import { PortSource } from "../../e2e/ports.ts";
+import { PortSource } from "../../tools/e2e/ports.ts";
 import { type Folder, tempFolder } from "../../tools/folder.ts";
 import { until } from "../../tools/until.ts";
 

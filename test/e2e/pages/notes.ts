@@ -6,7 +6,7 @@
  * a note only if it cannot.
  */
 
-import type { ProgramName } from "../../programs.ts";
+import type { ProgramName } from "../../tools/programs.ts";
 
 export interface Page {
   readonly needs?: readonly ProgramName[];

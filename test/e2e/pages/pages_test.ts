@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
-import { lacks } from "../../programs.ts";
+import { lacks } from "../../tools/programs.ts";
 import { ROOT, run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { testAtOnce } from "../../tools/steps.ts";

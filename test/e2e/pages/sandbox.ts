@@ -16,7 +16,7 @@
 
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
-import { lacks, lacksAbility } from "../../programs.ts";
+import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { DebianMachine } from "../../packaging/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
 

@@ -6,7 +6,7 @@ import { Metrics } from "../../../lib/kit/metrics.ts";
 import { RPC_METRICS } from "../../../lib/net/metrics.ts";
 import { SERF_METRICS } from "../../../lib/serf/metrics.ts";
 import { SWIM_METRICS } from "../../../lib/swim/metrics.ts";
-import { lacks } from "../../programs.ts";
+import { lacks } from "../../tools/programs.ts";
 import { FakeTarget } from "../../tools/fake_agent.ts";
 import { run } from "../../tools/run.ts";
 import { servePort } from "../../tools/http_port.ts";

@@ -6,7 +6,7 @@ import {
 } from "../../../lib/net/disk/atomic_file.ts";
 import { checkReplaceable } from "../../../lib/net/disk/usable.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
-import { lacksOwnMounts } from "../../programs.ts";
+import { lacksOwnMounts } from "../../tools/programs.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
 const PRIVATE = { mode: 0o600 };

@@ -8,10 +8,10 @@ import {
   openSnapshotFile,
 } from "../../../lib/net/disk/snapshot_disk.ts";
 import { SnapshotError } from "../../../lib/net/disk/snapshot_error.ts";
-import { lacksAbility } from "../../programs.ts";
+import { lacksAbility } from "../../tools/programs.ts";
 import { untilReleased } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";
-import { SmallDisk } from "../../faults/small_disk.ts";
+import { SmallDisk } from "../../tools/faults/small_disk.ts";
 
 const PLAIN = { rejoinAfterLeave: false };
 

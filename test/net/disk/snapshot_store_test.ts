@@ -7,7 +7,7 @@ import type { SnapshotDisk } from "../../../lib/net/disk/snapshot_disk.ts";
 import { SnapshotStore } from "../../../lib/net/disk/snapshot_store.ts";
 import type { PersistOutput } from "../../../lib/serf/output.ts";
 import { SERF_METRICS } from "../../../lib/serf/metrics.ts";
-import { Life, readText, stateOf } from "../../serf/snapshot/snapshots.ts";
+import { Life, readText, stateOf } from "../../tools/serf/snapshots.ts";
 import { HeldClock } from "../held_clock.ts";
 import { until } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";

@@ -1,7 +1,7 @@
 /** Packets compared with those of HashiCorp's agents, and discovery on loopback. */
 
 import assert from "node:assert/strict";
-import { read } from "../../dns/dns_packet.ts";
+import { read } from "../../tools/dns/dns_packet.ts";
 import {
   answerMdns,
   MdnsBudget,

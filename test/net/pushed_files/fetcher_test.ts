@@ -15,7 +15,7 @@ import { TroubleLog } from "../../../lib/net/trouble_log.ts";
 import { Keyring } from "../../../lib/wire/keyring.ts";
 import { until } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";
-import { lacksMoreLoopbacks } from "../../programs.ts";
+import { lacksMoreLoopbacks } from "../../tools/programs.ts";
 
 const BODY = new Random(1).fill(new Uint8Array(1_000_000));
 const SHA256 = createHash("sha256").update(BODY).digest("hex");

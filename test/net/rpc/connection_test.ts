@@ -25,7 +25,7 @@ import {
   encodeRespond,
   encodeStop,
   encodeStream,
-} from "../../rpc/bodies.ts";
+} from "../../tools/rpc/bodies.ts";
 import { RPC_LIMITS } from "../../../lib/control/limits.ts";
 import { RESPONSE_LIMITS, ValueCutter } from "../../../lib/control/protocol.ts";
 import { NO_KEY_REPORT } from "../../../lib/serf/query/key_manager.ts";

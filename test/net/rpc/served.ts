@@ -11,7 +11,7 @@ import { RPC_METRICS, type RpcMetrics } from "../../../lib/net/metrics.ts";
 import { RPC_LIMITS, type RpcLimits } from "../../../lib/control/limits.ts";
 import { RpcServer } from "../../../lib/control/port/server.ts";
 import { RpcWriter } from "../../../lib/control/writer.ts";
-import { encodeHandshake } from "../../rpc/bodies.ts";
+import { encodeHandshake } from "../../tools/rpc/bodies.ts";
 import { FakeTarget } from "../../tools/fake_agent.ts";
 
 interface Served {

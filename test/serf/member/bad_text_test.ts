@@ -10,7 +10,7 @@ import {
   encodePushPull,
 } from "../../../lib/wire/serf_messages.ts";
 import { escapeBytes } from "../../../lib/wire/text.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../tools/serf/cluster.ts";
 
 /** "München" in ISO 8859-1. */
 const LATIN1 = Uint8Array.of(0x4d, 0xfc, 0x6e, 0x63, 0x68, 0x65, 0x6e);

@@ -2,8 +2,8 @@
 
 import { Finder } from "../../../lib/serf/member/finder.ts";
 import type { JoinListener } from "../../../lib/swim/engine.ts";
-import { Parts, type SerfOptions } from "../parts.ts";
-import { readText } from "../snapshot/snapshots.ts";
+import { Parts, type SerfOptions } from "../../tools/serf/parts.ts";
+import { readText } from "../../tools/serf/snapshots.ts";
 
 export class FinderBench {
   readonly parts: Parts;

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
 import { type SeedOptions } from "../../../lib/serf/member/finder.ts";
 import type { KnownEntry, Roster } from "../../../lib/serf/member/roster.ts";
-import { Cluster, type Node } from "../cluster.ts";
+import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 import { FinderBench } from "./finder_bench.ts";
 
 const SEEDS = { intervalMs: 30_000, ignoreOld: true };

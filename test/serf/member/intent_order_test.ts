@@ -23,7 +23,7 @@
 
 import assert from "node:assert/strict";
 import fc from "../../properties.ts";
-import { mergeState, nodeOf, Parts, SELF } from "../parts.ts";
+import { mergeState, nodeOf, Parts, SELF } from "../../tools/serf/parts.ts";
 
 type Step =
   | { readonly do: "joined" | "gone" }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { StateError } from "../../../lib/serf/engine.ts";
 import { userMessage } from "../../../lib/serf/queues.ts";
 import { encodeSerfMessage } from "../../../lib/wire/serf_messages.ts";
-import { Cluster, joined, type Node } from "../cluster.ts";
+import { Cluster, joined, type Node } from "../../tools/serf/cluster.ts";
 
 const NOWHERE = "10.9.9.9:7946";
 

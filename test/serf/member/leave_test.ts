@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { PROFILES } from "../../../lib/swim/config.ts";
 import { encodeMessage } from "../../../lib/wire/messages.ts";
-import { Cluster, joined, type Node } from "../cluster.ts";
+import { Cluster, joined, type Node } from "../../tools/serf/cluster.ts";
 
 const LAN = PROFILES.lan;
 

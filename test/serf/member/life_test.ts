@@ -8,7 +8,7 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
-import { Cluster, type Node } from "../cluster.ts";
+import { Cluster, type Node } from "../../tools/serf/cluster.ts";
 
 const SEEDS = 8;
 const STEPS = 24;

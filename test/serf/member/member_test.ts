@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { memberOf, nodeFacts } from "../../../lib/serf/member/member.ts";
-import { nodeOf } from "../parts.ts";
+import { nodeOf } from "../../tools/serf/parts.ts";
 
 Deno.test("memberOf() reads the meta of protocol 2 as the role", () => {
   const node = { ...nodeOf("a"), meta: new TextEncoder().encode("db") };

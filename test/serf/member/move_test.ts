@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { FactKind } from "../../../lib/facts/kinds.ts";
-import { joined, type Node } from "../cluster.ts";
+import { joined, type Node } from "../../tools/serf/cluster.ts";
 
 const NAMES = ["a", "b", "c", "d"];
 /** How soon its driver notices. */

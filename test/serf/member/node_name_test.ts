@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { serfConfig } from "../../../lib/serf/config.ts";
 import { nodeNameProblem } from "../../../lib/serf/member/node_name.ts";
-import { Cluster } from "../cluster.ts";
+import { Cluster } from "../../tools/serf/cluster.ts";
 
 Deno.test("nodeNameProblem() knows which names are unusual", () => {
   for (const name of ["web-1", "a.b.example.org", "", "Z9", "x".repeat(128)]) {

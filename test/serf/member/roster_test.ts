@@ -5,7 +5,12 @@
 
 import assert from "node:assert/strict";
 import fc from "../../properties.ts";
-import { nodeOf, Parts, SELF, type SerfOptions } from "../parts.ts";
+import {
+  nodeOf,
+  Parts,
+  SELF,
+  type SerfOptions,
+} from "../../tools/serf/parts.ts";
 
 /** A roster that knows ourselves, with the events of that out of the way. */
 function start(options: SerfOptions = {}): Parts {

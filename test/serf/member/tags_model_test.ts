@@ -14,7 +14,7 @@ import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { OwnTags } from "../../../lib/serf/member/tags.ts";
 import type { SwimEngine } from "../../../lib/swim/engine.ts";
 import { decodeTags, echoes } from "../../../lib/wire/serf_messages.ts";
-import { Parts } from "../parts.ts";
+import { Parts } from "../../tools/serf/parts.ts";
 
 type Tags = ReadonlyMap<string, string>;
 

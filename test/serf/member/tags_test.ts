@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Random } from "../../../lib/kit/random.ts";
 import { serfConfig } from "../../../lib/serf/config.ts";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
-import { Cluster, joined, type Node } from "../cluster.ts";
+import { Cluster, joined, type Node } from "../../tools/serf/cluster.ts";
 
 const TOO_LONG = {
   name: "RangeError",

@@ -5,7 +5,7 @@ import {
   decodeSerfMessage,
   type QueryMessage,
 } from "../../../lib/wire/serf_messages.ts";
-import { nodeOf, Parts, SELF } from "../parts.ts";
+import { nodeOf, Parts, SELF } from "../../tools/serf/parts.ts";
 import { ASKER, query } from "./queries.ts";
 
 const PREFIX = "failed to respond to key query: ";

@@ -4,7 +4,7 @@ import {
   decodeSerfMessage,
   encodeFilter,
 } from "../../../lib/wire/serf_messages.ts";
-import { Parts } from "../parts.ts";
+import { Parts } from "../../tools/serf/parts.ts";
 import { ASKER, query } from "./queries.ts";
 
 const byRole = (expr: string) => [

@@ -6,8 +6,8 @@ import {
   decodeSerfMessage,
   encodeConflictResponse,
 } from "../../../lib/wire/serf_messages.ts";
-import { joined, type Node } from "../cluster.ts";
-import { bodyOf, nodeOf, Parts, room, SELF } from "../parts.ts";
+import { joined, type Node } from "../../tools/serf/cluster.ts";
+import { bodyOf, nodeOf, Parts, room, SELF } from "../../tools/serf/parts.ts";
 import { query } from "./queries.ts";
 
 const SELF_VIEW = { name: SELF, address: "10.0.0.0:7946" } as SwimMember;

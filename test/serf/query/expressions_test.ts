@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Expressions } from "../../../lib/serf/query/expressions.ts";
-import { NO_SERF_LIMITS } from "../../swim/no_limits.ts";
+import { NO_SERF_LIMITS } from "../../tools/swim/no_limits.ts";
 
 Deno.test("addresses share a budget only within one IPv6 network", () => {
   const limits = {

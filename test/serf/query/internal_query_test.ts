@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Parts } from "../parts.ts";
+import { Parts } from "../../tools/serf/parts.ts";
 import { query } from "./queries.ts";
 
 Deno.test("internal queries never reach the application, but are acked", () => {

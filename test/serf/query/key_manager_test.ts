@@ -13,8 +13,8 @@ import {
   encodeKeyResponse,
   type QueryMessage,
 } from "../../../lib/wire/serf_messages.ts";
-import { Cluster, type Node } from "../cluster.ts";
-import { bodyOf, nodeOf, Parts, room, SELF } from "../parts.ts";
+import { Cluster, type Node } from "../../tools/serf/cluster.ts";
+import { bodyOf, nodeOf, Parts, room, SELF } from "../../tools/serf/parts.ts";
 
 function key(byte: number, bytes = 16): Uint8Array {
   return new Uint8Array(bytes).fill(byte);

@@ -8,7 +8,7 @@ import {
   encodeKeyRequest,
   type KeyResponse,
 } from "../../../lib/wire/serf_messages.ts";
-import { Parts, type SerfOptions } from "../parts.ts";
+import { Parts, type SerfOptions } from "../../tools/serf/parts.ts";
 import { ASKER, query } from "./queries.ts";
 
 /** A key of one repeated byte. */

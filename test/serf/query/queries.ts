@@ -6,7 +6,7 @@ import {
   Expressions,
   type TestExpression,
 } from "../../../lib/serf/query/expressions.ts";
-import { NO_SERF_LIMITS } from "../../swim/no_limits.ts";
+import { NO_SERF_LIMITS } from "../../tools/swim/no_limits.ts";
 import type {
   QueryMessage,
   QueryResponse,

@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import type { QueryParams } from "../../../lib/serf/engine.ts";
-import { type Cluster, joined, type Node } from "../cluster.ts";
+import { type Cluster, joined, type Node } from "../../tools/serf/cluster.ts";
 
 const NAMES = ["a", "b", "c", "d"];
 const ROLES: Readonly<Record<string, string>> = {

@@ -10,7 +10,7 @@ import {
   room,
   SELF,
   type SerfOptions,
-} from "../parts.ts";
+} from "../../tools/serf/parts.ts";
 import { reply } from "./queries.ts";
 
 /** Parts that know themselves and the others; they answer nothing by themselves. */

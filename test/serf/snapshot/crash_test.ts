@@ -12,8 +12,13 @@
 import assert from "node:assert/strict";
 import { concatBytes, utf8Bytes, utf8Text } from "../../../lib/kit/bytes.ts";
 import { readSnapshot } from "../../../lib/serf/snapshot/file.ts";
-import { Cluster } from "../cluster.ts";
-import { Life, readText, recordedText, stateOf } from "./snapshots.ts";
+import { Cluster } from "../../tools/serf/cluster.ts";
+import {
+  Life,
+  readText,
+  recordedText,
+  stateOf,
+} from "../../tools/serf/snapshots.ts";
 
 const PLAIN = { rejoinAfterLeave: false };
 const NUL_RUNS = [1, 7, 4_096].map((length) => new Uint8Array(length));

@@ -7,7 +7,7 @@ import {
   LINE_BYTES_MAX,
   readSnapshot,
 } from "../../../lib/serf/snapshot/file.ts";
-import { FILES, logOf, readText, stateOf } from "./snapshots.ts";
+import { FILES, logOf, readText, stateOf } from "../../tools/serf/snapshots.ts";
 
 const PLAIN = { rejoinAfterLeave: false };
 

@@ -6,8 +6,8 @@
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { PING_QUERY } from "../../../lib/serf/query/member_queries.ts";
-import { Cluster, type Node } from "../cluster.ts";
-import { readText } from "./snapshots.ts";
+import { Cluster, type Node } from "../../tools/serf/cluster.ts";
+import { readText } from "../../tools/serf/snapshots.ts";
 
 const EMPTY = { snapshot: { restored: readText("") } };
 

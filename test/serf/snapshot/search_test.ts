@@ -1,10 +1,10 @@
 /** Where a node that starts again with a snapshot looks for the members in it. */
 
 import assert from "node:assert/strict";
-import { Cluster, type Node } from "../cluster.ts";
-import { nodeOf } from "../parts.ts";
+import { Cluster, type Node } from "../../tools/serf/cluster.ts";
+import { nodeOf } from "../../tools/serf/parts.ts";
 import { FinderBench } from "../member/finder_bench.ts";
-import { readText } from "./snapshots.ts";
+import { readText } from "../../tools/serf/snapshots.ts";
 
 const EMPTY = { snapshot: { restored: readText("") } };
 

@@ -4,7 +4,13 @@ import assert from "node:assert/strict";
 import fc from "../../properties.ts";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import { LINE_BYTES_MAX } from "../../../lib/serf/snapshot/file.ts";
-import { FILES, Life, readText, recordedText, stateOf } from "./snapshots.ts";
+import {
+  FILES,
+  Life,
+  readText,
+  recordedText,
+  stateOf,
+} from "../../tools/serf/snapshots.ts";
 
 /** Makes a life do what a real node must have done to write such a line. */
 function play(life: Life, line: string): void {

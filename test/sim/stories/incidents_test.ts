@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import {
   INCIDENT_NAMES,
   type IncidentName,
-} from "../../../lab/sim/stories/incidents.ts";
-import { investigate } from "../../../lab/sim/stories/investigation.ts";
+} from "../../tools/sim/incidents.ts";
+import { investigate } from "../../tools/sim/investigation.ts";
 
 /** `deno task sim --story why --seeds 20` runs more. */
 const SEED = 1;

@@ -1,0 +1,32 @@
+/**
+ * The quick situations of `deno task faults:compare`, with our agents and with HashiCorp's:
+ * ours must not make more mistakes. They mostly wait, so several run side by side.
+ */
+
+import assert from "node:assert/strict";
+import { compare } from "./compare/rounds.ts";
+import { whatIsMissing } from "./compare/sandbox.ts";
+import { SITUATIONS } from "./compare/situations.ts";
+import { detailsOf, problemsOf } from "./compare/verdict.ts";
+import { tempFolder } from "../../test/tools/folder.ts";
+
+const NAME = "our agent is not worse than HashiCorp's in the same situation";
+const missing = whatIsMissing();
+
+Deno.test({
+  name: missing === undefined ? NAME : `${NAME} (ignored: ${missing})`,
+  ignore: missing !== undefined,
+  async fn(t) {
+    using folder = tempFolder();
+    const quick = SITUATIONS.filter(({ isQuick }) => isQuick);
+    const rows = await compare(quick, { atOnce: 4, folder: folder.path });
+    for (const row of rows) {
+      await t.step(row.situation.title, () => {
+        const details = detailsOf(row).join("\n");
+        assert.deepEqual(problemsOf(row), [], details);
+        // A mistake that did not come again is still worth a look.
+        if (row.rounds.length > 1) console.warn(details);
+      });
+    }
+  },
+});

@@ -1,0 +1,47 @@
+/** A minute of `deno task operation`: a fixed plan with what has caused outages. */
+
+import assert from "node:assert/strict";
+import { parsePlan } from "./plan.ts";
+import { violationsIn } from "./promises.ts";
+import { playInSandbox, whatIsMissing } from "./sandbox.ts";
+import { storyOf } from "./story.ts";
+import { tempFolder } from "../../test/tools/folder.ts";
+import { SERF } from "../../test/tools/serf.ts";
+
+const PLAN = parsePlan([
+  // A drain outlasts an upgrade, which costs no request, and a rollout.
+  "0s drain w3,w4 via mon for 20s",
+  "6s upgrade w1,w2,w3,w4",
+  // A wave of the two servers that are left would leave none, so it must be split.
+  "10s rollout mon -drain -batch=2",
+  // The balancer is away during a push and a rotation.
+  "22s reboot lb for 14s",
+  "24s push db",
+  "24s rotate w1",
+].join(";"));
+
+const MISSING = whatIsMissing();
+const NAME = "a site keeps the four promises of an operation";
+
+Deno.test({
+  name: MISSING === undefined ? NAME : `${NAME} (ignored: ${MISSING})`,
+  ignore: MISSING !== undefined,
+  async fn() {
+    using logs = tempFolder({});
+    const setup = { serf: SERF, logFolder: logs.path };
+    const { history, failures } = await playInSandbox(PLAN, setup);
+    const violations = violationsIn(history);
+    const story = storyOf(history, violations);
+    assert.equal(violations.length, 0, story);
+    assert.deepEqual(failures, [], story);
+    // On an overloaded machine, a command may run out of time and say so.
+    if (history.stalls.length > 0) return;
+    const done = history.commands.filter(({ code }) => code === 0);
+    for (const kind of ["drain", "undo", "push", "rotate"]) {
+      assert.ok(
+        done.some((each) => each.kind === kind),
+        `No ${kind}\n${story}`,
+      );
+    }
+  },
+});

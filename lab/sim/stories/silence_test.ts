@@ -1,0 +1,251 @@
+/** A silent machine is soon out of traffic everywhere, and no healthy member is. */
+
+import assert from "node:assert/strict";
+import { isOriginal, mixedEngines } from "../original_engine.ts";
+import {
+  HARMLESS_TROUBLES,
+  lostTraffic,
+  type SilenceOptions,
+  SilenceRun,
+} from "./silence.ts";
+import type { SimNode } from "../../../lib/sim/node.ts";
+import { encodeMessage } from "../../../lib/wire/messages.ts";
+
+const OFF = { settings: { swim: { silenceEvidence: false } } };
+
+function seeds(count: number): number[] {
+  return Array.from({ length: count }, (_, i) => i + 1);
+}
+
+/** A cluster of seven unless the options say otherwise, and one of its nodes. */
+function runOf(options: Partial<SilenceOptions> = {}): [SilenceRun, SimNode] {
+  const run = new SilenceRun({ seed: 1, nodes: 7, ...options });
+  return [run, run.pick(1)[0] as SimNode];
+}
+
+function sent(
+  { cluster }: SilenceRun,
+  what: "packetsOut" | "streamsOut",
+): number {
+  return cluster.nodes.reduce((sum, { traffic }) => sum + traffic[what], 0);
+}
+
+/** @returns the time from the end of the cut until the member is back everywhere, ms */
+function cutFor3s(run: SilenceRun, node: SimNode): number {
+  run.cut([node]);
+  run.wait(3_000);
+  assert.equal(run.outCount(node), run.readers.length - 1);
+  run.cluster.heal();
+  const { nowMs } = run.cluster;
+  run.cluster.runUntil(nowMs + 60_000, () => run.outCount(node) === 0);
+  return run.cluster.nowMs - nowMs;
+}
+
+for (const loss of [0, 0.2]) {
+  Deno.test(`a silent machine is out in 1.5 s, and in 3.5 s at worst, with a loss of ${loss}`, () => {
+    const times = seeds(21).map((seed) => {
+      const [run, victim] = runOf({ seed, nodes: 15, link: { loss } });
+      const { outMs, failedMs } = run.silence([victim]);
+      assert.deepEqual(run.removedNames, [victim.name]);
+      // The shortest suspicion among 15 members.
+      assert.ok(failedMs > 4_700, `seed ${seed}: failed after ${failedMs} ms`);
+      return outMs;
+    }).sort((a, b) => a - b);
+    assert.ok((times[10] as number) <= 1_500, `${times}`);
+    assert.ok((times[20] as number) <= 3_500, `${times}`);
+  });
+}
+
+Deno.test("a fifth of the machines at once is out long before they fail", () => {
+  const [run] = runOf({ nodes: 30 });
+  const { outMs } = run.silence(run.pick(6));
+  assert.ok(outMs <= 3_500, `${outMs}`);
+  assert.equal(run.removedNames.length, 6);
+});
+
+for (const [name, trouble] of Object.entries(HARMLESS_TROUBLES)) {
+  Deno.test(`${name} takes traffic from no healthy member`, () => {
+    for (const seed of seeds(6)) {
+      const link = { loss: seed % 2 * 0.2 };
+      assert.deepEqual(lostTraffic({ seed, nodes: 7, link }, trouble), []);
+    }
+  });
+}
+
+Deno.test("a loss of 20 % for two minutes takes traffic from nobody", () => {
+  const [run] = runOf({ link: { loss: 0.2 } });
+  run.wait(120_000);
+  assert.deepEqual(run.removedNames, []);
+});
+
+Deno.test("an idle cluster sends as much as with the setting off", () => {
+  const [on, off] = [{}, OFF].map((options) => {
+    const [run] = runOf(options);
+    run.wait(60_000);
+    return [sent(run, "packetsOut"), sent(run, "streamsOut")];
+  }) as [[number, number], [number, number]];
+  assert.ok(on[0] <= 1.01 * off[0] && on[1] <= off[1] + 2, `${on} and ${off}`);
+});
+
+Deno.test("a paused process gets no more dials than probes", () => {
+  const [run, node] = runOf({ nodes: 15 });
+  const before = sent(run, "streamsOut");
+  run.cluster.pause(node);
+  run.wait(4_000);
+  // About four probes, six neighbours that verify the suspicion, and two exchanges of state.
+  const dials = sent(run, "streamsOut") - before;
+  assert.ok(dials <= 16, `${dials}`);
+});
+
+Deno.test("a member is back at once after two cuts, and then waits for longer each time", () => {
+  const [run, node] = runOf();
+  const times = seeds(4).map(() => {
+    const backMs = cutFor3s(run, node);
+    run.wait(8_000);
+    return Math.floor(backMs / 500) / 2;
+  });
+  assert.deepEqual(times, [0, 0, 2, 4]);
+  run.wait(60_000);
+  assert.ok(cutFor3s(run, node) < 500);
+});
+
+Deno.test("a member that only waits is back when another one is lost", () => {
+  for (const kind of ["silence", "crash"]) {
+    const [run] = runOf();
+    const [node, other] = run.pick(2) as [SimNode, SimNode];
+    for (const _ of seeds(5)) {
+      cutFor3s(run, node);
+      run.wait(8_000);
+    }
+    run.cut([node]);
+    run.wait(3_000);
+    run.cluster.heal();
+    run.wait(3_000);
+    assert.ok(run.outCount(node) > 0, "it waits for 16 s");
+    if (kind === "silence") run.cut([other]);
+    else run.cluster.crash(other);
+    run.wait(4_000);
+    // A member that is cut off learns nothing new.
+    assert.ok(run.outCount(node) <= 1, kind);
+  }
+});
+
+Deno.test("a cut between halves costs no member its traffic on its own side", () => {
+  for (const seed of seeds(3)) {
+    const [run] = runOf({ seed, nodes: 20 });
+    const half = run.pick(10);
+    run.cut(half);
+    run.wait(2_000);
+    run.cluster.heal();
+    run.wait(1_000);
+    assert.ok(run.removals.length > 0);
+    for (const { reader, member } of run.removals) {
+      assert.notEqual(half.includes(reader), half.includes(member));
+      assert.equal(run.outCount(member), 0);
+    }
+  }
+});
+
+Deno.test("a reader marks fewer than half of the members", () => {
+  const [run] = runOf({ nodes: 12 });
+  const few = run.pick(4);
+  run.cut(few);
+  run.wait(4_000);
+  const counts = few.map(({ engine }) =>
+    engine?.swim.unreachableNames?.().length ?? 0
+  );
+  assert.equal(Math.max(...counts), 5);
+});
+
+Deno.test("three members have a witness, and two have none", () => {
+  for (const [nodes, isEarly] of [[3, true], [2, false]] as const) {
+    const [run, victim] = runOf({ nodes });
+    const { outMs, failedMs } = run.silence([victim]);
+    assert.equal(outMs < failedMs, isEarly);
+  }
+});
+
+Deno.test("with the setting off, a silent machine is out when it has failed", () => {
+  const [run, victim] = runOf(OFF);
+  const { outMs, failedMs } = run.silence([victim]);
+  assert.equal(outMs, failedMs);
+});
+
+Deno.test("members of both kinds are out early in a mixed cluster", () => {
+  for (const index of [2, 3]) {
+    const [run] = runOf({
+      makeEngine: mixedEngines(),
+      hasReaders: (node) => !isOriginal(node),
+    });
+    const { outMs, failedMs } = run.silence([run.cluster.node(index)]);
+    assert.ok(outMs <= 3_500 && outMs < failedMs, `${outMs}`);
+  }
+});
+
+function noticeAbout({ name, address }: SimNode, noticeId: number): Uint8Array {
+  return encodeMessage({
+    kind: "nack",
+    seqNo: 0,
+    silent: name,
+    silentAt: address,
+    noticeId,
+  });
+}
+
+Deno.test("a member that was paused passes on no notices from that time", () => {
+  for (const seed of seeds(5)) {
+    const [run] = runOf({ seed });
+    const [paused, slow, node] = run.pick(3) as [SimNode, SimNode, SimNode];
+    const { cluster } = run;
+    cluster.pause(paused);
+    const bytes = noticeAbout(node, 1);
+    run.wait(3_000);
+    // This reader's own look at the member fails, so it would believe a notice.
+    cluster.slow(slow, 1_000);
+    cluster.resume(paused);
+    cluster.call(
+      paused,
+      (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
+    );
+    run.wait(4_000);
+    assert.deepEqual(run.removedNames, []);
+  }
+});
+
+/** Gives a node a thousand forged notices in ten seconds. */
+function forgeNotices(run: SilenceRun, to: SimNode, about: SimNode): void {
+  for (let noticeId = 1; noticeId <= 1_000; noticeId++) {
+    const bytes = noticeAbout(about, noticeId);
+    run.cluster.call(
+      to,
+      (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
+    );
+    run.wait(10);
+  }
+}
+
+Deno.test("forged notices take no traffic away, and cost only readers a few pings", () => {
+  const [withReaders, without] = [true, false].map((hasReaders) => {
+    const [run] = runOf({ hasReaders: () => hasReaders });
+    const victim = run.cluster.node(1);
+    const before = victim.traffic.packetsOut;
+    forgeNotices(run, run.cluster.node(0), victim);
+    assert.deepEqual(run.removedNames, []);
+    return victim.traffic.packetsOut - before;
+  }) as [number, number];
+  // Ten probes and their acks, and 8 notices within the budget for each of 6 readers.
+  assert.ok(without <= 25, `${without}`);
+  assert.ok(
+    withReaders > without && withReaders <= without + 50,
+    `${withReaders}`,
+  );
+});
+
+Deno.test("a forged notice about a paused member takes no traffic away", () => {
+  const [run] = runOf();
+  const victim = run.cluster.node(1);
+  run.cluster.pause(victim);
+  run.cluster.after(3_000, () => run.cluster.resume(victim));
+  forgeNotices(run, run.cluster.node(0), victim);
+  assert.deepEqual(run.removedNames, []);
+});

@@ -1,0 +1,63 @@
+/** Chromium for tests of the dashboard, driven by Playwright. */
+
+import { fetched } from "./fetched.ts";
+
+export const PLAYWRIGHT = "playwright-core@1.66.0";
+
+type Pattern = string | RegExp;
+
+/** What the tests use of Playwright, whose own types would be fetched for each build. */
+interface Locator {
+  getByRole(
+    role: string,
+    options?: { readonly name: Pattern; readonly exact?: boolean },
+  ): Locator;
+  getByText(text: Pattern, options?: { readonly exact: boolean }): Locator;
+  getByLabel(text: Pattern): Locator;
+  locator(selector: string): Locator;
+  filter(options: { readonly has: Locator }): Locator;
+  waitFor(options?: { readonly state: "attached" | "detached" }): Promise<void>;
+  click(): Promise<void>;
+  fill(text: string): Promise<void>;
+  count(): Promise<number>;
+  innerText(): Promise<string>;
+}
+
+interface Page
+  extends Pick<Locator, "getByRole" | "getByText" | "getByLabel" | "locator"> {
+  readonly keyboard: Readonly<
+    Record<"press" | "type", (text: string) => Promise<void>>
+  >;
+  on(event: "pageerror", listener: (error: Error) => void): void;
+  on(
+    event: "dialog",
+    listener: (dialog: { dismiss(): Promise<void> }) => void,
+  ): void;
+  setDefaultTimeout(ms: number): void;
+  goto(url: string): Promise<unknown>;
+  url(): string;
+  title(): Promise<string>;
+  evaluate(script: string): Promise<unknown>;
+  addInitScript(script: { readonly content: string }): Promise<unknown>;
+  screenshot(options: { readonly path: string }): Promise<unknown>;
+  close(): Promise<void>;
+}
+
+interface Browser extends AsyncDisposable {
+  newContext(): Promise<{ newPage(): Promise<Page> }>;
+  newPage(options: {
+    readonly viewport: { readonly width: number; readonly height: number };
+    readonly colorScheme: "light" | "dark";
+  }): Promise<Page>;
+}
+
+/** Opens Debian's Chromium without a window. It is closed with its scope. */
+export async function openBrowser(): Promise<Browser> {
+  const { href } = await fetched(PLAYWRIGHT, "index.mjs");
+  const { chromium } = await import(href);
+  return await chromium.launch({
+    executablePath: "/usr/bin/chromium",
+    // As root, and in containers, its sandbox does not work.
+    args: ["--no-sandbox", "--disable-lcd-text"],
+  });
+}

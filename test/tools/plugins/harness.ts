@@ -1,0 +1,131 @@
+/**
+ * Runs a plug-in as an agent does, with a list of members that the test gives:
+ *
+ *     await using plugin = await PluginBench.start({ use: "nginx", file }, [
+ *       viewMember("web1", { port: "8080" }),
+ *     ]);
+ *     await plugin.inStep();
+ *     plugin.set([]);
+ *
+ * Options are checked, files are written and programs are run for real.
+ */
+
+import { Metrics } from "../../../lib/kit/metrics.ts";
+import type { JsonRead } from "../../../lib/kit/json_reader.ts";
+import {
+  type CheckedEntry,
+  checkEntries,
+  type RawEntry,
+} from "../../../lib/parts/plugins/entry.ts";
+import { AgentPlugins } from "../../../lib/parts/plugins/agent_plugins.ts";
+import type { PushedFiles } from "../../../lib/parts/plugins/plugin.ts";
+import type { RpcPlugin } from "../../../lib/control/protocol.ts";
+import type { ViewMember } from "../../../lib/views/member.ts";
+import type { Held } from "../../../lib/views/published.ts";
+import { FakeViews } from "../fake_views.ts";
+import { until } from "../until.ts";
+
+/** An entry as a configuration file has it. */
+export interface EntryJson {
+  readonly use: string;
+  readonly [key: string]: unknown;
+}
+
+export function rawEntry(entry: EntryJson): RawEntry {
+  return toMap(entry) as RawEntry;
+}
+
+function toMap(value: unknown): JsonRead {
+  if (Array.isArray(value)) return value.map(toMap);
+  if (typeof value !== "object" || value === null) return value as JsonRead;
+  return new Map(
+    Object.entries(value).map(([key, inner]) => [key, toMap(inner)]),
+  );
+}
+
+export class PluginBench implements AsyncDisposable {
+  readonly metrics = new Metrics();
+  /** Lines of the log: "WARN agent: Plug-in web: ...". */
+  readonly log: string[] = [];
+  readonly host: AgentPlugins;
+  readonly #views: FakeViews;
+  #checked: readonly CheckedEntry[] = [];
+
+  /**
+   * @param entry or several, which get the same members
+   * @throws {SyntaxError} if an entry has a mistake
+   */
+  static async start(
+    entry: EntryJson | readonly EntryJson[],
+    members: readonly ViewMember[] = [],
+    held?: Held,
+    pushedFiles?: PushedFiles,
+  ): Promise<PluginBench> {
+    const checked = await checkEntries([entry].flat().map(rawEntry));
+    const bench = new PluginBench(members, pushedFiles);
+    if (held !== undefined) bench.set(members, held);
+    bench.#checked = checked;
+    await bench.reload();
+    return bench;
+  }
+
+  private constructor(
+    members: readonly ViewMember[],
+    pushedFiles: PushedFiles | undefined,
+  ) {
+    this.#views = new FakeViews(members);
+    this.host = new AgentPlugins({
+      views: this.#views,
+      metrics: this.metrics,
+      ...(pushedFiles && { pushedFiles }),
+      log: (level, text) => this.log.push(`${level} ${text}`),
+    });
+  }
+
+  /** Does what a reload of the agent does if the entries are as before. */
+  async reload(): Promise<void> {
+    await this.host.replace(this.#checked);
+  }
+
+  /** Of the first one. */
+  get status(): RpcPlugin {
+    const [status] = this.host.report();
+    if (status === undefined) throw new Error(this.log.join("\n"));
+    return status;
+  }
+
+  /** Changes the members of the view. `where` is not applied. */
+  set(members: readonly ViewMember[], held?: Held): void {
+    this.#views.set(members, held);
+  }
+
+  /** Waits until the other programs have the present members. */
+  async inStep(): Promise<void> {
+    try {
+      await until(
+        "plug-in in step",
+        () => this.host.report().every((each) => each.in_step),
+      );
+    } catch (cause) {
+      const text = [JSON.stringify(this.host.report()), ...this.log].join("\n");
+      throw new Error(`Never in step: ${text}`, { cause });
+    }
+  }
+
+  /** Waits until the other program of the first one says that it has the present members. */
+  async verified(): Promise<void> {
+    await this.inStep();
+    await until("the look", () => this.status.verified === true);
+  }
+
+  /** Waits until a cycle fails. @returns the reason */
+  async failure(): Promise<string> {
+    await until("a failure", () => this.status.error !== null);
+    return this.status.error?.text ?? "";
+  }
+
+  /** Ends the plug-in as a shutdown of the agent does. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.host.replace([]);
+  }
+}
