@@ -25,7 +25,7 @@ import { tableText } from "../../build/markdown.ts";
 import { Executable } from "../../test/tools/executable.ts";
 import { compareLinks } from "./compare/links.ts";
 import { compare } from "./compare/rounds.ts";
-import { whatIsMissing } from "./compare/sandbox.ts";
+import { whatIsMissing } from "./compare/job.ts";
 import type { Situation } from "./compare/situation.ts";
 import { SITUATIONS } from "./compare/situations.ts";
 import { detailsOf, problemsOf, type Row, tableOf } from "./compare/verdict.ts";

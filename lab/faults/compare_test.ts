@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { compare } from "./compare/rounds.ts";
-import { whatIsMissing } from "./compare/sandbox.ts";
+import { whatIsMissing } from "./compare/job.ts";
 import { SITUATIONS } from "./compare/situations.ts";
 import { detailsOf, problemsOf } from "./compare/verdict.ts";
 import { tempFolder } from "../../test/tools/folder.ts";

@@ -11,7 +11,7 @@ import { commandIn } from "../../test/tools/serf.ts";
 import { timeText } from "./history.ts";
 import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
 import { type Violation, violationsIn, violationText } from "./promises.ts";
-import { measureInSandbox, playInSandbox, whatIsMissing } from "./sandbox.ts";
+import { measureInSandbox, playInSandbox, whatIsMissing } from "./job.ts";
 import { shrink } from "./shrink.ts";
 import { happenedIn, storyOf } from "./story.ts";
 

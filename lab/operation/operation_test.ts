@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { parsePlan } from "./plan.ts";
 import { violationsIn } from "./promises.ts";
-import { playInSandbox, whatIsMissing } from "./sandbox.ts";
+import { playInSandbox, whatIsMissing } from "./job.ts";
 import { storyOf } from "./story.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { SERF } from "../../test/tools/serf.ts";

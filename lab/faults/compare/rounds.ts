@@ -1,7 +1,7 @@
 /** Plays situations with both programs, as often as `verdict.ts` asks. */
 
 import { commandIn } from "../../../test/tools/serf.ts";
-import { playInSandbox } from "./sandbox.ts";
+import { playInSandbox } from "./job.ts";
 import type { Situation } from "./situation.ts";
 import { needsAnotherRound, type Round, type Row } from "./verdict.ts";
 

@@ -8,7 +8,7 @@
 
 import { tableText } from "../../../build/markdown.ts";
 import { type Measure, MEASURES } from "./ledger.ts";
-import type { Result } from "./sandbox.ts";
+import type { Result } from "./job.ts";
 import type { Situation } from "./situation.ts";
 
 const ROUNDS_MAX = 3;

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { type Measure, mistakesInRuns, type Sent } from "./ledger.ts";
-import type { Result } from "./sandbox.ts";
+import type { Result } from "./job.ts";
 import { SITUATIONS } from "./situations.ts";
 import { needsAnotherRound, problemsOf, type Row, tableOf } from "./verdict.ts";
 
