@@ -29,7 +29,7 @@ import type { Metrics } from "../lib/kit/metrics.ts";
 import { ignoredPart, wordAdvice } from "./advice.ts";
 import { checkAgent } from "./agent_check.ts";
 import { type Command, failUsage, readFlags } from "./command.ts";
-import { debuggerTrouble } from "../lib/platform/debugger_guard.ts";
+import { debuggerGuardError } from "../lib/platform/debugger_guard.ts";
 import {
   booleanFlag,
   durationForm,
@@ -151,9 +151,9 @@ export const command: Command = {
     return await runProcess({
       sources: new SettingsSources(sources),
       console,
-      warnings: debuggerTrouble === undefined ? [] : [
+      warnings: debuggerGuardError === undefined ? [] : [
         "Do not send SIGUSR1 to this process: it briefly opens Deno's debugger, " +
-        `because the C library cannot prevent it: ${debuggerTrouble}`,
+        `because the C library cannot prevent it: ${debuggerGuardError}`,
       ],
       env: (name) => terminal.env(name),
       queueOutput: (log, metrics) =>

@@ -120,9 +120,9 @@ export async function connect(
   };
   const reach = () => RpcClient.connect(options);
   if (!mayBeStarting || !LOCAL_ADDRESS.test(address)) return await reach();
-  const { despiteRefusals } = await import("../lib/net/refusals.ts");
+  const { retryWhileRefused } = await import("../lib/net/retry_refused.ts");
   const { isSystemError } = await import("../lib/net/system_error.ts");
-  return await despiteRefusals(reach, {
+  return await retryWhileRefused(reach, {
     isRefused: (error) =>
       isSystemError(error, "ECONNREFUSED") || isSystemError(error, "ENOENT"),
   });

@@ -14,7 +14,7 @@
 import { errorDetails } from "../kit/error_details.ts";
 import type { Counter } from "../kit/metrics.ts";
 import { monotonicMs } from "../net/clock.ts";
-import { TroubleLog } from "../net/trouble_log.ts";
+import { RateLimitedLog } from "../net/rate_limited_log.ts";
 import type { EventHandlers } from "../parts/handlers/event_handlers.ts";
 import type { AgentLog } from "../log/log.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
@@ -39,7 +39,7 @@ export class AgentEvents {
   readonly #waiting = new Map<string, QueryEvent[]>();
   /** Notices members that tell the same address. */
   readonly #addresses = new SharedAddresses();
-  readonly #failures = new TroubleLog((text) =>
+  readonly #failures = new RateLimitedLog((text) =>
     this.#log.log("ERR", `agent: ${text}`)
   );
   readonly #listeners = new Set<(event: SerfEvent) => void>();

@@ -22,7 +22,7 @@
 import { formatEndpoint } from "../kit/address.ts";
 import { formatDuration } from "../kit/duration.ts";
 import { type Pause, pause } from "../net/clock.ts";
-import { despiteRefusals } from "../net/refusals.ts";
+import { retryWhileRefused } from "../net/retry_refused.ts";
 import { SeedBook } from "../net/seed_book.ts";
 import { shownSeed } from "../net/seed_scheme.ts";
 import { isSystemError } from "../net/system_error.ts";
@@ -139,7 +139,7 @@ export class Joining {
           );
         throw new Error(errors.join("\n"));
       }
-      const contacted = await despiteRefusals(
+      const contacted = await retryWhileRefused(
         () => this.#agent.join(addresses, replayOnJoin),
         {
           isRefused: (error) => isSystemError(error, "ECONNREFUSED"),

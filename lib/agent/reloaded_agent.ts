@@ -30,7 +30,9 @@ export async function prepareReload(
     );
     agent.replaysOnJoin = next.replayOnJoin;
     views.setRules(settings);
-    node.tell((engine, nowMs) => engine.reconfigure(liveSettings(next), nowMs));
+    node.callEngine((engine, nowMs) =>
+      engine.reconfigure(liveSettings(next), nowMs)
+    );
     const { verifyIncoming, verifyOutgoing } = next;
     node.engine.setEncryptionRules({ verifyIncoming, verifyOutgoing });
     return replaceTokens() ? ["tokensFile"] : [];

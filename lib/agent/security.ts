@@ -9,7 +9,7 @@ import { formatEndpoint } from "../kit/address.ts";
 import type { JsonRead } from "../kit/json_reader.ts";
 import { type JsonValue, renderJson } from "../kit/json_writer.ts";
 import { SECRET_NAME } from "../kit/secret_text.ts";
-import { modeOf } from "../net/disk/place.ts";
+import { modeOf } from "../net/disk/path_info.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import {
   controlPort,

@@ -18,7 +18,7 @@
  * Source: serf `command.go` (handleSignals).
  */
 
-import { limitPeers, monotonicMs, pause } from "../net/clock.ts";
+import { monotonicMs, pause, setPeerTimeout } from "../net/clock.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Agent } from "./agent.ts";
 
@@ -268,7 +268,7 @@ async function leaveGracefully(
   let code = 1;
   let cancelLimit = () => {};
   await new Promise<void>((end) => {
-    cancelLimit = limitPeers(gracefulLimitMs, end);
+    cancelLimit = setPeerTimeout(gracefulLimitMs, end);
     signals.next().then(() => end()).catch(reportError);
     agent.leaveCluster().then(() => {
       code = 0;

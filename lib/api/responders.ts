@@ -9,7 +9,7 @@
  * program can answer; queries beyond the limit stay unanswered.
  */
 
-import { TroubleLog } from "../net/trouble_log.ts";
+import { RateLimitedLog } from "../net/rate_limited_log.ts";
 import { reportError } from "../platform/mod.ts";
 import { type Outcome, StateError } from "../serf/engine.ts";
 import type { ReceivedQuery } from "./node_event.ts";
@@ -35,13 +35,13 @@ export class Responders {
   readonly #byName = new Map<string, { readonly responder: Responder }>();
   readonly #report: (text: string, error?: unknown) => void;
   /** A flood of queries must not become a flood of log lines. */
-  readonly #troubles: TroubleLog;
+  readonly #troubles: RateLimitedLog;
   #running = 0;
 
   /** @param report receives each failure, with the error if there is one */
   constructor(report: (text: string, error?: unknown) => void) {
     this.#report = report;
-    this.#troubles = new TroubleLog((text) => report(text));
+    this.#troubles = new RateLimitedLog((text) => report(text));
   }
 
   /**

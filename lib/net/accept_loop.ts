@@ -23,7 +23,7 @@ import { monotonicMs, pause as sleep } from "./clock.ts";
 import { closeQuietly } from "./conn.ts";
 import { CONNECTIONS } from "./connection_budget.ts";
 import { isShortage, isSystemError, systemErrorText } from "./system_error.ts";
-import { TroubleLog } from "./trouble_log.ts";
+import { RateLimitedLog } from "./rate_limited_log.ts";
 
 /** First and longest pause during a shortage, ms; it doubles in between. */
 const SHORTAGE_PAUSE_MIN_MS = 5;
@@ -118,7 +118,7 @@ export async function acceptClients<Conn extends { close(): void }>(
   },
 ): Promise<void> {
   const { accept, isClosed, admit, onAborted, log } = options;
-  const troubles = new TroubleLog((text, kind) =>
+  const troubles = new RateLimitedLog((text, kind) =>
     log(kind === "abort" ? "DEBUG" : "ERR", text)
   );
   await acceptAll({

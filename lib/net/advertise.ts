@@ -6,7 +6,7 @@
  * Source: memberlist `FinalAdvertiseAddr`.
  */
 
-import { hearsBothFamilies, localAddresses } from "../platform/mod.ts";
+import { hasDualStack, localAddresses } from "../platform/mod.ts";
 import { formatEndpoint, type HostPort, parseIp } from "../kit/address.ts";
 import { BindError } from "./bind.ts";
 import {
@@ -62,7 +62,7 @@ function choicesOf(wildcard: string): AddressChoice[] {
   const isVersion4 = ({ address }: AddressChoice) => !address.includes(":");
   // `0.0.0.0` also hears IPv6 on most systems.
   const hearsAll = wildcard === "::" || choices.every(isVersion4) ||
-    hearsBothFamilies();
+    hasDualStack();
   return hearsAll ? choices : choices.filter(isVersion4);
 }
 

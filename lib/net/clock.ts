@@ -22,7 +22,10 @@ const LATE_MS = 50;
  *
  * @returns cancels the call
  */
-export function limitPeers(limitMs: number, onOver: () => void): () => void {
+export function setPeerTimeout(
+  limitMs: number,
+  onOver: () => void,
+): () => void {
   const dueMs = monotonicMs() + limitMs;
   let timer = setTimeout(() => {
     if (monotonicMs() - dueMs < LATE_MS) onOver();

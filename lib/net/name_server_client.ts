@@ -57,7 +57,7 @@ async function askOverUdp(
       if (answer !== undefined) answers.set(answer.id, answer);
       if (answers.size >= questions.length) onAll();
     },
-    onTrouble() {},
+    onSocketError() {},
   });
   socket.receive().catch(reportError);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {

@@ -61,12 +61,12 @@ export class NodeSockets {
   #notingErrors(): SocketHandlers {
     return {
       ...this.#handlers,
-      onTrouble: (kind, to = "", error) => {
+      onSocketError: (kind, to = "", error) => {
         if (kind === "send" || kind === "dial") {
           const noted = { text: systemErrorText(error), atMs: monotonicMs() };
           putNewest(this.#sendErrors, to, noted, SEND_ERRORS_MAX);
         }
-        this.#handlers.onTrouble(kind, to, error);
+        this.#handlers.onSocketError(kind, to, error);
       },
     };
   }
@@ -110,7 +110,7 @@ export class NodeSockets {
       const conn = await listenUdp({ hostname: host, port: this.at.port });
       udp = new UdpSocket(conn, this.#handlers);
     } catch (error) {
-      return this.#handlers.onTrouble("bind", (error as Error).message);
+      return this.#handlers.onSocketError("bind", (error as Error).message);
     }
     if (this.#isClosed) return udp.close();
     const isVersion6 = host.includes(":");
@@ -138,7 +138,7 @@ export class NodeSockets {
       pair = await bindSockets({ host, port: this.at.port });
     } catch (error) {
       // The address may not be ready yet.
-      return this.#handlers.onTrouble("bind", (error as Error).message);
+      return this.#handlers.onSocketError("bind", (error as Error).message);
     }
     if (!this.#isClosed) this.#closePair();
     this.#pair = pair;

@@ -10,7 +10,7 @@
 
 import { base64Bytes, concatBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import type { RpcEventPage } from "../control/protocol.ts";
-import { rest } from "./rest.ts";
+import { yieldToSockets } from "./turns.ts";
 
 const FORMAT = "deflate-raw";
 /** The agent compresses so many bytes, or unpacks an eighth, in about a millisecond. */
@@ -147,7 +147,7 @@ async function* piecesOf(
   size: number,
 ): AsyncGenerator<Uint8Array<ArrayBuffer>> {
   for (let start = 0; start < bytes.length; start += size) {
-    if (start > 0) await rest();
+    if (start > 0) await yieldToSockets();
     yield bytes.slice(start, start + size);
   }
 }

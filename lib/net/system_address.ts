@@ -5,7 +5,7 @@
  * (RFC 4291, section 2.5.5.2).
  */
 
-import { hearsBothFamilies } from "../platform/mod.ts";
+import { hasDualStack } from "../platform/mod.ts";
 import type { NetAddress } from "../platform/contract.ts";
 import { formatEndpoint } from "../kit/address.ts";
 
@@ -26,5 +26,5 @@ export function plainHost(hostname: string): string {
  * For HashiCorp's agent, `:7373`, `0.0.0.0:7373` and `[::]:7373` are the same socket.
  */
 export function listenHostOf(host: string): string {
-  return host === "0.0.0.0" && hearsBothFamilies() ? "::" : host;
+  return host === "0.0.0.0" && hasDualStack() ? "::" : host;
 }

@@ -6,7 +6,7 @@
  * sentences, in the user's language, and macOS and Node differ from Linux in some words.
  */
 
-import { systemWords } from "../platform/mod.ts";
+import { systemMessage } from "../platform/mod.ts";
 import { formatEndpoint } from "../kit/address.ts";
 
 /** The words of Go on Linux. Source: strerror(3) of glibc. */
@@ -37,7 +37,7 @@ const WORDS: Readonly<Record<string, string>> = {
 const DISK_TROUBLES = ["ENOSPC", "EDQUOT", "EROFS", "EIO"];
 
 /** @throws what `work` throws, unless the disk is at fault, and neither the path nor its mode */
-export async function unlessDiskTrouble(
+export async function ignoreDiskFailure(
   work: () => Promise<unknown>,
 ): Promise<void> {
   try {
@@ -85,7 +85,7 @@ function isRefused(error: unknown): error is Error {
 /** The system's text, such as `connection refused`, or any other error's message. */
 export function systemErrorText(error: unknown): string {
   if (isRefused(error)) return refusalText(error);
-  const words = systemWords(error);
+  const words = systemMessage(error);
   if (words === undefined) {
     return error instanceof Error ? error.message : String(error);
   }
@@ -115,7 +115,7 @@ export function fileErrorText(
   path: string,
   error: unknown,
 ): string {
-  const isSystems = isRefused(error) || systemWords(error) !== undefined;
+  const isSystems = isRefused(error) || systemMessage(error) !== undefined;
   return (isSystems ? `${operation} ${path}: ` : "") + systemErrorText(error);
 }
 

@@ -33,10 +33,10 @@ import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
 import type { TcpConn, TcpListener } from "../platform/contract.ts";
 import type { DialFailure } from "../swim/output.ts";
 import { acceptAll } from "./accept_loop.ts";
-import { limitPeers, monotonicMs } from "./clock.ts";
+import { monotonicMs, setPeerTimeout } from "./clock.ts";
 import { closeQuietly, disableDelay } from "./conn.ts";
 import { GOSSIP_STREAMS_MAX } from "./connection_budget.ts";
-import type { OnTrouble } from "./network_troubles.ts";
+import type { OnSocketError } from "./socket_errors.ts";
 import { endpointOf } from "./system_address.ts";
 import {
   dialErrorText,
@@ -69,7 +69,7 @@ export interface StreamHandlers {
   onDialed(id: StreamId): void;
   onDialFailed(id: StreamId, failure: DialFailure): void;
   /** `overfull`: dropped because of `waitingBytesMax`, or unfinished for `inboundMax`. */
-  readonly onTrouble: OnTrouble;
+  readonly onSocketError: OnSocketError;
 }
 
 class Stream {
@@ -133,8 +133,8 @@ export class StreamTable {
       accept: () => listener.accept(),
       isClosed: () => this.#isClosed,
       onConnection: (conn) => this.#admit(conn),
-      onAborted: (error) => this.#handlers.onTrouble("abort", "", error),
-      onFailed: (error) => this.#handlers.onTrouble("accept", "", error),
+      onAborted: (error) => this.#handlers.onSocketError("abort", "", error),
+      onFailed: (error) => this.#handlers.onSocketError("accept", "", error),
     });
   }
 
@@ -184,7 +184,7 @@ export class StreamTable {
     if (this.#inbound >= this.#inboundMax) this.#dropClosing();
     if (this.#isClosed || this.#inbound >= this.#inboundMax) {
       closeQuietly(conn);
-      if (!this.#isClosed) this.#handlers.onTrouble("refuse", from);
+      if (!this.#isClosed) this.#handlers.onSocketError("refuse", from);
       return;
     }
     this.#handlers.onOpened(from, (id) => {
@@ -209,7 +209,9 @@ export class StreamTable {
     } catch (error) {
       if (stream.isGone) return;
       this.#drop(stream);
-      if (isOwnDialError(error)) this.#handlers.onTrouble("dial", to, error);
+      if (isOwnDialError(error)) {
+        this.#handlers.onSocketError("dial", to, error);
+      }
       this.#handlers.onDialFailed(stream.id, {
         why: dialErrorText(to, error),
         isRefused: isSystemError(error, "ECONNREFUSED"),
@@ -340,7 +342,7 @@ export class StreamTable {
     const wasClosing = stream.isClosing;
     this.#drop(stream);
     if (!wasClosing) this.#handlers.onEnded(stream.id);
-    this.#handlers.onTrouble("overfull", stream.from);
+    this.#handlers.onSocketError("overfull", stream.from);
   }
 
   /** Ends our side after the last write. An accepted stream then waits for its peer. */
@@ -354,7 +356,7 @@ export class StreamTable {
   /** Drops the stream after this time, unless a later call sets another limit. */
   #limit(stream: Stream, limitMs: number): void {
     stream.cancelLimit?.();
-    stream.cancelLimit = limitPeers(limitMs, () => this.#drop(stream));
+    stream.cancelLimit = setPeerTimeout(limitMs, () => this.#drop(stream));
   }
 
   #drop(stream: Stream): void {

@@ -8,12 +8,12 @@
  * in a flood a longer queue only makes the answers to pings later.
  */
 
-import { systemWords } from "../platform/mod.ts";
+import { systemMessage } from "../platform/mod.ts";
 import { Budget, type BudgetRate } from "../kit/budget.ts";
 import { parseIp, splitHostPort } from "../kit/address.ts";
 import type { UdpAddress, UdpConn } from "../platform/contract.ts";
 import { monotonicMs, pause } from "./clock.ts";
-import type { OnTrouble } from "./network_troubles.ts";
+import type { OnSocketError } from "./socket_errors.ts";
 import { endpointOf } from "./system_address.ts";
 import { isSystemError } from "./system_error.ts";
 
@@ -36,7 +36,7 @@ export interface UdpHandlers {
    * system keeps some hundred packets and drops the others, which costs us nothing.
    */
   pauseMs?(): number;
-  readonly onTrouble: OnTrouble;
+  readonly onSocketError: OnSocketError;
 }
 
 export class UdpSocket {
@@ -78,7 +78,7 @@ export class UdpSocket {
         if (!isSocketError(error)) throw error;
         // Windows reports here that a packet of ours has found a closed port.
         if (!isSystemError(error, "ECONNRESET")) {
-          this.#handlers.onTrouble("receive", "", error);
+          this.#handlers.onSocketError("receive", "", error);
         }
         if (errors.take(1, monotonicMs())) continue;
         await pause(READ_ERROR_PAUSE_MS, this.#closing.signal);
@@ -90,20 +90,20 @@ export class UdpSocket {
   send(to: string, bytes: Uint8Array): void {
     if (this.#isClosed) return;
     if (this.#sendsPending >= SENDS_PENDING_MAX) {
-      this.#handlers.onTrouble("drop");
+      this.#handlers.onSocketError("drop");
       return;
     }
     let address: UdpAddress;
     try {
       address = this.#addressOf(to);
     } catch (error) {
-      this.#handlers.onTrouble("send", to, error);
+      this.#handlers.onSocketError("send", to, error);
       return;
     }
     this.#sendsPending++;
     this.#conn.send(bytes, address).then(this.#onSent).catch((error) => {
       this.#sendsPending--;
-      if (!this.#isClosed) this.#handlers.onTrouble("send", to, error);
+      if (!this.#isClosed) this.#handlers.onSocketError("send", to, error);
     });
   }
 
@@ -135,6 +135,6 @@ export class UdpSocket {
 
 /** Whether the socket has failed, and not the handler, which would be a bug. */
 function isSocketError(error: unknown): boolean {
-  return systemWords(error) !== undefined ||
+  return systemMessage(error) !== undefined ||
     ["Interrupted", "BadResource"].includes((error as Error).name);
 }

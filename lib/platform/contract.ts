@@ -122,7 +122,7 @@ export interface Platform {
   listenTcp(at: NetAddress): Promise<TcpListener>;
   listenUdp(at: NetAddress): Promise<UdpConn>;
   /** Whether a socket bound to `::` also receives IPv4. */
-  hearsBothFamilies(): boolean;
+  hasDualStack(): boolean;
   connectTcp(to: NetAddress, signal: AbortSignal): Promise<TcpConn>;
   connectUnix(path: string): Promise<Conn>;
   /** Speaks TLS over a connection, which it owns from now on. */
@@ -156,7 +156,7 @@ export interface Platform {
   /** `node:path` on Windows, otherwise `undefined`; for `lib/net/disk/paths.ts`. */
   windowsPaths(): PathRules | undefined;
   /** Whether a lock on a file keeps all other handles from reading it, as on Windows. */
-  hasBindingLocks(): boolean;
+  hasMandatoryLocks(): boolean;
   openFile(path: string, options: OpenOptions): Promise<OpenFile>;
   readFile(path: string): Promise<Uint8Array>;
   realPath(path: string): Promise<string>;
@@ -168,5 +168,5 @@ export interface Platform {
   /** Tells the program about a mistake of its own, as of an uncaught error. */
   reportError(error: unknown): void;
   /** The system's own words, such as `Connection refused`; `undefined` for other errors. */
-  systemWords(error: unknown): string | undefined;
+  systemMessage(error: unknown): string | undefined;
 }

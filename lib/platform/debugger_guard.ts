@@ -40,7 +40,7 @@ const SYMBOLS = {
 } as const;
 
 /** Why the debugger cannot be kept shut, but is closed as soon as a signal has opened it. */
-export let debuggerTrouble: string | undefined;
+export let debuggerGuardError: string | undefined;
 /** Whether the guard still needs the permission `sys`, to close an open debugger. */
 export let isDebuggerClosing = false;
 
@@ -55,7 +55,7 @@ export function keepDebuggerShut(): void {
     const wasDefault = replaced <= SIG_IGN;
     if (!wasDefault) closeDebugger().catch(reportError);
   } catch (error) {
-    debuggerTrouble = (error as Error).message;
+    debuggerGuardError = (error as Error).message;
     Deno.addSignalListener("SIGUSR1", () => {
       closeDebugger().catch(reportError);
     });

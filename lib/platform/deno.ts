@@ -50,7 +50,7 @@ export function bindUdp({ hostname, port }: NetAddress): UdpConn {
  *
  * Source: Go `net/ipsock_posix.go` (favoriteAddrFamily, supportsIPv4map).
  */
-export function hearsBothFamilies(): boolean {
+export function hasDualStack(): boolean {
   // Tested twice, because another program may hold the port by chance.
   return takesBothFamilies() && takesBothFamilies();
 }
@@ -167,7 +167,7 @@ export function localAddresses(): LocalAddress[] {
   try {
     return Deno.networkInterfaces();
   } catch (cause) {
-    const words = systemWords(cause);
+    const words = systemMessage(cause);
     if (words === undefined) throw cause;
     throw new Error(`Failed to get interface addresses: ${words}`, { cause });
   }
@@ -198,7 +198,7 @@ export function reportError(error: unknown): void {
   globalThis.reportError(error);
 }
 
-export function systemWords(error: unknown): string | undefined {
+export function systemMessage(error: unknown): string | undefined {
   // Some callers have taken the beginning off the message.
   const message = error instanceof Error ? error.message : String(error);
   return SYSTEM_ERROR.exec(message)?.[1];
@@ -220,6 +220,6 @@ export function windowsPaths(): PathRules | undefined {
     : undefined;
 }
 
-export function hasBindingLocks(): boolean {
+export function hasMandatoryLocks(): boolean {
   return Deno.build.os === "windows";
 }

@@ -14,8 +14,7 @@ const here: Platform = "Deno" in globalThis
 export const checkUdp: Platform["checkUdp"] = here.checkUdp;
 export const listenTcp: Platform["listenTcp"] = here.listenTcp;
 export const listenUdp: Platform["listenUdp"] = here.listenUdp;
-export const hearsBothFamilies: Platform["hearsBothFamilies"] =
-  here.hearsBothFamilies;
+export const hasDualStack: Platform["hasDualStack"] = here.hasDualStack;
 export const connectTcp: Platform["connectTcp"] = here.connectTcp;
 export const connectUnix: Platform["connectUnix"] = here.connectUnix;
 export const startTls: Platform["startTls"] = here.startTls;
@@ -27,8 +26,8 @@ export const hostName: Platform["hostName"] = here.hostName;
 export const localAddresses: Platform["localAddresses"] = here.localAddresses;
 export const readSystemFile: Platform["readSystemFile"] = here.readSystemFile;
 export const windowsPaths: Platform["windowsPaths"] = here.windowsPaths;
-export const hasBindingLocks: Platform["hasBindingLocks"] =
-  here.hasBindingLocks;
+export const hasMandatoryLocks: Platform["hasMandatoryLocks"] =
+  here.hasMandatoryLocks;
 export const openFile: Platform["openFile"] = here.openFile;
 export const readFile: Platform["readFile"] = here.readFile;
 export const realPath: Platform["realPath"] = here.realPath;
@@ -37,4 +36,4 @@ export const removeFile: Platform["removeFile"] = here.removeFile;
 export const stat: Platform["stat"] = here.stat;
 export const makeTempFile: Platform["makeTempFile"] = here.makeTempFile;
 export const reportError: Platform["reportError"] = here.reportError;
-export const systemWords: Platform["systemWords"] = here.systemWords;
+export const systemMessage: Platform["systemMessage"] = here.systemMessage;

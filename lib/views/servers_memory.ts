@@ -15,7 +15,7 @@ import { parseIp } from "../kit/address.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import { monotonicMs, wallMs } from "../net/clock.ts";
 import { replaceFile } from "../net/disk/atomic_file.ts";
-import { FORMAT_FIELDS, readShared } from "../net/disk/stored_format.ts";
+import { FORMAT_FIELDS, readReplicated } from "../net/disk/stored_format.ts";
 import { fileErrorText } from "../net/system_error.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import {
@@ -71,7 +71,7 @@ export class ServersMemory {
     const { path, wallMs, warn } = this.#options;
     const decode = (text: string) => decodeServers(text, startedMs, wallMs);
     try {
-      return await readShared(path, decode, warn) ?? [];
+      return await readReplicated(path, decode, warn) ?? [];
     } catch (error) {
       warn(fileErrorText("open", path, error));
       return [];

@@ -16,7 +16,7 @@ import type { Metrics } from "../kit/metrics.ts";
 import { quoteText } from "../kit/quote.ts";
 import { looseYesTags } from "../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../net/clock.ts";
-import { rest } from "../net/rest.ts";
+import { yieldToSockets } from "../net/turns.ts";
 import { newRunId } from "../net/entropy.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
@@ -237,11 +237,11 @@ export class ViewDriver implements ViewSource {
     let count = 0;
     for (const name of [...this.#changed.keys()]) {
       this.#changed.set(name, this.#changeOf(name));
-      if (++count % READ_AT_ONCE === 0) await rest();
+      if (++count % READ_AT_ONCE === 0) await yieldToSockets();
     }
     if (count < READ_AT_ONCE) return;
     this.#look();
-    await rest();
+    await yieldToSockets();
   }
 
   #readerOf(view: SharedView): LiveView {

@@ -87,11 +87,11 @@ Deno.test("an executable may do what an agent needs, and no more", async () => {
 Deno.test("an executable may keep its debugger shut", {
   ignore: Deno.build.os === "windows",
 }, async () => {
-  const guard = `import { debuggerTrouble, keepDebuggerShut }
+  const guard = `import { debuggerGuardError, keepDebuggerShut }
     from "${ROOT}/lib/platform/debugger_guard.ts";
     keepDebuggerShut();`;
-  const check = `if (debuggerTrouble !== undefined)
-    throw new Error(debuggerTrouble)`;
+  const check = `if (debuggerGuardError !== undefined)
+    throw new Error(debuggerGuardError)`;
   assert.deepEqual(await attempt({ "is shut": check }, guard), ["is shut"]);
 });
 

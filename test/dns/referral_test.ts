@@ -40,7 +40,7 @@ class ReferringServer implements AsyncDisposable {
         const query = decodeQuery(bytes);
         if (query) this.#udp.send(from, answerTruncated(query));
       },
-      onTrouble: () => {},
+      onSocketError: () => {},
     });
     this.#udp.receive();
     this.#accepting = this.#accept();

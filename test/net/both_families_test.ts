@@ -1,4 +1,4 @@
-import { bindUdp, hearsBothFamilies } from "../../lib/platform/deno.ts";
+import { bindUdp, hasDualStack } from "../../lib/platform/deno.ts";
 import assert from "node:assert/strict";
 import { formatEndpoint } from "../../lib/kit/address.ts";
 import { bindSockets } from "../../lib/net/bind.ts";
@@ -8,8 +8,8 @@ import { freeAddress } from "../tools/e2e/ports.ts";
 import { until } from "../tools/until.ts";
 
 /** Loopback addresses of the families that this machine gives to one socket. */
-const LOOPBACKS = hearsBothFamilies() ? ["127.0.0.1", "::1"] : ["127.0.0.1"];
-const WILDCARDS = hearsBothFamilies() ? ["0.0.0.0", "::"] : ["0.0.0.0"];
+const LOOPBACKS = hasDualStack() ? ["127.0.0.1", "::1"] : ["127.0.0.1"];
+const WILDCARDS = hasDualStack() ? ["0.0.0.0", "::"] : ["0.0.0.0"];
 
 Deno.test("listenHostOf() changes only 0.0.0.0", () => {
   for (const host of ["127.0.0.1", "::1", "::", "10.0.0.1"]) {
@@ -26,7 +26,7 @@ for (const host of WILDCARDS) {
     const { port } = sockets.at;
     const udp = new UdpSocket(sockets.udp, {
       onPacket: (from) => heard.push(from),
-      onTrouble: (kind) => heard.push(kind),
+      onSocketError: (kind) => heard.push(kind),
     });
     const receiving = udp.receive();
     const expected: string[] = [];

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import process from "node:process";
-import { limitPeers, pause, waitAtMost } from "../../lib/net/clock.ts";
+import { pause, setPeerTimeout, waitAtMost } from "../../lib/net/clock.ts";
 import { until } from "../tools/until.ts";
 
-Deno.test("limitPeers() does not count the time in which this process stood still", async () => {
+Deno.test("setPeerTimeout() does not count the time in which this process stood still", async () => {
   let isOver = false;
-  limitPeers(20, () => isOver = true);
+  setPeerTimeout(20, () => isOver = true);
   const endMs = performance.now() + 100;
   while (performance.now() < endMs);
   // Its timer is due before this one.
@@ -14,10 +14,10 @@ Deno.test("limitPeers() does not count the time in which this process stood stil
   await until("the end of the time", () => isOver);
 });
 
-Deno.test("limitPeers() can be cancelled", async () => {
+Deno.test("setPeerTimeout() can be cancelled", async () => {
   let isOver = false;
-  limitPeers(1, () => isOver = true)();
-  await new Promise((done) => limitPeers(2, () => done(undefined)));
+  setPeerTimeout(1, () => isOver = true)();
+  await new Promise((done) => setPeerTimeout(2, () => done(undefined)));
   assert.equal(isOver, false);
 });
 

@@ -82,7 +82,7 @@ export class Node {
 
   userEvent(name: string): void {
     const options = { coalesce: false };
-    this.driver.tell((engine, nowMs) =>
+    this.driver.callEngine((engine, nowMs) =>
       engine.userEvent(name, new Uint8Array(0), options, nowMs)
     );
   }

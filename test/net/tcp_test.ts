@@ -37,7 +37,7 @@ class Notes {
       onDialed: (id) => this.lines.push(`dialed ${id}`),
       onDialFailed: (id, { why, isRefused }) =>
         this.lines.push(`failed ${id} ${why}${isRefused ? " (refused)" : ""}`),
-      onTrouble: (kind, from = "") =>
+      onSocketError: (kind, from = "") =>
         this.lines.push(`${kind} ${from.split(":")[0]}`),
     }, { inboundMax: 10, ...options });
     this.#accepting = this.table.accept(this.listener);

@@ -12,7 +12,7 @@ function open() {
   const { host: hostname, port } = freeAddress();
   const socket = new UdpSocket(bindUdp({ hostname, port }), {
     onPacket: () => {},
-    onTrouble: (kind, to, error) => {
+    onSocketError: (kind, to, error) => {
       if (kind === "drop") heard.dropped++;
       else heard.errors.push(`${to} ${(error as Error).message}`);
     },
@@ -68,7 +68,7 @@ Deno.test("UdpSocket.receive() ignores the resets with which Windows reports a c
     close() {},
   }, {
     onPacket() {},
-    onTrouble(_kind, _to, error) {
+    onSocketError(_kind, _to, error) {
       reported.push((error as { code: string }).code);
       socket.close();
     },

@@ -45,7 +45,10 @@ for (const [name, platform] of Object.entries(PLATFORMS)) {
     const refused = platform.connectTcp(listener.addr, SIGNAL);
     await assert.rejects(refused, (error) => {
       assert.equal((error as { code?: string }).code, "ECONNREFUSED");
-      assert.match(platform.systemWords(error) ?? "", /^connection refused$/i);
+      assert.match(
+        platform.systemMessage(error) ?? "",
+        /^connection refused$/i,
+      );
       return true;
     });
   });
@@ -86,7 +89,7 @@ for (const [name, platform] of Object.entries(PLATFORMS)) {
   });
 
   test("a socket of both families hears both", async () => {
-    if (!platform.hearsBothFamilies()) return;
+    if (!platform.hasDualStack()) return;
     const both = await platform.listenUdp({ hostname: "::", port: 0 });
     const { port } = both.addr;
     for (const hostname of ["127.0.0.1", "::1"]) {
@@ -174,7 +177,7 @@ for (const [name, platform] of Object.entries(PLATFORMS)) {
     const addresses = platform.localAddresses();
     assert.ok(addresses.some(({ address }) => address === "127.0.0.1"));
     assert.equal(platform.readSystemFile("/nowhere"), undefined);
-    assert.equal(platform.systemWords(new Error("mine")), undefined);
+    assert.equal(platform.systemMessage(new Error("mine")), undefined);
     const nobody = freeAddress();
     const stop = AbortSignal.abort(new Error("enough"));
     await assert.rejects(

@@ -8,7 +8,7 @@
  */
 
 import { folderOf } from "../../net/disk/paths.ts";
-import { placeOf } from "../../net/disk/place.ts";
+import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
 import type { AgentSettings } from "./agent_settings.ts";
@@ -37,7 +37,7 @@ export function checkFilesApart(
   layers: readonly SettingsLayer[],
 ): void {
   const places: UsedPath[] = configPaths.map((path) => ({
-    path: placeOf(path),
+    path: pathWithoutLinks(path),
     owner: CONFIGURATION,
   }));
   const add = (
@@ -46,7 +46,7 @@ export function checkFilesApart(
     setting: SettingName | undefined,
     rivals: readonly UsedPath[] = places,
   ) => {
-    const next = { path: placeOf(path), owner, setting };
+    const next = { path: pathWithoutLinks(path), owner, setting };
     const other = rivals.find((each) =>
       (each.setting ?? setting) !== undefined && isSame(each, next)
     );
@@ -77,7 +77,7 @@ export function checkFilesApart(
     // A plug-in that replaces the file that declares it would remove itself.
     const declaring = origin === undefined
       ? []
-      : [{ path: placeOf(origin), owner: CONFIGURATION }];
+      : [{ path: pathWithoutLinks(origin), owner: CONFIGURATION }];
     const rivals = places.filter((place) => !mayWrite(kind.name, place));
     add(plugin.file, `the plug-in ${name}`, "plugins", [
       ...rivals,

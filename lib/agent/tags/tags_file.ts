@@ -19,7 +19,7 @@ import { renderJson } from "../../kit/json_writer.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { TextMistake } from "../../kit/saved_text.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
-import { modeOf } from "../../net/disk/place.ts";
+import { modeOf } from "../../net/disk/path_info.ts";
 import { readSaved } from "../../net/disk/read_saved.ts";
 import { SettingError } from "../../net/start_error.ts";
 import { fileErrorText } from "../../net/system_error.ts";

@@ -25,7 +25,7 @@ import {
   type SessionWrite,
 } from "../server_session.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
-import { limitPeers, monotonicMs } from "../../net/clock.ts";
+import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
 import type { Fit } from "../../net/connection_budget.ts";
 import { isSystemError, systemErrorText } from "../../net/system_error.ts";
@@ -179,7 +179,7 @@ export class Connection {
 
   /** Ends the connection after its pending answers. */
   async shutdown(): Promise<void> {
-    const cancelLimit = limitPeers(SHUTDOWN_LIMIT_MS, () => this.#drop());
+    const cancelLimit = setPeerTimeout(SHUTDOWN_LIMIT_MS, () => this.#drop());
     await this.#until(() => !this.#isAwaited && !this.#isAnswering);
     cancelLimit();
     this.#drop();
@@ -442,7 +442,7 @@ export class Connection {
   /** Ends the connection after this time, replacing any earlier limit. */
   #setLimit(limitMs: number, end = () => this.#drop()): void {
     this.#cancelLimit();
-    this.#cancelLimit = limitPeers(limitMs, end);
+    this.#cancelLimit = setPeerTimeout(limitMs, end);
   }
 
   #drop(): void {

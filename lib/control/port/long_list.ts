@@ -9,7 +9,7 @@ import { MEMBER } from "../records.ts";
 import { encode } from "../request.ts";
 import { members } from "../requests.ts";
 import { RpcWriter } from "../writer.ts";
-import { rest } from "../../net/rest.ts";
+import { yieldToSockets } from "../../net/turns.ts";
 import { EncodedAnswer } from "./answers.ts";
 
 /** Members of a piece. It takes some milliseconds at first, and then less than one. */
@@ -45,7 +45,7 @@ async function encodeInPieces(list: List): Promise<EncodedAnswer> {
       MEMBER.write(writer, member);
     }
     parts.push(writer.finish());
-    await rest();
+    await yieldToSockets();
   }
   return new EncodedAnswer(parts);
 }

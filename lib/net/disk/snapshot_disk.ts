@@ -19,7 +19,7 @@
  */
 
 import {
-  hasBindingLocks,
+  hasMandatoryLocks,
   openFile,
   readFile,
   realPath,
@@ -241,7 +241,7 @@ class FileDisk {
 
   /** @throws {Error} when the file still has the old contents */
   async replace(contents: Uint8Array): Promise<void> {
-    if (hasBindingLocks()) {
+    if (hasMandatoryLocks()) {
       // Windows may refuse to replace an open file, and we hold no lock on it there.
       this.#file?.close();
       this.#file = undefined;
@@ -298,7 +298,7 @@ class FileDisk {
 
 /** @returns false when another process holds the file */
 async function tryLock(file: OpenFile): Promise<boolean> {
-  if (hasBindingLocks()) return true;
+  if (hasMandatoryLocks()) return true;
   try {
     return await file.tryLock(true);
   } catch {

@@ -80,7 +80,7 @@ export async function setAside(path: string): Promise<string> {
  * @returns `undefined` if there is no file, or none that can be read
  * @throws {Error} the system's error if it can neither be read nor set aside
  */
-export async function readShared<T>(
+export async function readReplicated<T>(
   path: string,
   decode: (text: string) => T | undefined,
   warn: (text: string) => void,

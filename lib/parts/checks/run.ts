@@ -8,7 +8,7 @@ import { EMPTY_BYTES, utf8Text } from "../../kit/bytes.ts";
 import { formatDuration } from "../../kit/duration.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { visibleText } from "../../kit/visible.ts";
-import { limitPeers } from "../../net/clock.ts";
+import { setPeerTimeout } from "../../net/clock.ts";
 import { commandLine, failureText, runProgram } from "../../net/program.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { runScript } from "../handlers/invoke.ts";
@@ -32,7 +32,7 @@ export async function runCheck(
     return printable(await checkProgram(target.command, timeoutMs, end));
   }
   const late = new AbortController();
-  const cancel = limitPeers(timeoutMs, () => late.abort());
+  const cancel = setPeerTimeout(timeoutMs, () => late.abort());
   const stop = AbortSignal.any([end, late.signal]);
   try {
     switch (target.kind) {

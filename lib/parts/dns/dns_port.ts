@@ -35,7 +35,7 @@ import {
   listenErrorText,
   systemErrorText,
 } from "../../net/system_error.ts";
-import { TroubleLog } from "../../net/trouble_log.ts";
+import { RateLimitedLog } from "../../net/rate_limited_log.ts";
 import { UdpSocket } from "../../net/udp.ts";
 import { WakeUp } from "../../net/wake_up.ts";
 import { bindUdp, localAddresses } from "../../platform/deno.ts";
@@ -157,8 +157,8 @@ export class DnsPort implements OpenPart {
   readonly #metrics: InstrumentsOf<typeof DNS_METRICS>;
   readonly #log = (level: LogLevel, text: string) =>
     this.#agent.log(level, `agent.dns: ${text}`);
-  readonly #failures = new TroubleLog((text) => this.#log("ERR", text));
-  readonly #troubles = new TroubleLog((text) => this.#log("DEBUG", text));
+  readonly #failures = new RateLimitedLog((text) => this.#log("ERR", text));
+  readonly #troubles = new RateLimitedLog((text) => this.#log("DEBUG", text));
   readonly #budget = new DnsBudget();
   readonly #random = seededRandom();
   readonly #transfers = new Transfers();
@@ -355,7 +355,7 @@ export class DnsPort implements OpenPart {
           this.#failed(error);
         }
       },
-      onTrouble: (kind, to, error) => {
+      onSocketError: (kind, to, error) => {
         if (kind === "drop") return this.#metrics.refusals.add();
         const what = kind === "send" ? `Answer to ${to}` : "Read";
         this.#troubles.log(kind, `${what} failed: ${systemErrorText(error)}`);

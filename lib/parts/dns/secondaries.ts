@@ -8,7 +8,7 @@
 import { parseIp } from "../../kit/address.ts";
 import type { Random } from "../../kit/random.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
-import { rest } from "../../net/rest.ts";
+import { yieldToSockets } from "../../net/turns.ts";
 import { decodeNotifyAnswer, type DnsQuery } from "../../wire/dns/query.ts";
 import { TYPE } from "../../wire/dns/record.ts";
 import { decodeResponse, encodeQuestion } from "../../wire/dns/response.ts";
@@ -81,7 +81,7 @@ export class Transfers {
     try {
       for (const packet of transferZone(query, zone(), place)) {
         if (packet !== undefined) yield packet;
-        await rest();
+        await yieldToSockets();
       }
     } finally {
       this.#count--;

@@ -29,7 +29,7 @@ import {
   MetricSet,
 } from "../../kit/metrics.ts";
 import { cutText } from "../../kit/short_text.ts";
-import { limitPeers, monotonicMs } from "../../net/clock.ts";
+import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { isEventWanted } from "../../control/event_filter.ts";
 import { RESULT_OUTPUT_BYTES_MAX } from "../../wire/query_results.ts";
 import type { Outcome } from "../../serf/engine.ts";
@@ -238,7 +238,9 @@ export class EventHandlers {
     let cancelLimit = () => {};
     await Promise.race([
       this.finish(),
-      new Promise<void>((end) => cancelLimit = limitPeers(FINISH_MS_MAX, end)),
+      new Promise<void>((end) =>
+        cancelLimit = setPeerTimeout(FINISH_MS_MAX, end)
+      ),
     ]);
     cancelLimit();
   }

@@ -12,7 +12,7 @@
  */
 
 import type { Caller } from "../../access/rights.ts";
-import { limitPeers, monotonicMs } from "../../net/clock.ts";
+import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { CONNECTIONS, type Fit } from "../../net/connection_budget.ts";
 import { ClientPlaces } from "../../control/client_places.ts";
 import type { HttpLimits } from "./limits.ts";
@@ -175,7 +175,7 @@ export class Admission {
     this.#onEmpty = resolve;
     for (const connection of this.#places.all()) connection.end();
     if (this.#places.size === 0) return;
-    const cancelLimit = limitPeers(CLOSE_LIMIT_MS, resolve);
+    const cancelLimit = setPeerTimeout(CLOSE_LIMIT_MS, resolve);
     await promise;
     cancelLimit();
     for (const connection of this.#places.all()) connection.drop();

@@ -18,7 +18,7 @@
 import { concatBytes, utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
-import { rest, takeTurn } from "../../net/rest.ts";
+import { takeTurn, yieldToSockets } from "../../net/turns.ts";
 import type { Admission, Client } from "./admission.ts";
 import { Derived } from "./derived.ts";
 import { parseHead, type RequestHead } from "./head.ts";
@@ -230,7 +230,7 @@ export class HttpConnection implements Client {
 
   async #writeAll(pieces: Pieces): Promise<void> {
     for (const [index, piece] of pieces.entries()) {
-      if (index > 0) await rest();
+      if (index > 0) await yieldToSockets();
       await this.#write(piece);
     }
   }

@@ -10,7 +10,7 @@
  * that comes or goes changes no other piece.
  */
 
-import { rest } from "../../net/rest.ts";
+import { yieldToSockets } from "../../net/turns.ts";
 import { hashOfText, utf8Bytes } from "../../kit/bytes.ts";
 import type { ViewMember } from "../../views/member.ts";
 import { Derived } from "./derived.ts";
@@ -50,7 +50,7 @@ export class MemberLists<Key = void> {
     const pieces: Uint8Array[] = [];
     let to = 0;
     while (to < members.length) {
-      await rest();
+      await yieldToSockets();
       const from = to;
       to = endOfPiece(members, from);
       const bytes = this.#bytesOf(members.slice(from, to), key);

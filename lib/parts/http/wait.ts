@@ -2,7 +2,7 @@
 
 import { parseDuration } from "../../kit/duration.ts";
 import { monotonicMs } from "../../net/clock.ts";
-import { takeTurn } from "../../net/rest.ts";
+import { takeTurn } from "../../net/turns.ts";
 import type { LastingCall } from "./endpoint.ts";
 import { Problem } from "./problem.ts";
 

@@ -26,7 +26,7 @@ import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
 import { changeOf } from "../../net/disk/file_change.ts";
 import { pathIn } from "../../net/disk/paths.ts";
 import { packFile, packLines } from "../../net/packed_lines.ts";
-import { systemErrorText, unlessDiskTrouble } from "../../net/system_error.ts";
+import { ignoreDiskFailure, systemErrorText } from "../../net/system_error.ts";
 import {
   FORMAT_LINE,
   refuseNewer,
@@ -68,7 +68,7 @@ export const part: LoadedPart<EventLogSettings> = {
   readers: {
     // On a full disk, the agent starts, and tries again with each event.
     eventLog: ({ eventLog }) =>
-      unlessDiskTrouble(() =>
+      ignoreDiskFailure(() =>
         checkUsable(eventLog, async () => {
           await textOfRuns(eventLog);
           await checkWritable(eventLog);
@@ -116,7 +116,7 @@ export class JournalDisk {
     const { folder, log } = options;
     const runs = await Runs.open(folder, (text) => log("WARN", text));
     const firsts: number[] = [];
-    await unlessDiskTrouble(async () => {
+    await ignoreDiskFailure(async () => {
       await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
       for await (const { name } of Deno.readDir(folder)) {
         const [, first] = SEGMENT_NAME.exec(name) ?? [];

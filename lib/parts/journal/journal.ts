@@ -18,7 +18,7 @@
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import { parseDuration } from "../../kit/duration.ts";
 import { newRunId } from "../../net/entropy.ts";
-import { rest } from "../../net/rest.ts";
+import { yieldToSockets } from "../../net/turns.ts";
 import type { RpcEventPage, RpcEventRequest } from "../../control/protocol.ts";
 import {
   isMemberEvent,
@@ -94,7 +94,7 @@ class RecentRecord implements JournalRecord {
     if (members.length <= MEMBERS_AT_ONCE) return;
     const pieces: string[] = [];
     for (let start = 0; start < members.length; start += MEMBERS_AT_ONCE) {
-      if (start > 0) await rest();
+      if (start > 0) await yieldToSockets();
       const piece = members.slice(start, start + MEMBERS_AT_ONCE);
       pieces.push(JSON.stringify(piece.map(eventMemberJson)).slice(1, -1));
     }

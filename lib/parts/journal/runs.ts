@@ -23,7 +23,7 @@ import {
   setAside,
 } from "../../net/disk/stored_format.ts";
 import { newRunId } from "../../net/entropy.ts";
-import { unlessDiskTrouble } from "../../net/system_error.ts";
+import { ignoreDiskFailure } from "../../net/system_error.ts";
 
 /** Runs that are remembered. Cursors of older ones are refused. */
 const RUNS_MAX = 1_024;
@@ -109,7 +109,7 @@ export class Runs {
     }
     runs.set(newRunId(), first);
     this.#runs = [...runs].slice(-RUNS_MAX);
-    await unlessDiskTrouble(() => this.#save());
+    await ignoreDiskFailure(() => this.#save());
   }
 
   get id(): string {

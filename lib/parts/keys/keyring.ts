@@ -16,7 +16,7 @@ import {
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
 import type { FileClaims } from "../../net/disk/file_lock.ts";
-import { FORMAT_FIELDS, readShared } from "../../net/disk/stored_format.ts";
+import { FORMAT_FIELDS, readReplicated } from "../../net/disk/stored_format.ts";
 import type { DriverOptions } from "../../net/driver_options.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import type { Keyring } from "../../wire/keyring.ts";
@@ -165,13 +165,13 @@ function recordPathOf(keyringFile: string): string {
 
 /**
  * @returns `undefined` if there is no record, or none that can be read
- * @throws as `readShared`
+ * @throws as `readReplicated`
  */
 export async function readKeyRecord(
   keyringFile: string,
   warn: (text: string) => void,
 ): Promise<RotationRecord | undefined> {
-  return await readShared(recordPathOf(keyringFile), decodeRecord, warn);
+  return await readReplicated(recordPathOf(keyringFile), decodeRecord, warn);
 }
 
 /** @throws {Error} the old file is then unchanged */

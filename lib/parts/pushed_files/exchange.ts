@@ -43,7 +43,7 @@ import { pause, wallMs } from "../../net/clock.ts";
 import { nonceSource, seededRandom } from "../../net/entropy.ts";
 import { checkUsable } from "../../net/disk/usable.ts";
 import { listenErrorText } from "../../net/system_error.ts";
-import { TroubleLog } from "../../net/trouble_log.ts";
+import { RateLimitedLog } from "../../net/rate_limited_log.ts";
 import { reportError } from "../../platform/mod.ts";
 import type { ArgsOf } from "../../control/request.ts";
 import type {
@@ -158,7 +158,7 @@ export class FileExchange implements OpenPart {
       metrics,
       random: seededRandom(),
       peers: () => this.#peers(),
-      troubles: new TroubleLog((text) => this.#log("WARN", text)),
+      troubles: new RateLimitedLog((text) => this.#log("WARN", text)),
     };
     this.#uploads = new Uploads(store);
     this.#port = new FilePort(at, {

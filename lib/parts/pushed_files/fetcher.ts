@@ -24,7 +24,7 @@ import type { HostPort } from "../../kit/address.ts";
 import type { Random } from "../../kit/random.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { systemErrorText } from "../../net/system_error.ts";
-import type { TroubleLog } from "../../net/trouble_log.ts";
+import type { RateLimitedLog } from "../../net/rate_limited_log.ts";
 import { askForFile } from "./ask.ts";
 import type { FileStore } from "./store.ts";
 
@@ -42,7 +42,7 @@ export interface FileTools {
   readonly sealer: FrameSealer;
   readonly metrics: FileMetrics;
   readonly random: Random;
-  readonly troubles: TroubleLog;
+  readonly troubles: RateLimitedLog;
   /** Ports of files of the other live members, by name. */
   peers(): ReadonlyMap<string, HostPort>;
 }

@@ -101,7 +101,7 @@ export class PushedFileKeeper implements PushedFiles {
     this.#options = options;
   }
 
-  /** Reads the table on disk, as `readShared`. */
+  /** Reads the table on disk, as `readReplicated`. */
   async load(warn: (text: string) => void): Promise<void> {
     const { store } = this.#options;
     for (const version of await store.readPushedTable(warn)) {

@@ -17,7 +17,7 @@ import type { FileMetrics } from "./metrics.ts";
 import { decodeKeptTable, type PushedVersion } from "./pushed_table.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
-import { readShared } from "../../net/disk/stored_format.ts";
+import { readReplicated } from "../../net/disk/stored_format.ts";
 import { isShortage, usingFile } from "../../net/system_error.ts";
 
 const FOLDER_MODE = 0o700;
@@ -153,12 +153,12 @@ export class FileStore {
     await this.#removeFile(`${sha256}.${kind}`);
   }
 
-  /** Reads the table of configs, as `readShared`. */
+  /** Reads the table of configs, as `readReplicated`. */
   async readPushedTable(
     warn: (text: string) => void,
   ): Promise<readonly PushedVersion[]> {
     const path = pathIn(this.#folder, CONFIGS_FILE);
-    return await readShared(path, decodeKeptTable, warn) ?? [];
+    return await readReplicated(path, decodeKeptTable, warn) ?? [];
   }
 
   /** @throws {Error} the system's; the old table is then unchanged */

@@ -15,7 +15,7 @@ export function windowsPaths(): PathRules | undefined {
 }
 
 /** Node has no locks at all. */
-export function hasBindingLocks(): boolean {
+export function hasMandatoryLocks(): boolean {
   return false;
 }
 

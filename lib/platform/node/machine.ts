@@ -14,7 +14,7 @@ const EMPTY_STATUSES = [204, 205, 304];
 export function checkUdp(): void {}
 
 /** Node sets the option of the socket, so it depends on IPv6 alone. */
-export function hearsBothFamilies(): boolean {
+export function hasDualStack(): boolean {
   return localAddresses().some(({ address }) => address.includes(":"));
 }
 
@@ -57,7 +57,7 @@ export function reportError(error: unknown): void {
   });
 }
 
-export function systemWords(error: unknown): string | undefined {
+export function systemMessage(error: unknown): string | undefined {
   const { errno } = Object(error) as { readonly errno?: unknown };
   if (typeof errno !== "number") return undefined;
   return getSystemErrorMap().get(errno)?.[1];

@@ -11,7 +11,7 @@ import { FileFetcher } from "../../../lib/parts/pushed_files/fetcher.ts";
 import { FilePort } from "../../../lib/parts/pushed_files/port.ts";
 import { FileStore } from "../../../lib/parts/pushed_files/store.ts";
 import { nonceSource } from "../../../lib/net/entropy.ts";
-import { TroubleLog } from "../../../lib/net/trouble_log.ts";
+import { RateLimitedLog } from "../../../lib/net/rate_limited_log.ts";
 import { Keyring } from "../../../lib/wire/keyring.ts";
 import { until } from "../../tools/until.ts";
 import { tempFolder } from "../../tools/folder.ts";
@@ -44,7 +44,7 @@ class Node implements Disposable {
       sealer: { keyring: new Keyring(keys), nextNonce: nonceSource() },
       random: new Random(1),
       peers: () => node.peers,
-      troubles: new TroubleLog((text) => node.warnings.push(text)),
+      troubles: new RateLimitedLog((text) => node.warnings.push(text)),
     };
     node.fetcher = new FileFetcher(tools, searchMsMax);
     node.port = new FilePort(LOCAL, {

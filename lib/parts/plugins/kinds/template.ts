@@ -16,7 +16,7 @@
 
 import { Liquid, type LiquidError, type Template } from "liquidjs";
 import { savedText, TextMistake } from "../../../kit/saved_text.ts";
-import { placeOf } from "../../../net/disk/place.ts";
+import { pathWithoutLinks } from "../../../net/disk/path_info.ts";
 import { fileErrorText } from "../../../net/system_error.ts";
 import { type ViewMember, viewMemberOf } from "../../../views/member.ts";
 import { memberJson } from "../../../views/member_json.ts";
@@ -83,7 +83,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         `"format" must be one of ${Object.keys(ESCAPES).join(", ")}`,
       );
     }
-    if (placeOf(file) === placeOf(template)) {
+    if (pathWithoutLinks(file) === pathWithoutLinks(template)) {
       throw new SyntaxError('"file" must not be the template itself');
     }
     const liquid = new Liquid({

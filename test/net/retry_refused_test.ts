@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { despiteRefusals } from "../../lib/net/refusals.ts";
+import { retryWhileRefused } from "../../lib/net/retry_refused.ts";
 
 /** Tries until an attempt succeeds; returns the outcome, and the pauses in ms. */
 async function outcome(
@@ -8,7 +8,7 @@ async function outcome(
   const pauses: number[] = [];
   const left = [...errors];
   try {
-    const result = await despiteRefusals(() => {
+    const result = await retryWhileRefused(() => {
       const error = left.shift();
       return error === undefined
         ? Promise.resolve("connected")
@@ -26,7 +26,7 @@ async function outcome(
   }
 }
 
-Deno.test("despiteRefusals() tries for about a second while nobody listens", async () => {
+Deno.test("retryWhileRefused() tries for about a second while nobody listens", async () => {
   assert.deepEqual(await outcome([]), ["connected", []]);
   assert.deepEqual(await outcome(["refused", "refused"]), [
     "connected",
@@ -37,18 +37,18 @@ Deno.test("despiteRefusals() tries for about a second while nobody listens", asy
   assert.equal(pauses.reduce((sum, ms) => sum + ms), 1_075);
 });
 
-Deno.test("despiteRefusals() gives up at any other error", async () => {
+Deno.test("retryWhileRefused() gives up at any other error", async () => {
   assert.deepEqual(await outcome(["refused", "timeout"]), ["timeout", [25]]);
 });
 
-Deno.test("despiteRefusals() does not repeat a refusal that takes seconds, as on Windows", async () => {
+Deno.test("retryWhileRefused() does not repeat a refusal that takes seconds, as on Windows", async () => {
   let nowMs = 0;
   const refuse = (): Promise<never> => {
     nowMs += 2_040;
     return Promise.reject(new Error("refused"));
   };
   await assert.rejects(
-    despiteRefusals(refuse, { isRefused: () => true, nowMs: () => nowMs }),
+    retryWhileRefused(refuse, { isRefused: () => true, nowMs: () => nowMs }),
     /refused/,
   );
   assert.equal(nowMs, 2_040);

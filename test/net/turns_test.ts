@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { rest, takeTurn } from "../../lib/net/rest.ts";
+import { takeTurn, yieldToSockets } from "../../lib/net/turns.ts";
 import { piecesBetweenPackets, work } from "./busy.ts";
 
 Deno.test("what has arrived is handled between the pieces of several jobs", async () => {
   const most = await piecesBetweenPackets((piece) => {
     const job = async () => {
       for (let i = 0; i < 20; i++) {
-        await rest();
+        await yieldToSockets();
         piece(6);
       }
     };
@@ -20,7 +20,7 @@ Deno.test("jobs take turns, and short pieces follow each other", async () => {
   const order: string[] = [];
   const job = async (name: string, pieceMs: number) => {
     for (let piece = 0; piece < 3; piece++) {
-      await rest();
+      await yieldToSockets();
       order.push(name);
       work(pieceMs);
     }
@@ -29,7 +29,7 @@ Deno.test("jobs take turns, and short pieces follow each other", async () => {
   assert.equal(order.join(""), "ababab");
   let timers = 0;
   const timer = setInterval(() => timers++);
-  for (let piece = 0; piece < 1_000; piece++) await rest();
+  for (let piece = 0; piece < 1_000; piece++) await yieldToSockets();
   clearInterval(timer);
   assert.ok(timers < 100, `${timers} rests for work that took no time`);
 });

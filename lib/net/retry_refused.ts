@@ -19,7 +19,7 @@ interface RefusalOptions {
 }
 
 /** @throws what the last attempt has thrown, or the first that was not just refused */
-export async function despiteRefusals<Result>(
+export async function retryWhileRefused<Result>(
   attempt: () => Promise<Result>,
   { isRefused, pause = sleep, nowMs = monotonicMs }: RefusalOptions,
 ): Promise<Result> {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
-import { TroubleLog } from "../../lib/net/trouble_log.ts";
+import { RateLimitedLog } from "../../lib/net/rate_limited_log.ts";
 import { HeldClock } from "./held_clock.ts";
 
-Deno.test("TroubleLog.log() limits each kind of line", () => {
+Deno.test("RateLimitedLog.log() limits each kind of line", () => {
   using clock = new HeldClock();
   const lines: string[] = [];
-  const log = new TroubleLog((text) => lines.push(text));
+  const log = new RateLimitedLog((text) => lines.push(text));
   log.log("send", "a");
   log.log("accept", "b");
   log.log("send", "c");

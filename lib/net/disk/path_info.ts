@@ -3,7 +3,7 @@
 import { fileNameOf, folderOf, pathIn } from "./paths.ts";
 
 /** The path without links, also of a file that is not there yet. */
-export function placeOf(path: string): string {
+export function pathWithoutLinks(path: string): string {
   try {
     return Deno.realPathSync(path);
   } catch {

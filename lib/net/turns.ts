@@ -33,7 +33,7 @@ let turnEndMs = 0;
  * Resolves when the next piece may begin: at once as long as the turn lasts, or else after a
  * rest. Do its work right after that. A piece should take a few milliseconds at most.
  */
-export async function rest(): Promise<void> {
+export async function yieldToSockets(): Promise<void> {
   if (resting !== undefined && monotonicMs() < turnEndMs) return;
   await (resting ??= lookAtSockets());
   await takeTurn("");

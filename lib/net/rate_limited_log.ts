@@ -6,7 +6,7 @@
 import { RecurringLine } from "../kit/recurring_line.ts";
 import { monotonicMs } from "./clock.ts";
 
-export class TroubleLog {
+export class RateLimitedLog {
   readonly #write: (text: string, kind: string) => void;
   readonly #lines = new Map<string, RecurringLine>();
 

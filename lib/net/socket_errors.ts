@@ -9,7 +9,7 @@ import type { Metrics } from "../kit/metrics.ts";
 import { SWIM_METRICS } from "../swim/metrics.ts";
 import { NET_METRICS } from "./metrics.ts";
 import { systemErrorText } from "./system_error.ts";
-import { TroubleLog } from "./trouble_log.ts";
+import { RateLimitedLog } from "./rate_limited_log.ts";
 
 /** What has gone wrong, as log lines say it. */
 const TEXTS = {
@@ -27,17 +27,17 @@ const TEXTS = {
 };
 
 /** Called with each problem of a socket. @param detail ends its text, such as the peer */
-export type OnTrouble = (
+export type OnSocketError = (
   kind: keyof typeof TEXTS,
   detail?: string,
   error?: unknown,
 ) => void;
 
 /** @param write receives log lines without a component */
-export function networkTroubles(
+export function socketErrorReporter(
   metrics: Metrics,
   write: (level: LogLevel, text: string) => void,
-): OnTrouble {
+): OnSocketError {
   const net = metrics.of(NET_METRICS);
   const { streamsRefused } = metrics.of(SWIM_METRICS);
   const counts = {
@@ -52,7 +52,7 @@ export function networkTroubles(
     dial: undefined,
   };
   // Health checks abort streams all the time.
-  const lines = new TroubleLog((text, kind) =>
+  const lines = new RateLimitedLog((text, kind) =>
     write(kind === "abort" ? "DEBUG" : "ERR", text)
   );
   return (kind, detail = "", error) => {
