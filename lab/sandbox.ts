@@ -7,7 +7,11 @@
  */
 
 import { fileURLToPath } from "node:url";
-import { lacks, lacksAbility } from "../test/tools/programs.ts";
+import {
+  lacks,
+  lacksAbility,
+  type ProgramName,
+} from "../test/tools/programs.ts";
 
 const UNSHARE_FLAGS = ["--net", "--pid", "--kill-child", "--mount-proc"];
 /** The variables that the programs get. Those for proxies or for `serf` would mislead them. */
@@ -26,7 +30,7 @@ const VARIABLES = [
  * @param programs the external programs that the job needs, including `ip`, `nft` and `unshare`
  */
 export function whatSandboxLacks(
-  ...programs: Parameters<typeof lacks>
+  ...programs: readonly ProgramName[]
 ): string | undefined {
   if (Deno.build.os !== "linux") return "needs Linux";
   if (lacks(...programs)) {
