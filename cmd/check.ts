@@ -6,7 +6,7 @@ import {
   type CheckSpec,
   readCheck,
 } from "../lib/parts/checks/entry.ts";
-import type { CheckRow, Level } from "../lib/parts/checks/report.ts";
+import type { CheckReport, Level } from "../lib/parts/checks/report.ts";
 import * as requests from "../lib/parts/checks/requests.ts";
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
@@ -116,7 +116,7 @@ async function runChecks(call: CheckCall, name = ""): Promise<number> {
 }
 
 /** The result of one run, which alone may not change the state. */
-function resultOf({ level, ...row }: CheckRow): CheckRow {
+function resultOf({ level, ...row }: CheckReport): CheckReport {
   return { ...row, state: level ?? row.state, since: row.checked ?? row.since };
 }
 
@@ -171,7 +171,7 @@ function entryOf({ values }: CheckCall, name: string): Map<string, JsonRead> {
 async function firstResult(
   client: RpcClient,
   { name, target }: CheckSpec,
-): Promise<readonly CheckRow[]> {
+): Promise<readonly CheckReport[]> {
   if (target.kind !== "ttl") {
     return await client.call(requests.runChecks, { name });
   }
@@ -180,7 +180,7 @@ async function firstResult(
 }
 
 /** A line for each check, with the first line of its output. */
-function renderingOf(rows: readonly CheckRow[]): Rendering {
+function renderingOf(rows: readonly CheckReport[]): Rendering {
   const cells = rows.map((
     { name, service, state, held_until: held, since, output },
   ) => [

@@ -8,7 +8,7 @@
 
 import { dirname } from "node:path";
 import { HttpClient } from "../../lib/api/http_client.ts";
-import type { CheckRow } from "../../lib/parts/checks/report.ts";
+import type { CheckReport } from "../../lib/parts/checks/report.ts";
 import type { HttpMemberList } from "../../lib/views/member_json.ts";
 import { type Cluster, poll } from "../../test/tools/e2e/harness.ts";
 import type { Troubles } from "./soak_troubles.ts";
@@ -143,7 +143,7 @@ export class Features {
 
   async #areChecksRight(): Promise<boolean> {
     const answer = await this.#request("GET", "/v1/checks");
-    const { checks }: { checks: CheckRow[] } = JSON.parse(answer);
+    const { checks }: { checks: CheckReport[] } = JSON.parse(answer);
     const levels = new Map(checks.map(({ name, level }) => [name, level]));
     return levels.get("http") === "passing" &&
       this.#troubles.checks.every(({ entry, level }) =>

@@ -4,7 +4,8 @@ export const PLUGINS_MISTAKES: readonly Mistake[] = [
   {
     effect: "a file that the other program refuses is left in its place",
     file: "lib/parts/plugins/cycle.ts",
-    right: "await inTurn(plugin.file, () => this.#restore(plugin, versions));",
+    right:
+      "await runExclusive(plugin.file, () => this.#restore(plugin, versions));",
     wrong: "",
     tests: ["test/plugins/cycle_test.ts"],
   },
@@ -24,7 +25,7 @@ export const PLUGINS_MISTAKES: readonly Mistake[] = [
   },
   {
     effect: "a storm of changes reloads a proxy for each of them",
-    file: "lib/parts/plugins/running.ts",
+    file: "lib/parts/plugins/schedule.ts",
     right: "return Math.max(this.#dueMs, this.#earliestMs);",
     wrong: "return this.#dueMs;",
     tests: ["test/plugins/schedule_test.ts"],

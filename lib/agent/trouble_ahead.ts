@@ -12,7 +12,7 @@ import { systemErrorText } from "../net/system_error.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import { serviceTagDoubts } from "../kit/service_tags.ts";
 import { type MergedSettings, settingOf, SETTINGS } from "./config/table.ts";
-import { handlerWarnings } from "../parts/handlers/script_trouble.ts";
+import { handlerWarnings } from "../parts/handlers/script_problems.ts";
 
 /** The files that a command changes, with that command. */
 const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };

@@ -1,14 +1,14 @@
 /** What other members read in the tags of a member whose checks fail. */
 
 import assert from "node:assert/strict";
-import type { Trouble } from "../../lib/parts/checks/engine.ts";
+import type { FailingChecks } from "../../lib/parts/checks/engine.ts";
 import { tagsOf } from "../../lib/parts/checks/tags.ts";
 import { healthOf, viewMember } from "../../lib/views/member.ts";
 import { memberNamed } from "../tools/view/cluster.ts";
 
 const LONG = "a-check-with-a-name-of-32-letters";
 
-const TROUBLES: readonly Trouble[] = [
+const FAILURES: readonly FailingChecks[] = [
   { service: "admin", level: "warning", checks: ["slow"] },
   { service: undefined, level: "critical", checks: ["web", "db", "queue"] },
 ];
@@ -17,18 +17,22 @@ const TROUBLES: readonly Trouble[] = [
 function within(charsMax: number): Record<string, string> {
   const fits = (tags: ReadonlyMap<string, string>) =>
     [...tags].flat().join("").length <= charsMax;
-  return Object.fromEntries(tagsOf(TROUBLES, fits));
+  return Object.fromEntries(tagsOf(FAILURES, fits));
 }
 
 Deno.test("tagsOf() writes what healthOf() reads", () => {
-  const tags = Object.fromEntries(tagsOf(TROUBLES));
+  const tags = Object.fromEntries(tagsOf(FAILURES));
   const member = viewMember(memberNamed("a", "alive", tags), 0);
   assert.deepEqual(healthOf(member), {
     state: "critical",
     checks: ["web", "db", "queue"],
   });
   const names = Array.from({ length: 9 }, (_, i) => `${i}${LONG.slice(2)}`);
-  const many: Trouble = { service: undefined, level: "warning", checks: names };
+  const many: FailingChecks = {
+    service: undefined,
+    level: "warning",
+    checks: names,
+  };
   const full = viewMember(
     memberNamed("a", "alive", Object.fromEntries(tagsOf([many]))),
     0,

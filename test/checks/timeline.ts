@@ -112,11 +112,11 @@ export class Timeline {
           spec: output.spec,
           endMs: this.#nowMs + this.#runMs,
         });
-      } else if (output.kind === "turn") {
+      } else if (output.kind === "stateChanged") {
         const { spec, state } = output.check;
         this.states.push(`${atS} ${spec.name} ${state}`);
       } else {
-        const tags = [...tagsOf(output.troubles)].map((pair) => pair.join("="));
+        const tags = [...tagsOf(output.failures)].map((pair) => pair.join("="));
         this.told.push(`${atS} ${tags.join(" ") || "all well"}`);
       }
     }

@@ -27,7 +27,7 @@ async function verify(
   assert.ok(spec);
   const check = new Check(spec, new Random(1), 0);
   const passing = { level: "passing", output: "" } as const;
-  check.see(passing, 0);
+  check.observe(passing, 0);
   let nowMs = DEPLOYED_MS;
   const isUp = () => nowMs >= DEPLOYED_MS + startMs;
   const failure = await verifyChecks(
@@ -44,7 +44,7 @@ async function verify(
       now: () => nowMs,
       pause(ms) {
         nowMs += ms;
-        if (isUp()) check.see(passing, nowMs);
+        if (isUp()) check.observe(passing, nowMs);
         return Promise.resolve(true);
       },
     },

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readBlock, writeBlock } from "../../lib/parts/plugins/target_file.ts";
+import { readBlock, writeBlock } from "../../lib/parts/plugins/block.ts";
 
 /** Writes a block after the line "web". */
 function write(text: string, ...lines: string[]): string {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import {
   haproxyServer,
-  isListed,
+  isListedByHand,
   lineOf,
   readBackend,
   wordsOf,
@@ -9,11 +9,11 @@ import {
 import {
   type Comparison,
   differences,
-  farewellTo,
   type HaproxyServer,
-  limitOf,
   type Mode,
   readRunningServers,
+  retirementCommands,
+  versionProblem,
 } from "../../lib/parts/plugins/kinds/haproxy_process.ts";
 import { proxyServers } from "../../lib/parts/plugins/servers.ts";
 import type { MemberStatus } from "../../lib/serf/member/member.ts";
@@ -146,9 +146,9 @@ Deno.test("differences() has servers that get requests although they have left",
   assert.deepEqual(commands({ isForeign: () => true }), []);
 });
 
-Deno.test("farewellTo() deletes a server only after it was idle for 30 s", () => {
+Deno.test("retirementCommands() deletes a server only after it was idle for 30 s", () => {
   const step = (mode: Mode, connections: number, sinceMs: number) =>
-    farewellTo("web/a", {
+    retirementCommands("web/a", {
       ip: "10.0.0.1",
       port: 80,
       weight: 1,
@@ -169,13 +169,13 @@ Deno.test("farewellTo() deletes a server only after it was idle for 30 s", () =>
   assert.equal(step("maint", 0, 30_000), "del server web/a");
 });
 
-Deno.test("limitOf() knows since when servers can be added", () => {
+Deno.test("versionProblem() knows since when servers can be added", () => {
   const old = "cannot add servers while it runs";
-  assert.equal(limitOf("2.5.14", 0), `HAProxy 2.5.14 ${old}`);
-  assert.equal(limitOf("1.8.30", 0), `HAProxy 1.8.30 ${old}`);
-  assert.equal(limitOf("1.8.30", 5), undefined);
-  assert.equal(limitOf("2.6.12", 0), undefined);
-  assert.equal(limitOf("3.0.1", 0), undefined);
+  assert.equal(versionProblem("2.5.14", 0), `HAProxy 2.5.14 ${old}`);
+  assert.equal(versionProblem("1.8.30", 0), `HAProxy 1.8.30 ${old}`);
+  assert.equal(versionProblem("1.8.30", 5), undefined);
+  assert.equal(versionProblem("2.6.12", 0), undefined);
+  assert.equal(versionProblem("3.0.1", 0), undefined);
 });
 
 Deno.test("readRunningServers() throws what HAProxy says instead", () => {
@@ -210,10 +210,13 @@ listen stats from first
     hasLateDefaults: true,
     cookies: "named",
     redispatches: false,
-    place: 12,
+    insertAfter: 12,
   });
   const names = ["a", "b", "c", "c3", "c3x", "d", "http"];
-  assert.deepEqual(names.filter((name) => isListed(web, name)), ["b", "c3"]);
+  assert.deepEqual(names.filter((name) => isListedByHand(web, name)), [
+    "b",
+    "c3",
+  ]);
   assert.deepEqual(readBackend(lines, "stats")?.defaults, ["maxconn", "9"]);
   assert.equal(readBackend(lines, "none"), undefined);
 });

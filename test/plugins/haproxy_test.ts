@@ -388,9 +388,9 @@ test("its own verdict on the servers is reported", async (haproxy) => {
     ["ok", "fail", undefined, undefined],
   );
   // For a rollout, a drain has not ended before the server is up.
-  assert.equal(await host.lateText(new Set(["a"]), false), undefined);
+  assert.equal(await host.drainLagText(new Set(["a"]), false), undefined);
   assert.equal(
-    await host.lateText(new Set(["a", "b"]), false),
+    await host.drainLagText(new Set(["a", "b"]), false),
     `plug-in haproxy: ${text}`,
   );
   assert.deepEqual(host.downMembers(), ["b"]);

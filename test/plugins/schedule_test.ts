@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import type { Plugin } from "../../lib/parts/plugins/plugin.ts";
-import { Schedule } from "../../lib/parts/plugins/running.ts";
+import { Schedule } from "../../lib/parts/plugins/schedule.ts";
 
 const OK = { isDone: true, hasApplied: false };
 const APPLIED = { isDone: true, hasApplied: true };
@@ -39,21 +39,21 @@ Deno.test("a change is handled at once, after a failure within a second", () => 
   const schedule = new Schedule({}, 0);
   schedule.begin();
   schedule.end(OK, 10);
-  schedule.hurry(500);
+  schedule.requestCycle(500);
   assert.equal(schedule.nextMs, 500);
   schedule.begin();
   schedule.end(FAILED, 600);
   schedule.begin();
   schedule.end(FAILED, 1_600);
   assert.equal(schedule.nextMs, 3_600);
-  schedule.hurry(1_700);
+  schedule.requestCycle(1_700);
   assert.equal(schedule.nextMs, 2_600);
 });
 
 Deno.test("a change during a cycle asks for another one", () => {
   const schedule = new Schedule({}, 0);
   schedule.begin();
-  schedule.hurry(5);
+  schedule.requestCycle(5);
   schedule.end(OK, 10);
   assert.equal(schedule.nextMs, 5);
 });
@@ -62,6 +62,8 @@ Deno.test("changes wait until the program may be reloaded again", () => {
   const schedule = new Schedule({ applyEveryMs: 5_000 }, 0);
   schedule.begin();
   schedule.end(APPLIED, 100);
-  for (let nowMs = 200; nowMs < 5_000; nowMs += 100) schedule.hurry(nowMs);
+  for (let nowMs = 200; nowMs < 5_000; nowMs += 100) {
+    schedule.requestCycle(nowMs);
+  }
   assert.equal(schedule.nextMs, 5_100);
 });

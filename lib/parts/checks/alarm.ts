@@ -10,7 +10,7 @@
  */
 
 /** After this time without an alarm, earlier ones are forgotten, ms. */
-const FORGOTTEN_MS = 600_000;
+const FLAP_WINDOW_MS = 600_000;
 /** How long the second alarm is told after its end, ms; each further one twice as long. */
 const HOLD_MS = 10_000;
 const HOLD_MS_MAX = 300_000;
@@ -18,39 +18,39 @@ const HOLD_MS_MAX = 300_000;
 export class Alarm {
   isOn = false;
   /** Observations in a row that speak against the present state. */
-  #contrary = 0;
+  #contraryCount = 0;
   /** Alarms that are not forgotten. */
-  #count = 0;
+  #recentAlarms = 0;
   #endMs = -Infinity;
 
   /** Whether the last observation speaks against the present state. */
-  get isDoubtful(): boolean {
-    return this.#contrary > 0;
+  get isUnconfirmed(): boolean {
+    return this.#contraryCount > 0;
   }
 
   /** Takes an observation. So many in a row change the state, for better and for worse. */
-  see(
+  observe(
     isBad: boolean,
     { rise, fall }: { readonly rise: number; readonly fall: number },
     nowMs: number,
   ): void {
     if (isBad === this.isOn) {
-      this.#contrary = 0;
+      this.#contraryCount = 0;
       return;
     }
-    if (++this.#contrary < (isBad ? fall : rise)) return;
-    this.#contrary = 0;
+    if (++this.#contraryCount < (isBad ? fall : rise)) return;
+    this.#contraryCount = 0;
     this.isOn = isBad;
     if (!isBad) this.#endMs = nowMs;
-    else if (nowMs - this.#endMs < FORGOTTEN_MS) this.#count++;
-    else this.#count = 1;
+    else if (nowMs - this.#endMs < FLAP_WINDOW_MS) this.#recentAlarms++;
+    else this.#recentAlarms = 1;
   }
 
   /** Until when others are told that something is wrong: `Infinity` while it is. */
-  get toldUntilMs(): number {
+  get publishedUntilMs(): number {
     if (this.isOn) return Infinity;
-    if (this.#count < 2) return this.#endMs;
-    const holdMs = HOLD_MS * 2 ** (this.#count - 2);
+    if (this.#recentAlarms < 2) return this.#endMs;
+    const holdMs = HOLD_MS * 2 ** (this.#recentAlarms - 2);
     return this.#endMs + Math.min(holdMs, HOLD_MS_MAX);
   }
 }

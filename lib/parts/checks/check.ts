@@ -16,7 +16,7 @@
 
 import type { Random } from "../../kit/random.ts";
 import { Alarm } from "./alarm.ts";
-import { Teller } from "./teller.ts";
+import { ThrottledState } from "./throttled_state.ts";
 import type { CheckSpec } from "./entry.ts";
 import { type CheckState, type Level, LEVELS } from "./report.ts";
 
@@ -35,7 +35,7 @@ const AT_ONCE = { rise: 1, fall: 1 };
 
 export class Check {
   /** Limits its lines in the log. */
-  readonly log = new Teller<CheckState>("pending");
+  readonly loggedState = new ThrottledState<CheckState>("pending");
   state: CheckState = "pending";
   /** When it got its state. */
   sinceMs: number;
@@ -50,7 +50,7 @@ export class Check {
   /** When the present run began; absent if none is in progress. */
   #runMs: number | undefined;
   #hasPassed = false;
-  #isExcused = false;
+  #hasExtraTime = false;
 
   constructor(
     readonly spec: CheckSpec,
@@ -59,7 +59,7 @@ export class Check {
     before?: Check,
   ) {
     this.sinceMs = this.lastMs = beganMs;
-    this.#before = before?.toldLevel(beganMs) ?? "passing";
+    this.#before = before?.publishedLevel(beganMs) ?? "passing";
     const { target, startMs } = spec;
     this.#dueMs = target.kind === "ttl"
       ? beganMs + Math.max(target.ttlMs, startMs)
@@ -79,17 +79,17 @@ export class Check {
     this.#runMs = nowMs;
   }
 
-  see(result: CheckResult, nowMs: number): void {
+  observe(result: CheckResult, nowMs: number): void {
     const { target } = this.spec;
     const isFirst = this.last === undefined;
     const limits = isFirst || this.#isStarting(nowMs) ? AT_ONCE : this.spec;
     const severity = LEVELS.indexOf(result.level);
-    this.#warning.see(severity >= 1, limits, nowMs);
-    this.#critical.see(severity >= 2, limits, nowMs);
+    this.#warning.observe(severity >= 1, limits, nowMs);
+    this.#critical.observe(severity >= 2, limits, nowMs);
     this.last = result;
     this.lastMs = nowMs;
     this.#hasPassed ||= severity < 2;
-    this.#isExcused = false;
+    this.#hasExtraTime = false;
     this.#dueMs = target.kind === "ttl"
       ? nowMs + target.ttlMs
       : this.#nextRunMs(isFirst, nowMs);
@@ -105,32 +105,32 @@ export class Check {
    */
   expire(nowMs: number, output: string): void {
     const { intervalMs } = this.spec;
-    if (nowMs - this.#dueMs > LATE_MS && !this.#isExcused) {
-      this.#isExcused = true;
+    if (nowMs - this.#dueMs > LATE_MS && !this.#hasExtraTime) {
+      this.#hasExtraTime = true;
       this.#dueMs = nowMs + intervalMs;
       return;
     }
-    this.see({ level: "critical", output }, nowMs);
+    this.observe({ level: "critical", output }, nowMs);
     this.#dueMs = Infinity;
   }
 
-  toldLevel(nowMs: number): Level {
+  publishedLevel(nowMs: number): Level {
     if (this.last === undefined) return this.#before;
-    if (nowMs < this.#critical.toldUntilMs) return "critical";
-    return nowMs < this.#warning.toldUntilMs ? "warning" : "passing";
+    if (nowMs < this.#critical.publishedUntilMs) return "critical";
+    return nowMs < this.#warning.publishedUntilMs ? "warning" : "passing";
   }
 
   /** Until when others are told worse than it is, because it keeps failing. */
   heldUntilMs(nowMs: number): number | undefined {
     const isHeld = this.last !== undefined && !this.#critical.isOn &&
-      LEVELS.indexOf(this.toldLevel(nowMs)) > (this.#warning.isOn ? 1 : 0);
-    return isHeld ? this.toldUntilMs(nowMs) : undefined;
+      LEVELS.indexOf(this.publishedLevel(nowMs)) > (this.#warning.isOn ? 1 : 0);
+    return isHeld ? this.publishedUntilMs(nowMs) : undefined;
   }
 
   /** When that changes without a new result; `Infinity` if it does not. */
-  toldUntilMs(nowMs: number): number {
+  publishedUntilMs(nowMs: number): number {
     const ends = [this.#critical, this.#warning]
-      .map((alarm) => alarm.toldUntilMs).filter((endMs) => endMs > nowMs);
+      .map((alarm) => alarm.publishedUntilMs).filter((endMs) => endMs > nowMs);
     return Math.min(...ends, Infinity);
   }
 
@@ -145,7 +145,7 @@ export class Check {
     // A run that took longer than the interval leaves others out.
     const missed = Math.floor((nowMs - runMs) / intervalMs);
     const regularMs = runMs + intervalMs * (missed + 1);
-    if (!this.#warning.isDoubtful && !this.#critical.isDoubtful) {
+    if (!this.#warning.isUnconfirmed && !this.#critical.isUnconfirmed) {
       return regularMs;
     }
     const soonMs = Math.max(intervalMs * CONFIRM_SHARE, CONFIRM_MS_MIN);

@@ -1,10 +1,10 @@
 /** Runs the checks of an agent: performs what `engine.ts` asks for, with one timer. */
 
 import type { Check } from "./check.ts";
-import { CheckEngine, type Trouble } from "./engine.ts";
+import { CheckEngine, type FailingChecks } from "./engine.ts";
 import type { CheckSpec } from "./entry.ts";
 import { CHECK_METRICS } from "./metrics.ts";
-import { type CheckRow, type CheckState, LEVELS } from "./report.ts";
+import { type CheckReport, type CheckState, LEVELS } from "./report.ts";
 import type { reportCheck } from "./requests.ts";
 import { tagsOf } from "./tags.ts";
 import { unreachable } from "../../kit/assert.ts";
@@ -56,14 +56,14 @@ export class CheckDriver implements ServiceHealth {
     this.#perform();
   }
 
-  rows(): readonly CheckRow[] {
-    return this.#engine.checks.map(rowOf);
+  reports(): readonly CheckReport[] {
+    return this.#engine.checks.map(reportOf);
   }
 
   /** Those that fail, or keep failing, as other members are told. */
   failed(): Uint8Array {
     return encodeFailed(
-      this.rows().filter(({ state, held_until }) =>
+      this.reports().filter(({ state, held_until }) =>
         held_until !== undefined || state !== "passing" && state !== "pending"
       ),
     );
@@ -75,15 +75,15 @@ export class CheckDriver implements ServiceHealth {
    * @returns the check after it, with the level and the output of this run
    * @throws {RangeError} if there is none with this name, or nothing to run
    */
-  async run(name: string): Promise<CheckRow> {
+  async run(name: string): Promise<CheckReport> {
     const check = this.#engine.find(name);
     this.#engine.run(check, monotonicMs());
     this.#perform();
     await this.#runs.get(check.spec)?.end;
-    return rowOf(check);
+    return reportOf(check);
   }
 
-  async runAll(): Promise<readonly CheckRow[]> {
+  async runAll(): Promise<readonly CheckReport[]> {
     const names = this.#engine.checks
       .filter(({ spec }) => spec.target.kind !== "ttl")
       .map(({ spec }) => spec.name);
@@ -141,11 +141,11 @@ export class CheckDriver implements ServiceHealth {
         case "run":
           this.#begin(output.spec);
           break;
-        case "turn":
+        case "stateChanged":
           this.#log(output.check, output.before);
           break;
-        case "tell":
-          this.#tell(output.troubles);
+        case "publish":
+          this.#publish(output.failures);
           break;
         default:
           unreachable(output);
@@ -173,15 +173,16 @@ export class CheckDriver implements ServiceHealth {
     this.#runs.set(spec, { end, stop });
   }
 
-  #tell(troubles: readonly Trouble[]): void {
+  #publish(failures: readonly FailingChecks[]): void {
     const choice: TagChoice = (fits) => {
-      if (!this.#hasWarned && !fits(tagsOf(troubles))) {
+      if (!this.#hasWarned && !fits(tagsOf(failures))) {
         this.#hasWarned = true;
-        const text =
-          "The tags of this member have no room for the names of all failing checks";
-        this.agent.log("WARN", `agent: ${text}`);
+        this.agent.log(
+          "WARN",
+          "agent: The tags of this member have no room for the names of all failing checks",
+        );
       }
-      return tagsOf(troubles, fits);
+      return tagsOf(failures, fits);
     };
     // Nobody may be there to hear it, or this member is leaving.
     this.agent.tags.tell(choice).catch((error: Error) =>
@@ -199,15 +200,15 @@ export class CheckDriver implements ServiceHealth {
         formatDuration(Math.ceil((heldMs - monotonicMs()) / 1_000) * 1_000)
       }, because it keeps failing`;
     const isBad = state === "warning" || state === "critical";
-    const isNews = isBad || before !== "pending";
+    const isChange = before !== "pending";
     this.agent.log(
-      isBad ? "WARN" : isNews ? "INFO" : "DEBUG",
+      isBad ? "WARN" : isChange ? "INFO" : "DEBUG",
       `agent: Check ${spec.name} is ${state}: ${line}${held}`,
     );
   }
 }
 
-function rowOf(check: Check): CheckRow {
+function reportOf(check: Check): CheckReport {
   const { spec, state, sinceMs, last, lastMs } = check;
   const { name, service, target } = spec;
   const heldMs = check.heldUntilMs(monotonicMs());

@@ -5,7 +5,7 @@
  * `service:ID`.
  */
 
-import { CHECK, type CheckRow, LEVELS } from "./report.ts";
+import { CHECK, type CheckReport, LEVELS } from "./report.ts";
 import * as requests from "./requests.ts";
 import { type App, found } from "../http/app.ts";
 import { type HttpAnswer, json } from "../http/message.ts";
@@ -90,7 +90,9 @@ export function addEndpoints(app: App): void {
   }, async ({ query }, ask) => {
     refuseOtherPlaces(query);
     return json(Object.fromEntries(
-      (await ask()).map((row) => [row.name, consulCheck(row, app.agent.name)]),
+      (await ask()).map((
+        check,
+      ) => [check.name, consulCheck(check, app.agent.name)]),
     ));
   });
 }
@@ -109,7 +111,7 @@ function nameOf(id: string): string {
 }
 
 function consulCheck(
-  { name, kind, service = "", state, output }: CheckRow,
+  { name, kind, service = "", state, output }: CheckReport,
   node: string,
 ): Readonly<Record<string, string>> {
   return {

@@ -19,10 +19,10 @@ import type { Random } from "../../kit/random.ts";
 import { Check, type CheckResult } from "./check.ts";
 import type { CheckSpec } from "./entry.ts";
 import { type CheckState, LEVELS } from "./report.ts";
-import { Teller } from "./teller.ts";
+import { ThrottledState } from "./throttled_state.ts";
 
 /** What is wrong with a service, or with the member: the worst level and the checks in it. */
-export interface Trouble {
+export interface FailingChecks {
   readonly service: string | undefined;
   readonly level: "warning" | "critical";
   /** Names in the order of the configuration, at least one. */
@@ -32,19 +32,19 @@ export interface Trouble {
 export type CheckOutput =
   | { readonly kind: "run"; readonly spec: CheckSpec }
   | {
-    readonly kind: "turn";
+    readonly kind: "stateChanged";
     readonly check: Check;
     readonly before: CheckState;
   }
-  | { readonly kind: "tell"; readonly troubles: readonly Trouble[] };
+  | { readonly kind: "publish"; readonly failures: readonly FailingChecks[] };
 
 export class CheckEngine implements Engine<CheckOutput> {
   /** Tells the other members, in JSON. */
-  readonly #cluster = new Teller<string>("[]");
+  readonly #cluster = new ThrottledState<string>("[]");
   checks: readonly Check[] = [];
   #outputs: CheckOutput[] = [];
   /** When the others were last told what is new, ms. */
-  #toldMs = -Infinity;
+  #publishedMs = -Infinity;
 
   constructor(readonly random: Random) {}
 
@@ -79,7 +79,7 @@ export class CheckEngine implements Engine<CheckOutput> {
   /** Takes the result of a run. One of a check that is gone has no effect. */
   handleResult(spec: CheckSpec, result: CheckResult, nowMs: number): void {
     const check = this.checks.find((each) => each.spec === spec);
-    if (check !== undefined) this.#see(check, result, nowMs);
+    if (check !== undefined) this.#observe(check, result, nowMs);
   }
 
   /**
@@ -94,7 +94,7 @@ export class CheckEngine implements Engine<CheckOutput> {
         `The agent runs the check '${name}' itself; only one with "ttl" takes reports`,
       );
     }
-    this.#see(check, result, nowMs);
+    this.#observe(check, result, nowMs);
   }
 
   /** @throws {RangeError} if there is no check with this name */
@@ -114,14 +114,14 @@ export class CheckEngine implements Engine<CheckOutput> {
         check.expire(nowMs, output);
       }
     }
-    this.#tell(nowMs);
+    this.#publish(nowMs);
   }
 
   nextDeadlineMs(): number | undefined {
     const deadlines = this.checks.flatMap((check) => [
       check.dueMs,
-      check.toldUntilMs(this.#toldMs),
-      check.log.dueMs,
+      check.publishedUntilMs(this.#publishedMs),
+      check.loggedState.dueMs,
     ]);
     const next = Math.min(...deadlines, this.#cluster.dueMs);
     return next === Infinity ? undefined : next;
@@ -133,29 +133,29 @@ export class CheckEngine implements Engine<CheckOutput> {
     return outputs;
   }
 
-  #see(check: Check, result: CheckResult, nowMs: number): void {
-    check.see(result, nowMs);
-    this.#tell(nowMs);
+  #observe(check: Check, result: CheckResult, nowMs: number): void {
+    check.observe(result, nowMs);
+    this.#publish(nowMs);
   }
 
-  #tell(nowMs: number): void {
-    this.#toldMs = nowMs;
+  #publish(nowMs: number): void {
+    this.#publishedMs = nowMs;
     for (const check of this.checks) {
-      const before = check.log.told;
-      if (check.log.see(check.state, nowMs)) {
-        this.#outputs.push({ kind: "turn", check, before });
+      const before = check.loggedState.reported;
+      if (check.loggedState.observe(check.state, nowMs)) {
+        this.#outputs.push({ kind: "stateChanged", check, before });
       }
     }
-    const troubles = this.#troubles(nowMs);
-    if (this.#cluster.see(JSON.stringify(troubles), nowMs)) {
-      this.#outputs.push({ kind: "tell", troubles });
+    const failures = this.#failures(nowMs);
+    if (this.#cluster.observe(JSON.stringify(failures), nowMs)) {
+      this.#outputs.push({ kind: "publish", failures });
     }
   }
 
-  #troubles(nowMs: number): Trouble[] {
+  #failures(nowMs: number): FailingChecks[] {
     const byService = Map.groupBy(this.checks, ({ spec }) => spec.service);
     return [...byService].flatMap(([service, checks]) => {
-      const levels = checks.map((check) => check.toldLevel(nowMs));
+      const levels = checks.map((check) => check.publishedLevel(nowMs));
       const level = LEVELS.findLast((each) => levels.includes(each));
       if (level === undefined || level === "passing") return [];
       const names = checks.filter((_, i) => levels[i] === level)

@@ -13,7 +13,7 @@ import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
 import type { ChecksSettings } from "./part.ts";
 import type * as requests from "./requests.ts";
-import { type CheckedSettings, checkWarnings } from "./trouble.ts";
+import { type CheckedSettings, checkWarnings } from "./warnings.ts";
 
 export const part: LoadedPart<CheckedSettings> = {
   failure: "Invalid check: ",
@@ -25,7 +25,7 @@ export const part: LoadedPart<CheckedSettings> = {
     driver.replace(checksOf(settings));
     return {
       answers: {
-        checks: () => driver.rows(),
+        checks: () => driver.reports(),
         reportCheck: (report) => driver.report(report),
         runChecks: async ({ name }) =>
           name === "" ? await driver.runAll() : [await driver.run(name)],

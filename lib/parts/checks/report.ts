@@ -31,5 +31,5 @@ export const CHECK = object({
   output: text("What the service has said then"),
 });
 
-export type CheckRow = ValueOf<typeof CHECK>;
-export type CheckState = CheckRow["state"];
+export type CheckReport = ValueOf<typeof CHECK>;
+export type CheckState = CheckReport["state"];

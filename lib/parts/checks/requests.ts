@@ -3,22 +3,22 @@
 import { slice, str, struct } from "../../wire/record.ts";
 import { json, only } from "../../control/records.ts";
 import { request } from "../../control/request.ts";
-import type { CheckRow } from "./report.ts";
+import type { CheckReport } from "./report.ts";
 
 /** Who may set the tag that tells others of checks may also say how they are. */
 const CHECK_SCOPE = "tags:check";
 
-const checkRows = only("Checks", slice(json<CheckRow>()));
+const checkReports = only("Checks", slice(json<CheckReport>()));
 
 export const checks = request("checks", {
-  answer: checkRows,
+  answer: checkReports,
   scope: "read",
 });
 
 /** Runs a check now, or all if the name is empty. Answers with those that have run. */
 export const runChecks = request("run-checks", {
   args: struct({ name: ["Name", str] }),
-  answer: checkRows,
+  answer: checkReports,
   scope: CHECK_SCOPE,
 });
 

@@ -32,7 +32,7 @@ export async function verifyChecks(
   const beganMs = clock.now();
 
   /** @returns `undefined` if the check passes */
-  const troubleOf = async (check: Check) => {
+  const problemOf = async (check: Check) => {
     const { name, target, startMs } = check.spec;
     const isReported = target.kind === "ttl";
     const result = isReported ? check.last : await run(check);
@@ -48,15 +48,15 @@ export async function verifyChecks(
     return { check, text: `its check ${name} has no new report`, isOver };
   };
 
-  let left = checks.filter(({ spec }) => !ignored.includes(spec.name));
+  let unverified = checks.filter(({ spec }) => !ignored.includes(spec.name));
   while (true) {
-    const troubles = (await Promise.all(left.map(troubleOf)))
-      .filter((trouble) => trouble !== undefined);
+    const problems = (await Promise.all(unverified.map(problemOf)))
+      .filter((problem) => problem !== undefined);
     if (stopSignal.aborted) return "aborted before its checks had passed";
-    const first = troubles.find(({ isOver }) => isOver) ?? troubles[0];
+    const first = problems.find(({ isOver }) => isOver) ?? problems[0];
     if (first === undefined || first.isOver) return first?.text;
     onWait(first.text);
-    left = troubles.map(({ check }) => check);
+    unverified = problems.map(({ check }) => check);
     await clock.pause(RETRY_MS, stopSignal);
   }
 }

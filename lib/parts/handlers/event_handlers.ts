@@ -43,7 +43,7 @@ import {
 import { HandlerLane } from "./lane.ts";
 import { PendingResult } from "./pending_result.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
-import { scriptTrouble } from "./script_trouble.ts";
+import { scriptProblem } from "./script_problems.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
 import { failureText, type ProgramEnd } from "../../net/program.ts";
 import { Leftovers } from "../../net/program_io.ts";
@@ -78,7 +78,7 @@ export interface EventHandlersOptions {
   /** @throws {Error} with the reason if that is impossible */
   respond(query: QueryEvent, payload: Uint8Array): void;
   /** Tells an asker that wants results how its query goes. */
-  report?(query: QueryEvent, news: "running" | Outcome): void;
+  report?(query: QueryEvent, progress: "running" | Outcome): void;
   /** Whether a program at one of the agent's ports may answer the query. */
   hasResponder?(query: QueryEvent): boolean;
   readonly metrics: Metrics;
@@ -370,8 +370,8 @@ export class EventHandlers {
     if (status === undefined) return { end, output, stderr };
     this.#counts.failed.add();
     const isNotRun = end.kind === "exited" && NOT_RUN_CODES.includes(end.code);
-    const trouble = isNotRun ? await scriptTrouble(script) : undefined;
-    const reason = trouble ??
+    const problem = isNotRun ? await scriptProblem(script) : undefined;
+    const reason = problem ??
       (lastLineOf(stderr ?? EMPTY_BYTES) || lastLineOf(output));
     const failure = reason === "" ? status : `${status}: ${reason}`;
     log("ERR", `agent: Error invoking script '${script}': ${failure}`);

@@ -59,8 +59,8 @@ export class HandlerLane<T> {
     const { concurrency, onSkipped } = this.#options;
     if (this.#isClosed) onSkipped?.(event);
     else if (this.#running < concurrency) {
-      this.#work(event).catch(reportError);
-    } else if (this.#makeRoom()) this.#waiting.push(event);
+      this.#runWorker(event).catch(reportError);
+    } else if (this.#makeSpace()) this.#waiting.push(event);
     else onSkipped?.(event);
   }
 
@@ -82,7 +82,7 @@ export class HandlerLane<T> {
   }
 
   /** One of the concurrent loops, which ends when no event waits. */
-  async #work(first: T): Promise<void> {
+  async #runWorker(first: T): Promise<void> {
     this.#running++;
     let event: T | undefined = first;
     while (event !== undefined) {
@@ -98,10 +98,10 @@ export class HandlerLane<T> {
     if (this.#running === 0) this.#onIdle?.();
   }
 
-  #makeRoom(): boolean {
+  #makeSpace(): boolean {
     const { onFull, onLost, onSkipped, now } = this.#options;
-    const roomFor = onFull === "wait" ? WAITING_HARD_MAX : WAITING_MAX;
-    if (this.#waiting.length < roomFor) return true;
+    const capacity = onFull === "wait" ? WAITING_HARD_MAX : WAITING_MAX;
+    if (this.#waiting.length < capacity) return true;
     if (onFull !== "drop") {
       const oldest = this.#waiting.shift() as T;
       onSkipped?.(oldest);

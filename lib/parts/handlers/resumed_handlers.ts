@@ -35,13 +35,13 @@ const WAIT_MS = 60_000;
 /** Records that are read together, since a page may cost reading a whole segment. */
 const PAGE_SIZE = 512;
 /** Pause between notes of the place while no event is for the script, ms. */
-const NOTE_INTERVAL_MS = 60_000;
+const IDLE_SAVE_INTERVAL_MS = 60_000;
 
 const FILE_PREFIX = "handler-";
 /** Not a temporary one, which may be about to be renamed. */
-const PLACE_FILE = /^handler-[\w-]+$/;
-const PLACE = /^([0-9a-f]{8}-\d{1,15}) (\d) *\n$/;
-const PLACE_LENGTH = 32;
+const BOOKMARK_FILE = /^handler-[\w-]+$/;
+const BOOKMARK_TEXT = /^([0-9a-f]{8}-\d{1,15}) (\d) *\n$/;
+const BOOKMARK_LENGTH = 32;
 
 export interface ResumingOptions {
   readonly journal: Journal;
@@ -117,7 +117,7 @@ export class ResumedHandlers {
 
   async #follow(name: string): Promise<void> {
     const { journal, folder } = this.#options;
-    let notedMs = -Infinity;
+    let savedMs = -Infinity;
     try {
       const path = pathIn(folder, FILE_PREFIX + name);
       const bookmark = await Bookmark.open(path, journal.newestId);
@@ -139,13 +139,13 @@ export class ResumedHandlers {
         }
         bookmark.moveTo(next);
         this.#onProgress();
-        if (journal.now() - notedMs >= NOTE_INTERVAL_MS) {
-          notedMs = journal.now();
+        if (journal.now() - savedMs >= IDLE_SAVE_INTERVAL_MS) {
+          savedMs = journal.now();
           await this.#save(bookmark, handler);
         }
       }
     } catch (error) {
-      this.#complain(this.#handlers.get(name), "gets no more events", error);
+      this.#logError(this.#handlers.get(name), "gets no more events", error);
     } finally {
       this.#running.delete(name);
       this.#bookmarks.delete(name);
@@ -166,12 +166,12 @@ export class ResumedHandlers {
       if (page.lost > 0) {
         onLost(page.lost);
         const why = "was too slow, or the event log is damaged";
-        this.#complain(handler, `${why}: ${page.lost} events are gone`);
+        this.#logError(handler, `${why}: ${page.lost} events are gone`);
       }
       return page;
     } catch (error) {
       onLost(1);
-      this.#complain(handler, "has lost events", error);
+      this.#logError(handler, "has lost events", error);
       return { records: [], next: journal.newestId };
     }
   }
@@ -190,7 +190,7 @@ export class ResumedHandlers {
       : undefined;
     if (refusal !== undefined) {
       onLost(1);
-      this.#complain(handler, `does not get event ${id}: ${refusal}`);
+      this.#logError(handler, `does not get event ${id}: ${refusal}`);
       return true;
     }
     bookmark.tries++;
@@ -206,11 +206,11 @@ export class ResumedHandlers {
       await bookmark.save();
     } catch (error) {
       const what = "may get events again, for its position cannot be saved";
-      this.#complain(handler, what, error);
+      this.#logError(handler, what, error);
     }
   }
 
-  #complain(
+  #logError(
     handler: EventHandler | undefined,
     what: string,
     error?: unknown,
@@ -223,7 +223,7 @@ export class ResumedHandlers {
   #savedNames(): string[] {
     try {
       return [...Deno.readDirSync(this.#options.folder)]
-        .filter(({ name }) => PLACE_FILE.test(name))
+        .filter(({ name }) => BOOKMARK_FILE.test(name))
         .map(({ name }) => name.slice(FILE_PREFIX.length));
     } catch {
       // The journal complains about a folder that is gone.
@@ -282,7 +282,7 @@ class Bookmark {
       await replaceFile(path, bookmark.#bytes, { mode: MODE }).catch(() => {});
       return bookmark;
     }
-    const [, cursor, tries] = PLACE.exec(text) ?? [];
+    const [, cursor, tries] = BOOKMARK_TEXT.exec(text) ?? [];
     if (cursor !== undefined) return new Bookmark(path, cursor, Number(tries));
     throw new Error(
       `${path} is damaged, so nobody knows where it was. Its events wait. ` +
@@ -304,6 +304,6 @@ class Bookmark {
 
   get #bytes(): Uint8Array {
     const text = `${this.cursor} ${this.tries}`;
-    return utf8Bytes(`${text.padEnd(PLACE_LENGTH - 1)}\n`);
+    return utf8Bytes(`${text.padEnd(BOOKMARK_LENGTH - 1)}\n`);
   }
 }

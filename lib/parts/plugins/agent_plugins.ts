@@ -14,7 +14,7 @@ import type { RpcPlugin } from "../../control/protocol.ts";
 import type { ViewMember } from "../../views/member.ts";
 import type { ViewSource, Work } from "../../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
-import { type PluginFinding, troubleOf } from "./findings.ts";
+import { type PluginFinding, worstFinding } from "./findings.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { PushedFiles } from "./plugin.ts";
 import type { RunningPlugin } from "./running.ts";
@@ -92,7 +92,7 @@ export class AgentPlugins {
   findings(node: string): readonly PluginFinding[] {
     const found = [...this.#running].flatMap(
       ([plugin, running]): PluginFinding | [] => {
-        if (node === "") return troubleOf(running.status) ?? [];
+        if (node === "") return worstFinding(running.status) ?? [];
         const verdict = running.servers?.members.get(node);
         if (verdict === undefined) return [];
         return {
@@ -117,14 +117,14 @@ export class AgentPlugins {
    *
    * @returns the first plug-in that is late, and why; `undefined` if there is none
    */
-  async lateText(
+  async drainLagText(
     nodes: ReadonlySet<string>,
     isDraining: boolean,
   ): Promise<string | undefined> {
     // Those that are starting count, too.
     await this.#replacing;
     for (const [name, running] of this.#running) {
-      const text = running.lateText(nodes, isDraining);
+      const text = running.drainLagText(nodes, isDraining);
       if (text !== undefined) return `plug-in ${name}: ${text}`;
     }
     return undefined;
@@ -152,15 +152,15 @@ export class AgentPlugins {
   }
 
   async #replace(entries: readonly CheckedEntry[]): Promise<void> {
-    const wanted = new Set(entries.map(comparable));
+    const wanted = new Set(entries.map(identityOf));
     const before = Map.groupBy(
       this.#running.values(),
-      ({ entry }) => wanted.has(comparable(entry)),
+      ({ entry }) => wanted.has(identityOf(entry)),
     );
     const kept = new Map<string, RunningPlugin>();
     for (const old of before.get(true) ?? []) {
       kept.set(old.entry.name, old);
-      old.hurry();
+      old.requestCycle();
     }
     // First, because a new one may take over the file or process of an old one.
     await Promise.all((before.get(false) ?? []).map((old) => old.close()));
@@ -171,7 +171,7 @@ export class AgentPlugins {
       if (next !== undefined) running.set(entry.name, next);
     }
     this.#running = running;
-    this.#count();
+    this.#updateGauges();
   }
 
   /** @returns `undefined` if it cannot start */
@@ -179,7 +179,7 @@ export class AgentPlugins {
     const { views, metrics, pushedFiles, stateFolder } = this.#options;
     const log = (level: LogLevel, text: string) =>
       this.#options.log(level, `agent: Plug-in ${entry.name}: ${text}`);
-    const onStatus = () => this.#count();
+    const onStatus = () => this.#updateGauges();
     try {
       const { RunningPlugin } = await import("./running.ts");
       const view = await views.open(entry.where, { takesAnyStatus: true });
@@ -191,7 +191,7 @@ export class AgentPlugins {
     }
   }
 
-  #count(): void {
+  #updateGauges(): void {
     const { configured, behind } = this.#options.metrics.of(PLUGIN_METRICS);
     const all = [...this.#running.values()];
     configured.set(all.length);
@@ -200,7 +200,7 @@ export class AgentPlugins {
 }
 
 /** The same text for entries that do the same. */
-function comparable({ kind, name, where, options }: CheckedEntry): string {
+function identityOf({ kind, name, where, options }: CheckedEntry): string {
   const { name: names, status, tags = [] } = where;
   const members = [names, status, [...tags].sort()];
   return JSON.stringify([kind.name, name, members, options]);

@@ -49,7 +49,7 @@ export interface RootEnd {
   readonly output: string;
 }
 
-const NOT_THERE: RootEnd = { code: undefined, output: "" };
+const ROOT_UNAVAILABLE: RootEnd = { code: undefined, output: "" };
 
 /**
  * @param command or `write`, and the command that checks a file. It names the path that
@@ -65,13 +65,13 @@ export async function runAsRoot(
   } = {},
 ): Promise<RootEnd> {
   const line = rootLine(command);
-  if (line === undefined) return NOT_THERE;
+  if (line === undefined) return ROOT_UNAVAILABLE;
   let conn: Deno.UnixConn;
   try {
     conn = await Deno.connect({ transport: "unix", path: ROOT_SOCKET.path });
   } catch {
     // Most machines have no such socket.
-    return NOT_THERE;
+    return ROOT_UNAVAILABLE;
   }
   const timer = setTimeout(() => closeQuietly(conn), timeoutMs);
   let text = "";

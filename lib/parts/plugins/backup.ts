@@ -15,9 +15,9 @@ import { fileNameOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { PluginError } from "./plugin.ts";
 import {
-  besideOf,
   type FileContent,
   readTargetBytes,
+  siblingPath,
   writeTarget,
 } from "./target_file.ts";
 
@@ -31,17 +31,17 @@ export interface Saved {
 /** Calls must not overlap. */
 export class Backup {
   readonly #file: string;
-  readonly #spareFolder: string | undefined;
+  readonly #fallbackFolder: string | undefined;
   #saved: Saved | undefined;
   /** Whether the backup of an earlier run was looked for. */
   #isLoaded = false;
   /** Where the present backup is on disk. */
   #path: string | undefined;
 
-  /** @param spareFolder a folder of the agent that survives a restart */
-  constructor(file: string, spareFolder: string | undefined) {
+  /** @param fallbackFolder a folder of the agent that survives a restart */
+  constructor(file: string, fallbackFolder: string | undefined) {
     this.#file = file;
-    this.#spareFolder = spareFolder;
+    this.#fallbackFolder = fallbackFolder;
   }
 
   /**
@@ -50,9 +50,9 @@ export class Backup {
    */
   async read(): Promise<Saved | undefined> {
     if (this.#isLoaded) return this.#saved;
-    for (const place of await this.#places()) {
+    for (const base of await this.#basePaths()) {
       for (const kind of ["backup", "absent"] as const) {
-        const path = besideOf(place, kind);
+        const path = siblingPath(base, kind);
         // A link is not followed, because other users may write to the folder.
         const found = await Deno.lstat(path).catch(() => undefined);
         if (!found?.isFile) continue;
@@ -74,9 +74,12 @@ export class Backup {
    * @throws {PluginError} if the disk fails
    */
   async save(content: FileContent | undefined): Promise<void> {
-    const [target, spare] = await this.#places();
-    const write = async (place: string, like?: string): Promise<void> => {
-      const path = besideOf(place, content === undefined ? "absent" : "backup");
+    const [target, fallback] = await this.#basePaths();
+    const write = async (base: string, like?: string): Promise<void> => {
+      const path = siblingPath(
+        base,
+        content === undefined ? "absent" : "backup",
+      );
       await writeTarget(path, content ?? "", { mode: PRIVATE_MODE, like });
       this.#path = path;
     };
@@ -89,15 +92,15 @@ export class Backup {
         throw new PluginError(text, { cause });
       }
       // Trouble with the agent's own disk must not keep root from writing the file.
-      if (spare !== undefined) await write(spare).catch(() => {});
+      if (fallback !== undefined) await write(fallback).catch(() => {});
     }
     this.#saved = { content };
   }
 
   /** Renames the backup to the file. Returns false if its content must be written instead. */
   async moveBack(): Promise<boolean> {
-    const [target] = await this.#places();
-    const path = besideOf(target, "backup");
+    const [target] = await this.#basePaths();
+    const path = siblingPath(target, "backup");
     if (this.#saved === undefined || this.#path !== path) return false;
     return await Deno.rename(path, target).then(() => true, () => false);
   }
@@ -116,13 +119,18 @@ export class Backup {
   }
 
   /** The paths beside which a backup may be: the file, and a name for it in the spare folder. */
-  async #places(): Promise<readonly [target: string, ...spare: string[]]> {
+  async #basePaths(): Promise<
+    readonly [target: string, ...fallback: string[]]
+  > {
     const target = await targetOf(this.#file).catch(() => this.#file);
-    if (this.#spareFolder === undefined) return [target];
+    if (this.#fallbackFolder === undefined) return [target];
     // Files in different folders may have the same name.
     const name = new TextEncoder().encode(this.#file);
     const digest = await crypto.subtle.digest("SHA-256", name);
     const id = new Uint8Array(digest, 0, 8).toHex();
-    return [target, pathIn(this.#spareFolder, `${fileNameOf(target)}.${id}`)];
+    return [
+      target,
+      pathIn(this.#fallbackFolder, `${fileNameOf(target)}.${id}`),
+    ];
   }
 }

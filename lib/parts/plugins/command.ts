@@ -24,7 +24,7 @@ const OUTPUT_BYTES_MAX = 4_096;
 /** Time for a command unless given, ms. */
 const TIMEOUT_MS = 30_000;
 /** Debian has HAProxy, nginx and others here, where ordinary users do not look. */
-const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
+const SBIN_FOLDERS = ["/usr/sbin", "/sbin"];
 /** Outputs that daemons of ended programs hold open. */
 const leftovers = new Leftovers();
 
@@ -76,14 +76,14 @@ export async function tryCommand(
   options: CommandOptions = {},
 ): Promise<CommandEnd> {
   const { input, ...limits } = options;
-  const end = await tryAlone(command, options);
+  const end = await runAsAgent(command, options);
   if (end.code === 0 || input !== undefined) return end;
   const { code, output } = await runAsRoot(command, limits);
   if (code !== undefined) return { code, output };
   return { code: end.code, output: `${end.output}\n${output}`.trim() };
 }
 
-async function tryAlone(
+async function runAsAgent(
   command: readonly string[],
   {
     timeoutMs = TIMEOUT_MS,
@@ -126,7 +126,7 @@ export function startProgram(command: readonly string[]): Program {
 }
 
 function lineOf(command: readonly string[]): CommandLine {
-  return { ...commandLine(command), otherFolders: FOLDERS_OF_ROOT };
+  return { ...commandLine(command), otherFolders: SBIN_FOLDERS };
 }
 
 function startError(

@@ -22,12 +22,12 @@
 
 import type { ViewMember } from "../../views/member.ts";
 import { equalBytes } from "../../kit/bytes.ts";
-import { shortText } from "../../kit/short_text.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
 import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
 import { Backup } from "./backup.ts";
 import { defaultRootWrite } from "./check_and_reload.ts";
+import { lineDiff } from "./line_diff.ts";
 import { LiveFile } from "./live_file.ts";
 import {
   contentFor,
@@ -37,13 +37,14 @@ import {
   PluginError,
   type Verdict,
 } from "./plugin.ts";
+import { backoffMs } from "./schedule.ts";
 import {
   bytesOf,
   type FileContent,
-  inTurn,
   readTarget,
   readTargetBytes,
   removeTarget,
+  runExclusive,
   type TargetOptions,
   writeTarget,
 } from "./target_file.ts";
@@ -61,21 +62,6 @@ export interface CycleOutcome {
   fileError?: Error | undefined;
   /** The lines that were written; absent if the file stays as it was. */
   diff?: readonly string[] | undefined;
-}
-
-/**
- * Stands for all lines of a new file. Those that come from a template may be secret, and
- * everyone who may read from the agent sees them.
- */
-const NEW_FILE = "(new file)";
-
-/** Most lines of a difference, and their length, characters. */
-const LINES_MAX = 40;
-const LINE_MAX = 200;
-
-/** The pause after failures in a row, ms: 1 s, 2 s, 4 s ... 30 s. */
-export function retryMs(failures: number): number {
-  return Math.min(1_000 * 2 ** (failures - 1), 30_000);
 }
 
 /** The content of the file as it is now, and before this cycle. Neither without a file. */
@@ -125,17 +111,17 @@ export class Cycle {
 
   /**
    * @param onWriteEnd asks for a cycle, because a write in the background has ended
-   * @param spareFolder takes the backup if the agent may not write beside the file
+   * @param fallbackFolder takes the backup if the agent may not write beside the file
    */
   constructor(
     plugin: Plugin,
     onWriteEnd: () => void = () => {},
-    spareFolder?: string,
+    fallbackFolder?: string,
   ) {
     this.#plugin = plugin;
     const ownsFile = plugin.mode === "ownFile" || plugin.mode === "pushedFile";
     this.#backup = ownsFile && plugin.apply !== undefined
-      ? new Backup(plugin.file, spareFolder)
+      ? new Backup(plugin.file, fallbackFolder)
       : undefined;
     this.#onWriteEnd = onWriteEnd;
   }
@@ -174,7 +160,7 @@ export class Cycle {
     const versions = this.#refused;
     if (plugin.mode === "noFile" || versions === undefined) return;
     try {
-      await inTurn(plugin.file, () => this.#restore(plugin, versions));
+      await runExclusive(plugin.file, () => this.#restore(plugin, versions));
       this.#refused = undefined;
       outcome.diff = undefined;
     } catch (cause) {
@@ -194,15 +180,15 @@ export class Cycle {
     const plugin = this.#plugin;
     const versions: FileVersions = plugin.mode === "noFile"
       ? {}
-      : await inTurn(plugin.file, () => this.#write(plugin, members));
+      : await runExclusive(plugin.file, () => this.#write(plugin, members));
     const { text, before } = versions;
     if (!isSame(text, before)) {
-      outcome.diff = differences(before, text);
+      outcome.diff = lineDiff(before, text);
       this.#phase = "changed";
       this.#refused = undefined;
     }
     try {
-      await this.#tell(members, outcome);
+      await this.#applyAndVerify(members, outcome);
     } catch (error) {
       if (isRefusal(error)) this.#refused ??= versions;
       throw error;
@@ -234,7 +220,7 @@ export class Cycle {
     // Content that was refused is tried again, but nobody waits for that.
     const waitsForFile = file.isWriting && failure === undefined;
     try {
-      await this.#tell(members, outcome);
+      await this.#applyAndVerify(members, outcome);
     } catch (error) {
       // An error may ask people to reload the program, which is of no use before the file is
       // there. It is held back for one write at most.
@@ -251,17 +237,17 @@ export class Cycle {
       text = plugin.renderAgain(before);
       if (text === before) return text;
       await this.#replaceChecked(plugin, text);
-      diff = differences(before, text);
+      diff = lineDiff(before, text);
       return text;
     }, (error) => {
-      if (error !== undefined) this.#noteFailure(text, error as Error);
+      if (error !== undefined) this.#recordFailure(text, error as Error);
       this.#endedWrite = { diff };
       this.#onWriteEnd();
     });
   }
 
   /** Makes the other program use the members, unless it does. */
-  async #tell(
+  async #applyAndVerify(
     members: readonly ViewMember[],
     outcome: CycleOutcome,
   ): Promise<void> {
@@ -313,7 +299,7 @@ export class Cycle {
       return { text, before };
     } catch (error) {
       await backup?.discard();
-      if (error instanceof PluginError) this.#noteFailure(text, error);
+      if (error instanceof PluginError) this.#recordFailure(text, error);
       throw error;
     }
   }
@@ -322,9 +308,9 @@ export class Cycle {
     return isSame(this.#failure?.text, text) ? this.#failure : undefined;
   }
 
-  #noteFailure(text: FileContent, error: Error): void {
+  #recordFailure(text: FileContent, error: Error): void {
     const count = (this.#failureOf(text)?.count ?? 0) + 1;
-    const untilMs = monotonicMs() + retryMs(count);
+    const untilMs = monotonicMs() + backoffMs(count);
     this.#failure = { text, error, count, untilMs };
   }
 
@@ -409,40 +395,4 @@ function isSame(
   return a instanceof Uint8Array && b instanceof Uint8Array
     ? equalBytes(a, b)
     : a === b;
-}
-
-/**
- * The lines that are only in one of two texts, as `-old` and `+new`. Order does not
- * count, so a moved line is no difference.
- *
- * @returns at most 41 lines, of which the last one tells how many are left out; none for
- * bytes, which may be anything
- */
-function differences(
-  before: FileContent | undefined,
-  after: FileContent = "",
-): readonly string[] {
-  if (before === undefined) return [NEW_FILE];
-  if (typeof before !== "string" || typeof after !== "string") return [];
-  const [old, next] = [before.split("\n"), after.split("\n")];
-  const lines = [
-    ...linesWithout(old, next).map((line) => `-${line}`),
-    ...linesWithout(next, old).map((line) => `+${line}`),
-  ].filter((line) => line.length > 1).map((line) => shortText(line, LINE_MAX));
-  const more = lines.length - LINES_MAX;
-  return more > 0 ? [...lines.slice(0, LINES_MAX), `(${more} more)`] : lines;
-}
-
-/** The lines without as many equal ones as the others have. */
-function linesWithout(
-  lines: readonly string[],
-  others: readonly string[],
-): string[] {
-  const counts = new Map<string, number>();
-  for (const line of others) counts.set(line, (counts.get(line) ?? 0) + 1);
-  return lines.filter((line) => {
-    const count = counts.get(line) ?? 0;
-    counts.set(line, count - 1);
-    return count <= 0;
-  });
 }

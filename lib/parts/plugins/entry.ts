@@ -56,7 +56,7 @@ export async function checkEntries(
   for (const [i, each] of raw.entries()) {
     try {
       const next = await checkEntry(each);
-      checkApart(next, checked);
+      checkNoConflict(next, checked);
       checked.push(next);
     } catch (cause) {
       if (!(cause instanceof SyntaxError)) throw cause;
@@ -69,7 +69,7 @@ export async function checkEntries(
 }
 
 /** @throws {SyntaxError} if one has the same name, or would write the same lines */
-function checkApart(
+function checkNoConflict(
   { name, plugin: { file, part } }: CheckedEntry,
   others: readonly CheckedEntry[],
 ): void {

@@ -19,11 +19,11 @@ const TEXT_MAX = 240;
  * The worst that is wrong with a plug-in or its servers; `undefined` if all is well. It has no
  * output of programs and no paths, so every member may be told.
  */
-export function troubleOf(
+export function worstFinding(
   { name: plugin, in_step: isInStep, held, error, servers }: RpcPlugin,
 ): PluginFinding | undefined {
   if (held?.by === "cold") {
-    return { plugin, level: "fail", text: coldText(held.since) };
+    return { plugin, level: "fail", text: waitingForClusterText(held.since) };
   }
   const { up = 0, down = [] } = servers ?? {};
   const more = down.length - SHOWN_MAX;
@@ -42,7 +42,7 @@ export function troubleOf(
 }
 
 /** @param since when the agent began to wait */
-export function coldText(since: string): string {
+export function waitingForClusterText(since: string): string {
   return `waiting for the cluster since ${since}: the other program keeps its old list, ` +
     "until this agent has met members that belong in it";
 }

@@ -24,14 +24,14 @@ export async function programFinding(
 /**
  * Whether the configuration of the other program contains something outside of comments.
  *
- * @param places its files, and folders with such files
+ * @param locations its files, and folders with such files
  */
 export async function settingFinding(
   setting: string,
-  places: readonly string[],
+  locations: readonly string[],
 ): Promise<Finding> {
-  for (const place of places) {
-    for (const path of await filesAt(place)) {
+  for (const location of locations) {
+    for (const path of await filesAt(location)) {
       const content = await Deno.readTextFile(path).catch(() => "");
       const isThere = content.split("\n").some((line) =>
         line.includes(setting) && !/^\s*[#;]/.test(line)
@@ -39,7 +39,7 @@ export async function settingFinding(
       if (isThere) return { isGood: true, text: `${path} has ${setting}` };
     }
   }
-  const text = `${setting} is not in ${places.join(" or ")} yet`;
+  const text = `${setting} is not in ${locations.join(" or ")} yet`;
   return { isGood: false, text };
 }
 
@@ -56,13 +56,13 @@ export async function writeFinding(path: string): Promise<Finding> {
   }
 }
 
-async function filesAt(place: string): Promise<string[]> {
+async function filesAt(location: string): Promise<string[]> {
   try {
-    if (!(await Deno.stat(place)).isDirectory) return [place];
-    const entries = await Array.fromAsync(Deno.readDir(place));
+    if (!(await Deno.stat(location)).isDirectory) return [location];
+    const entries = await Array.fromAsync(Deno.readDir(location));
     // Debian has links to the sites that are enabled.
     return entries.filter(({ isDirectory }) => !isDirectory)
-      .map(({ name }) => pathIn(place, name));
+      .map(({ name }) => pathIn(location, name));
   } catch {
     return [];
   }

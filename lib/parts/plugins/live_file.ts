@@ -12,7 +12,7 @@
  * Not for: what is written, and when it is tried again (`cycle.ts`).
  */
 
-import { inTurn, readTarget } from "./target_file.ts";
+import { readTarget, runExclusive } from "./target_file.ts";
 
 /** The files that some plug-in writes now, or waits to write. */
 const beingWritten = new Set<LiveFile>();
@@ -41,7 +41,7 @@ export class LiveFile {
     const isBusy = beingWritten.values().some(({ path }) => path === this.path);
     if (isBusy && this.#known !== undefined) return this.#known.text;
     const read = () => readTarget(this.path);
-    const text = await (isBusy ? inTurn(this.path, read) : read());
+    const text = await (isBusy ? runExclusive(this.path, read) : read());
     this.#known = { text };
     return text;
   }
@@ -62,7 +62,7 @@ export class LiveFile {
       this.#writing = undefined;
       onEnd(error);
     };
-    this.#writing = inTurn(this.path, async () => {
+    this.#writing = runExclusive(this.path, async () => {
       const before = await readTarget(this.path);
       this.#known = { text: before };
       this.#known = { text: await write(before) };

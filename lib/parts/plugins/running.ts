@@ -24,22 +24,21 @@ import {
   type Work,
 } from "../../views/published.ts";
 import { lastServersText } from "../../views/work_text.ts";
-import { Cycle, type CycleOutcome, retryMs } from "./cycle.ts";
+import { Cycle, type CycleOutcome } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
-import { coldText } from "./findings.ts";
-import { FirstServers } from "./first_servers.ts";
+import { waitingForClusterText } from "./findings.ts";
+import { EmptyListGuard } from "./empty_list_guard.ts";
 import {
   type Plugin,
   PluginError,
   type PluginTools,
   type ServerHealth,
 } from "./plugin.ts";
+import { Schedule } from "./schedule.ts";
 
 /** A cycle that takes longer is reported, ms. Plug-ins promise to end earlier. */
 const STUCK_MS = 90_000;
-/** Time between two looks at the file if nothing changes, ms. */
-const LOOK_EVERY_MS = 60_000;
 
 export interface PluginHost extends Omit<PluginTools, "wake"> {
   readonly view: LiveView;
@@ -59,7 +58,7 @@ export class RunningPlugin {
   readonly #followsMembers: boolean;
   /** Its option `port`; `undefined` if the kind passes on only addresses. */
   readonly #port: string | undefined;
-  readonly #firstServers: FirstServers;
+  readonly #emptyListGuard: EmptyListGuard;
   readonly #cycle: Cycle;
   readonly #schedule: Schedule;
   readonly #wakeUp = new WakeUp(() => {
@@ -69,9 +68,9 @@ export class RunningPlugin {
   #running: Promise<void> | undefined;
   #isWoken = false;
   /** The view in the last successful cycle. */
-  #done: Published | undefined;
+  #syncedView: Published | undefined;
   /** How the last cycle has ended. */
-  #last: CycleOutcome = { isDone: false, hasApplied: false };
+  #lastOutcome: CycleOutcome = { isDone: false, hasApplied: false };
   #error: RpcPlugin["error"] = null;
   #lastChange: RpcPlugin["last_change"] = null;
   #isClosed = false;
@@ -83,24 +82,28 @@ export class RunningPlugin {
       ...host,
       wake: () => {
         this.#isWoken = true;
-        this.hurry();
+        this.requestCycle();
       },
     });
     this.#followsMembers = this.#plugin.mode !== "pushedFile";
     const { port } = entry.options as { readonly port?: unknown };
     this.#port = typeof port === "string" ? port : undefined;
-    this.#firstServers = new FirstServers(entry.plugin);
-    this.#cycle = new Cycle(this.#plugin, () => this.hurry(), host.stateFolder);
+    this.#emptyListGuard = new EmptyListGuard(entry.plugin);
+    this.#cycle = new Cycle(
+      this.#plugin,
+      () => this.requestCycle(),
+      host.stateFolder,
+    );
     this.#schedule = new Schedule(this.#plugin, monotonicMs());
-    if (this.#followsMembers) host.view.subscribe(() => this.hurry());
-    this.#arm();
+    if (this.#followsMembers) host.view.subscribe(() => this.requestCycle());
+    this.#setTimer();
   }
 
   /** Whether the other program has all members that the view shows. */
   get isInStep(): boolean {
-    return this.#error === null && this.#done !== undefined &&
+    return this.#error === null && this.#syncedView !== undefined &&
       (!this.#followsMembers ||
-        this.#done.index === this.#host.view.published.index);
+        this.#syncedView.index === this.#host.view.published.index);
   }
 
   /**
@@ -109,7 +112,7 @@ export class RunningPlugin {
    * @param nodes those that are not in the view do not count
    * @returns `undefined` if it has
    */
-  lateText(
+  drainLagText(
     nodes: ReadonlySet<string>,
     isDraining: boolean,
   ): string | undefined {
@@ -117,7 +120,7 @@ export class RunningPlugin {
     const { members } = this.#host.view.published;
     // A cold view is empty, but the other program has the members of the last run.
     const isConcerned = this.#held?.by === "cold" ||
-      [...members, ...this.#done?.members ?? []]
+      [...members, ...this.#syncedView?.members ?? []]
         .some(({ name }) => nodes.has(name));
     const wrong = members.filter((each) =>
       nodes.has(each.name) && takesWork(each) === isDraining
@@ -142,7 +145,7 @@ export class RunningPlugin {
 
   /** What the other program has said of its servers in the last cycle; absent if nothing. */
   get servers(): ServerHealth | undefined {
-    const { verdict } = this.#last;
+    const { verdict } = this.#lastOutcome;
     return verdict?.is === "unknown" ? undefined : verdict?.servers;
   }
 
@@ -164,7 +167,7 @@ export class RunningPlugin {
     const followed = this.#followsMembers ? members : [];
     const { name, kind: { name: use } } = this.entry;
     const { file, warnings = [] } = this.#plugin;
-    const { fileError, verdict } = this.#last;
+    const { fileError, verdict } = this.#lastOutcome;
     const { servers } = this;
     const hold = this.#followsMembers ? heldJson(this.#held) : null;
     return {
@@ -182,7 +185,7 @@ export class RunningPlugin {
       }),
       warnings: [
         ...(hold?.by === "cold"
-          ? [`The plug-in has been ${coldText(hold.since)}`]
+          ? [`The plug-in has been ${waitingForClusterText(hold.since)}`]
           : []),
         ...(this.#followsMembers && lastServers.length > 0
           ? [`The list ${lastServersText(lastServers)}`]
@@ -204,13 +207,13 @@ export class RunningPlugin {
   }
 
   get #held(): Held | undefined {
-    return this.#firstServers.held ?? this.#host.view.published.held;
+    return this.#emptyListGuard.held ?? this.#host.view.published.held;
   }
 
   release(): void {
-    this.#firstServers.release();
+    this.#emptyListGuard.release();
     this.#host.view.release();
-    this.hurry();
+    this.requestCycle();
   }
 
   /** Ends after the cycle in progress. The other program keeps what it has. */
@@ -229,14 +232,14 @@ export class RunningPlugin {
   }
 
   /** Runs a cycle soon: the members have changed, or a file that the plug-in reads may have. */
-  hurry(): void {
+  requestCycle(): void {
     if (this.#isClosed) return;
-    this.#schedule.hurry(monotonicMs());
+    this.#schedule.requestCycle(monotonicMs());
     this.#host.onStatus();
-    this.#arm();
+    this.#setTimer();
   }
 
-  #arm(): void {
+  #setTimer(): void {
     if (this.#isClosed || this.#running !== undefined) return;
     const { held } = this.#host.view.published;
     // The view changes when it is no longer cold.
@@ -250,8 +253,8 @@ export class RunningPlugin {
     this.#isWoken = false;
     this.#schedule.begin();
     const members = withLastServers(published);
-    const heldBefore = this.#firstServers.held;
-    if (await this.#firstServers.mustWait(members)) {
+    const heldBefore = this.#emptyListGuard.held;
+    if (await this.#emptyListGuard.mustWait(members)) {
       this.#running = undefined;
       if (heldBefore === undefined) {
         this.#host.log(
@@ -260,7 +263,7 @@ export class RunningPlugin {
         );
       }
       this.#host.onStatus();
-      this.#arm();
+      this.#setTimer();
       return;
     }
     const stuck = setTimeout(
@@ -273,21 +276,21 @@ export class RunningPlugin {
     const isDone = outcome.error === undefined;
     this.#schedule.end({ ...outcome, isDone }, monotonicMs());
     this.#running = undefined;
-    if (outcome.isDone) this.#done = published;
+    if (outcome.isDone) this.#syncedView = published;
     if (!isDone) this.#isWoken ||= isWoken;
     if (this.#plugin.mode === "pushedFile") {
       this.#plugin.onCycleEnd((outcome.error as Error | undefined)?.message);
     }
-    this.#note(outcome);
-    this.#arm();
+    this.#recordOutcome(outcome);
+    this.#setTimer();
   }
 
-  #note(outcome: CycleOutcome): void {
+  #recordOutcome(outcome: CycleOutcome): void {
     const { isDone, hasApplied, error, fileError, diff } = outcome;
     const { metrics, log } = this.#host;
     const { changes, failures } = metrics.of(PLUGIN_METRICS);
-    const before = this.#last.fileError;
-    this.#last = outcome;
+    const before = this.#lastOutcome.fileError;
+    this.#lastOutcome = outcome;
     // It is the same one until the file is tried again.
     if (fileError !== undefined && fileError !== before) {
       failures.add();
@@ -326,66 +329,4 @@ export class RunningPlugin {
 
 function fileWarning({ message }: Error): string {
   return `Only the running program has the members, and the file stays as it was. ${message}`;
-}
-
-/**
- * When a plug-in goes through its next cycle. Pure: the caller gives the time.
- *
- *     the members change ──────────────▶ at once
- *     the last cycle failed ───────────▶ after the pause of `retryMs`, or `pollMs`
- *     all is well ─────────────────────▶ after `pollMs`, or a minute: the file may be gone
- *
- * After a failure, a change waits until a second has passed. After an `apply`, all
- * cycles wait for `applyEveryMs`, so a storm of changes costs one reload.
- */
-export class Schedule {
-  readonly #pollMs: number;
-  readonly #applyEveryMs: number;
-  #failures = 0;
-  #dueMs: number;
-  /** No cycle begins before this, ms. */
-  #earliestMs = -Infinity;
-
-  constructor(
-    { pollMs = LOOK_EVERY_MS, applyEveryMs = 0 }: Pick<
-      Plugin,
-      "pollMs" | "applyEveryMs"
-    >,
-    nowMs: number,
-  ) {
-    this.#pollMs = pollMs;
-    this.#applyEveryMs = applyEveryMs;
-    this.#dueMs = nowMs;
-  }
-
-  /** When the next cycle begins, ms. */
-  get nextMs(): number {
-    return Math.max(this.#dueMs, this.#earliestMs);
-  }
-
-  /** The members have changed, or the plug-in asks for a cycle. */
-  hurry(nowMs: number): void {
-    this.#dueMs = Math.min(this.#dueMs, nowMs);
-  }
-
-  /** A cycle begins. Calls of `hurry` from now on ask for another one. */
-  begin(): void {
-    this.#dueMs = Infinity;
-  }
-
-  end(
-    { isDone, hasApplied }: Pick<CycleOutcome, "isDone" | "hasApplied">,
-    nowMs: number,
-  ): void {
-    this.#failures = isDone ? 0 : this.#failures + 1;
-    let waitMs = this.#pollMs;
-    let restMs = hasApplied ? this.#applyEveryMs : -Infinity;
-    if (!isDone) {
-      const leastMs = retryMs(1);
-      waitMs = Math.max(leastMs, Math.min(retryMs(this.#failures), waitMs));
-      restMs = Math.max(leastMs, restMs);
-    }
-    this.hurry(nowMs + waitMs);
-    this.#earliestMs = Math.max(this.#earliestMs, nowMs + restMs);
-  }
 }

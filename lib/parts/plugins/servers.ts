@@ -143,7 +143,7 @@ export function proxyServers(
 }
 
 /** An `IP:PORT` that people have written, as `formatEndpoint` writes it. */
-export function endpointOf(text: string): string {
+export function normalEndpoint(text: string): string {
   try {
     const { host, port } = splitHostPort(text);
     const ip = parseIp(host);
@@ -157,7 +157,7 @@ export function endpointOf(text: string): string {
  * The weights of servers for a program that takes no larger ones. A weight is a share, so
  * all become smaller together; a small one stays at least 1, and 0 stays 0.
  */
-export function weightsUpTo(
+export function scaledWeights(
   weightMax: number,
   servers: readonly Server[],
 ): (server: Server) => number {

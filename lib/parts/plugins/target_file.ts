@@ -62,23 +62,23 @@ export async function readTargetBytes(
 export type FileContent = string | Uint8Array;
 
 /** The last work on each file. */
-const turns = new Map<string, Promise<unknown>>();
+const queues = new Map<string, Promise<unknown>>();
 
 /**
  * Waits for earlier work on the same file, since several plug-ins may write parts of it,
  * each with the rest as it has read it.
  */
-export async function inTurn<T>(
+export async function runExclusive<T>(
   path: string,
   work: () => Promise<T>,
 ): Promise<T> {
-  const earlier = turns.get(path) ?? Promise.resolve();
+  const earlier = queues.get(path) ?? Promise.resolve();
   const own = earlier.then(work, work);
-  turns.set(path, own);
+  queues.set(path, own);
   try {
     return await own;
   } finally {
-    if (turns.get(path) === own) turns.delete(path);
+    if (queues.get(path) === own) queues.delete(path);
   }
 }
 
@@ -111,15 +111,15 @@ export async function writeTarget(
     const real = old === undefined ? path : await Deno.realPath(path);
     const model = like === undefined ? old : await statIfThere(like);
     const oldMode = model?.mode ?? undefined;
-    const rights = oldMode === undefined ? mode ?? MODE : oldMode & 0o777;
+    const permissions = oldMode === undefined ? mode ?? MODE : oldMode & 0o777;
     await replaceFile(real, bytes, {
-      mode: rights,
+      mode: permissions,
       temporary: candidateOf(real),
       async check(candidate) {
         if (model !== undefined) await copyOwner(model, candidate);
-        if (!IS_WINDOWS) await Deno.chmod(candidate, rights);
+        if (!IS_WINDOWS) await Deno.chmod(candidate, permissions);
         await check?.(candidate);
-        if (keepsOld && old !== undefined) await keepForeign(real, bytes);
+        if (keepsOld && old !== undefined) await keepForeignFile(real, bytes);
       },
     });
   } catch (cause) {
@@ -132,13 +132,13 @@ export async function writeTarget(
  * Keeps a file that the agent did not write, once, as `.NAME.serf.old`. Files of the agent
  * begin with the same line.
  */
-async function keepForeign(path: string, next: Uint8Array): Promise<void> {
+async function keepForeignFile(path: string, next: Uint8Array): Promise<void> {
   const before = await Deno.readFile(path);
   const heading = headingOf(next);
   if (before.length === 0 || heading !== "" && headingOf(before) === heading) {
     return;
   }
-  const kept = besideOf(path, "old");
+  const kept = siblingPath(path, "old");
   if (await statIfThere(kept) === undefined) await Deno.copyFile(path, kept);
 }
 
@@ -177,11 +177,11 @@ export async function removeTarget(path: string): Promise<void> {
  * with a dot and ends in `.new`.
  */
 export function candidateOf(path: string): string {
-  return besideOf(path, "new");
+  return siblingPath(path, "new");
 }
 
 /** The path of a hidden file of ours that belongs to a plug-in's file. */
-export function besideOf(
+export function siblingPath(
   path: string,
   kind: "new" | "old" | "backup" | "absent",
 ): string {
@@ -189,7 +189,7 @@ export function besideOf(
 }
 
 /** Writes a file for a check alone, such as a configuration that names the candidate. */
-export async function checkBeside(
+export async function checkWithTempFile(
   candidate: string,
   text: string,
   check: (path: string) => Promise<unknown>,
@@ -208,7 +208,7 @@ async function makeFolder(path: string): Promise<void> {
   if (await statIfThere(path) !== undefined) return;
   // A root is its own folder, and on Windows it may be a drive that does not exist.
   if (folderOf(path) !== path) await makeFolder(folderOf(path));
-  // Another plug-in may make it at the same time. The umask may have taken rights away.
+  // Another plug-in may make it at the same time. The umask may have taken permissions away.
   await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE });
   if (!IS_WINDOWS) await Deno.chmod(path, FOLDER_MODE);
 }
@@ -236,65 +236,4 @@ async function copyOwner(from: Deno.FileInfo, to: string): Promise<void> {
 
 function tooLarge(path: string): PluginError {
   return new PluginError(`${path}: larger than ${FILE_BYTES_MAX} bytes`);
-}
-
-// --- A part of a file ---------------------------------------------------------
-
-/**
- * A block of lines of ours in a file that others keep, such as haproxy.cfg.
- *
- *     backend web
- *         # BEGIN serf web
- *         server n1 10.0.0.1:80
- *         # END serf web
- *         balance leastconn
- *
- * People may move the block. Everything outside stays as it is, byte for byte.
- */
-export interface Block {
-  /** Tells the blocks of a file apart; one line. */
-  readonly name: string;
-  /** Without indentation and line ends. */
-  readonly lines: readonly string[];
-  /** All other lines of the file. */
-  readonly others: readonly string[];
-  /** The index of the other line that follows the block; `undefined` if there is no block yet. */
-  readonly at: number | undefined;
-  /** That of a new block is the one of the line that follows it, or four blanks. */
-  readonly indentation?: string;
-}
-
-export function readBlock(text: string, name: string): Block {
-  const others = text.split("\n");
-  const find = (mark: string, from = 0) =>
-    others.findIndex((line, i) =>
-      i >= from && line.trim() === `# ${mark} serf ${name}`
-    );
-  const at = find("BEGIN");
-  if (at === -1) return { name, lines: [], others, at: undefined };
-  const end = find("END", at);
-  const [first = "", ...lines] = others.splice(at, Math.max(1, end + 1 - at));
-  const indentation = indentationOf(first);
-  lines.pop();
-  return {
-    ...{ name, others, at, indentation },
-    lines: lines.map((line) => line.trim()),
-  };
-}
-
-/** @param at the index of the other line that is to follow the block */
-export function writeBlock(
-  { name, others, indentation }: Block,
-  at: number,
-  lines: readonly string[],
-): string {
-  // In YAML, all keys of a mapping need the same indentation.
-  const indent = indentation ?? (indentationOf(others[at] ?? "") || "    ");
-  const block = [`# BEGIN serf ${name}`, ...lines, `# END serf ${name}`];
-  return others.toSpliced(at, 0, ...block.map((line) => indent + line))
-    .join("\n");
-}
-
-function indentationOf(line: string): string {
-  return /^[ \t]+(?=\S)/.exec(line)?.[0] ?? "";
 }

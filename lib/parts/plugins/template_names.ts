@@ -24,7 +24,7 @@ import { TextMistake } from "../../kit/saved_text.ts";
 /** Stands for a value whose names are not known. */
 const ANY = Symbol("any");
 /** These have names that members choose. */
-const FREE = ["tags", "ports"];
+const OPEN_MAPS = ["tags", "ports"];
 /** What `forloop` and `tablerowloop` have. */
 const LOOP = anyOf(
   "first index index0 last length name rindex rindex0 col col0 col_first col_last row"
@@ -56,7 +56,7 @@ export function checkNames(
   templates: readonly Template[],
   example: Names,
 ): TextMistake[] {
-  const own = Map.groupBy(namesGivenIn(templates), (name) => name);
+  const own = Map.groupBy(variablesAssignedIn(templates), (name) => name);
   const names = { ...example, ...anyOf([...own.keys()]) };
   const doubts: TextMistake[] = [];
   const isOnce = (name: string) => own.get(name)?.length === 1;
@@ -69,10 +69,12 @@ function anyOf(names: readonly string[]): Names {
 }
 
 /** A loop may use a variable before the line that gives it a value. */
-function* namesGivenIn(templates: readonly Template[]): Generator<string> {
+function* variablesAssignedIn(
+  templates: readonly Template[],
+): Generator<string> {
   for (const template of templates) {
     for (const { content } of template.localScope?.() ?? []) yield content;
-    yield* namesGivenIn(childrenOf(template));
+    yield* variablesAssignedIn(childrenOf(template));
   }
 }
 
@@ -110,12 +112,15 @@ function checkLoop(template: Template, report: Report): void {
   };
   const end = token.contentRange?.[1];
   if (collection === undefined || end === undefined) return;
-  const rest = token.input.slice(collection.end, end).replace(MODIFIERS, "");
-  if (rest === "") return;
+  const remainder = token.input.slice(collection.end, end).replace(
+    MODIFIERS,
+    "",
+  );
+  if (remainder === "") return;
   report(mistakeAt(
     collection,
-    `"${rest.trim()}" has no effect behind the list of a loop`,
-    rest.startsWith("reverse")
+    `"${remainder.trim()}" has no effect behind the list of a loop`,
+    remainder.startsWith("reverse")
       ? 'did you mean "reversed"?'
       : 'filter it before: {% assign up = members | where: "status", "alive" %}',
   ));
@@ -179,7 +184,7 @@ function exampleOfExpression(
   const operators = initial.postfix.filter((token: Token) =>
     TypeGuards.isOperatorToken(token) && token.operator !== "not"
   );
-  checkNumber(values, operators);
+  checkOperandCount(values, operators);
   checkTypes(values, examples, operators, report);
   let example = initial.postfix.length === 1 ? examples[0] ?? ANY : ANY;
   for (const { name, args } of filters) {
@@ -203,7 +208,7 @@ function exampleOfExpression(
 }
 
 /** Liquid ignores a value too many, and takes a missing one for an empty one. */
-function checkNumber(
+function checkOperandCount(
   values: readonly ValueToken[],
   operators: readonly Token[],
 ): void {
@@ -260,7 +265,7 @@ function propertyOf(
   if (!Object.hasOwn(known, name)) {
     throw unknownName(token, name, Object.keys(known));
   }
-  return FREE.includes(name) ? ANY : known[name];
+  return OPEN_MAPS.includes(name) ? ANY : known[name];
 }
 
 function itemOf(value: unknown): unknown {

@@ -87,7 +87,7 @@ interface DeployingAgent extends PartAgent {
   readonly handlers: EventHandlers;
   readonly plugins: Pick<
     AgentPlugins,
-    "areLoaded" | "lateText" | "downMembers" | "lists"
+    "areLoaded" | "drainLagText" | "downMembers" | "lists"
   >;
   readonly parts: { readonly health: ServiceHealth | undefined };
   /** Absent if it takes no configs. */
@@ -246,7 +246,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     { nodes, isDraining, asks }: Extract<RolloutRequest, { do: "check" }>,
   ): Promise<void> {
     const { plugins } = this.#agent;
-    const late = await plugins.lateText(new Set(nodes), isDraining);
+    const late = await plugins.drainLagText(new Set(nodes), isDraining);
     // The answer has room for one list of names.
     const [down] = asks === "away"
       ? []

@@ -29,10 +29,10 @@ export class GarbageWatch {
   readonly #free: () => void;
   readonly #collect: () => void;
   /** The heap after the last collection. */
-  #restBytes = Infinity;
+  #baselineBytes = Infinity;
   #latestBytes = Infinity;
   /** Collections that are still to come. At first, too: there is the garbage of the start. */
-  #left = 1;
+  #collectionsLeft = 1;
 
   /** @param free has the C library return its free memory */
   constructor(free: () => void, collect: () => void = startCollection) {
@@ -41,19 +41,19 @@ export class GarbageWatch {
   }
 
   /** @param heapBytes what the heap holds now, garbage included */
-  measured(heapBytes: number): void {
+  handleHeapSize(heapBytes: number): void {
     const isQuiet = heapBytes - this.#latestBytes <= QUIET_BYTES_MAX;
     this.#latestBytes = heapBytes;
-    if (this.#left > 0) {
-      this.#left--;
-      this.#restBytes = heapBytes;
+    if (this.#collectionsLeft > 0) {
+      this.#collectionsLeft--;
+      this.#baselineBytes = heapBytes;
       this.#collect();
       this.#free();
       return;
     }
-    this.#restBytes = Math.min(this.#restBytes, heapBytes);
-    if (!isQuiet || heapBytes < this.#restBytes + GARBAGE_BYTES_MIN) return;
-    this.#left = 2;
+    this.#baselineBytes = Math.min(this.#baselineBytes, heapBytes);
+    if (!isQuiet || heapBytes < this.#baselineBytes + GARBAGE_BYTES_MIN) return;
+    this.#collectionsLeft = 2;
     this.#collect();
   }
 }

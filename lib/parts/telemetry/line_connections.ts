@@ -19,7 +19,7 @@ const CONNECT_TIMEOUT_MS = 10_000;
 export async function openDatagrams(address: string): Promise<LineConnection> {
   // Only the first address is used: a datagram does not show whether another is
   // better.
-  const { host, port } = await inWords(
+  const { host, port } = await withErrorText(
     resolveListenAddress(address),
     ({ message }) => `dial udp: ${message}`,
   );
@@ -31,20 +31,20 @@ export async function openDatagrams(address: string): Promise<LineConnection> {
   const hostname = host === "0.0.0.0" ? "127.0.0.1" : host;
   const target: Deno.NetAddr = { transport: "udp", hostname, port };
   return {
-    write: (bytes) => inWords(conn.send(bytes, target), systemErrorText),
+    write: (bytes) => withErrorText(conn.send(bytes, target), systemErrorText),
     close: () => conn.close(),
   };
 }
 
 /** @throws {Error} if nothing accepts the connection */
 export async function openStream(address: string): Promise<LineConnection> {
-  const targets = await inWords(
+  const targets = await withErrorText(
     resolveDialAddress(address),
     ({ message }) => `dial tcp: ${message}`,
   );
   const conn = await connectTcp(targets, { timeoutMs: CONNECT_TIMEOUT_MS });
   return {
-    write: (bytes) => inWords(writeAll(conn, bytes), systemErrorText),
+    write: (bytes) => withErrorText(writeAll(conn, bytes), systemErrorText),
     ended: readToEnd(conn),
     close: () => conn.close(),
   };
@@ -60,7 +60,7 @@ async function readToEnd(conn: Conn): Promise<void> {
   }
 }
 
-async function inWords<T>(
+async function withErrorText<T>(
   work: Promise<T>,
   textOf: (error: Error) => string,
 ): Promise<T> {

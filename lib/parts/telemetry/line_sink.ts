@@ -5,7 +5,7 @@
  *                    │ every 100 ms, or when many wait
  *     idle ──▶ sending ──▶ idle
  *                │ cannot connect or send, or the other side hung up
- *                └──▶ away ──5 s──▶ idle
+ *                └──▶ backoff ──5 s──▶ idle
  *
  * While away, lines are dropped, because old values would only delay new ones.
  * At most `LINES_WAITING_MAX` lines wait, however slow the other side is;
@@ -25,9 +25,9 @@ import { reportError } from "../../platform/mod.ts";
 /** Longest time in which lines are collected for one packet, ms. */
 const FLUSH_INTERVAL_MS = 100;
 /** This many lines are sent without waiting for more. */
-const LINES_PROMPT = 256;
+const FLUSH_AT_LINES = 256;
 export const LINES_WAITING_MAX = 4_096;
-const AWAY_MS = 5_000;
+const BACKOFF_MS = 5_000;
 /** Longest time in which `close` sends the last lines, ms. */
 const CLOSE_LIMIT_MS = 200;
 
@@ -52,7 +52,7 @@ export interface LineSinkOptions {
 
 export class LineSink {
   readonly #options: LineSinkOptions;
-  #state: "idle" | "sending" | "away" | "closed" = "idle";
+  #state: "idle" | "sending" | "backoff" | "closed" = "idle";
   #lines: Uint8Array[] = [];
   #dropped = 0;
   #connection: LineConnection | undefined;
@@ -78,7 +78,7 @@ export class LineSink {
     }
     this.#lines.push(bytes);
     if (this.#state !== "idle") return;
-    if (this.#lines.length >= LINES_PROMPT) return this.#flush();
+    if (this.#lines.length >= FLUSH_AT_LINES) return this.#flush();
     this.#timer ??= setTimeout(() => this.#flush(), FLUSH_INTERVAL_MS);
   }
 
@@ -153,7 +153,7 @@ export class LineSink {
 
   #fail(why: string): void {
     if (this.#state === "closed") return;
-    this.#state = "away";
+    this.#state = "backoff";
     this.#connection?.close();
     this.#connection = undefined;
     this.#dropped += this.#lines.length;
@@ -162,7 +162,7 @@ export class LineSink {
     this.#timer = setTimeout(() => {
       this.#timer = undefined;
       this.#state = "idle";
-    }, AWAY_MS);
+    }, BACKOFF_MS);
     if (why === this.#lastError) return;
     this.#lastError = why;
     this.#options.log(

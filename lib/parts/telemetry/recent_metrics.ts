@@ -34,7 +34,7 @@ const METRICS_MAX = 1_024;
 const KINDS: readonly MetricKind[] = ["gauge", "counter", "sample"];
 
 /** Nobody listens to the summaries of an interval. */
-const NOBODY = new Audience();
+const NO_SUBSCRIBERS = new Audience();
 
 /** The values of any metric in an interval, summarized as those of a sample. */
 class Tally extends Sample {
@@ -68,13 +68,13 @@ export class RecentMetrics {
     this.#startedMs = nowMs();
   }
 
-  hear(metric: Metric, value: number): void {
+  record(metric: Metric, value: number): void {
     const nowMs = this.#nowMs();
     const { tallies } = this.#intervalAt(nowMs);
     let tally = tallies.get(metric);
     if (tally === undefined) {
       if (tallies.size >= METRICS_MAX) return;
-      tally = new Tally(metric, NOBODY);
+      tally = new Tally(metric, NO_SUBSCRIBERS);
       tallies.set(metric, tally);
     }
     tally.record(value);

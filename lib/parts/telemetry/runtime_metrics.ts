@@ -90,7 +90,7 @@ export class RuntimeWatch {
     this.#counts.loops.set(this.#loops());
     this.#counts.allocBytes.set(heapUsed);
     this.#counts.sysBytes.set(rss);
-    this.#garbage.measured(heapUsed);
+    this.#garbage.handleHeapSize(heapUsed);
   }
 }
 

@@ -71,7 +71,7 @@ export class Telemetry implements AsyncDisposable {
         this.#gauges.set(metric, value);
         this.#freshGauges.add(metric);
       }
-      this.#pass(metric, value);
+      this.#forward(metric, value);
     });
     const { gaugesIntervalMs = GAUGES_INTERVAL_MS } = options;
     this.#timer = setInterval(() => this.#repeatGauges(), gaugesIntervalMs);
@@ -117,8 +117,8 @@ export class Telemetry implements AsyncDisposable {
 
   // --- Inside ---------------------------------------------------------------
 
-  #pass(metric: Metric, value: number): void {
-    this.#recent.hear(metric, value);
+  #forward(metric: Metric, value: number): void {
+    this.#recent.record(metric, value);
     if (this.#sinks.length === 0) return;
     const line = this.#recent.names.line(metric, value);
     for (const sink of this.#sinks) sink.push(line);
@@ -126,7 +126,7 @@ export class Telemetry implements AsyncDisposable {
 
   #repeatGauges(): void {
     for (const [metric, value] of this.#gauges) {
-      if (!this.#freshGauges.has(metric)) this.#pass(metric, value);
+      if (!this.#freshGauges.has(metric)) this.#forward(metric, value);
     }
     this.#freshGauges.clear();
   }

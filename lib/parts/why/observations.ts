@@ -29,7 +29,7 @@ import { workText } from "../../views/work_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
-import { troubleOf } from "../plugins/findings.ts";
+import { worstFinding } from "../plugins/findings.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ToldFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
@@ -356,7 +356,7 @@ async function loopDelay(): Promise<number> {
 function pluginsOf({ plugins }: RpcPluginsReport) {
   return plugins.map((status) => {
     const { name, in_step, held, warnings = [] } = status;
-    const trouble = troubleOf(status);
+    const trouble = worstFinding(status);
     const failure = trouble?.level === "fail" ? trouble.text : undefined;
     const error = in_step || held?.by === "cold"
       ? failure

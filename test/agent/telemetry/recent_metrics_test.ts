@@ -28,9 +28,9 @@ class Stage {
     () => this.nowMs,
   );
 
-  hear(afterMs: number, of: Metric, ...values: number[]): void {
+  record(afterMs: number, of: Metric, ...values: number[]): void {
     this.nowMs = START_MS + afterMs;
-    for (const value of values) this.recent.hear(of, value);
+    for (const value of values) this.recent.record(of, value);
   }
 
   /** The lines of a dump at that time. */
@@ -46,13 +46,13 @@ function at(afterMs: number): string {
 
 Deno.test("metricsText() formats finished intervals like the original", () => {
   const stage = new Stage();
-  stage.hear(0, LOOPS, 21);
-  stage.hear(1_500, JOIN, 1);
-  stage.hear(2_377, JOIN, 1);
-  stage.hear(3_000, SENT, 64, 204, 150);
-  stage.hear(9_999, PROBE, 0.5);
-  stage.hear(9_999, LOOPS, 22);
-  stage.hear(10_000, JOIN, 7);
+  stage.record(0, LOOPS, 21);
+  stage.record(1_500, JOIN, 1);
+  stage.record(2_377, JOIN, 1);
+  stage.record(3_000, SENT, 64, 204, 150);
+  stage.record(9_999, PROBE, 0.5);
+  stage.record(9_999, LOOPS, 22);
+  stage.record(10_000, JOIN, 7);
   assert.deepEqual(stage.dumpAt(10_001), [
     `[${at(0)}][G] 'serf-agent.runtime.num_goroutines': 22.000`,
     `[${at(0)}][C] 'serf-agent.serf.member.join': Count: 2 Sum: 2.000 ` +
@@ -67,7 +67,7 @@ Deno.test("metricsText() formats finished intervals like the original", () => {
 
 Deno.test("RecentMetrics shows readers the names that they may see", () => {
   const stage = new Stage();
-  stage.hear(0, JOIN, 1);
+  stage.record(0, JOIN, 1);
   stage.nowMs += 10_000;
   const names = [() => "hidden", undefined].map((shown) =>
     stage.recent.report(shown).intervals[0]?.metrics[0]?.name
@@ -82,7 +82,7 @@ Deno.test("RecentMetrics keeps a minute, including the current interval", () => 
       line.slice(1, line.indexOf("]"))
     );
   for (let interval = 0; interval < 8; interval++) {
-    stage.hear(interval * 10_000, JOIN, 1);
+    stage.record(interval * 10_000, JOIN, 1);
   }
   assert.deepEqual(starts(), [2, 3, 4, 5, 6].map((i) => at(i * 10_000)));
   // Silence does not keep what is older alive.
@@ -92,20 +92,22 @@ Deno.test("RecentMetrics keeps a minute, including the current interval", () => 
 
 Deno.test("RecentMetrics limits the number of metrics", () => {
   const stage = new Stage();
-  for (let i = 0; i < 5_000; i++) stage.hear(0, metric("counter", `m${i}`), 1);
+  for (let i = 0; i < 5_000; i++) {
+    stage.record(0, metric("counter", `m${i}`), 1);
+  }
   assert.equal(stage.dumpAt(10_000).length, 1_024);
 });
 
 Deno.test("RecentMetrics survives rounding errors in the deviation", () => {
   const stage = new Stage();
   // Their squares add up to a little less than the square of their sum.
-  stage.hear(0, PROBE, ...new Array(5).fill(0.7));
+  stage.record(0, PROBE, ...new Array(5).fill(0.7));
   const [line = ""] = stage.dumpAt(10_000);
   assert.match(line, /: Count: 5 Sum: 3\.500 LastUpdated: /);
 });
 
 Deno.test("RecentMetrics stays small when the clock jumps", () => {
   const stage = new Stage();
-  for (let i = 0; i < 100; i++) stage.hear((i % 2) * 10_000, JOIN, 1);
+  for (let i = 0; i < 100; i++) stage.record((i % 2) * 10_000, JOIN, 1);
   assert.ok(stage.dumpAt(20_000).length <= 6);
 });

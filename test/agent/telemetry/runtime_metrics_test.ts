@@ -34,7 +34,7 @@ function actions(heap: readonly number[]): string[] {
   );
   return heap.map((mib) => {
     done = [];
-    watch.measured(mib * MIB);
+    watch.handleHeapSize(mib * MIB);
     return done.join(", ");
   });
 }
@@ -76,7 +76,7 @@ Deno.test("GarbageWatch makes V8 collect garbage", async () => {
     const before = used();
     kept = undefined;
     const watch = new GarbageWatch(() => {});
-    for (const mib of [6, 9, 9]) watch.measured(mib * 2 ** 20);
+    for (const mib of [6, 9, 9]) watch.handleHeapSize(mib * 2 ** 20);
     setInterval(() => used() < before - 2 ** 20 && Deno.exit(0), 50);
   `;
   const { success } = await new Deno.Command(Deno.execPath(), {

@@ -181,7 +181,7 @@ async function openAll(
     } catch (error) {
       socket.close();
       errors.push(`${family.group}: ${systemErrorText(error)}`);
-      missing.push(missingLine(family, error));
+      missing.push(unavailableLogLine(family, error));
     }
   }
   if (sockets.length === 0) throw new Error(errors.join("; "));
@@ -195,7 +195,10 @@ async function openAll(
  * A machine without IPv6 is harmless. A port held by another program is worth a warning: we
  * still find others, from another port, so discovery seems to work, but they do not find us.
  */
-function missingLine({ name }: Family, error: unknown): [LogLevel, string] {
+function unavailableLogLine(
+  { name }: Family,
+  error: unknown,
+): [LogLevel, string] {
   if ((error as { code?: unknown }).code !== "EADDRINUSE") {
     return ["DEBUG", `Not listening over ${name}: ${systemErrorText(error)}`];
   }

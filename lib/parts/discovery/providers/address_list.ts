@@ -34,7 +34,7 @@ export function parseAddressList(text: string, warn?: Warn): string[] {
   const isJson = /^\s*(\{|\[(?![\da-f:]))/i.test(text);
   return isJson
     ? checkAddresses(targetsIn(text), warn)
-    : usedOf(readLines(text), warn);
+    : limitAddresses(readLines(text), warn);
 }
 
 /** @throws {SyntaxError} if there are none, or one is not an address */
@@ -48,10 +48,10 @@ export function checkAddresses(
       throw new SyntaxError(`${quoted(address)} ${mistake.what}`);
     }
   }
-  return usedOf(addresses, warn);
+  return limitAddresses(addresses, warn);
 }
 
-function usedOf(
+function limitAddresses(
   addresses: readonly string[],
   warn: Warn = () => {},
 ): string[] {

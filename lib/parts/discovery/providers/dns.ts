@@ -45,7 +45,7 @@ export async function askSrv(
       return ips.map((ip) => formatEndpoint(ip, port));
     }),
   );
-  return anyOf(found);
+  return mergeResults(found);
 }
 
 export async function askHosts(
@@ -66,7 +66,7 @@ async function addressesOf(
   if (parseIp(host) !== undefined) return [host];
   if (server === undefined) return await lookupHost(host);
   const options = optionsFor(server, signal);
-  return anyOf(
+  return mergeResults(
     await Promise.allSettled([
       Deno.resolveDns(name, "A", options),
       Deno.resolveDns(name, "AAAA", options),
@@ -75,7 +75,9 @@ async function addressesOf(
 }
 
 /** What was found, although a part could not be. @throws {Error} if nothing was */
-function anyOf(results: readonly PromiseSettledResult<string[]>[]): string[] {
+function mergeResults(
+  results: readonly PromiseSettledResult<string[]>[],
+): string[] {
   const found = results.flatMap((result) =>
     result.status === "fulfilled" ? result.value : []
   );

@@ -59,14 +59,14 @@ const PORT_MAX = 65_535;
  */
 export function parseProvider(seed: string): ProviderSpec {
   const scheme = schemeOf(seed) as Scheme;
-  const rest = seed.slice(scheme.length + 1);
+  const argument = seed.slice(scheme.length + 1);
   switch (scheme) {
     case "srv": {
-      const { name, ...server } = splitServer(rest);
+      const { name, ...server } = splitServer(argument);
       return { kind: "srv", name: readName(name), ...server };
     }
     case "dns": {
-      const { name, ...server } = splitServer(rest);
+      const { name, ...server } = splitServer(argument);
       const [host = "", port] = name.split(":");
       return {
         kind: "dns",
@@ -76,14 +76,14 @@ export function parseProvider(seed: string): ProviderSpec {
       };
     }
     case "file":
-      return { kind: "file", path: rest };
+      return { kind: "file", path: argument };
     case "exec":
-      return { kind: "exec", command: rest };
+      return { kind: "exec", command: argument };
     case "http":
     case "https":
       return { kind: "http", url: readUrl(seed) };
     case "k8s":
-      return readKubernetes(rest);
+      return readKubernetes(argument);
   }
 }
 

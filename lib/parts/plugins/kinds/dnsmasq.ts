@@ -14,11 +14,11 @@ import { folderOf } from "../../../net/disk/paths.ts";
 import { CLASS_CHAOS } from "../../../wire/dns/response.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
 import { signalByPidFile, signalCommand } from "../pid_file.ts";
-import { isSoInTime } from "../waiting.ts";
+import { pollUntil } from "../poll_until.ts";
 import { hostsLines, NAME_OPTIONS, readNameOptions } from "../host_names.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { type Finding, PluginError, type PluginKind } from "../plugin.ts";
-import { NameServer, SERVER, tableOf } from "../served_names.ts";
+import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
 
 const HEADING = "# Written by the Serf agent";
 /** Where Debian has the configuration. */
@@ -66,7 +66,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let mayBeStale = true;
     /** Waits until dnsmasq answers as it should. @returns whether it does */
     const follows = () =>
-      isSoInTime(async () => await server.difference() === undefined, READING);
+      pollUntil(async () => await server.difference() === undefined, READING);
     return {
       mode: "ownFile",
       file,
@@ -82,12 +82,12 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         const version = await versionOf(server);
         // It reads the file when it starts.
         if (version === undefined) return;
-        const isForgetful = forgetsLate(version);
-        if (!isForgetful && await follows()) return;
+        const isOldVersion = needsSighup(version);
+        if (!isOldVersion && await follows()) return;
         try {
           await signalByPidFile(pidFile, "SIGHUP");
         } catch (cause) {
-          const reason = isForgetful
+          const reason = isOldVersion
             ? `dnsmasq ${version} forgets names only when it gets SIGHUP`
             : await server.difference();
           const text = `${reason}. ${(cause as Error).message}`;
@@ -103,7 +103,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
             'runs elsewhere, set "server"';
           return { is: "unknown", text };
         }
-        const text = forgetsLate(version) && mayBeStale
+        const text = needsSighup(version) && mayBeStale
           ? `dnsmasq ${version} may still know members that have left`
           : await server.difference();
         return text === undefined ? { is: "same" } : { is: "different", text };
@@ -113,8 +113,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 };
 
 /** The names and addresses in lines of a hosts file. */
-function tableIn(lines: readonly string[]): ReturnType<typeof tableOf> {
-  return tableOf(lines.flatMap((line) => {
+function tableIn(lines: readonly string[]): ReturnType<typeof nameTableOf> {
+  return nameTableOf(lines.flatMap((line) => {
     const [address = "", ...names] = line.split(" ");
     return address === "#" ? [] : names.map((name) => [name, address] as const);
   }));
@@ -127,7 +127,7 @@ async function versionOf(server: NameServer): Promise<string | undefined> {
 }
 
 /** Whether this version keeps what a changed file no longer has. */
-function forgetsLate(version: string): boolean {
+function needsSighup(version: string): boolean {
   const [major = 0, minor = 0] = version.split(/\D/).map(Number);
   return major < 2 || major === 2 && minor < 88;
 }
@@ -144,5 +144,5 @@ async function versionFinding(server: NameServer): Promise<Finding> {
   const advice = ". Before 2.88 it forgets names only at SIGHUP, which the " +
     "agent sends: it needs the right to do so";
   const text = `dnsmasq ${version} answers at ${server.address}`;
-  return { isGood: true, text: text + (forgetsLate(version) ? advice : "") };
+  return { isGood: true, text: text + (needsSighup(version) ? advice : "") };
 }

@@ -64,21 +64,21 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     if (timeoutMs < 1 || timeoutMs > TIMEOUT_MS_MAX) {
       throw new SyntaxError('"timeout" must be at least 1ms and at most 1m');
     }
-    const program = stays ? new StayingProgram(command, tools) : undefined;
+    const program = stays ? new PersistentProgram(command, tools) : undefined;
     /** The last list that the program has accepted. */
-    let told: readonly ViewMember[] | undefined;
+    let accepted: readonly ViewMember[] | undefined;
     return {
       mode: "noFile",
       render: lineOf,
       async apply(members) {
-        told = undefined;
+        accepted = undefined;
         const input = lineOf(members);
-        if (program !== undefined) await program.tell(input, timeoutMs);
+        if (program !== undefined) await program.send(input, timeoutMs);
         else await runCommand(command, { input, timeoutMs });
-        told = members;
+        accepted = members;
       },
       verify(members) {
-        const isSame = told === members && program?.isRunning !== false;
+        const isSame = accepted === members && program?.isRunning !== false;
         return Promise.resolve(
           isSame
             ? { is: "same" }
@@ -112,11 +112,11 @@ interface Running {
 /**
  * A program that stays:
  *
- *     (not running) ──tell──▶ started ──line──▶ waiting ──{"ok":true}──▶ idle ──tell──▶ ...
+ *     (not running) ──send──▶ started ──line──▶ waiting ──{"ok":true}──▶ idle ──send──▶ ...
  *           ▲                                      │                       │
  *           └── it ended, was too slow, or wrote something else ───────────┘
  */
-class StayingProgram {
+class PersistentProgram {
   readonly #command: readonly string[];
   readonly #tools: PluginTools;
   #running: Running | undefined;
@@ -137,7 +137,7 @@ class StayingProgram {
    *
    * @throws {PluginError} if it refuses, ends, or does not answer in time
    */
-  async tell(line: string, timeoutMs: number): Promise<void> {
+  async send(line: string, timeoutMs: number): Promise<void> {
     const running = this.#running ??= this.#start();
     const { promise: isLate, reject } = Promise.withResolvers<never>();
     const late = `No answer within ${formatDuration(timeoutMs)}`;
@@ -250,15 +250,15 @@ function readAnswer(line: string): string | undefined {
 async function* linesOf(
   stream: ReadableStream<Uint8Array>,
 ): AsyncGenerator<string> {
-  let rest = "";
+  let partial = "";
   for await (const part of stream.pipeThrough(new TextDecoderStream())) {
-    const lines = (rest + part).split("\n");
-    rest = lines.pop() ?? "";
+    const lines = (partial + part).split("\n");
+    partial = lines.pop() ?? "";
     yield* lines;
-    if (rest.length > LINE_MAX) {
-      yield rest;
-      rest = "";
+    if (partial.length > LINE_MAX) {
+      yield partial;
+      partial = "";
     }
   }
-  if (rest !== "") yield rest;
+  if (partial !== "") yield partial;
 }

@@ -40,19 +40,20 @@ import {
   type Verdict,
 } from "../plugin.ts";
 import {
-  endpointOf,
+  normalEndpoint,
   PORT,
   proxyServers,
+  scaledWeights,
   type Server,
-  weightsUpTo,
 } from "../servers.ts";
-import { candidateOf, readBlock, writeBlock } from "../target_file.ts";
+import { readBlock, writeBlock } from "../block.ts";
+import { candidateOf } from "../target_file.ts";
 import {
   type Backend,
-  byFailure,
+  downLast,
   fixedWordsIn,
   haproxyServer,
-  isListed,
+  isListedByHand,
   lineOf,
   readBackend,
   slotsOf,
@@ -66,10 +67,10 @@ import {
   askHaproxy,
   type Difference,
   differences,
-  farewellTo,
   type HaproxyServer,
-  mayHave,
+  matchesArguments,
   type Mode,
+  retirementCommands,
   type RunningServer,
 } from "./haproxy_process.ts";
 
@@ -154,7 +155,7 @@ class Haproxy implements LivePlugin {
   /** What the file should have in our block. */
   #wanted: readonly HaproxyServer[] = [];
   /** The names of the members that should get traffic, by the names of their servers. */
-  #expected: ReadonlyMap<string, string> = new Map();
+  #expectedUp: ReadonlyMap<string, string> = new Map();
   /** The wanted servers as lines, with remarks; absent before the first `render`. */
   #lines: readonly string[] | undefined;
   /** The file, and what it has outside of our block. */
@@ -162,7 +163,7 @@ class Haproxy implements LivePlugin {
   #backend: Backend | undefined;
   #processId = "";
   /** The fixed words of the servers in the running HAProxy, by name. */
-  #made = new Map<string, string>();
+  #runningArgs = new Map<string, string>();
   /** Servers that have left, and since when they are as they are, monotonic ms. */
   #leaving = new Map<string, { mode: Mode; sinceMs: number }>();
   /** Whether the weights stay as they are until HAProxy is reloaded. */
@@ -205,9 +206,9 @@ class Haproxy implements LivePlugin {
     const { servers, remarks } = proxyServers(members, {
       port,
       // HAProxy refuses a file in which two servers of a backend have one name.
-      isTaken: (name) => isListed(backend, name),
+      isTaken: (name) => isListedByHand(backend, name),
     });
-    const weightOf = weightsUpTo(WEIGHT_MAX, servers);
+    const weightOf = scaledWeights(WEIGHT_MAX, servers);
     const words = [...backend.defaults, ...wordsOf(args)];
     const serverOf = (name: string, server: Server | undefined) => {
       const weight = server === undefined ? 1 : weightOf(server);
@@ -230,12 +231,12 @@ class Haproxy implements LivePlugin {
       }));
       remarks.unshift(
         ...servers.filter((server) => !slots.includes(server))
-          .sort(byFailure).map(({ name }) =>
+          .sort(downLast).map(({ name }) =>
             `# ${name} is left out: all ${count} slots are taken`
           ),
       );
     }
-    this.#expected = new Map(this.#wanted.flatMap(({ name, mode }, i) => {
+    this.#expectedUp = new Map(this.#wanted.flatMap(({ name, mode }, i) => {
       const member = slots[i]?.member.name;
       return mode === "ready" && member !== undefined ? [[name, member]] : [];
     }));
@@ -247,7 +248,7 @@ class Haproxy implements LivePlugin {
       ...this.#warningsAbout(backend, servers),
     ];
     this.#lines = [...this.#wanted.map(lineOf), ...remarks];
-    return writeBlock(block, block.at ?? backend.place + 1, this.#lines);
+    return writeBlock(block, block.at ?? backend.insertAfter + 1, this.#lines);
   }
 
   renderAgain(current?: string): string {
@@ -255,7 +256,11 @@ class Haproxy implements LivePlugin {
     const block = readBlock(current ?? `backend ${name}\n`, name);
     const backend = readBackend(block.others, name, block.at);
     if (backend === undefined) throw this.#noBackend();
-    return writeBlock(block, block.at ?? backend.place + 1, this.#lines ?? []);
+    return writeBlock(
+      block,
+      block.at ?? backend.insertAfter + 1,
+      this.#lines ?? [],
+    );
   }
 
   #noBackend(): PluginError {
@@ -274,7 +279,7 @@ class Haproxy implements LivePlugin {
       // Members have no names with a colon.
       const next = i === 0 ? name : `${name}:${i}`;
       const isFree = (inFile.get(next) ?? fixed) === fixed &&
-        (this.#made.get(next) ?? fixed) === fixed;
+        (this.#runningArgs.get(next) ?? fixed) === fixed;
       if (isFree && (isKnown || inFile.has(next))) return next;
       if (isFree) first ??= next;
     }
@@ -292,7 +297,7 @@ class Haproxy implements LivePlugin {
     const args = wordsOf(this.#options.server_args);
     return [
       ...backend.servers.flatMap((listed) => {
-        const name = names.get(endpointOf(listed.address));
+        const name = names.get(normalEndpoint(listed.address));
         return name === undefined ? [] : [
           `${file} lists ${name} a second time. Delete the line ` +
           `"server ${listed.name}" and reload HAProxy, or it gets requests after it has left`,
@@ -322,7 +327,7 @@ class Haproxy implements LivePlugin {
 
   async apply(): Promise<void> {
     const refusals: { server: string; reason: string }[] = [];
-    const { found } = await this.#look();
+    const { found } = await this.#compare();
     for (const { server, commands } of found) {
       if (commands.length === 0) continue;
       const answer = await askHaproxy(this.#options.socket, commands);
@@ -332,14 +337,14 @@ class Haproxy implements LivePlugin {
       );
       // Later commands only fail because the first one did.
       const reason = lines.find((line) =>
-        !STATIC_WEIGHTS.test(line) && !CONSENT.test(line)
+        !STATIC_WEIGHTS.test(line) && !SUCCESS_ANSWER.test(line)
       );
       if (reason !== undefined) {
         refusals.push({ server, reason: reason.replace(/\.$/, "") });
       }
       if (!answer.includes("New server registered.")) continue;
       const wanted = this.#wanted.find(({ name }) => name === server);
-      this.#made.set(server, wanted?.fixed ?? UNKNOWN);
+      this.#runningArgs.set(server, wanted?.fixed ?? UNKNOWN);
     }
     if (refusals.length === 0) return;
     const texts = [...Map.groupBy(refusals, ({ reason }) => reason)]
@@ -352,9 +357,13 @@ class Haproxy implements LivePlugin {
   }
 
   async verify(): Promise<Verdict> {
-    const { found, running } = await this.#look();
-    await this.#takeLeave(running);
-    const servers = await askForHealth(this.#options, this.#expected, running);
+    const { found, running } = await this.#compare();
+    await this.#retireServers(running);
+    const servers = await askForHealth(
+      this.#options,
+      this.#expectedUp,
+      running,
+    );
     if (found.length === 0) return { is: "same", servers };
     const texts = found.map(({ server, text }) => `${server} ${text}`);
     return {
@@ -365,7 +374,7 @@ class Haproxy implements LivePlugin {
   }
 
   /** Compares the running HAProxy with what the file should have. */
-  async #look(): Promise<{
+  async #compare(): Promise<{
     readonly found: readonly Difference[];
     readonly running: ReadonlyMap<string, RunningServer>;
   }> {
@@ -380,18 +389,18 @@ class Haproxy implements LivePlugin {
     }
     // A new process has read the file.
     if (processId !== this.#processId) {
-      this.#made.clear();
+      this.#runningArgs.clear();
       this.#hasStaticWeights = false;
     }
     this.#processId = processId;
-    await this.#learn(running);
+    await this.#inferArgs(running);
     // The next cycle gives it another name.
     const text = `has other arguments${
       slots > 0 ? ": reload HAProxy once" : ""
     }`;
     const found = [
       ...wanted.filter(({ name, fixed }) =>
-        running.has(name) && this.#made.get(name) !== fixed
+        running.has(name) && this.#runningArgs.get(name) !== fixed
       ).map(({ name }) => ({ server: name, text, commands: [] })),
       ...differences({
         backend,
@@ -411,16 +420,18 @@ class Haproxy implements LivePlugin {
 
   #isForeign(name: string): boolean {
     return this.#options.slots > 0 || this.#backend === undefined ||
-      isListed(this.#backend, name);
+      isListedByHand(this.#backend, name);
   }
 
   /** Finds out which words the servers have that are new to us. */
-  async #learn(running: ReadonlyMap<string, RunningServer>): Promise<void> {
+  async #inferArgs(running: ReadonlyMap<string, RunningServer>): Promise<void> {
     const { backend, socket } = this.#options;
-    for (const name of this.#made.keys()) {
-      if (!running.has(name)) this.#made.delete(name);
+    for (const name of this.#runningArgs.keys()) {
+      if (!running.has(name)) this.#runningArgs.delete(name);
     }
-    const unknown = [...running].filter(([name]) => !this.#made.has(name));
+    const unknown = [...running].filter(([name]) =>
+      !this.#runningArgs.has(name)
+    );
     if (unknown.length === 0) return;
     const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
     const statistics = await askForStatistics(socket, backend);
@@ -428,13 +439,15 @@ class Haproxy implements LivePlugin {
       const server = wanted.get(name);
       const facts = statistics.get(name);
       const isSame = server !== undefined && facts !== undefined &&
-        mayHave(now, facts, server.words, this.#hasCookies);
-      this.#made.set(name, isSame ? server.fixed : UNKNOWN);
+        matchesArguments(now, facts, server.words, this.#hasCookies);
+      this.#runningArgs.set(name, isSame ? server.fixed : UNKNOWN);
     }
   }
 
   /** Moves servers that have left a step further. Nobody waits for it. */
-  async #takeLeave(running: ReadonlyMap<string, RunningServer>): Promise<void> {
+  async #retireServers(
+    running: ReadonlyMap<string, RunningServer>,
+  ): Promise<void> {
     const { backend, socket } = this.#options;
     const nowMs = monotonicMs();
     const names = new Set(this.#wanted.map(({ name }) => name));
@@ -449,8 +462,8 @@ class Haproxy implements LivePlugin {
       const isBusy = mode === "maint" && connections > 0;
       const sinceMs = last?.mode === mode && !isBusy ? last.sinceMs : nowMs;
       this.#leaving.set(name, { mode, sinceMs });
-      const place = `${backend}/${name}`;
-      const commands = farewellTo(place, server, nowMs - sinceMs);
+      const serverId = `${backend}/${name}`;
+      const commands = retirementCommands(serverId, server, nowMs - sinceMs);
       // It refuses to delete a server with idle connections. They end later.
       if (commands.length > 0) await askHaproxy(socket, commands);
     }
@@ -471,7 +484,7 @@ function reasonIn(output: string): string {
 }
 
 /** Answers of HAProxy that are no refusal. */
-const CONSENT =
+const SUCCESS_ANSWER =
   /^(|New server registered\.|IP changed from .*|port changed from .*|no need to change .*)$/;
 /** The answer if the weights of a backend only change with a reload. */
 const STATIC_WEIGHTS = /^Backend is using a static LB algorithm /;

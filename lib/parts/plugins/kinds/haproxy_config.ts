@@ -33,7 +33,7 @@ export interface Backend {
   /** Whether a request that cannot connect to one server is tried at another. */
   readonly redispatches: boolean;
   /** The index of the line after which a block has its place. */
-  readonly place: number;
+  readonly insertAfter: number;
 }
 
 /** The words that begin a section, up to HAProxy 3.4. */
@@ -88,7 +88,7 @@ export function readBackend(
       ? "dynamic"
       : "named",
     redispatches: redispatches(both),
-    place: ownDefaults.at(-1)?.index ?? opening.index,
+    insertAfter: ownDefaults.at(-1)?.index ?? opening.index,
   };
 }
 
@@ -105,9 +105,11 @@ function redispatches(lines: readonly Line[]): boolean {
 
 /** The lines of a section without the first one. */
 function sectionAt(all: readonly Line[], index: number): readonly Line[] {
-  const rest = all.slice(index + 1);
-  const length = rest.findIndex(({ words }) => SECTIONS.has(words[0] ?? ""));
-  return length === -1 ? rest : rest.slice(0, length);
+  const following = all.slice(index + 1);
+  const length = following.findIndex(({ words }) =>
+    SECTIONS.has(words[0] ?? "")
+  );
+  return length === -1 ? following : following.slice(0, length);
 }
 
 /** The section `defaults` that a backend names with `from`, or else the last one. */
@@ -215,7 +217,7 @@ export function fixedWordsIn(
 }
 
 /** Whether a server of this name stands in the file outside of our block. */
-export function isListed(
+export function isListedByHand(
   { servers, templates }: Pick<Backend, "servers" | "templates">,
   name: string,
 ): boolean {
@@ -226,7 +228,7 @@ export function isListed(
 }
 
 /** The failed ones last. */
-export function byFailure(a: Server, b: Server): number {
+export function downLast(a: Server, b: Server): number {
   const isDown = ({ state }: Server) => Number(state === "down");
   return isDown(a) - isDown(b);
 }
@@ -243,7 +245,7 @@ export function slotsOf(
   before: readonly string[],
 ): (Server | undefined)[] {
   const waiting = new Map(
-    servers.toSorted(byFailure).slice(0, count)
+    servers.toSorted(downLast).slice(0, count)
       .map((server) => [server.name, server]),
   );
   const slots = new Array<Server | undefined>(count).fill(undefined);

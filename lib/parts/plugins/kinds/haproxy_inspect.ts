@@ -2,13 +2,13 @@
 
 import { fileErrorText } from "../../../net/system_error.ts";
 import type { Finding } from "../plugin.ts";
-import { readBlock } from "../target_file.ts";
+import { readBlock } from "../block.ts";
 import { isBackendUsed, readBackend } from "./haproxy_config.ts";
 import {
   askHaproxy,
-  LIMIT_ADVICE,
-  limitOf,
+  VERSION_ADVICE,
   versionIn,
+  versionProblem,
 } from "./haproxy_process.ts";
 
 /** @param options.backend absent if the user has not named one */
@@ -79,11 +79,11 @@ export async function processFindings(
     }];
   }
   const version = versionIn(info);
-  const limit = limitOf(version, slots);
+  const limit = versionProblem(version, slots);
   return [
     { isGood: true, text: `HAProxy ${version} answers at ${socket}` },
     ...(limit === undefined
       ? []
-      : [{ isGood: false, text: limit, advice: LIMIT_ADVICE }]),
+      : [{ isGood: false, text: limit, advice: VERSION_ADVICE }]),
   ];
 }

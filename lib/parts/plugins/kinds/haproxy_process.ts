@@ -22,18 +22,18 @@ import { PluginError } from "../plugin.ts";
  * How long a server that has left serves its clients at most, and how long it must have
  * been idle afterwards before it is deleted, ms.
  */
-const FAREWELL_MS = 30_000;
+const RETIREMENT_MS = 30_000;
 
 /**
  * The defaults of HAProxy. Before 3.0, and its corrections of spring 2024, added servers
  * have zeros instead and never use a connection twice.
  */
-const FIRST_WORDS = [
+const DEFAULT_ARGS = [
   ...["pool-purge-delay", "5s", "pool-max-conn", "-1"],
   ...["error-limit", "10", "on-error", "fail-check"],
 ];
 /** Words of `default-server` about names of hosts. Added servers cannot have them. */
-const WORDS_ABOUT_NAMES = new Set([
+const RESOLVER_ARGS = new Set([
   ...["init-addr", "resolvers", "resolve-net", "resolve-opts"],
   "resolve-prefer",
 ]);
@@ -124,7 +124,7 @@ export function differences(comparison: Comparison): Difference[] {
     found.push({
       server: name,
       text: "gets requests although it has left",
-      commands: farewellTo(`${backend}/${name}`, now, 0),
+      commands: retirementCommands(`${backend}/${name}`, now, 0),
     });
   }
   return found;
@@ -135,25 +135,27 @@ function additionOf(
   { name, ip, port, weight, mode, words }: HaproxyServer,
   { backend, hasDynamicCookies = false }: Comparison,
 ): Difference {
-  const place = `${backend}/${name}`;
+  const serverId = `${backend}/${name}`;
   const known = words.filter((word, i) =>
-    !WORDS_ABOUT_NAMES.has(word) && !WORDS_ABOUT_NAMES.has(words[i - 1] ?? "")
+    !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(words[i - 1] ?? "")
   );
   // Commands have no quotes.
-  const all = [...FIRST_WORDS, ...known]
+  const all = [...DEFAULT_ARGS, ...known]
     .map((word) => word.replace(/[\\\s;]/g, "\\$&")).join(" ");
   return {
     server: name,
     text: "is missing",
     commands: [
-      `add server ${place} ${formatEndpoint(ip, port)} weight ${weight} ${all}`,
+      `add server ${serverId} ${
+        formatEndpoint(ip, port)
+      } weight ${weight} ${all}`,
       ...(hasDynamicCookies
         ? [`enable dynamic-cookie backend ${backend}`]
         : []),
-      ...(hasFlag(words, "check") ? [`enable health ${place}`] : []),
-      ...(mode === "maint" ? [] : [`set server ${place} state ${mode}`]),
+      ...(hasFlag(words, "check") ? [`enable health ${serverId}`] : []),
+      ...(mode === "maint" ? [] : [`set server ${serverId} state ${mode}`]),
       // Earlier, the server would be down until its agent answers.
-      ...(hasFlag(words, "agent-check") ? [`enable agent ${place}`] : []),
+      ...(hasFlag(words, "agent-check") ? [`enable agent ${serverId}`] : []),
     ],
   };
 }
@@ -163,7 +165,7 @@ function changesOf(
   now: RunningServer,
   { backend, hasStaticWeights = false }: Comparison,
 ): Difference[] {
-  const place = `${backend}/${name}`;
+  const serverId = `${backend}/${name}`;
   const found: Difference[] = [];
   const note = (isSame: boolean, text: string, ...commands: string[]) => {
     if (!isSame) found.push({ server: name, text, commands });
@@ -173,53 +175,56 @@ function changesOf(
     now.ip === ip && now.port === port,
     `has the address ${formatEndpoint(now.ip, now.port)}, ` +
       `not ${formatEndpoint(ip, port)}`,
-    `set server ${place} addr ${ip} port ${port}`,
+    `set server ${serverId} addr ${ip} port ${port}`,
   );
   note(
     // An agent check may change the weight.
     now.weight === weight || hasStaticWeights || hasAgent,
     `has the weight ${now.weight}, not ${weight}`,
-    `set server ${place} weight ${weight}`,
+    `set server ${serverId} weight ${weight}`,
   );
   note(
     now.mode === mode,
     `is in the state "${now.mode}", not "${mode}"`,
-    ...(hasAgent ? [`disable agent ${place}`] : []),
-    `set server ${place} state ${mode}`,
-    ...(hasAgent ? [`enable agent ${place}`] : []),
+    ...(hasAgent ? [`disable agent ${serverId}`] : []),
+    `set server ${serverId} state ${mode}`,
+    ...(hasAgent ? [`enable agent ${serverId}`] : []),
   );
-  note(now.check !== "off", "is not checked", `enable health ${place}`);
-  note(now.agentCheck !== "off", "is not checked", `enable agent ${place}`);
+  note(now.check !== "off", "is not checked", `enable health ${serverId}`);
+  note(now.agentCheck !== "off", "is not checked", `enable agent ${serverId}`);
   return found;
 }
 
 /**
  * The next step of a server that has left.
  *
- * @param sinceMs for how long it has been as it is now
+ * @param elapsedMs for how long it has been as it is now
  */
-export function farewellTo(
-  place: string,
+export function retirementCommands(
+  serverId: string,
   { mode, connections, agentCheck }: RunningServer,
-  sinceMs: number,
+  elapsedMs: number,
 ): string[] {
-  const isOver = sinceMs >= FAREWELL_MS;
+  const isOver = elapsedMs >= RETIREMENT_MS;
   if (mode === "maint") {
-    return isOver && connections === 0 ? [`del server ${place}`] : [];
+    return isOver && connections === 0 ? [`del server ${serverId}`] : [];
   }
   if (connections > 0 && !isOver) {
-    return mode === "ready" ? [`set server ${place} state drain`] : [];
+    return mode === "ready" ? [`set server ${serverId} state drain`] : [];
   }
   return [
-    ...(agentCheck === "on" ? [`disable agent ${place}`] : []),
-    `set server ${place} state maint`,
+    ...(agentCheck === "on" ? [`disable agent ${serverId}`] : []),
+    `set server ${serverId} state maint`,
   ];
 }
 
 // --- What HAProxy says --------------------------------------------------------
 
 /** Why a version such as "2.6.12" cannot do what the plug-in needs; `undefined` if it can. */
-export function limitOf(version: string, slots: number): string | undefined {
+export function versionProblem(
+  version: string,
+  slots: number,
+): string | undefined {
   const [major = 0, minor = 0] = version.split(".").map(Number);
   const canAdd = major > 2 || major === 2 && minor >= 6;
   return canAdd || slots > 0
@@ -227,8 +232,8 @@ export function limitOf(version: string, slots: number): string | undefined {
     : `HAProxy ${version} cannot add servers while it runs`;
 }
 
-/** What to do about `limitOf`. */
-export const LIMIT_ADVICE =
+/** What to do about `versionProblem`. */
+export const VERSION_ADVICE =
   'Set "slots" to the largest number of servers that you expect';
 
 /** The version in the output of "show info". */
@@ -255,8 +260,8 @@ export async function askForBackend(
     // Only servers that leave need it, and HAProxy has it since 2.2.
     ...(slots === 0 ? [`show servers conn ${backend}`] : []),
   ]);
-  const limit = limitOf(versionIn(answer), slots);
-  if (limit !== undefined) throw new PluginError(`${limit}. ${LIMIT_ADVICE}`);
+  const limit = versionProblem(versionIn(answer), slots);
+  if (limit !== undefined) throw new PluginError(`${limit}. ${VERSION_ADVICE}`);
   try {
     return {
       processId: /^Pid: (\d+)/m.exec(answer)?.[1] ?? "",
@@ -347,8 +352,8 @@ export async function askForStatistics(
   return new Map(rows.map((row) => [row.get("svname") ?? "", row]));
 }
 
-/** Whether a server may have been made with these words, and with `FIRST_WORDS`. */
-export function mayHave(
+/** Whether a server may have been made with these words, and with `DEFAULT_ARGS`. */
+export function matchesArguments(
   { reuses }: RunningServer,
   statistics: Row,
   words: readonly string[],

@@ -21,7 +21,7 @@ import {
 import { writeFinding } from "../inspect.ts";
 import { pathOption, textOption } from "../../../kit/options.ts";
 import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
-import { readBlock, writeBlock } from "../target_file.ts";
+import { readBlock, writeBlock } from "../block.ts";
 
 /** The file that the system's resolver reads. */
 const SYSTEM_FILE = Deno.build.os === "windows"

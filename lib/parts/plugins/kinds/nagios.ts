@@ -19,7 +19,7 @@ import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../../views/member.ts";
 import { tryCommand } from "../command.ts";
-import { isSoInTime } from "../waiting.ts";
+import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   commandOption,
@@ -36,7 +36,7 @@ import {
   type Verdict,
 } from "../plugin.ts";
 import { checksum, safeNames } from "../servers.ts";
-import { checkBeside, readTarget } from "../target_file.ts";
+import { checkWithTempFile, readTarget } from "../target_file.ts";
 
 const HEADING = "# Written by the Serf agent; changes are lost";
 /** Longest time until Nagios has read its configuration, and the pause between looks, ms. */
@@ -44,7 +44,7 @@ const LOADING = { msMax: 30_000, everyMs: 100 };
 /** The same for the time during which Nagios leaves the pipe for commands full. */
 const FULL_PIPE = { msMax: 10_000, everyMs: 50 };
 /** How long Nagios may take from a command to a new state, ms. */
-const HEARING_MS = 2_000;
+const COMMAND_DELAY_MS = 2_000;
 
 const OPTIONS = {
   file: pathOption("The file to write", "/etc/nagios4/serf.cfg"),
@@ -103,9 +103,9 @@ class Nagios implements OwnFilePlugin {
    * Whether each host is down for Nagios: what it was told since its start, or what its
    * status file says since then.
    */
-  #known: ReadonlyMap<string, boolean> = new Map();
+  #knownStates: ReadonlyMap<string, boolean> = new Map();
   /** Wall clock, ms. */
-  #toldMs = -Infinity;
+  #reportedMs = -Infinity;
   /** When Nagios wrote its cache, which it does at each start. */
   #startedMs: number | undefined;
 
@@ -162,7 +162,7 @@ class Nagios implements OwnFilePlugin {
         )
       );
     const text = [...lines, `cfg_file=${file}`, ""].join("\n");
-    await checkBeside(file, text, async (path) => {
+    await checkWithTempFile(file, text, async (path) => {
       const command = [...this.#options.nagios, "-v", path];
       const { code, output } = await tryCommand(command);
       if (code !== 0) throw new PluginError(reasonIn(output));
@@ -174,7 +174,7 @@ class Nagios implements OwnFilePlugin {
       return { is: "different", text: `Nagios has not loaded ${this.file}` };
     }
     const doubt = await this.#readStates();
-    const [wrong] = this.#news;
+    const [wrong] = this.#unreportedHosts;
     if (wrong !== undefined) {
       const { name, isDown } = wrong;
       const text = `Nagios does not have ${name} as ${isDown ? "down" : "up"}`;
@@ -197,7 +197,7 @@ class Nagios implements OwnFilePlugin {
       // Somebody may have changed it since our file was checked.
       await this.#checkWith(this.file, config);
       await sendCommands(commands, ["RESTART_PROGRAM"]);
-      if (!await isSoInTime(() => this.#isLoaded(), LOADING)) {
+      if (!await pollUntil(() => this.#isLoaded(), LOADING)) {
         throw new PluginError(
           `Nagios has not loaded ${this.file}; its log has the reason`,
         );
@@ -205,22 +205,22 @@ class Nagios implements OwnFilePlugin {
     }
     await sendCommands(
       commands,
-      this.#news.map(({ name, isDown }) =>
+      this.#unreportedHosts.map(({ name, isDown }) =>
         `PROCESS_HOST_CHECK_RESULT;${name};${isDown ? 1 : 0};` +
         `Serf: ${isDown ? "failed" : "alive"}`
       ),
     );
-    this.#known = new Map(
+    this.#knownStates = new Map(
       this.#hosts.map(({ name, isDown }) => [name, isDown]),
     );
-    this.#toldMs = wallMs();
+    this.#reportedMs = wallMs();
   }
 
   /** The hosts whose state Nagios does not know yet. */
-  get #news(): Host[] {
+  get #unreportedHosts(): Host[] {
     if (!this.#options.report) return [];
     return this.#hosts.filter(({ name, isDown }) =>
-      this.#known.get(name) !== isDown
+      this.#knownStates.get(name) !== isDown
     );
   }
 
@@ -235,8 +235,10 @@ class Nagios implements OwnFilePlugin {
       const text = await readTarget(await this.#setting("status_file")) ?? "";
       const createdMs = Number(/^\tcreated=(\d+)$/m.exec(text)?.[1]) * 1_000;
       // It is older than our last commands. The next look will tell.
-      if (!(createdMs > this.#toldMs + HEARING_MS)) return { is: "unknown" };
-      this.#known = statesIn(text);
+      if (!(createdMs > this.#reportedMs + COMMAND_DELAY_MS)) {
+        return { is: "unknown" };
+      }
+      this.#knownStates = statesIn(text);
       return undefined;
     } catch (error) {
       return { is: "unknown", text: (error as Error).message };
@@ -251,8 +253,8 @@ class Nagios implements OwnFilePlugin {
     if (mtime?.getTime() !== this.#startedMs) {
       // After a start, Nagios has the states that it saved some time ago.
       this.#startedMs = mtime?.getTime();
-      this.#known = new Map();
-      this.#toldMs = wallMs();
+      this.#knownStates = new Map();
+      this.#reportedMs = wallMs();
     }
     const cache = await readTarget(path);
     return cache?.includes(`\t${this.#version}\n`) === true;
@@ -505,7 +507,7 @@ async function sendCommands(
     }
   };
   try {
-    if (await isSoInTime(areSent, FULL_PIPE)) return;
+    if (await pollUntil(areSent, FULL_PIPE)) return;
     throw new PluginError(`Nagios does not read its commands at ${path}`);
   } finally {
     closeSync(file);

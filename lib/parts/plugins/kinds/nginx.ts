@@ -19,7 +19,7 @@ import type { ViewMember } from "../../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
 import { runCommand, tryCommand } from "../command.ts";
 import { hasEnded, readPid } from "../pid_file.ts";
-import { isSoInTime } from "../waiting.ts";
+import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   commandOption,
@@ -37,19 +37,19 @@ import {
   type Verdict,
 } from "../plugin.ts";
 import {
-  endpointOf,
+  normalEndpoint,
   PORT,
   proxyServers,
+  scaledWeights,
   type Server,
-  weightsUpTo,
 } from "../servers.ts";
-import { checkBeside } from "../target_file.ts";
+import { checkWithTempFile } from "../target_file.ts";
 
 /**
  * nginx refuses an upstream without servers, or with backups only. This one is never
  * asked, so clients get a 502.
  */
-const NOWHERE = "server 127.0.0.1:9 down;";
+const PLACEHOLDER_SERVER = "server 127.0.0.1:9 down;";
 
 /** Where Debian has the configuration. */
 const CONFIG = [
@@ -58,7 +58,7 @@ const CONFIG = [
   "/etc/nginx/sites-enabled",
 ];
 
-const DEAD = "nginx does not run";
+const NOT_RUNNING = "nginx does not run";
 
 const OPTIONS = {
   file: pathOption(
@@ -159,17 +159,17 @@ class Nginx implements OwnFilePlugin {
     this.warnings = [
       ...remarks.map((line) => line.slice(2)),
       ...servers.map(({ address, port }) => formatEndpoint(address, port))
-        .filter((place) => this.#listed.has(place)).map((place) =>
-          `The upstream lists ${place} a second time. Delete the line ` +
-          `"server ${place}", or it gets requests after it has left`
+        .filter((endpoint) => this.#listed.has(endpoint)).map((endpoint) =>
+          `The upstream lists ${endpoint} a second time. Delete the line ` +
+          `"server ${endpoint}", or it gets requests after it has left`
         ),
     ];
     const isEmpty = servers.every(({ member }) => member.service.isBackup);
-    const weightOf = weightsUpTo(WEIGHT_MAX, servers);
+    const weightOf = scaledWeights(WEIGHT_MAX, servers);
     return [
       "# Written by serf. Your changes would be lost.",
       ...servers.map((server) => this.#lineOf(server, weightOf(server))),
-      ...(isEmpty ? [NOWHERE] : []),
+      ...(isEmpty ? [PLACEHOLDER_SERVER] : []),
       ...remarks,
       "",
     ].join("\n");
@@ -198,7 +198,7 @@ class Nginx implements OwnFilePlugin {
   /** Checks the servers alone, because the real configuration has their old file. */
   async check(candidate: string): Promise<void> {
     const { nginx: [program = "nginx"] } = this.#options;
-    await checkBeside(
+    await checkWithTempFile(
       candidate,
       "pid /dev/null;\nerror_log stderr;\nevents {}\n" +
         `http { access_log off; upstream check { include "${candidate}"; } }\n`,
@@ -214,10 +214,10 @@ class Nginx implements OwnFilePlugin {
       if (await this.#pid() !== undefined) throw cause;
       // nginx itself says no more; the user's command may have tried to start it.
       const more = this.#options.reload && `. ${(cause as Error).message}`;
-      throw new PluginError(DEAD + (more ?? ""), { cause });
+      throw new PluginError(NOT_RUNNING + (more ?? ""), { cause });
     }
     const isRead = async () => (await this.verify()).is !== "different";
-    if (await isSoInTime(isRead, STARTING)) return;
+    if (await pollUntil(isRead, STARTING)) return;
     throw new PluginError(
       "nginx has not started workers with the new servers; its error log has the reason",
     );
@@ -228,7 +228,7 @@ class Nginx implements OwnFilePlugin {
     const changedMs = (await Deno.stat(this.file)).mtime?.getTime() ?? 0;
     const pid = await this.#pid();
     // The user's command to reload it may also start it.
-    if (pid === undefined) return { is: "different", text: DEAD };
+    if (pid === undefined) return { is: "different", text: NOT_RUNNING };
     // Old workers take requests for another moment.
     const startedMs = await oldestWorkerMs(pid);
     if (startedMs === undefined) return { is: "unknown" };
@@ -299,7 +299,7 @@ function serversBeside(config: string, file: string): ReadonlySet<string> {
   return new Set(
     upstreams.flatMap((body) =>
       body.matchAll(/^\s*server\s+([^\s;]+)/gm)
-        .map(([, place = ""]) => endpointOf(place))
+        .map(([, endpoint = ""]) => normalEndpoint(endpoint))
     ),
   );
 }

@@ -13,7 +13,7 @@
 
 import { fileNameOf } from "../../../net/disk/paths.ts";
 import { targetsOf } from "../../../views/prometheus_targets.ts";
-import { isSoInTime } from "../waiting.ts";
+import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import { utf8Text } from "../../../kit/bytes.ts";
 import { httpGet } from "../../../net/http_request.ts";
@@ -77,10 +77,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     }
     const url = given.replace(/\/$/, "");
     let text = "";
-    const verify = () => readingOf(file, url);
+    const verify = () => verifyFileIsRead(file, url);
     /** Waits a moment for it. @returns whether it has, as far as it tells */
     const hasRead = () =>
-      isSoInTime(async () => (await verify()).is !== "different", READING);
+      pollUntil(async () => (await verify()).is !== "different", READING);
     return {
       mode: "ownFile",
       file,
@@ -106,7 +106,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
 };
 
 /** Whether Prometheus has read the present file. */
-async function readingOf(file: string, url: string): Promise<Verdict> {
+async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
   let metrics: string;
   try {
     const { status, body, end } = await httpGet(`${url}/metrics`, {

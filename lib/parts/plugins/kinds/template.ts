@@ -99,7 +99,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let source: string | undefined;
     let parsed: Template[] = [];
     /** Why nobody can have meant the template. */
-    let trouble: PluginError | undefined;
+    let renderError: PluginError | undefined;
     let doubts: readonly string[] = [];
     const errorOf = (cause: unknown) =>
       new PluginError(mistakeOf(cause).textIn(template), { cause });
@@ -119,11 +119,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         if (text === source) return;
         parsed = liquid.parse(text);
       } catch (cause) {
-        throw errorOf(explained(mistakeOf(cause), text));
+        throw errorOf(withLikelyCause(mistakeOf(cause), text));
       }
       source = text;
       const found = findingsIn(text, parsed);
-      trouble = found.mistake && errorOf(found.mistake);
+      renderError = found.mistake && errorOf(found.mistake);
       doubts = found.doubts.map((doubt) => doubt.textIn(template));
       if (format === "words") escapeJoinedItems(parsed, liquid);
     };
@@ -139,7 +139,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       rootWrite: { check: rootCheckOf(check, file), hasOnlyServers: false },
       applyEveryMs: options.reload_every,
       get renderError() {
-        return trouble?.message;
+        return renderError?.message;
       },
       get doubts() {
         return doubts;
@@ -154,7 +154,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       },
       render(members, current = "") {
         parse();
-        if (trouble !== undefined) throw trouble;
+        if (renderError !== undefined) throw renderError;
         const values = valuesOf(members, port);
         if (!COUNTS_TAGS.test(source ?? "")) {
           for (const { tags } of values.members) hideSize(tags);
@@ -209,7 +209,7 @@ function findingsIn(
   try {
     return { doubts: checkNames(parsed, EXAMPLE).slice(0, DOUBTS_MAX) };
   } catch (cause) {
-    return { mistake: explained(mistakeOf(cause), text), doubts: [] };
+    return { mistake: withLikelyCause(mistakeOf(cause), text), doubts: [] };
   }
 }
 
@@ -273,7 +273,7 @@ const GO_TEMPLATE =
 const SMART_QUOTES = /[\u2018-\u201f]/;
 
 /** Finds the cause of a mistake that Liquid describes by its consequence. */
-function explained(mistake: TextMistake, text: string): TextMistake {
+function withLikelyCause(mistake: TextMistake, text: string): TextMistake {
   const { message, line, column } = mistake;
   if (GO_TEMPLATE.test(text)) {
     const reason =

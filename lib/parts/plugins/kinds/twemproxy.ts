@@ -20,7 +20,7 @@ import type { ViewMember } from "../../../views/member.ts";
 import { askSocket } from "../ask_socket.ts";
 import { runCommand } from "../command.ts";
 import { readPid } from "../pid_file.ts";
-import { isSoInTime } from "../waiting.ts";
+import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   commandOption,
@@ -39,20 +39,18 @@ import {
   serversOf,
   type ServerState,
 } from "../servers.ts";
+import { type Block, readBlock, writeBlock } from "../block.ts";
 import {
-  type Block,
-  checkBeside,
-  inTurn,
-  readBlock,
+  checkWithTempFile,
   readTarget,
-  writeBlock,
+  runExclusive,
   writeTarget,
 } from "../target_file.ts";
 
 /** How long a replaced process serves its clients, ms. */
 const DRAIN_MS = 10_000;
 /** Longest wait for a process to start or to end, and the pause between looks, ms. */
-const PATIENCE = { msMax: 20_000, everyMs: 10 };
+const PROCESS_WAIT = { msMax: 20_000, everyMs: 10 };
 /** Errors and warnings. At higher levels, each failure of a server is a line. */
 const VERBOSITY = "4";
 
@@ -156,7 +154,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       async check(candidate) {
         const text = await readTarget(candidate) ?? "";
         const section = sectionOf(text.split("\n"), pool);
-        await checkBeside(candidate, section, checkFile);
+        await checkWithTempFile(candidate, section, checkFile);
       },
       async apply() {
         // The running process stays if a new one would not start.
@@ -172,7 +170,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           const { is } = await verify();
           return is === "same" || is === before.is && is === "unknown";
         };
-        if (await isSoInTime(isDone, PATIENCE)) return;
+        if (await pollUntil(isDone, PROCESS_WAIT)) return;
         const text = `twemproxy has not read ${file} after its restart`;
         throw new PluginError(text);
       },
@@ -189,7 +187,7 @@ const OTHER_SERVERS =
 // --- The pool in nutcracker.yml -----------------------------------------------
 
 /** twemproxy refuses a pool without servers. */
-const NOWHERE = "  - 127.0.0.1:9:1 nowhere";
+const PLACEHOLDER_SERVER = "  - 127.0.0.1:9:1 nowhere";
 
 /**
  * The servers of a pool:
@@ -214,7 +212,11 @@ export function poolLines(
   const lines = servers.toSorted((a, b) => a.name < b.name ? -1 : 1).map((
     { name, address, port, member: { service } },
   ) => `  - ${address}:${port}:${Math.max(1, service.weight)} ${name}`);
-  return ["servers:", ...(lines.length > 0 ? lines : [NOWHERE]), ...remarks];
+  return [
+    "servers:",
+    ...(lines.length > 0 ? lines : [PLACEHOLDER_SERVER]),
+    ...remarks,
+  ];
 }
 
 function slotOf({ name, service }: ViewMember): string {
@@ -232,11 +234,11 @@ function ownersOfSlots(
   const states = new Map(
     serversOf(members, port).map(({ member, state }) => [member, state]),
   );
-  const trouble = (member: ViewMember) =>
+  const rankOf = (member: ViewMember) =>
     STATES.indexOf(states.get(member) ?? "down");
   const here = listedMembers(members, port);
   return [...Map.groupBy(here, slotOf).values()].map((rivals) =>
-    rivals.reduce((best, next) => trouble(next) < trouble(best) ? next : best)
+    rivals.reduce((best, next) => rankOf(next) < rankOf(best) ? next : best)
   );
 }
 
@@ -300,12 +302,12 @@ async function readStatistics(
 
 // --- The twemproxy that the agent runs ----------------------------------------
 
-interface Place {
+interface Instance {
   readonly pidFile: string;
   readonly statsPort: number;
 }
 
-interface Process extends Place {
+interface Process extends Instance {
   readonly pid: number;
   /** Wall clock. */
   readonly startedMs: number;
@@ -315,14 +317,14 @@ interface Process extends Place {
  * There is one process, and for a while two. They are daemons, so they outlive the agent.
  * Each has a place, and an agent that starts finds them there:
  *
- *     place 1    PID_FILE      statsPort
- *     place 2    PID_FILE.2    statsPort + 1
+ *     instance 1    PID_FILE      statsPort
+ *     instance 2    PID_FILE.2    statsPort + 1
  *
  * Beside that file are the log and the configuration that the process has read.
  */
 class OwnTwemproxy {
   readonly #program: readonly string[];
-  readonly #places: readonly [Place, Place];
+  readonly #instances: readonly [Instance, Instance];
   /** Serves its last clients until the timer ends it. */
   #replaced: Process | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
@@ -331,7 +333,7 @@ class OwnTwemproxy {
     { nutcracker, pid_file: pidFile, stats_port: statsPort }: Options,
   ) {
     this.#program = nutcracker;
-    this.#places = [
+    this.#instances = [
       { pidFile, statsPort },
       { pidFile: `${pidFile}.2`, statsPort: statsPort + 1 },
     ];
@@ -348,7 +350,7 @@ class OwnTwemproxy {
   /** Runs a process with the configuration in a file, unless there is one. */
   async use(file: string): Promise<void> {
     // Plug-ins for other pools of the file have the same process.
-    await inTurn(this.#places[0].pidFile, async () => {
+    await runExclusive(this.#instances[0].pidFile, async () => {
       const text = await readTarget(file) ?? "";
       if (!await this.hasRead(text)) await this.#replace(text);
     });
@@ -376,7 +378,7 @@ class OwnTwemproxy {
     const isOnPaths = listeners.every(isPath);
     if (old !== undefined && !isOnPaths) {
       endProcess(old);
-      if (!await isSoInTime(() => !isAlive(old.pid), PATIENCE)) {
+      if (!await pollUntil(() => !isAlive(old.pid), PROCESS_WAIT)) {
         throw new PluginError(`twemproxy, process ${old.pid}, does not end`);
       }
     }
@@ -384,12 +386,12 @@ class OwnTwemproxy {
       if (isPath(listener) || !await isListening(listener)) continue;
       throw new PluginError(`Another program listens at ${listener}`);
     }
-    const place = this.#places
-      .find(({ pidFile }) => pidFile !== old?.pidFile) as Place;
-    await this.#start(place, withNextPaths(configuration));
+    const instance = this.#instances
+      .find(({ pidFile }) => pidFile !== old?.pidFile) as Instance;
+    await this.#start(instance, withNextPaths(configuration));
     for (const listener of listeners) {
       const first = isPath(listener) ? listener + NEXT : listener;
-      await untilListening(first, place);
+      await untilListening(first, instance);
       if (first === listener) continue;
       const move = () => Deno.rename(first, listener);
       await usingFile("rename", first, move, PluginError);
@@ -399,8 +401,8 @@ class OwnTwemproxy {
     this.#timer = setTimeout(() => this.endReplaced(), DRAIN_MS);
   }
 
-  async #start(place: Place, configuration: string): Promise<void> {
-    const { pidFile, statsPort } = place;
+  async #start(instance: Instance, configuration: string): Promise<void> {
+    const { pidFile, statsPort } = instance;
     const file = `${pidFile}.yml`;
     const log = `${pidFile}.log`;
     await writeTarget(file, configuration, {});
@@ -413,12 +415,12 @@ class OwnTwemproxy {
   /** The newest first. */
   async #running(): Promise<Process[]> {
     const found: Process[] = [];
-    for (const place of this.#places) {
+    for (const instance of this.#instances) {
       try {
-        const pid = await readPid(place.pidFile);
-        const { mtime } = await Deno.stat(place.pidFile);
+        const pid = await readPid(instance.pidFile);
+        const { mtime } = await Deno.stat(instance.pidFile);
         if (!isAlive(pid)) continue;
-        found.push({ ...place, pid, startedMs: mtime?.getTime() ?? 0 });
+        found.push({ ...instance, pid, startedMs: mtime?.getTime() ?? 0 });
       } catch {
         // Nothing runs there, or it has just ended.
       }
@@ -449,7 +451,7 @@ function isPath(listener: string): boolean {
 /** @throws {PluginError} with the reason that is in the log */
 async function untilListening(
   listener: string,
-  { pidFile }: Place,
+  { pidFile }: Instance,
 ): Promise<void> {
   const log = () => Deno.readTextFileSync(`${pidFile}.log`).trim();
   const isReady = async () => {
@@ -462,7 +464,7 @@ async function untilListening(
     const reason = /\] \S+ (.*failed.*)/.exec(log())?.[1] ?? log();
     return `twemproxy does not start: ${reason}`;
   };
-  if (!await isSoInTime(isReady, PATIENCE)) throw new PluginError(problem());
+  if (!await pollUntil(isReady, PROCESS_WAIT)) throw new PluginError(problem());
 }
 
 async function isListening(listener: string): Promise<boolean> {

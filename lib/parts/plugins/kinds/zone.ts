@@ -35,7 +35,7 @@ import { TYPE } from "../../../wire/dns/record.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { offerAt, trafficOf } from "../../../views/traffic.ts";
 import { type CommandEnd, runCommand, tryCommand } from "../command.ts";
-import { isSoInTime } from "../waiting.ts";
+import { pollUntil } from "../poll_until.ts";
 import { hostsOf, NAME_OPTIONS, readHostName } from "../host_names.ts";
 import { programFinding } from "../inspect.ts";
 import {
@@ -44,7 +44,7 @@ import {
   type PluginKind,
   type Verdict,
 } from "../plugin.ts";
-import { NameServer, SERVER, tableOf } from "../served_names.ts";
+import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
 import { readTarget } from "../target_file.ts";
 
 /** Longest time until BIND has loaded a zone, and the pause between questions, ms. */
@@ -115,14 +115,14 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     /** Most members with the shared name. */
     let sharedMax = Infinity;
     /** How many should have it, and how many BIND has room for. */
-    let shared = { count: 0, room: Infinity };
+    let shared = { count: 0, capacity: Infinity };
     // Without views, there is one without a name.
-    const places = views.length === 0
+    const viewArgLists = views.length === 0
       ? [[]]
       : views.map((view) => ["IN", view]);
 
-    const rndc = async (word: string, place: readonly string[]) => {
-      const end = await tryCommand([...options.rndc, word, zone, ...place]);
+    const rndc = async (word: string, viewArgs: readonly string[]) => {
+      const end = await tryCommand([...options.rndc, word, zone, ...viewArgs]);
       if (!hasSeveralViews(end)) return end;
       throw new PluginError(
         `BIND has ${zone} in several views. Set "views" to those that read ${file}`,
@@ -131,8 +131,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     /** Whether all views have the serial of the file. If BIND is away, `apply` finds out why. */
     const isLoaded = async () => {
       const serial = serialOf(await readTarget(file) ?? "");
-      for (const place of places) {
-        const { output } = await rndc("zonestatus", place);
+      for (const viewArgs of viewArgLists) {
+        const { output } = await rndc("zonestatus", viewArgs);
         const loaded = Number(/^serial: (\d+)$/m.exec(output)?.[1]);
         if (loaded !== serial) return false;
       }
@@ -158,10 +158,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       // With more than one change in a second, the serial would run ahead of the clock.
       applyEveryMs: 1_000,
       get warnings() {
-        const { count, room } = shared;
-        const most = Math.min(sharedMax, room);
+        const { count, capacity } = shared;
+        const most = Math.min(sharedMax, capacity);
         if (count <= most) return [];
-        const reason = most === room
+        const reason = most === capacity
           ? "DNS has no room for more"
           : "BIND refuses more, unless its option max-records-per-type allows them";
         return [`${sharedName} has ${most} of ${count} members: ${reason}`];
@@ -176,12 +176,12 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       },
       check: (candidate) => runCommand([...checkzone, "-q", zone, candidate]),
       async apply() {
-        for (const place of places) {
-          const { code, output } = await rndc("reload", place);
+        for (const viewArgs of viewArgLists) {
+          const { code, output } = await rndc("reload", viewArgs);
           if (code !== 0) throw new PluginError(output);
         }
         // BIND loads the zone later, and says only in its log if it cannot.
-        if (!await isSoInTime(isLoaded, LOADING)) {
+        if (!await pollUntil(isLoaded, LOADING)) {
           if (shared.count > RECORDS_MAX) sharedMax = RECORDS_MAX;
           throw new PluginError(
             `BIND has not loaded ${file}; its log has the reason`,
@@ -189,7 +189,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           );
         }
         // With DNSSEC, it signs the records before it answers with them.
-        await isSoInTime(
+        await pollUntil(
           async () => (await answers()).is !== "different",
           SIGNING,
         );
@@ -207,8 +207,8 @@ function hasSeveralViews({ output }: CommandEnd): boolean {
 }
 
 /** The addresses in a zone file of ours. */
-function tableIn(text: string, zone: string): ReturnType<typeof tableOf> {
-  return tableOf(
+function tableIn(text: string, zone: string): ReturnType<typeof nameTableOf> {
+  return nameTableOf(
     text.matchAll(/^(\S+) A(?:AAA)? (\S+)$/gm)
       .map(([, host, address = ""]) => [`${host}.${zone}`, address]),
   );
@@ -334,7 +334,7 @@ export function recordsOf(
 ): {
   readonly records: readonly string[];
   /** The members that should have the shared name, and how many of them BIND has room for. */
-  readonly shared: { readonly count: number; readonly room: number };
+  readonly shared: { readonly count: number; readonly capacity: number };
 } {
   const hosts = hostsOf(members, zone, [sharedName]);
   const ports = new Map(
@@ -351,8 +351,8 @@ export function recordsOf(
     bytes += SRV_BYTES + `${host.name}.${zone}`.length;
     return bytes > RECORD_BYTES_MAX;
   });
-  const room = excess < 0 ? Infinity : excess;
-  const shared = sharing.slice(0, Math.min(sharedMax, room));
+  const capacity = excess < 0 ? Infinity : excess;
+  const shared = sharing.slice(0, Math.min(sharedMax, capacity));
   const addressOf = ({ address }: { readonly address: string }) =>
     `${address.includes(":") ? "AAAA" : "A"} ${address}`;
   const records = [
@@ -368,5 +368,5 @@ export function recordsOf(
       return [`_${sharedName}._tcp SRV ${priority} ${weight} ${port} ${name}`];
     }),
   ];
-  return { records, shared: { count: sharing.length, room } };
+  return { records, shared: { count: sharing.length, capacity } };
 }

@@ -6,7 +6,7 @@ import type { ChecksSettings } from "./part.ts";
 import { tagsOf } from "./tags.ts";
 import { quoteForShell } from "../../kit/shell_words.ts";
 import { systemErrorText } from "../../net/system_error.ts";
-import { scriptTrouble } from "../handlers/script_trouble.ts";
+import { scriptProblem } from "../handlers/script_problems.ts";
 
 /** The settings that say what a member tells of its checks. */
 export type CheckedSettings = ChecksSettings & {
@@ -22,7 +22,7 @@ export async function checkWarnings(
   const checks = readChecks(entries, () => {});
   const warnings: string[] = [];
   for (const { name, service, target } of checks) {
-    const reason = await troubleOf(target);
+    const reason = await problemOf(target);
     if (reason !== undefined) {
       warnings.push(`The check ${name} cannot pass: ${reason}`);
     }
@@ -38,13 +38,13 @@ export async function checkWarnings(
     }
   }
   const all = Map.groupBy(checks, ({ service }) => service);
-  const told = tagsOf([...all].map(([service, some]) => ({
+  const checkTags = tagsOf([...all].map(([service, some]) => ({
     service,
     level: "critical",
     checks: some.map(({ name }) => name),
   })));
   try {
-    metaOf(new Map([...tags, ...told]), protocolVersion);
+    metaOf(new Map([...tags, ...checkTags]), protocolVersion);
   } catch {
     warnings.push(
       "The tags leave no room for the names of all checks that may fail; shorten them",
@@ -53,13 +53,13 @@ export async function checkWarnings(
   return warnings;
 }
 
-async function troubleOf(
+async function problemOf(
   target: CheckSpec["target"],
 ): Promise<string | undefined> {
   if (target.kind === "exec") {
     const { command } = target;
     const [program = ""] = command;
-    return await scriptTrouble(
+    return await scriptProblem(
       typeof command === "string" ? command : quoteForShell(program),
     );
   }

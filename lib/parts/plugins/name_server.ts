@@ -27,7 +27,7 @@ export const SERVER: OptionSpec<string> = textOption(
 );
 
 /** @param entries names and addresses; a name may have several */
-export function tableOf(
+export function nameTableOf(
   entries: Iterable<readonly [name: string, address: string]>,
 ): NameTable {
   const table = new Map<string, Set<string>>();

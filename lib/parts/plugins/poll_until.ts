@@ -7,7 +7,7 @@ import { monotonicMs, pause } from "../../net/clock.ts";
  *
  * @returns `false` if that takes too long
  */
-export async function isSoInTime(
+export async function pollUntil(
   isSo: () => boolean | Promise<boolean>,
   { msMax, everyMs }: { readonly msMax: number; readonly everyMs: number },
 ): Promise<boolean> {

@@ -14,7 +14,7 @@ import type { Held } from "../../views/published.ts";
 import { contentFor, type Plugin } from "./plugin.ts";
 import { readTarget } from "./target_file.ts";
 
-export class FirstServers {
+export class EmptyListGuard {
   /** Why the plug-in leaves its program alone; `undefined` if it does not. */
   held: Held | undefined;
   readonly #plugin: Plugin;

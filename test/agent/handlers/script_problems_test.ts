@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import process from "node:process";
 import {
   handlerWarnings,
-  scriptTrouble,
-} from "../../../lib/parts/handlers/script_trouble.ts";
+  scriptProblem,
+} from "../../../lib/parts/handlers/script_problems.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
 const ignore = Deno.build.os === "windows";
@@ -23,7 +23,7 @@ const FILES: Readonly<Record<string, readonly [mode: number, text: string]>> = {
 };
 
 Deno.test({
-  name: "scriptTrouble() says why a shell cannot run a script",
+  name: "scriptProblem() says why a shell cannot run a script",
   ignore,
   async fn() {
     using around = tempFolder({ "a b/file": "" });
@@ -33,8 +33,8 @@ Deno.test({
       await Deno.writeTextFile(`${folder}/${name}`, text);
       await Deno.chmod(`${folder}/${name}`, mode);
     }
-    const troubleOf = async (name: string) =>
-      (await scriptTrouble(`"${folder}/${name}" --flag; true`))
+    const problemOf = async (name: string) =>
+      (await scriptProblem(`"${folder}/${name}" --flag; true`))
         ?.replaceAll(`${folder}/`, "");
     const windows = "has the line ends of Windows; save it with those of Unix";
     const still = "is not executable; chmod +x makes it so";
@@ -48,20 +48,20 @@ Deno.test({
       "mark.sh": "begins with a byte-order mark; save it as UTF-8 without one",
       "lost.py": "needs /opt/none/python3, which does not exist",
     };
-    for (const [name, trouble] of Object.entries(cases)) {
-      assert.equal(await troubleOf(name), `${name} ${trouble}`);
+    for (const [name, problem] of Object.entries(cases)) {
+      assert.equal(await problemOf(name), `${name} ${problem}`);
     }
     for (const name of ["good.sh", "env.sh", "plain.sh"]) {
-      assert.equal(await troubleOf(name), undefined, name);
+      assert.equal(await problemOf(name), undefined, name);
     }
     if (Deno.uid() === 0) {
       process.seteuid?.(65_534);
       try {
         assert.equal(
-          await troubleOf("mine.sh"),
+          await problemOf("mine.sh"),
           "this user may not run mine.sh",
         );
-        assert.equal(await troubleOf("good.sh"), undefined);
+        assert.equal(await problemOf("good.sh"), undefined);
       } finally {
         process.seteuid?.(0);
       }
@@ -69,7 +69,7 @@ Deno.test({
   },
 });
 
-Deno.test("scriptTrouble() judges no command line that only a shell understands", async () => {
+Deno.test("scriptProblem() judges no command line that only a shell understands", async () => {
   const scripts = [
     "deploy.sh",
     "./none.sh",
@@ -82,7 +82,7 @@ Deno.test("scriptTrouble() judges no command line that only a shell understands"
     "",
   ];
   for (const script of scripts) {
-    assert.equal(await scriptTrouble(script), undefined, script);
+    assert.equal(await scriptProblem(script), undefined, script);
   }
 });
 

@@ -44,9 +44,9 @@ export async function handlerWarnings(
     }
   }
   for (const script of scripts) {
-    const trouble = await scriptTrouble(script);
-    if (trouble !== undefined) {
-      warnings.add(`An event handler cannot run: ${trouble}`);
+    const problem = await scriptProblem(script);
+    if (problem !== undefined) {
+      warnings.add(`An event handler cannot run: ${problem}`);
     }
   }
   return [...warnings];
@@ -59,7 +59,7 @@ function isFilter(script: string): boolean {
 }
 
 /** @returns `undefined` if nothing is certain */
-export async function scriptTrouble(
+export async function scriptProblem(
   script: string,
 ): Promise<string | undefined> {
   const path = FIRST_PATH.exec(script)?.slice(1).find((each) => each);
@@ -73,7 +73,7 @@ export async function scriptTrouble(
     }
     // A program need not be readable, if it may be executed.
     const isProgram = ((mode ?? 0) & 0o001) !== 0;
-    return await headTrouble(path).catch((error) => {
+    return await shebangProblem(path).catch((error) => {
       if (isProgram) return undefined;
       throw error;
     });
@@ -88,7 +88,7 @@ export async function scriptTrouble(
 }
 
 /** What is wrong with the line that names the interpreter. */
-async function headTrouble(path: string): Promise<string | undefined> {
+async function shebangProblem(path: string): Promise<string | undefined> {
   const bytes = new Uint8Array(HEAD_BYTES);
   const file = await Deno.open(path);
   const length = await file.read(bytes).finally(() => file.close()) ?? 0;
@@ -97,10 +97,11 @@ async function headTrouble(path: string): Promise<string | undefined> {
   if (text.startsWith(`${BYTE_ORDER_MARK}#!`)) {
     return `${path} begins with a byte-order mark; save it as UTF-8 without one`;
   }
-  const [, interpreter, rest = ""] = /^#![ \t]*(\/\S+)([^\n]*)\n/.exec(text) ??
-    [];
+  const [, interpreter, remainder = ""] =
+    /^#![ \t]*(\/\S+)([^\n]*)\n/.exec(text) ??
+      [];
   if (interpreter === undefined) return undefined;
-  if (rest.endsWith("\r")) {
+  if (remainder.endsWith("\r")) {
     return `${path} has the line ends of Windows; save it with those of Unix`;
   }
   try {
