@@ -16,12 +16,16 @@ const HOLD_MS = 10_000;
 const HOLD_MS_MAX = 300_000;
 
 export class Alarm {
-  isOn = false;
+  #isOn = false;
   /** Observations in a row that speak against the present state. */
   #contraryCount = 0;
   /** Alarms that are not forgotten. */
   #recentAlarms = 0;
   #endMs = -Infinity;
+
+  get isOn(): boolean {
+    return this.#isOn;
+  }
 
   /** Whether the last observation speaks against the present state. */
   get isUnconfirmed(): boolean {
@@ -34,13 +38,13 @@ export class Alarm {
     { rise, fall }: { readonly rise: number; readonly fall: number },
     nowMs: number,
   ): void {
-    if (isBad === this.isOn) {
+    if (isBad === this.#isOn) {
       this.#contraryCount = 0;
       return;
     }
     if (++this.#contraryCount < (isBad ? fall : rise)) return;
     this.#contraryCount = 0;
-    this.isOn = isBad;
+    this.#isOn = isBad;
     if (!isBad) this.#endMs = nowMs;
     else if (nowMs - this.#endMs < FLAP_WINDOW_MS) this.#recentAlarms++;
     else this.#recentAlarms = 1;
@@ -48,7 +52,7 @@ export class Alarm {
 
   /** Until when others are told that something is wrong: `Infinity` while it is. */
   get publishedUntilMs(): number {
-    if (this.isOn) return Infinity;
+    if (this.#isOn) return Infinity;
     if (this.#recentAlarms < 2) return this.#endMs;
     const holdMs = HOLD_MS * 2 ** (this.#recentAlarms - 2);
     return this.#endMs + Math.min(holdMs, HOLD_MS_MAX);

@@ -36,12 +36,12 @@ const AT_ONCE = { rise: 1, fall: 1 };
 export class Check {
   /** Limits its lines in the log. */
   readonly loggedState = new ThrottledState<CheckState>("pending");
-  state: CheckState = "pending";
-  /** When it got its state. */
-  sinceMs: number;
-  last: CheckResult | undefined;
-  /** When the last result came, or before that, when the check began. */
-  lastMs: number;
+  #state: CheckState = "pending";
+  #sinceMs: number;
+  #last: CheckResult | undefined;
+  #lastMs: number;
+  readonly #random: Random;
+  readonly #beganMs: number;
   readonly #warning = new Alarm();
   readonly #critical = new Alarm();
   /** What others are told until the first result. */
@@ -54,16 +54,37 @@ export class Check {
 
   constructor(
     readonly spec: CheckSpec,
-    readonly random: Random,
-    readonly beganMs: number,
+    random: Random,
+    beganMs: number,
     before?: Check,
   ) {
-    this.sinceMs = this.lastMs = beganMs;
+    this.#random = random;
+    this.#beganMs = beganMs;
+    this.#sinceMs = this.#lastMs = beganMs;
     this.#before = before?.publishedLevel(beganMs) ?? "passing";
     const { target, startMs } = spec;
     this.#dueMs = target.kind === "ttl"
       ? beganMs + Math.max(target.ttlMs, startMs)
       : beganMs;
+  }
+
+  get state(): CheckState {
+    return this.#state;
+  }
+
+  /** When the check entered its present state. */
+  get sinceMs(): number {
+    return this.#sinceMs;
+  }
+
+  /** The latest result; `undefined` before the first run or report. */
+  get last(): CheckResult | undefined {
+    return this.#last;
+  }
+
+  /** When the latest result arrived. Before the first result, when the check was created. */
+  get lastMs(): number {
+    return this.#lastMs;
   }
 
   get isRunning(): boolean {
@@ -81,13 +102,13 @@ export class Check {
 
   observe(result: CheckResult, nowMs: number): void {
     const { target } = this.spec;
-    const isFirst = this.last === undefined;
+    const isFirst = this.#last === undefined;
     const limits = isFirst || this.#isStarting(nowMs) ? AT_ONCE : this.spec;
     const severity = LEVELS.indexOf(result.level);
     this.#warning.observe(severity >= 1, limits, nowMs);
     this.#critical.observe(severity >= 2, limits, nowMs);
-    this.last = result;
-    this.lastMs = nowMs;
+    this.#last = result;
+    this.#lastMs = nowMs;
     this.#hasPassed ||= severity < 2;
     this.#hasExtraTime = false;
     this.#dueMs = target.kind === "ttl"
@@ -95,8 +116,8 @@ export class Check {
       : this.#nextRunMs(isFirst, nowMs);
     this.#runMs = undefined;
     const state = this.#stateAt(nowMs);
-    if (state !== this.state) this.sinceMs = nowMs;
-    this.state = state;
+    if (state !== this.#state) this.#sinceMs = nowMs;
+    this.#state = state;
   }
 
   /**
@@ -115,14 +136,14 @@ export class Check {
   }
 
   publishedLevel(nowMs: number): Level {
-    if (this.last === undefined) return this.#before;
+    if (this.#last === undefined) return this.#before;
     if (nowMs < this.#critical.publishedUntilMs) return "critical";
     return nowMs < this.#warning.publishedUntilMs ? "warning" : "passing";
   }
 
   /** Until when others are told worse than it is, because it keeps failing. */
   heldUntilMs(nowMs: number): number | undefined {
-    const isHeld = this.last !== undefined && !this.#critical.isOn &&
+    const isHeld = this.#last !== undefined && !this.#critical.isOn &&
       LEVELS.indexOf(this.publishedLevel(nowMs)) > (this.#warning.isOn ? 1 : 0);
     return isHeld ? this.publishedUntilMs(nowMs) : undefined;
   }
@@ -141,7 +162,7 @@ export class Check {
   #nextRunMs(isFirst: boolean, nowMs: number): number {
     const { intervalMs } = this.spec;
     const runMs = this.#runMs ?? nowMs;
-    if (isFirst) return nowMs + intervalMs * this.random.fraction();
+    if (isFirst) return nowMs + intervalMs * this.#random.fraction();
     // A run that took longer than the interval leaves others out.
     const missed = Math.floor((nowMs - runMs) / intervalMs);
     const regularMs = runMs + intervalMs * (missed + 1);
@@ -154,7 +175,7 @@ export class Check {
 
   /** Whether the service may still need time, because it has not passed yet. */
   #isStarting(nowMs: number): boolean {
-    return !this.#hasPassed && nowMs < this.beganMs + this.spec.startMs;
+    return !this.#hasPassed && nowMs < this.#beganMs + this.spec.startMs;
   }
 
   #stateAt(nowMs: number): CheckState {

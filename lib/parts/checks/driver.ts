@@ -31,6 +31,7 @@ interface Run {
 }
 
 export class CheckDriver implements ServiceHealth {
+  readonly #agent: PartAgent;
   readonly #metrics: InstrumentsOf<typeof CHECK_METRICS>;
   readonly #engine = new CheckEngine(seededRandom());
   readonly #runs = new Map<CheckSpec, Run>();
@@ -42,7 +43,8 @@ export class CheckDriver implements ServiceHealth {
     this.#perform();
   });
 
-  constructor(readonly agent: PartAgent) {
+  constructor(agent: PartAgent) {
+    this.#agent = agent;
     this.#metrics = agent.metrics.of(CHECK_METRICS);
   }
 
@@ -177,7 +179,7 @@ export class CheckDriver implements ServiceHealth {
     const choice: TagChoice = (fits) => {
       if (!this.#hasWarned && !fits(tagsOf(failures))) {
         this.#hasWarned = true;
-        this.agent.log(
+        this.#agent.log(
           "WARN",
           "agent: The tags of this member have no room for the names of all failing checks",
         );
@@ -185,8 +187,8 @@ export class CheckDriver implements ServiceHealth {
       return tagsOf(failures, fits);
     };
     // Nobody may be there to hear it, or this member is leaving.
-    this.agent.tags.tell(choice).catch((error: Error) =>
-      this.agent.log("DEBUG", `agent: Telling of checks: ${error.message}`)
+    this.#agent.tags.tell(choice).catch((error: Error) =>
+      this.#agent.log("DEBUG", `agent: Telling of checks: ${error.message}`)
     );
   }
 
@@ -201,7 +203,7 @@ export class CheckDriver implements ServiceHealth {
       }, because it keeps failing`;
     const isBad = state === "warning" || state === "critical";
     const isChange = before !== "pending";
-    this.agent.log(
+    this.#agent.log(
       isBad ? "WARN" : isChange ? "INFO" : "DEBUG",
       `agent: Check ${spec.name} is ${state}: ${line}${held}`,
     );

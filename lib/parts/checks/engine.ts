@@ -41,20 +41,28 @@ export type CheckOutput =
 export class CheckEngine implements Engine<CheckOutput> {
   /** Tells the other members, in JSON. */
   readonly #cluster = new ThrottledState<string>("[]");
-  checks: readonly Check[] = [];
+  readonly #random: Random;
+  #checks: readonly Check[] = [];
   #outputs: CheckOutput[] = [];
   /** When the others were last told what is new, ms. */
   #publishedMs = -Infinity;
 
-  constructor(readonly random: Random) {}
+  constructor(random: Random) {
+    this.#random = random;
+  }
+
+  /** All checks, in the order of the configuration. */
+  get checks(): readonly Check[] {
+    return this.#checks;
+  }
 
   /** Those that stay as they are keep their state. */
   replace(specs: readonly CheckSpec[], nowMs: number): void {
-    this.checks = specs.map((spec) => {
-      const before = this.checks.find((each) => each.spec.name === spec.name);
+    this.#checks = specs.map((spec) => {
+      const before = this.#checks.find((each) => each.spec.name === spec.name);
       const isSame = before !== undefined &&
         JSON.stringify(before.spec) === JSON.stringify(spec);
-      return isSame ? before : new Check(spec, this.random, nowMs, before);
+      return isSame ? before : new Check(spec, this.#random, nowMs, before);
     });
     this.handleTimeout(nowMs);
   }
@@ -78,7 +86,7 @@ export class CheckEngine implements Engine<CheckOutput> {
 
   /** Takes the result of a run. One of a check that is gone has no effect. */
   handleResult(spec: CheckSpec, result: CheckResult, nowMs: number): void {
-    const check = this.checks.find((each) => each.spec === spec);
+    const check = this.#checks.find((each) => each.spec === spec);
     if (check !== undefined) this.#observe(check, result, nowMs);
   }
 
@@ -99,13 +107,13 @@ export class CheckEngine implements Engine<CheckOutput> {
 
   /** @throws {RangeError} if there is no check with this name */
   find(name: string): Check {
-    const found = this.checks.find((each) => each.spec.name === name);
+    const found = this.#checks.find((each) => each.spec.name === name);
     if (found !== undefined) return found;
     throw new RangeError(`There is no check '${name}'`);
   }
 
   handleTimeout(nowMs: number): void {
-    for (const check of this.checks) {
+    for (const check of this.#checks) {
       if (check.dueMs > nowMs) continue;
       const { target } = check.spec;
       if (target.kind !== "ttl") this.run(check, nowMs);
@@ -118,7 +126,7 @@ export class CheckEngine implements Engine<CheckOutput> {
   }
 
   nextDeadlineMs(): number | undefined {
-    const deadlines = this.checks.flatMap((check) => [
+    const deadlines = this.#checks.flatMap((check) => [
       check.dueMs,
       check.publishedUntilMs(this.#publishedMs),
       check.loggedState.dueMs,
@@ -140,7 +148,7 @@ export class CheckEngine implements Engine<CheckOutput> {
 
   #publish(nowMs: number): void {
     this.#publishedMs = nowMs;
-    for (const check of this.checks) {
+    for (const check of this.#checks) {
       const before = check.loggedState.reported;
       if (check.loggedState.observe(check.state, nowMs)) {
         this.#outputs.push({ kind: "stateChanged", check, before });
@@ -153,7 +161,7 @@ export class CheckEngine implements Engine<CheckOutput> {
   }
 
   #failures(nowMs: number): FailingChecks[] {
-    const byService = Map.groupBy(this.checks, ({ spec }) => spec.service);
+    const byService = Map.groupBy(this.#checks, ({ spec }) => spec.service);
     return [...byService].flatMap(([service, checks]) => {
       const levels = checks.map((check) => check.publishedLevel(nowMs));
       const level = LEVELS.findLast((each) => levels.includes(each));

@@ -81,7 +81,9 @@ const KIND_NAMES = Object.keys(CHECK_KINDS) as KindName[];
 
 /** What Consul, Docker and others call these options. */
 const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
-  ...["args", "script", "command"].map((name) => [name, "exec"] as const),
+  ["args", "exec"],
+  ["script", "exec"],
+  ["command", "exec"],
   ["url", "http"],
   ["header", "headers"],
   ["tls_skip_verify", "tls_verify"],
@@ -201,7 +203,10 @@ function specOf(raw: RawCheck): CheckSpec {
         ...namesOf(options),
         target: { kind, ttlMs: ttl },
         // What an application says of itself counts at once.
-        ...{ rise: 1, fall: 1, intervalMs: ttl, timeoutMs: ttl },
+        rise: 1,
+        fall: 1,
+        intervalMs: ttl,
+        timeoutMs: ttl,
         startMs: start,
       };
     }
@@ -257,7 +262,9 @@ function runSpec(
   }
   return {
     ...namesOf(options),
-    ...{ target, rise, fall },
+    target,
+    rise,
+    fall,
     intervalMs: interval,
     timeoutMs: timeout,
     startMs: start,
@@ -300,7 +307,11 @@ function httpTarget(options: OptionsOf<typeof HTTP>): HttpTarget {
     throw new SyntaxError(`"headers" cannot have ${JSON.stringify(name)}`);
   }
   return {
-    ...{ kind: "http", url: url.href, status, text, headers: [...headers] },
+    kind: "http",
+    url: url.href,
+    status,
+    text,
+    headers: [...headers],
     verifiesTls: options.tls_verify,
     caFile: options.tls_ca_file,
   };

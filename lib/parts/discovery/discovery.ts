@@ -69,7 +69,10 @@ async function discoverFor(
   }
   return await discover({
     service: {
-      ...{ cluster, instance, hostName: Deno.hostname(), port },
+      cluster,
+      instance,
+      hostName: Deno.hostname(),
+      port,
       // The machine may get another one.
       get ip() {
         return agent.advertised.host;

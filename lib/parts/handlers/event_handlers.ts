@@ -281,7 +281,9 @@ export class EventHandlers {
     const lane: Lane = {
       handlers,
       queue: new HandlerLane({
-        ...{ concurrency, onFull, label },
+        concurrency,
+        onFull,
+        label,
         run: async (event) => {
           await this.#invokeAll(lane.handlers, event);
           this.#pending.get(event)?.endLane();

@@ -119,8 +119,8 @@ export class HandlerLane<T> {
   #warnOfLosses(): void {
     const { onFull, label, warn } = this.#options;
     const which = onFull === "drop" ? "newest" : "oldest";
-    const lost = `lost ${this.#unlogged} of the ${which}`;
+    const count = this.#unlogged;
     this.#unlogged = 0;
-    warn(`Too many events wait for ${label}, ${lost}`);
+    warn(`Too many events wait for ${label}, lost ${count} of the ${which}`);
   }
 }

@@ -165,8 +165,10 @@ export class ResumedHandlers {
       const page = await journal.read(query);
       if (page.lost > 0) {
         onLost(page.lost);
-        const why = "was too slow, or the event log is damaged";
-        this.#logError(handler, `${why}: ${page.lost} events are gone`);
+        this.#logError(
+          handler,
+          `was too slow, or the event log is damaged: ${page.lost} events are gone`,
+        );
       }
       return page;
     } catch (error) {
@@ -193,7 +195,7 @@ export class ResumedHandlers {
       this.#logError(handler, `does not get event ${id}: ${refusal}`);
       return true;
     }
-    bookmark.tries++;
+    bookmark.countTry();
     await this.#save(bookmark, handler);
     return await run(handler, event, id);
   }
@@ -205,8 +207,11 @@ export class ResumedHandlers {
     try {
       await bookmark.save();
     } catch (error) {
-      const what = "may get events again, for its position cannot be saved";
-      this.#logError(handler, what, error);
+      this.#logError(
+        handler,
+        "may get events again, for its position cannot be saved",
+        error,
+      );
     }
   }
 
@@ -254,15 +259,13 @@ export class ResumedHandlers {
  */
 class Bookmark {
   readonly #path: string;
+  #cursor: string;
+  #tries: number;
 
-  private constructor(
-    path: string,
-    /** The cursor of the last event that is done. */
-    public cursor: string,
-    /** How often the script was begun for the next event. */
-    public tries: number,
-  ) {
+  private constructor(path: string, cursor: string, tries: number) {
     this.#path = path;
+    this.#cursor = cursor;
+    this.#tries = tries;
   }
 
   /**
@@ -290,9 +293,23 @@ class Bookmark {
     );
   }
 
+  /** The journal's cursor of the last event that is done. */
+  get cursor(): string {
+    return this.#cursor;
+  }
+
+  /** How often the script has been started for the next event. */
+  get tries(): number {
+    return this.#tries;
+  }
+
+  countTry(): void {
+    this.#tries++;
+  }
+
   moveTo(cursor: string): void {
-    this.cursor = cursor;
-    this.tries = 0;
+    this.#cursor = cursor;
+    this.#tries = 0;
   }
 
   async save(): Promise<void> {
@@ -303,7 +320,7 @@ class Bookmark {
   }
 
   get #bytes(): Uint8Array {
-    const text = `${this.cursor} ${this.tries}`;
+    const text = `${this.#cursor} ${this.#tries}`;
     return utf8Bytes(`${text.padEnd(BOOKMARK_LENGTH - 1)}\n`);
   }
 }

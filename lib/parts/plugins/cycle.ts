@@ -165,8 +165,8 @@ export class Cycle {
       outcome.diff = undefined;
     } catch (cause) {
       outcome.error = new PluginError(
-        "The refused file is still in place, because the old one cannot be " +
-          `restored: ${(cause as Error).message}. ` +
+        "The refused file is still in place, because the old one cannot be restored: " +
+          `${(cause as Error).message}. ` +
           `Why it was refused: ${(outcome.error as Error).message}`,
         { cause },
       );

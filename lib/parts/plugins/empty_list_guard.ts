@@ -15,8 +15,7 @@ import { contentFor, type Plugin } from "./plugin.ts";
 import { readTarget } from "./target_file.ts";
 
 export class EmptyListGuard {
-  /** Why the plug-in leaves its program alone; `undefined` if it does not. */
-  held: Held | undefined;
+  #held: Held | undefined;
   readonly #plugin: Plugin;
   #isOver: boolean;
 
@@ -24,6 +23,11 @@ export class EmptyListGuard {
   constructor(plugin: Plugin) {
     this.#plugin = plugin;
     this.#isOver = plugin.mode === "pushedFile";
+  }
+
+  /** Why the guard blocks the cycles; `undefined` if it does not. */
+  get held(): Held | undefined {
+    return this.#held;
   }
 
   /** Whether a cycle with these members must not run. Never rejects. */
@@ -34,7 +38,7 @@ export class EmptyListGuard {
       this.release();
       return false;
     }
-    this.held ??= {
+    this.#held ??= {
       by: "cold",
       sinceMs: wallMs(),
       untilMs: undefined,
@@ -45,7 +49,7 @@ export class EmptyListGuard {
 
   release(): void {
     this.#isOver = true;
-    this.held = undefined;
+    this.#held = undefined;
   }
 
   async #wouldLoseLines(): Promise<boolean> {

@@ -27,9 +27,16 @@ export interface NamedHost {
  * of all browsers in the network.
  */
 const RESERVED = [
-  ...["localhost", "ip6-localhost", "ip6-loopback", "ip6-localnet"],
-  ...["ip6-allnodes", "ip6-allrouters", "ip6-mcastprefix", "broadcasthost"],
-  ...["wpad", "isatap"],
+  "localhost",
+  "ip6-localhost",
+  "ip6-loopback",
+  "ip6-localnet",
+  "ip6-allnodes",
+  "ip6-allrouters",
+  "ip6-mcastprefix",
+  "broadcasthost",
+  "wpad",
+  "isatap",
 ];
 
 const LABEL = /^[a-z\d](?:[a-z\d-]{0,61}[a-z\d])?$/i;

@@ -103,7 +103,7 @@ export class RunningPlugin {
   get isInStep(): boolean {
     return this.#error === null && this.#syncedView !== undefined &&
       (!this.#followsMembers ||
-        this.#syncedView.index === this.#host.view.published.index);
+        this.#syncedView.index === this.#published.index);
   }
 
   /**
@@ -117,7 +117,7 @@ export class RunningPlugin {
     isDraining: boolean,
   ): string | undefined {
     if (!this.#followsMembers) return undefined;
-    const { members } = this.#host.view.published;
+    const { members } = this.#published;
     // A cold view is empty, but the other program has the members of the last run.
     const isConcerned = this.#held?.by === "cold" ||
       [...members, ...this.#syncedView?.members ?? []]
@@ -151,7 +151,7 @@ export class RunningPlugin {
 
   /** The members of its list as they are now; absent if it follows none. */
   get list(): Published["current"] | undefined {
-    return this.#followsMembers ? this.#host.view.published.current : undefined;
+    return this.#followsMembers ? this.#published.current : undefined;
   }
 
   /** Whether its list gives a member work; `undefined` if the member is not in it. */
@@ -163,7 +163,7 @@ export class RunningPlugin {
   }
 
   get status(): RpcPlugin {
-    const { members, lastServers } = this.#host.view.published;
+    const { members, lastServers } = this.#published;
     const followed = this.#followsMembers ? members : [];
     const { name, kind: { name: use } } = this.entry;
     const { file, warnings = [] } = this.#plugin;
@@ -206,8 +206,13 @@ export class RunningPlugin {
     };
   }
 
+  /** The present state of the view. */
+  get #published(): Published {
+    return this.#host.view.published;
+  }
+
   get #held(): Held | undefined {
-    return this.#emptyListGuard.held ?? this.#host.view.published.held;
+    return this.#emptyListGuard.held ?? this.#published.held;
   }
 
   release(): void {
@@ -226,8 +231,7 @@ export class RunningPlugin {
     try {
       await this.#plugin.close?.();
     } catch (error) {
-      const text = `Cannot end it: ${(error as Error).message}`;
-      this.#host.log("WARN", text);
+      this.#host.log("WARN", `Cannot end it: ${(error as Error).message}`);
     }
   }
 
@@ -241,14 +245,14 @@ export class RunningPlugin {
 
   #setTimer(): void {
     if (this.#isClosed || this.#running !== undefined) return;
-    const { held } = this.#host.view.published;
+    const { held } = this.#published;
     // The view changes when it is no longer cold.
     const isCold = held?.by === "cold" && this.#followsMembers;
     this.#wakeUp.set(isCold ? Infinity : this.#schedule.nextMs);
   }
 
   async #run(): Promise<void> {
-    const { published } = this.#host.view;
+    const published = this.#published;
     const isWoken = this.#isWoken;
     this.#isWoken = false;
     this.#schedule.begin();

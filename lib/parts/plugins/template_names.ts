@@ -27,18 +27,51 @@ const ANY = Symbol("any");
 const OPEN_MAPS = ["tags", "ports"];
 /** What `forloop` and `tablerowloop` have. */
 const LOOP = anyOf(
-  "first index index0 last length name rindex rindex0 col col0 col_first col_last row"
-    .split(" "),
+  [
+    "first",
+    "index",
+    "index0",
+    "last",
+    "length",
+    "name",
+    "rindex",
+    "rindex0",
+    "col",
+    "col0",
+    "col_first",
+    "col_last",
+    "row",
+  ],
 );
 
 /** Filters whose first argument is the name of a property of each item. */
-const FILTERS_BY_NAME = (
-  "where reject find find_index has map sort sort_natural group_by sum uniq compact"
-).split(" ");
+const FILTERS_BY_NAME = [
+  "where",
+  "reject",
+  "find",
+  "find_index",
+  "has",
+  "map",
+  "sort",
+  "sort_natural",
+  "group_by",
+  "sum",
+  "uniq",
+  "compact",
+];
 /** Filters after which the list still has the same kind of items. */
-const FILTERS_OF_LISTS = (
-  "where where_exp reject reject_exp sort sort_natural reverse uniq compact slice"
-).split(" ");
+const FILTERS_OF_LISTS = [
+  "where",
+  "where_exp",
+  "reject",
+  "reject_exp",
+  "sort",
+  "sort_natural",
+  "reverse",
+  "uniq",
+  "compact",
+  "slice",
+];
 
 /** Examples by name. */
 type Names = Readonly<Record<string, unknown>>;

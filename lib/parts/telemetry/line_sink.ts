@@ -78,8 +78,8 @@ export class LineSink {
     }
     this.#lines.push(bytes);
     if (this.#state !== "idle") return;
-    if (this.#lines.length >= FLUSH_AT_LINES) return this.#flush();
-    this.#timer ??= setTimeout(() => this.#flush(), FLUSH_INTERVAL_MS);
+    if (this.#lines.length >= FLUSH_AT_LINES) this.#flush();
+    else this.#timer ??= setTimeout(() => this.#flush(), FLUSH_INTERVAL_MS);
   }
 
   /** Sends the waiting lines, for at most 200 ms, and closes the connection. */

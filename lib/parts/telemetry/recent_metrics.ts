@@ -56,16 +56,21 @@ interface Interval {
 }
 
 export class RecentMetrics {
-  names: MetricNames;
+  #names: MetricNames;
   readonly #nowMs: () => number;
   readonly #startedMs: number;
   #intervals: Interval[] = [];
 
   /** @param nowMs milliseconds since 1970 */
   constructor(names: MetricNames, nowMs: () => number = wallMs) {
-    this.names = names;
+    this.#names = names;
     this.#nowMs = nowMs;
     this.#startedMs = nowMs();
+  }
+
+  /** Changes the names in all later reports, also for values that are already recorded. */
+  useNames(names: MetricNames): void {
+    this.#names = names;
   }
 
   record(metric: Metric, value: number): void {
@@ -112,7 +117,7 @@ export class RecentMetrics {
     const metrics = [...tallies.values()].map((tally): RpcMetricTally => {
       const { metric, count, sum, min, max, deviation, last, lastMs } = tally;
       const seen = shown(metric.name);
-      const name = this.names.of(
+      const name = this.#names.of(
         seen === metric.name ? metric : { ...metric, name: seen },
       );
       const { kind } = metric;

@@ -54,7 +54,8 @@ export interface TelemetryOptions extends MetricReceivers {
 
 export class Telemetry implements AsyncDisposable {
   readonly #options: TelemetryOptions;
-  readonly #recent = new RecentMetrics(new MetricNames());
+  #names = new MetricNames();
+  readonly #recent = new RecentMetrics(this.#names);
   #receivers: MetricReceivers = { statsdAddr: "", statsiteAddr: "" };
   #sinks: readonly LineSink[] = [];
   /** All gauges by last value, and those set since the last repeat. */
@@ -101,7 +102,8 @@ export class Telemetry implements AsyncDisposable {
       );
     const isLocal = this.#sinks.length === 0;
     const hostname = isLocal ? undefined : this.#options.hostname();
-    this.#recent.names = new MetricNames(hostname);
+    this.#names = new MetricNames(hostname);
+    this.#recent.useNames(this.#names);
   }
 
   report(shown?: (name: string) => string): RpcMetricsReport {
@@ -120,7 +122,7 @@ export class Telemetry implements AsyncDisposable {
   #forward(metric: Metric, value: number): void {
     this.#recent.record(metric, value);
     if (this.#sinks.length === 0) return;
-    const line = this.#recent.names.line(metric, value);
+    const line = this.#names.line(metric, value);
     for (const sink of this.#sinks) sink.push(line);
   }
 

@@ -99,8 +99,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       async verify() {
         const version = await versionOf(server);
         if (version === undefined) {
-          const text = `No dnsmasq answers at ${server.address}. If it ` +
-            'runs elsewhere, set "server"';
+          const text = `No dnsmasq answers at ${server.address}. ` +
+            'If it runs elsewhere, set "server"';
           return { is: "unknown", text };
         }
         const text = needsSighup(version) && mayBeStale

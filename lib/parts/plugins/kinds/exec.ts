@@ -168,8 +168,10 @@ class PersistentProgram {
     if (await endsInTime(program) && !withChildren) return;
     const { killError } = program.kill();
     if (killError !== undefined) {
-      const text = `Its process group could not be killed: ${killError}`;
-      this.#tools.log("WARN", text);
+      this.#tools.log(
+        "WARN",
+        `Its process group could not be killed: ${killError}`,
+      );
     }
     if (killError !== undefined || !await endsInTime(program)) {
       program.abandon();

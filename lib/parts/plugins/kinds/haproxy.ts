@@ -151,7 +151,7 @@ class Haproxy implements LivePlugin {
   readonly pollMs = 1_000;
   readonly rootWrite: RootWrite;
   readonly #options: Options;
-  warnings: readonly string[] = [];
+  #warnings: readonly string[] = [];
   /** What the file should have in our block. */
   #wanted: readonly HaproxyServer[] = [];
   /** The names of the members that should get traffic, by the names of their servers. */
@@ -190,6 +190,10 @@ class Haproxy implements LivePlugin {
     if (/[\n\r;#]/.test(args)) {
       throw new SyntaxError('"server_args" must be words without ";" and "#"');
     }
+  }
+
+  get warnings(): readonly string[] {
+    return this.#warnings;
   }
 
   render(members: readonly ViewMember[], current?: string): string {
@@ -240,7 +244,7 @@ class Haproxy implements LivePlugin {
       const member = slots[i]?.member.name;
       return mode === "ready" && member !== undefined ? [[name, member]] : [];
     }));
-    this.warnings = [
+    this.#warnings = [
       ...(members.length > 0 && servers.length === 0
         ? [`${this.part} has no servers, so its clients get errors`]
         : []),
@@ -394,10 +398,10 @@ class Haproxy implements LivePlugin {
     }
     this.#processId = processId;
     await this.#inferArgs(running);
-    // The next cycle gives it another name.
-    const text = `has other arguments${
-      slots > 0 ? ": reload HAProxy once" : ""
-    }`;
+    // Without slots, the next cycle replaces such a server by one with another name.
+    const text = slots > 0
+      ? "has other arguments: reload HAProxy once"
+      : "has other arguments";
     const found = [
       ...wanted.filter(({ name, fixed }) =>
         running.has(name) && this.#runningArgs.get(name) !== fixed

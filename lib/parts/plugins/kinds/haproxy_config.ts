@@ -37,12 +37,28 @@ export interface Backend {
 }
 
 /** The words that begin a section, up to HAProxy 3.4. */
-const SECTIONS = new Set(
-  ("global defaults frontend backend listen peers resolvers mailers userlist program " +
-    "http-errors ring log-forward log-profile cache fcgi-app crt-store traces acme " +
-    "healthcheck")
-    .split(" "),
-);
+const SECTIONS = new Set([
+  "global",
+  "defaults",
+  "frontend",
+  "backend",
+  "listen",
+  "peers",
+  "resolvers",
+  "mailers",
+  "userlist",
+  "program",
+  "http-errors",
+  "ring",
+  "log-forward",
+  "log-profile",
+  "cache",
+  "fcgi-app",
+  "crt-store",
+  "traces",
+  "acme",
+  "healthcheck",
+]);
 
 interface Line {
   readonly index: number;

@@ -29,12 +29,21 @@ const RETIREMENT_MS = 30_000;
  * have zeros instead and never use a connection twice.
  */
 const DEFAULT_ARGS = [
-  ...["pool-purge-delay", "5s", "pool-max-conn", "-1"],
-  ...["error-limit", "10", "on-error", "fail-check"],
+  "pool-purge-delay",
+  "5s",
+  "pool-max-conn",
+  "-1",
+  "error-limit",
+  "10",
+  "on-error",
+  "fail-check",
 ];
 /** Words of `default-server` about names of hosts. Added servers cannot have them. */
 const RESOLVER_ARGS = new Set([
-  ...["init-addr", "resolvers", "resolve-net", "resolve-opts"],
+  "init-addr",
+  "resolvers",
+  "resolve-net",
+  "resolve-opts",
   "resolve-prefer",
 ]);
 

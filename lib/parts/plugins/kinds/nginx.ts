@@ -131,7 +131,7 @@ class Nginx implements OwnFilePlugin {
   /** Somebody may have ended it. */
   readonly pollMs = 5_000;
   readonly rootWrite: RootWrite;
-  warnings: readonly string[] = [];
+  #warnings: readonly string[] = [];
   readonly #options: Options;
   /** Where nginx notes its process; `undefined` until its configuration was read. */
   #pidFile: string | undefined;
@@ -153,10 +153,14 @@ class Nginx implements OwnFilePlugin {
     }
   }
 
+  get warnings(): readonly string[] {
+    return this.#warnings;
+  }
+
   render(members: readonly ViewMember[]): string {
     const { port } = this.#options;
     const { servers, remarks } = proxyServers(members, { port });
-    this.warnings = [
+    this.#warnings = [
       ...remarks.map((line) => line.slice(2)),
       ...servers.map(({ address, port }) => formatEndpoint(address, port))
         .filter((endpoint) => this.#listed.has(endpoint)).map((endpoint) =>

@@ -116,8 +116,8 @@ async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
     if (status !== 200 || end !== "whole") throw new Error(`status ${status}`);
     metrics = utf8Text(body);
   } catch {
-    const text = `Prometheus does not tell at ${url} what it has ` +
-      'read. If it runs elsewhere, set "url"';
+    const text = `Prometheus does not tell at ${url} what it has read. ` +
+      'If it runs elsewhere, set "url"';
     return { is: "unknown", text };
   }
   // In a container it may have another folder, so only the name counts.

@@ -250,8 +250,11 @@ const REACHABLE_EXAMPLE = valuesOf([{
     port: 7946,
     status: "alive",
     tags: new Map([
-      ...[["port", "8080"], ["slot", "a"], ["port.admin", "9100"]] as const,
-      ...[["check", "warning:disk"], ["check.admin", "critical:x"]] as const,
+      ["port", "8080"],
+      ["slot", "a"],
+      ["port.admin", "9100"],
+      ["check", "warning:disk"],
+      ["check.admin", "critical:x"],
     ]),
   }),
   flapping: "failed 3 times within 10 min",

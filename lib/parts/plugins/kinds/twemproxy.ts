@@ -159,7 +159,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       async apply() {
         // The running process stays if a new one would not start.
         await checkFile(file);
-        if (restart === undefined) return await own.use(file);
+        if (restart === undefined) {
+          await own.use(file);
+          return;
+        }
         // A restart costs connections, so there is none without a reason.
         const before = await verify();
         if (!isNew && before.is !== "different") return;
