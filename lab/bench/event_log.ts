@@ -83,7 +83,7 @@ async function measureLog(
     `${title}: a page for version 0.1.1`,
     () => wholePage({ since: "", max: 512, waitMs: 0 }, read),
   );
-  await measure(`${title}: find a time`, () => journal.placeOf("1s"));
+  await measure(`${title}: find a time`, () => journal.startNumberOf("1s"));
   await journal.close();
   await Deno.remove(folder, { recursive: true });
 }

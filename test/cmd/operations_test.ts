@@ -20,7 +20,7 @@ import type { IncidentName, Role } from "../tools/sim/incidents.ts";
 import { investigate, type Moment } from "../tools/sim/investigation.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { WELL } from "../why/well.ts";
+import { WELL } from "../why/healthy.ts";
 
 const TEXTS = ["../../docs/operations.md", "operations.txt"].map((path) =>
   Deno.readTextFileSync(new URL(path, import.meta.url))

@@ -5,7 +5,7 @@ import type { Testimony } from "../../lib/facts/testimony.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import {
   type AgentFinding,
-  ToldFindings,
+  ReportedFindings,
 } from "../../lib/parts/why/balancers.ts";
 import type { Case } from "../../lib/parts/why/evidence.ts";
 import { reportOf, type WhyReport } from "../../lib/parts/why/report.ts";
@@ -94,10 +94,10 @@ Deno.test("a crash explains more than the verdict of a balancer", () => {
   assert.match(work?.text ?? "", /HAProxy has x DOWN/);
 });
 
-Deno.test("ToldFindings takes only findings, and only those of others", () => {
+Deno.test("ReportedFindings takes only findings, and only those of others", () => {
   const { agent: _, ...note } = DOWN;
   const notes = [null, { ...note, level: "odd" }, { ...note, agent: "forged" }];
-  const told = new ToldFindings("self");
+  const told = new ReportedFindings("self");
   for (const from of ["self", "lb"]) {
     told.add(from, utf8Bytes(JSON.stringify([1, { notes }])));
   }

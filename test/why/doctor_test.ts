@@ -7,7 +7,7 @@ import {
 } from "../../lib/parts/why/observations.ts";
 import type { Trial } from "../../lib/parts/why/symptoms.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
-import { WELL } from "./well.ts";
+import { WELL } from "./healthy.ts";
 
 /** What `serf why b` says. */
 const CRASHED: Observations["verdicts"] = new Map([["b", {
@@ -76,7 +76,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     'others: b has logged "no space left on device"',
     "warn",
   ],
-  [{ doubters: ["b"] }, "reachable: b often did not reach", "warn"],
+  [{ accusers: ["b"] }, "reachable: b often did not reach", "warn"],
   [{ expect: 3 }, "members: 2 members are alive, 3 are expected", "fail"],
   [
     { seeds: [{ address: "x", isOwn: false, error: "no such host" }] },
@@ -94,7 +94,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     "warn",
   ],
   [
-    { strangers: ["10.0.0.9:7946"] },
+    { otherKeys: ["10.0.0.9:7946"] },
     "keys: Cannot decrypt what 10.0.0.9",
     "fail",
   ],
@@ -239,7 +239,7 @@ Deno.test("suspicionsOf() has no doubts that a success has ended", () => {
       ring.add(FactKind.refuted, nowMs - agoMs, "a", "b");
       ring.add(FactKind.refuted, nowMs - agoMs, "a", "a");
     }
-    return suspicionsOf(ring, "a", nowMs, String).doubters;
+    return suspicionsOf(ring, "a", nowMs, String).accusers;
   };
   assert.deepEqual(doubtersAfter(3, 1_000), ["b"]);
   // As after a restart.
@@ -281,7 +281,7 @@ Deno.test("the log and the configuration give notes, for those who may read the 
 });
 
 Deno.test("a member that answers now has the right keys", () => {
-  const { level } = examine({ ...WELL, strangers: ["b"], otherLabels: ["b"] });
+  const { level } = examine({ ...WELL, otherKeys: ["b"], otherLabels: ["b"] });
   assert.equal(level, "ok");
 });
 
@@ -311,8 +311,8 @@ Deno.test("suspicionsOf() has what a node noted in the last ten minutes", () => 
   ring.add(FactKind.claimed, nowMs, "b", "10.0.0.9:1");
   assert.deepEqual(suspicionsOf(ring, "a", nowMs, () => "g"), {
     hasFacts: true,
-    doubters: [],
-    strangers: ["g"],
+    accusers: [],
+    otherKeys: ["g"],
     otherLabels: ["e"],
     claims: ["b at 10.0.0.9:1"],
   });

@@ -74,7 +74,7 @@ const DEVIATIONS_MAX = 5;
 /**
  * A query of one member, with the other members that had part in it, by name.
  */
-class Inquiry {
+class TestimonyCollector {
   readonly received = new Set<string>();
   readonly ackedBy = new Set<string>();
   readonly answeredBy = new Set<string>();
@@ -92,9 +92,9 @@ class Inquiry {
 
 /** Follows the queries of a run, of which each member asks one at most. */
 class Inquiries implements ClusterObserver {
-  readonly #byAsker = new Map<string, Inquiry>();
+  readonly #byAsker = new Map<string, TestimonyCollector>();
 
-  get all(): readonly Inquiry[] {
+  get all(): readonly TestimonyCollector[] {
     return [...this.#byAsker.values()];
   }
 
@@ -102,7 +102,7 @@ class Inquiries implements ClusterObserver {
     return this.all.every(({ isDone }) => isDone);
   }
 
-  add(asker: SimNode, inquiry: Inquiry): void {
+  add(asker: SimNode, inquiry: TestimonyCollector): void {
     this.#byAsker.set(asker.name, inquiry);
   }
 
@@ -122,7 +122,7 @@ class Inquiries implements ClusterObserver {
     if (inquiry !== undefined) inquiry.isDone = true;
   }
 
-  #of(node: SimNode, operation: OperationId): Inquiry | undefined {
+  #of(node: SimNode, operation: OperationId): TestimonyCollector | undefined {
     const inquiry = this.#byAsker.get(node.name);
     return inquiry?.operation === operation ? inquiry : undefined;
   }
@@ -130,14 +130,14 @@ class Inquiries implements ClusterObserver {
 
 /** Sums up the queries with one relay factor. */
 function tallyOf(
-  inquiries: readonly Inquiry[],
+  inquiries: readonly TestimonyCollector[],
   relayFactor: number,
   nodes: number,
 ): QueryTally {
   const those = inquiries.filter((inquiry) =>
     inquiry.relayFactor === relayFactor
   );
-  const sum = (countOf: (inquiry: Inquiry) => number) =>
+  const sum = (countOf: (inquiry: TestimonyCollector) => number) =>
     those.reduce((total, inquiry) => total + countOf(inquiry), 0);
   return {
     relayFactor,
@@ -178,7 +178,7 @@ export function queryStory(options: QueryStoryOptions): QueryStoryReport {
         { name: "load", requestAck: true, relayFactor },
         nowMs,
       );
-      inquiries.add(asker, new Inquiry(operation, relayFactor));
+      inquiries.add(asker, new TestimonyCollector(operation, relayFactor));
     });
     cluster.runUntil(cluster.nowMs + ASK_EVERY_MS);
   }

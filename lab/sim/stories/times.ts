@@ -272,7 +272,7 @@ interface Story {
 }
 
 /** A query that still runs. */
-interface Inquiry {
+interface TestimonyCollector {
   readonly asker: SimNode;
   readonly operation: OperationId;
   readonly startMs: number;
@@ -287,7 +287,7 @@ class Watch implements ClusterObserver {
   readonly #times: Times;
   /** By the type of the event, and what it is about. */
   readonly #stories = new Map<string, Story>();
-  #inquiries: Inquiry[] = [];
+  #inquiries: TestimonyCollector[] = [];
   readonly #leavesMs = new Map<SimNode, number>();
 
   constructor(cluster: Cluster, times: Times) {
@@ -363,7 +363,10 @@ class Watch implements ClusterObserver {
     this.#times.lastMs.query.push(inquiry.latestMs - inquiry.startMs);
   }
 
-  #inquiryOf(node: SimNode, operation: OperationId): Inquiry | undefined {
+  #inquiryOf(
+    node: SimNode,
+    operation: OperationId,
+  ): TestimonyCollector | undefined {
     return this.#inquiries.find((inquiry) =>
       inquiry.asker === node && inquiry.operation === operation
     );

@@ -23,7 +23,7 @@ import {
   type DnsRecord,
   TYPE,
 } from "../../wire/dns/record.ts";
-import { partOf, type RecordRing, ringsOf } from "./record_ring.ts";
+import { type RecordRing, ringsOf, subsetOf } from "./record_ring.ts";
 import {
   EDNS_BYTES,
   PACKET_BYTES_MAX,
@@ -54,8 +54,8 @@ export interface Client {
   /** Longest answer that the way to the client allows. */
   readonly bytesMax: number;
   readonly isTcp: boolean;
-  /** Where its part of a long answer begins, see `placeOf`; 0 if absent. */
-  readonly place?: number;
+  /** Where its part of a long answer begins, see `subsetOffsetOf`; 0 if absent. */
+  readonly subsetOffset?: number;
 }
 
 interface Sections {
@@ -85,7 +85,7 @@ export function answerQuery(
   client: Client,
   random: Random,
 ): Uint8Array {
-  if ("isMalformed" in query) return answerWithout(query, ERROR.FORMAT);
+  if ("isMalformed" in query) return emptyAnswer(query, ERROR.FORMAT);
   const bytesMax = client.isTcp ? client.bytesMax : Math.min(
     client.bytesMax,
     Math.max(PLAIN_BYTES_MAX, query.edns?.bytesMax ?? 0),
@@ -99,13 +99,13 @@ export function answerQuery(
       write(query, { ...all, additionals: [] }, bytesMax);
     if (whole !== undefined) return whole;
   }
-  return writePart(query, sections, { ...client, bytesMax }, random);
+  return writeSubset(query, sections, { ...client, bytesMax }, random);
 }
 
-function writePart(
+function writeSubset(
   query: DnsQuery,
   sections: Sections,
-  { bytesMax, isTcp, place = 0 }: Client,
+  { bytesMax, isTcp, subsetOffset = 0 }: Client,
   random: Random,
 ): Uint8Array {
   const { edns } = query;
@@ -115,7 +115,12 @@ function writePart(
   const reserved = edns === undefined ? 0 : EDNS_BYTES;
   let missing = answers.length;
   for (const ring of sections.rings ??= ringsOf(answers)) {
-    const taken = ring.write(writer, place, writer.room - reserved, random);
+    const taken = ring.write(
+      writer,
+      subsetOffset,
+      writer.room - reserved,
+      random,
+    );
     missing -= taken;
     if (taken < ring.length) break;
   }
@@ -127,7 +132,7 @@ function writePart(
 
 /** Tells a client to ask over TCP, where nobody can forge its address. */
 export function answerTruncated(query: DnsQuery | MalformedQuery): Uint8Array {
-  return answerWithout(query, ERROR.NONE, AUTHORITATIVE | TRUNCATED);
+  return emptyAnswer(query, ERROR.NONE, AUTHORITATIVE | TRUNCATED);
 }
 
 /**
@@ -137,7 +142,7 @@ export function answerTruncated(query: DnsQuery | MalformedQuery): Uint8Array {
  * (RFC 5452, section 9.1). With no error, it also needs `AUTHORITATIVE`: otherwise glibc
  * concludes that this server does not know the zone.
  */
-export function answerWithout(
+export function emptyAnswer(
   query: DnsQuery | MalformedQuery,
   error: number,
   flags = 0,
@@ -196,7 +201,9 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
   const found = zone.find(name);
   if (found === "outside") return { error: ERROR.REFUSED };
   if (found === "unsure") return { error: ERROR.SERVER };
-  if (found === "missing") return { ...nothing(zone), error: ERROR.NAME };
+  if (found === "missing") {
+    return { ...negativeAnswer(zone), error: ERROR.NAME };
+  }
   // For ANY, the records of one type (RFC 8482, section 4.1).
   const types = type === TYPE.ANY
     ? [TYPE.SOA, TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.PTR]
@@ -206,7 +213,7 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
   if (answers.length === 0) {
     // The SOA of another zone would make resolvers suspicious.
     return `.${name}`.endsWith(`.${zone.options.domain}`)
-      ? nothing(zone)
+      ? negativeAnswer(zone)
       : { error: ERROR.NONE, flags: AUTHORITATIVE };
   }
   const sections = {
@@ -226,7 +233,7 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
 }
 
 /** Says that something is missing, and for how long others may remember it. */
-function nothing({ soa }: Zone): Sections {
+function negativeAnswer({ soa }: Zone): Sections {
   return { error: ERROR.NONE, flags: AUTHORITATIVE, authorities: [soa] };
 }
 
@@ -273,19 +280,19 @@ export function isTransfer({ opcode, type, class: each }: DnsQuery): boolean {
  * We keep no older zones, so the answer to a question for changes is the whole zone,
  * or the SOA alone if the secondary has it already.
  *
- * @param place of the secondary, see `placeOf`: it gets the same part of a large role as if it
+ * @param subsetOffset of the secondary, see `subsetOffsetOf`: it gets the same part of a large role as if it
  * asked for that
  */
 export function* transferZone(
   query: DnsQuery,
   zone: Zone,
-  place = 0,
+  subsetOffset = 0,
 ): Generator<Uint8Array | undefined> {
   const { soa, options: { domain } } = zone;
   const found = zone.find(query.name);
   if (found === "unsure" || query.name !== domain) {
     const error = found === "unsure" ? ERROR.SERVER : ERROR.NOT_AUTHORITATIVE;
-    yield answerWithout(query, error);
+    yield emptyAnswer(query, error);
     return;
   }
   const isKnown = query.serial !== undefined &&
@@ -302,10 +309,10 @@ export function* transferZone(
   for (const records of isKnown ? [] : zone.recordSets()) {
     // Some sets take ten milliseconds, even if they turn out to be empty.
     yield undefined;
-    const part = records.length <= SMALL_SET
+    const subset = records.length <= SMALL_SET
       ? records
-      : partOf(records, place, SET_BYTES_MAX);
-    for (const record of part) {
+      : subsetOf(records, subsetOffset, SET_BYTES_MAX);
+    for (const record of subset) {
       writer.record(record);
       if (writer.length < PACKET_BYTES) continue;
       yield finish();

@@ -57,7 +57,7 @@ import {
 import {
   answerQuery,
   answerTruncated,
-  answerWithout,
+  emptyAnswer,
   ERROR,
   isTransfer,
 } from "./answer.ts";
@@ -65,7 +65,7 @@ import { DnsBudget } from "./budget.ts";
 import { DNS_METRICS } from "./metrics.ts";
 import { DOMAIN_CHARS_MAX, isDnsName } from "./names.ts";
 import type { DnsSettings } from "./part.ts";
-import { placeOf } from "./record_ring.ts";
+import { subsetOffsetOf } from "./record_ring.ts";
 import { addressesIn, Notifier, Transfers } from "./secondaries.ts";
 import { ZoneSerial } from "./serial.ts";
 import { Zone, type ZoneOptions } from "./zone.ts";
@@ -157,8 +157,8 @@ export class DnsPort implements OpenPart {
   readonly #metrics: InstrumentsOf<typeof DNS_METRICS>;
   readonly #log = (level: LogLevel, text: string) =>
     this.#agent.log(level, `agent.dns: ${text}`);
-  readonly #failures = new RateLimitedLog((text) => this.#log("ERR", text));
-  readonly #troubles = new RateLimitedLog((text) => this.#log("DEBUG", text));
+  readonly #errorLog = new RateLimitedLog((text) => this.#log("ERR", text));
+  readonly #debugLog = new RateLimitedLog((text) => this.#log("DEBUG", text));
   readonly #budget = new DnsBudget();
   readonly #random = seededRandom();
   readonly #transfers = new Transfers();
@@ -358,7 +358,7 @@ export class DnsPort implements OpenPart {
       onSocketError: (kind, to, error) => {
         if (kind === "drop") return this.#metrics.refusals.add();
         const what = kind === "send" ? `Answer to ${to}` : "Read";
-        this.#troubles.log(kind, `${what} failed: ${systemErrorText(error)}`);
+        this.#debugLog.log(kind, `${what} failed: ${systemErrorText(error)}`);
       },
       pauseMs: () => this.#budget.pauseMs(monotonicMs()),
     });
@@ -395,7 +395,7 @@ export class DnsPort implements OpenPart {
     isTcp: boolean,
   ): Uint8Array {
     const zone = this.#current();
-    const client = { bytesMax, isTcp, place: this.#placeOf(ip) };
+    const client = { bytesMax, isTcp, subsetOffset: this.#subsetOffsetOf(ip) };
     const startMs = monotonicMs();
     const answer = answerQuery(query, zone, client, this.#random);
     const nowMs = monotonicMs();
@@ -404,15 +404,18 @@ export class DnsPort implements OpenPart {
   }
 
   /** Clients on this machine have the address that other machines see. */
-  #placeOf(ip: string): number {
-    return placeOf(isLoopback(ip) ? this.#agent.advertised.host : ip, wallMs());
+  #subsetOffsetOf(ip: string): number {
+    return subsetOffsetOf(
+      isLoopback(ip) ? this.#agent.advertised.host : ip,
+      wallMs(),
+    );
   }
 
   // --- TCP ----------------------------------------------------------------------
 
   /** An error in the answer to one client ends nothing else. */
   #failed(error: unknown): void {
-    this.#failures.log("answer", `Failed to answer: ${errorDetails(error)}`);
+    this.#errorLog.log("answer", `Failed to answer: ${errorDetails(error)}`);
   }
 
   /** Answers the questions of a connection in their order, until it ends. */
@@ -460,13 +463,13 @@ export class DnsPort implements OpenPart {
       this.#metrics.transfers.add();
       yield* this.#transfers.send(
         query,
-        this.#placeOf(ip),
+        this.#subsetOffsetOf(ip),
         () => this.#current(),
         () => client.isClosed,
       );
     } else {
-      this.#troubles.log("refuse", `${ip} may not have the whole zone`);
-      yield answerWithout(query, ERROR.REFUSED);
+      this.#debugLog.log("refuse", `${ip} may not have the whole zone`);
+      yield emptyAnswer(query, ERROR.REFUSED);
     }
   }
 

@@ -85,7 +85,7 @@ export const ROLE = "role";
  */
 export class Host {
   /** In the order of the zone, below 2^32. Neighbours in a network are far from each other. */
-  readonly place: number;
+  readonly sortKey: number;
   #node: string | undefined;
 
   constructor(
@@ -94,7 +94,7 @@ export class Host {
     readonly gossip: Uint8Array,
   ) {
     // Fibonacci hashing moves similar hashes apart (Knuth, chapter 6.4).
-    this.place = Math.imul(hashOf(gossip), 0x9e37_79b1) >>> 0;
+    this.sortKey = Math.imul(hashOf(gossip), 0x9e37_79b1) >>> 0;
   }
 
   /** Name of the node, without the domain. */
@@ -109,16 +109,18 @@ export class Host {
 
   /** `undefined` if the tag `addr` names a host elsewhere. */
   get serviceIp(): Uint8Array | undefined {
-    return this.#isElsewhere ? parseIp(this.view.service.address) : this.gossip;
+    return this.#hasSeparateAddress
+      ? parseIp(this.view.service.address)
+      : this.gossip;
   }
 
   get hasOwnIp(): boolean {
-    return this.#isElsewhere && this.serviceIp !== undefined;
+    return this.#hasSeparateAddress && this.serviceIp !== undefined;
   }
 
   /** Name of the service address; `undefined` if it is no name. */
   get serviceName(): string | undefined {
-    if (!this.#isElsewhere) return this.name;
+    if (!this.#hasSeparateAddress) return this.name;
     if (this.hasOwnIp) return `${this.node}.${ADDR}.${this.domain}`;
     const { address } = this.view.service;
     return isDnsName(address) ? address.toLowerCase() : undefined;
@@ -131,7 +133,7 @@ export class Host {
     return addresses.map(reverseNameOf);
   }
 
-  get #isElsewhere(): boolean {
+  get #hasSeparateAddress(): boolean {
     return this.view.service.address !== this.view.ip;
   }
 }

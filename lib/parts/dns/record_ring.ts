@@ -25,15 +25,15 @@ import { PacketWriter } from "../../wire/dns/writer.ts";
  * In this time, a part moves around the ring, ms. Of 10,000 members, one leaves it each minute. A
  * proxy with 20 of 140 servers replaces one in seven minutes.
  */
-const ROUND_MS = 7 * 86_400_000;
+const ROTATION_MS = 7 * 86_400_000;
 
 /**
  * Where the part of a client begins, from 0 to 1. All agents agree on it.
  *
  * @param nowMs since 1970
  */
-export function placeOf(ip: string, nowMs: number): number {
-  return (hashOfText(ip) / 2 ** 32 + nowMs / ROUND_MS) % 1;
+export function subsetOffsetOf(ip: string, nowMs: number): number {
+  return (hashOfText(ip) / 2 ** 32 + nowMs / ROTATION_MS) % 1;
 }
 
 /** Makes a ring for each priority, the first one first. */
@@ -42,22 +42,22 @@ export function ringsOf(records: readonly DnsRecord[]): readonly RecordRing[] {
 }
 
 /** The part of a client, as `RecordRing.write` gives it. */
-export function partOf(
+export function subsetOf(
   records: readonly DnsRecord[],
-  place: number,
+  subsetOffset: number,
   bytesMax: number,
 ): readonly DnsRecord[] {
   const writer = PacketWriter.forPieces(records);
-  const part: DnsRecord[] = [];
+  const subset: DnsRecord[] = [];
   for (const ring of byPriority(records)) {
-    const start = Math.floor(place * ring.length);
+    const start = Math.floor(subsetOffset * ring.length);
     for (const record of [...ring.slice(start), ...ring.slice(0, start)]) {
       writer.record(record);
-      if (writer.piecesLength > bytesMax) return part;
-      part.push(record);
+      if (writer.piecesLength > bytesMax) return subset;
+      subset.push(record);
     }
   }
-  return part;
+  return subset;
 }
 
 /** Only clients with room for all of a priority get records of the next one. */
@@ -89,14 +89,14 @@ export class RecordRing {
     this.#bytes = writer.pieces;
   }
 
-  /** Writes the part of a client, see `placeOf`. @returns the number of records */
+  /** Writes the part of a client, see `subsetOffsetOf`. @returns the number of records */
   write(
     writer: PacketWriter,
-    place: number,
+    subsetOffset: number,
     bytesMax: number,
     random: Random,
   ): number {
-    const start = Math.floor(place * this.length);
+    const start = Math.floor(subsetOffset * this.length);
     const count = this.#countWithin(bytesMax, start);
     // Many programs only use the first record.
     const first = start + random.below(Math.max(1, count));
@@ -129,10 +129,10 @@ export class RecordRing {
   }
 
   /** Where the record at a place begins, counted on around the ring. */
-  #startOf(place: number): number {
+  #startOf(index: number): number {
     const { length } = this;
-    return place <= length
-      ? this.#starts[place] as number
-      : this.#bytes.length + (this.#starts[place - length] as number);
+    return index <= length
+      ? this.#starts[index] as number
+      : this.#bytes.length + (this.#starts[index - length] as number);
   }
 }

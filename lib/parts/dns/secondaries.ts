@@ -69,7 +69,7 @@ export class Transfers {
   /** @param isOver whether the secondary has lost its connection */
   async *send(
     query: DnsQuery,
-    place: number,
+    subsetOffset: number,
     zone: () => Zone,
     isOver: () => boolean,
   ): AsyncGenerator<Uint8Array> {
@@ -79,7 +79,7 @@ export class Transfers {
     }
     this.#count++;
     try {
-      for (const packet of transferZone(query, zone(), place)) {
+      for (const packet of transferZone(query, zone(), subsetOffset)) {
         if (packet !== undefined) yield packet;
         await yieldToSockets();
       }
@@ -132,7 +132,7 @@ export class Notifier {
       each.attempts = 0;
       each.id = undefined;
       const waitMs = each.sentMs + INTERVAL_MS - monotonicMs();
-      this.#later(each, Math.max(0, waitMs));
+      this.#schedule(each, Math.max(0, waitMs));
     }
   }
 
@@ -157,7 +157,7 @@ export class Notifier {
     if (isAuthoritative && serial !== undefined) this.#options.onSerial(serial);
   }
 
-  #later(secondary: Secondary, waitMs: number): void {
+  #schedule(secondary: Secondary, waitMs: number): void {
     clearTimeout(secondary.timer);
     secondary.timer = setTimeout(() => this.#notify(secondary), waitMs);
   }
@@ -178,6 +178,6 @@ export class Notifier {
     secondary.id = random.below(0x1_0000);
     secondary.sentMs = monotonicMs();
     send(secondary.address, encodeNotify(secondary.id, current));
-    this.#later(secondary, RETRY_MS * 2 ** secondary.attempts++);
+    this.#schedule(secondary, RETRY_MS * 2 ** secondary.attempts++);
   }
 }

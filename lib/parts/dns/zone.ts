@@ -115,7 +115,7 @@ export class Zone {
     this.options = options;
     const hosts = members.map((view) => hostOf(view, options.domain))
       .filter((host) => host !== undefined);
-    this.#all = byPlace(hosts);
+    this.#all = sortedByKey(hosts);
     const all = this.#all;
     const nodes = (hosts: Hosts) => groupBy(hosts, ({ node }) => [node]);
     this.#nodes = new NameIndex(() => nodes(all));
@@ -245,7 +245,11 @@ export class Zone {
       }
       return (type) =>
         last === NODE
-          ? nodeRecords(base, type, hosts.filter((host) => this.#isNamed(host)))
+          ? nodeRecords(
+            base,
+            type,
+            hosts.filter((host) => this.#hasNodeRecords(host)),
+          )
           : addressRecords(base, type, ipsOf(hosts));
     }
     const { hosts, isWhole } = this.#findTags([...labels, last ?? ""]);
@@ -285,7 +289,7 @@ export class Zone {
   }
 
   /** Whether the name of a member has records. Clients look up the targets of SRV records. */
-  #isNamed(host: Host): boolean {
+  #hasNodeRecords(host: Host): boolean {
     if (isAlive(host)) return true;
     this.#goneTargets ??= goneTargetsOf(this.#all);
     return this.#goneTargets.has(host.view);
@@ -298,9 +302,12 @@ export class Zone {
 }
 
 /** Numbers are sorted ten times as fast as objects. */
-function byPlace(hosts: Hosts): Hosts {
+function sortedByKey(hosts: Hosts): Hosts {
   const { length } = hosts;
-  const keys = Float64Array.from(hosts, ({ place }, i) => place * length + i);
+  const keys = Float64Array.from(
+    hosts,
+    ({ sortKey }, i) => sortKey * length + i,
+  );
   return Array.from(keys.sort(), (key) => hosts[key % length] as Host);
 }
 

@@ -61,7 +61,7 @@ const SEGMENT_NAME = /^(\d{12})\.jsonl$/;
 const LATIN_1 = new TextDecoder("latin1");
 const TORN_RECORD = /^\d/;
 /** A segment without records, perhaps with a torn line, or with NUL after a power failure. */
-const BEGUN = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
+const EMPTY_SEGMENT = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
 
 export const part: LoadedPart<EventLogSettings> = {
   failure: "Error opening the event log: ",
@@ -88,7 +88,7 @@ export class JournalDisk {
   readonly #options: JournalDiskOptions;
   readonly #segmentBytes: number;
   /** The first record of each segment, oldest first. */
-  readonly #firsts: number[];
+  readonly #segmentStarts: number[];
   /** The newest segment. Absent if the next record begins one. */
   #file: Deno.FsFile | undefined;
   #bytes = 0;
@@ -98,10 +98,10 @@ export class JournalDisk {
   #syncing: Promise<void> | undefined;
   /** Segments to which no record will be added, until they are packed. */
   readonly #finished: number[] = [];
-  #tidying: Promise<void> | undefined;
+  #compacting: Promise<void> | undefined;
   #isFull = false;
   /** Why the disk fails; it is logged once. */
-  #trouble: string | undefined;
+  #errorText: string | undefined;
   /** Number of the newest record that readers may see. */
   written = 0;
   #onWritten: () => void = () => {};
@@ -115,16 +115,16 @@ export class JournalDisk {
   static async open(options: JournalDiskOptions): Promise<JournalDisk> {
     const { folder, log } = options;
     const runs = await Runs.open(folder, (text) => log("WARN", text));
-    const firsts: number[] = [];
+    const segmentStarts: number[] = [];
     await ignoreDiskFailure(async () => {
       await Deno.mkdir(folder, { recursive: true, mode: 0o700 });
       for await (const { name } of Deno.readDir(folder)) {
         const [, first] = SEGMENT_NAME.exec(name) ?? [];
-        if (first !== undefined) firsts.push(Number(first));
+        if (first !== undefined) segmentStarts.push(Number(first));
       }
     });
-    firsts.sort((a, b) => a - b);
-    const disk = new JournalDisk(options, firsts, runs);
+    segmentStarts.sort((a, b) => a - b);
+    const disk = new JournalDisk(options, segmentStarts, runs);
     disk.written = await disk.#repair();
     await runs.begin(disk.written + 1, () => disk.#readFrom(0, () => false));
     return disk;
@@ -132,7 +132,7 @@ export class JournalDisk {
 
   private constructor(
     options: JournalDiskOptions,
-    firsts: number[],
+    segmentStarts: number[],
     readonly runs: Runs,
   ) {
     this.#options = options;
@@ -140,12 +140,12 @@ export class JournalDisk {
       SEGMENT_BYTES,
       options.bytesMax / SEGMENTS_MIN,
     );
-    this.#firsts = firsts;
+    this.#segmentStarts = segmentStarts;
   }
 
   /** Number of the oldest record that is kept; 1 if there is none. */
   get oldest(): number {
-    return this.#firsts[0] ?? 1;
+    return this.#segmentStarts[0] ?? 1;
   }
 
   /** Calls the listener, of which there is one, when records were written. */
@@ -155,7 +155,7 @@ export class JournalDisk {
 
   async close(): Promise<void> {
     await this.#writing;
-    await this.#tidying;
+    await this.#compacting;
     clearTimeout(this.#syncTimer);
     await this.#syncing;
     await this.#sync();
@@ -167,7 +167,7 @@ export class JournalDisk {
   /** Writes a record soon. Its number follows that of the last one. */
   write(record: StoredRecord): void {
     if (this.#waiting.length >= WAITING_MAX) {
-      if (!this.#isFull) this.#lose("the disk is too slow");
+      if (!this.#isFull) this.#logLoss("the disk is too slow");
       this.#isFull = true;
       return;
     }
@@ -184,11 +184,11 @@ export class JournalDisk {
       this.#waiting = [];
       try {
         await this.#append(records);
-        this.#onDisk(undefined);
+        this.#logDiskState(undefined);
       } catch (error) {
         // The next records go to a new segment, since a part of these may be in this one.
         this.#closeSegment();
-        this.#onDisk(error);
+        this.#logDiskState(error);
       }
       this.written = records.at(-1)?.number ?? this.written;
       this.#onWritten();
@@ -218,7 +218,7 @@ export class JournalDisk {
 
   /** Closes the newest segment if records that we add to it could not be read again. */
   async #leaveChangedSegment(): Promise<void> {
-    const first = this.#firsts.at(-1);
+    const first = this.#segmentStarts.at(-1);
     if (this.#file === undefined || first === undefined) return;
     const isOurSize = (size: number): boolean => size >= this.#bytes;
     const change = await changeOf(this.#pathOf(first), this.#file, isOurSize);
@@ -228,7 +228,7 @@ export class JournalDisk {
   }
 
   async #beginSegment(first: number): Promise<void> {
-    const finished = this.#file && this.#firsts.at(-1);
+    const finished = this.#file && this.#segmentStarts.at(-1);
     await this.#file?.syncData();
     this.#closeSegment();
     await Deno.mkdir(this.#options.folder, { recursive: true, mode: 0o700 });
@@ -243,33 +243,33 @@ export class JournalDisk {
       throw error;
     }
     this.#bytes = FORMAT_LINE.length;
-    if (this.#firsts.at(-1) !== first) this.#firsts.push(first);
+    if (this.#segmentStarts.at(-1) !== first) this.#segmentStarts.push(first);
     if (finished !== undefined) this.#finished.push(finished);
-    this.#tidying ??= this.#tidy();
+    this.#compacting ??= this.#compact();
   }
 
   /** Packs what is finished. Only then it shows how much room there is. */
-  async #tidy(): Promise<void> {
+  async #compact(): Promise<void> {
     do {
       for (let first; (first = this.#finished.shift()) !== undefined;) {
         await this.#pack(first);
       }
-      await this.#makeRoom();
+      await this.#deleteOldest();
     } while (this.#finished.length > 0);
-    this.#tidying = undefined;
+    this.#compacting = undefined;
   }
 
   /** Deletes the oldest segments if the newest could not grow otherwise. */
-  async #makeRoom(): Promise<void> {
+  async #deleteOldest(): Promise<void> {
     let bytes = this.#segmentBytes;
-    let surplus = this.#firsts.length - 1;
+    let surplus = this.#segmentStarts.length - 1;
     for (; surplus > 0; surplus--) {
-      const path = this.#pathOf(this.#firsts[surplus - 1] as number);
+      const path = this.#pathOf(this.#segmentStarts[surplus - 1] as number);
       const stat = await Deno.stat(path).catch(() => undefined);
       bytes += stat?.size ?? 0;
       if (bytes > this.#options.bytesMax) break;
     }
-    for (const first of this.#firsts.splice(0, surplus)) {
+    for (const first of this.#segmentStarts.splice(0, surplus)) {
       await Deno.remove(this.#pathOf(first)).catch(() => {});
     }
   }
@@ -295,31 +295,31 @@ export class JournalDisk {
       await this.#file?.syncData();
       if (await this.runs.restore()) {
         const { folder } = this.#options;
-        this.#lose(`${folder} was deleted. A new log begins there`);
+        this.#logLoss(`${folder} was deleted. A new log begins there`);
       }
     } catch (error) {
-      this.#onDisk(error);
+      this.#logDiskState(error);
     }
   }
 
-  #lose(why: string): void {
+  #logLoss(why: string): void {
     this.#options.log("ERR", `Events are lost: ${why}`);
   }
 
   /** Logs when the disk begins to fail, and when it works again. */
-  #onDisk(error: unknown): void {
-    const trouble = error === undefined ? undefined : systemErrorText(error);
-    if (trouble === this.#trouble) return;
-    this.#trouble = trouble;
+  #logDiskState(error: unknown): void {
+    const errorText = error === undefined ? undefined : systemErrorText(error);
+    if (errorText === this.#errorText) return;
+    this.#errorText = errorText;
     const { log } = this.#options;
-    if (trouble === undefined) log("INFO", "Events are kept on disk again");
-    else log("ERR", `The newest events are only in memory: ${trouble}`);
+    if (errorText === undefined) log("INFO", "Events are kept on disk again");
+    else log("ERR", `The newest events are only in memory: ${errorText}`);
   }
 
   /** Cuts off an incomplete line. @returns the number of the newest record */
   async #repair(): Promise<number> {
     const { log } = this.#options;
-    const last = this.#firsts.at(-1);
+    const last = this.#segmentStarts.at(-1);
     if (last === undefined) return 0;
     const path = this.#pathOf(last);
     const bytes = await Deno.readFile(path);
@@ -328,8 +328,8 @@ export class JournalDisk {
     refuseNewer(path, text, "its folder");
     const whole = text.slice(0, text.lastIndexOf("\n") + 1);
     const newest = highestNumberIn(whole.split("\n"));
-    if (newest === undefined && !BEGUN.test(text)) {
-      this.#firsts.pop();
+    if (newest === undefined && !EMPTY_SEGMENT.test(text)) {
+      this.#segmentStarts.pop();
       log(
         "WARN",
         `${path} has no event that can be read. It was renamed to ` +
@@ -369,7 +369,7 @@ export class JournalDisk {
       readonly packedMax: number;
     },
   ): Promise<StoredRecord[]> {
-    const start = this.#firsts.findLastIndex((first) => first <= from);
+    const start = this.#segmentStarts.findLastIndex((first) => first <= from);
     const found: StoredRecord[] = [];
     let count = 0;
     let left = lengthMax;
@@ -394,7 +394,7 @@ export class JournalDisk {
   /** The first record since a time, ms since 1970; `undefined` if there is none. */
   async firstSince(ms: number): Promise<StoredRecord | undefined> {
     const isBefore = ({ atMs }: Position) => atMs < ms;
-    const start = await this.#lastThatBegins(isBefore);
+    const start = await this.#lastSegmentBefore(isBefore);
     for await (const [first] of this.#readFrom(start, isBefore)) {
       if (first !== undefined) return first;
     }
@@ -402,20 +402,23 @@ export class JournalDisk {
   }
 
   /** Index of the last segment whose first record is before the wanted ones, or 0. */
-  async #lastThatBegins(
+  async #lastSegmentBefore(
     isBefore: (record: Position) => boolean,
   ): Promise<number> {
-    const firsts = [...this.#firsts];
+    const segmentStarts = [...this.#segmentStarts];
     let low = 0;
-    for (let high = firsts.length; high - low > 1;) {
+    for (let high = segmentStarts.length; high - low > 1;) {
       const middle = Math.floor((low + high) / 2);
-      using file = await this.#open(firsts[middle] as number);
+      using file = await this.#open(segmentStarts[middle] as number);
       const record = file && await nextRecord(file, 0, Infinity);
       if (record !== undefined && isBefore(record)) low = middle;
       else high = middle;
     }
     // The oldest may have been deleted in the meantime.
-    return Math.max(0, this.#firsts.indexOf(firsts[low] as number));
+    return Math.max(
+      0,
+      this.#segmentStarts.indexOf(segmentStarts[low] as number),
+    );
   }
 
   /**
@@ -431,7 +434,7 @@ export class JournalDisk {
     packedMax = 0,
   ): AsyncGenerator<readonly StoredRecord[]> {
     const reader = new RecordReader(isBefore, packedMax);
-    for (const first of this.#firsts.slice(start)) {
+    for (const first of this.#segmentStarts.slice(start)) {
       const file = await this.#open(first);
       if (file === undefined) continue;
       for await (const lines of linesIn(file, isBefore)) {
@@ -462,17 +465,17 @@ async function* linesIn(
   isBefore: (record: Position) => boolean,
 ): AsyncGenerator<readonly string[]> {
   using file = opened;
-  await file.seek(await placeOf(file, isBefore), Deno.SeekMode.Start);
+  await file.seek(await seekOffsetOf(file, isBefore), Deno.SeekMode.Start);
   const block = new Uint8Array(BLOCK_BYTES);
   const decoder = new TextDecoder();
-  let rest = "";
+  let remainder = "";
   for (let count; (count = await file.read(block)) !== null;) {
     const text = decoder.decode(block.subarray(0, count), { stream: true });
-    rest += text;
+    remainder += text;
     // A line can be much longer than what is read at a time.
     if (!text.includes("\n")) continue;
-    const lines = rest.split("\n");
-    rest = lines.pop() ?? "";
+    const lines = remainder.split("\n");
+    remainder = lines.pop() ?? "";
     yield lines;
   }
 }
@@ -481,7 +484,7 @@ async function* linesIn(
  * The beginning of a line before the first wanted record, and close to it if lines are short.
  * Readers take a page at a time, and reading all before it would take longer with each page.
  */
-async function placeOf(
+async function seekOffsetOf(
   file: Deno.FsFile,
   isBefore: (record: Position) => boolean,
 ): Promise<number> {

@@ -234,7 +234,7 @@ export class Journal {
    * characters; `packedMax`: leaves lines as they are on disk that hold so many records at most
    * @throws {Error} the system's error
    */
-  async written(
+  async readWritten(
     next: number,
     max: number,
     { lengthMax = PAGE_LENGTH, packedMax = 0 } = {},
@@ -264,7 +264,7 @@ export class Journal {
    * `2026-12-20 12:21Z`, `now`, or empty for all
    * @throws {RangeError} if it is neither, or a cursor that is not from this journal
    */
-  async placeOf(since: string): Promise<number> {
+  async startNumberOf(since: string): Promise<number> {
     const { disk } = this.#options;
     if (since === "") return disk?.oldest ?? this.oldest;
     if (since === "now") return this.#written + 1;
@@ -300,14 +300,14 @@ export class Journal {
   /**
    * The records after a cursor, or of the last time, or all.
    *
-   * @throws {RangeError} as `placeOf`
+   * @throws {RangeError} as `startNumberOf`
    */
   async read(
     { since, max, waitMs, bytesMax, mayBePacked = false }: RpcEventRequest,
   ): Promise<RpcEventPage> {
-    let next = await this.placeOf(since);
+    let next = await this.startNumberOf(since);
     if (next > this.#written && waitMs > 0) {
-      await this.#reaches(next, Math.min(waitMs, WAIT_MAX_MS));
+      await this.#waitForRecord(next, Math.min(waitMs, WAIT_MAX_MS));
     }
     const last = this.#written;
     let wanted = Math.max(1, Math.min(max, PAGE_MAX));
@@ -319,7 +319,7 @@ export class Journal {
     do {
       if (next > last) break;
       const limits = { lengthMax: left, packedMax };
-      const page = await this.written(next, wanted, limits);
+      const page = await this.readWritten(next, wanted, limits);
       for (const record of page.records) {
         records.push(record.json);
         left -= record.json.length;
@@ -342,7 +342,7 @@ export class Journal {
     };
   }
 
-  #reaches(number: number, waitMs: number): Promise<void> {
+  #waitForRecord(number: number, waitMs: number): Promise<void> {
     return new Promise((resolve) => {
       const end = () => {
         clearTimeout(timer);

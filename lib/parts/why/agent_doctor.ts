@@ -35,7 +35,11 @@ const CLOCK_MAX = 2n ** 62n;
 /** Wall clocks that differ by no more are right enough. */
 const WALL_CLOCK_SECONDS = 5;
 /** Causes of which a member knows best itself. */
-const OWN_TROUBLE: readonly Cause[] = ["paused", "clockJumped", "slow"];
+const SELF_REPORTED_CAUSES: readonly Cause[] = [
+  "paused",
+  "clockJumped",
+  "slow",
+];
 
 /** Scripts look for this name. The checks about other members cover what it has looked for. */
 const ACCUSERS = check(
@@ -51,15 +55,15 @@ export async function examineAgent(
 
 export function examine(seen: Observations): DoctorReport {
   const checks = [
-    ...waysTo(seen),
+    ...pathChecks(seen),
     reachedByOthers(seen),
-    island(seen),
+    membersCheck(seen),
     seedsOf(seen),
     keysOf(seen),
     labelOf(seen),
     uniqueNames(seen),
-    othersWell(seen),
-    ownWork(seen),
+    healthOfOthers(seen),
+    ownTimeliness(seen),
     lossesOf(seen),
     descriptorsOf(seen),
     bufferOf(seen),
@@ -82,9 +86,9 @@ export function examine(seen: Observations): DoctorReport {
 }
 
 /** What a check says if the agent has noted no problem. */
-function ifNoted({ hasFacts }: Observations, well: string): string {
+function ifFactsAreKept({ hasFacts }: Observations, okText: string): string {
   return hasFacts
-    ? well
+    ? okText
     : "Unknown: this agent keeps no facts; see the setting 'facts'";
 }
 
@@ -92,7 +96,7 @@ function ifNoted({ hasFacts }: Observations, well: string): string {
  * Whether this agent tells others a wrong address. It is not one of this machine, and no member
  * answers over UDP, although all do over TCP: answers go to that address.
  */
-function isMisled({ advertised, trials }: Observations): boolean {
+function advertisesWrongAddress({ advertised, trials }: Observations): boolean {
   return !advertised.isOurs && trials.size > 0 &&
     trials.values().every(({ shortMs, stream }) =>
       shortMs === undefined && stream === "answered"
@@ -120,9 +124,9 @@ function explained(
   return anyOf(texts, level, advice);
 }
 
-function waysTo(seen: Observations): Check[] {
+function pathChecks(seen: Observations): Check[] {
   const { trials, trials: { size } } = seen;
-  const thoseThat = (
+  const problemOfMembers = (
     fact: string,
     level: Level,
     isMissing: (trial: Trial) => boolean,
@@ -130,29 +134,33 @@ function waysTo(seen: Observations): Check[] {
     const lacking = [...trials].filter(([, trial]) => isMissing(trial));
     return explained(seen, lacking.map(([name]) => name), level, fact);
   };
-  const ifTried = (well: string) =>
-    size === 0 ? "There is no other member to try" : well;
+  const ifTried = (okText: string) =>
+    size === 0 ? "There is no other member to try" : okText;
   return [
     check(
       "udp",
       ifTried(`${membersWho(size, "answers", "answer")} over UDP`),
       [
-        isMisled(seen),
+        advertisesWrongAddress(seen),
         "fail",
         "No member answers over UDP",
         `Answers go to ${seen.advertised.address}; see -advertise.`,
       ],
-      thoseThat(
+      problemOfMembers(
         "does not answer over UDP",
         "fail",
         ({ shortMs }) => shortMs === undefined,
       ),
-      thoseThat("loses packets", "warn", (trial) => hasSymptom(trial, "lossy")),
+      problemOfMembers(
+        "loses packets",
+        "warn",
+        (trial) => hasSymptom(trial, "lossy"),
+      ),
     ),
     check(
       "tcp",
       ifTried(`${membersWho(size, "takes", "take")} connections`),
-      thoseThat(
+      problemOfMembers(
         "takes no connections",
         "fail",
         (trial) =>
@@ -162,7 +170,7 @@ function waysTo(seen: Observations): Check[] {
     check(
       "packet-size",
       "Packets of 1,400 bytes from here arrive",
-      thoseThat(
+      problemOfMembers(
         "gets no packets of 1,400 bytes",
         "fail",
         (trial) => hasSymptom(trial, "mtu"),
@@ -172,29 +180,29 @@ function waysTo(seen: Observations): Check[] {
 }
 
 function reachedByOthers(seen: Observations): Check {
-  const { doubters, advertised } = seen;
+  const { accusers, advertised } = seen;
   return check(
     "reachable",
-    ifNoted(
+    ifFactsAreKept(
       seen,
       "No other member had doubts about this one; connections to it were not tried",
     ),
     [
-      isMisled(seen),
+      advertisesWrongAddress(seen),
       "fail",
       `No member reaches ${advertised.address}, which this machine does not have`,
       "Correct -advertise or -bind, or forward UDP and TCP from there. Without them, the agent moves by itself.",
     ],
     explained(
       seen,
-      doubters,
-      doubters.length > 1 ? "fail" : "warn",
+      accusers,
+      accusers.length > 1 ? "fail" : "warn",
       "often did not reach this member in the last minute",
     ),
   );
 }
 
-function island(seen: Observations): Check {
+function membersCheck(seen: Observations): Check {
   const { members, expect, seeds, advertised } = seen;
   const alive = members.filter(({ status }) => status === "alive").length;
   const failed = members.filter(({ status }) => status === "failed");
@@ -229,17 +237,17 @@ function island(seen: Observations): Check {
 }
 
 function seedsOf({ seeds }: Observations): Check {
-  const well = seeds.length === 0
+  const okText = seeds.length === 0
     ? "No addresses to join are configured"
     : "All addresses to join can be resolved";
   const bad = faults(seeds.map(({ address, error }) => [address, error]));
   const advice =
     "Correct the address in -join or -retry-join, or its DNS entry.";
-  return check("seeds", well, anyOf(bad, "warn", advice));
+  return check("seeds", okText, anyOf(bad, "warn", advice));
 }
 
 /** Without those that have answered now: their keys or labels were corrected. */
-function unread(
+function stillUnanswered(
   { trials }: Observations,
   senders: readonly string[],
 ): readonly string[] {
@@ -247,7 +255,7 @@ function unread(
 }
 
 function keysOf(seen: Observations): Check {
-  const strangers = unread(seen, seen.strangers);
+  const otherKeys = stillUnanswered(seen, seen.otherKeys);
   const { nodes, counts, silent } = seen.keys ??
     { nodes: 0, counts: [], silent: 0 };
   return check(
@@ -256,9 +264,9 @@ function keysOf(seen: Observations): Check {
       ? "The cluster is not encrypted"
       : "All members have the same keys",
     [
-      strangers.length > 0,
+      otherKeys.length > 0,
       "fail",
-      `Cannot decrypt what ${listed(strangers)} sent`,
+      `Cannot decrypt what ${listed(otherKeys)} sent`,
       "Give it the keys of this cluster, or the addresses of its own.",
     ],
     [
@@ -277,29 +285,36 @@ function keysOf(seen: Observations): Check {
 }
 
 function labelOf(seen: Observations): Check {
-  const others = unread(seen, seen.otherLabels);
-  const well = ifNoted(seen, "No agent with another label contacts this one");
-  const lead = "Refused agents with another label: ";
+  const others = stillUnanswered(seen, seen.otherLabels);
+  const okText = ifFactsAreKept(
+    seen,
+    "No agent with another label contacts this one",
+  );
+  const prefix = "Refused agents with another label: ";
   const advice = "Give them ours, or the addresses of their own cluster.";
-  return check("label", well, anyOf(others, "fail", advice, lead));
+  return check("label", okText, anyOf(others, "fail", advice, prefix));
 }
 
 function uniqueNames(seen: Observations): Check {
-  const lead = "Names that are taken were claimed again: ";
+  const prefix = "Names that are taken were claimed again: ";
   const advice = "Give each node a name of its own, with -node.";
-  const problem = anyOf(seen.claims, "fail", advice, lead);
-  return check("unique", ifNoted(seen, "No name is claimed twice"), problem);
+  const problem = anyOf(seen.claims, "fail", advice, prefix);
+  return check(
+    "unique",
+    ifFactsAreKept(seen, "No name is claimed twice"),
+    problem,
+  );
 }
 
-function othersWell(seen: Observations): Check {
+function healthOfOthers(seen: Observations): Check {
   const { testimonies, verdicts } = seen;
   const lossy = [...testimonies].filter(([, { facts }]) =>
     facts.some(({ kind }) => kind === FactKind.missed)
   ).map(([name]) => `${name} lost packets that it did not read in time`);
-  const troubled = [...testimonies.keys()].filter((name) =>
-    OWN_TROUBLE.some((cause) => cause === verdicts.get(name)?.cause)
+  const affected = [...testimonies.keys()].filter((name) =>
+    SELF_REPORTED_CAUSES.some((cause) => cause === verdicts.get(name)?.cause)
   );
-  const well = testimonies.size === 0
+  const okText = testimonies.size === 0
     ? "Other members were not asked; use -all"
     : `${
       membersWho(testimonies.size, "says", "say")
@@ -310,14 +325,14 @@ function othersWell(seen: Observations): Check {
   const advice = "Look at the load and the processor limits there.";
   return check(
     "others",
-    well,
+    okText,
     anyOf(disks, "warn", "`serf doctor` there tries its files."),
-    explained(seen, troubled, "warn", ""),
+    explained(seen, affected, "warn", ""),
     anyOf(lossy, "warn", advice),
   );
 }
 
-function ownWork(seen: Observations): Check {
+function ownTimeliness(seen: Observations): Check {
   const { loopDelayMs, healthScore, queued, members, trials } = seen;
   // Answers that are missing because the other member is gone say nothing about this one.
   const isExplained = members.some(({ status }) => status === "failed") ||
@@ -349,8 +364,8 @@ function ownWork(seen: Observations): Check {
 function lossesOf({ losses }: Observations): Check {
   const found = losses.map(({ what, count }) => `${what}: ${count}`);
   const advice = losses.map(({ cause }) => `Perhaps ${cause}.`).join(" ");
-  const well = "Nothing was lost in the last minute";
-  return check("losses", well, anyOf(found, "fail", advice));
+  const okText = "Nothing was lost in the last minute";
+  return check("losses", okText, anyOf(found, "fail", advice));
 }
 
 function descriptorsOf({ descriptors }: Observations): Check {
@@ -429,7 +444,7 @@ function configOf({ doubts, logged: { isSecret } }: Observations): Check {
 
 function servicesOf({ services, work }: Observations): Check {
   const { length } = services;
-  const well = length === 0
+  const okText = length === 0
     ? "No checks of services are configured"
     : `${length} ${length === 1 ? "check passes" : "checks pass"}`;
   const found = (wanted: string) =>
@@ -438,14 +453,14 @@ function servicesOf({ services, work }: Observations): Check {
   const repair = `Repair the service: ${work}. \`serf check run\` tries again.`;
   return check(
     "services",
-    well,
+    okText,
     anyOf(found("critical"), "fail", repair),
     anyOf(found("warning"), "warn", "`serf check list` has the whole output."),
   );
 }
 
 function pluginsOf({ plugins, otherPlugins }: Observations): Check {
-  const well = plugins.length === 0
+  const okText = plugins.length === 0
     ? "No plug-ins are configured"
     : "All plug-ins are in step";
   const advice = "`serf plugin status` tells more.";
@@ -460,7 +475,7 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
       : "`serf plugin status` at that member tells more.";
   return check(
     "plugins",
-    well,
+    okText,
     anyOf([...bad, ...elsewhere("fail")], "fail", adviceFor("fail")),
     anyOf([...odd, ...elsewhere("warn")], "warn", adviceFor("warn")),
   );
@@ -484,12 +499,12 @@ function wallClocksOf({ aheadMs }: Observations): Check {
     const text = `${name} is ${time} ${ms > 0 ? "ahead" : "behind"}`;
     return seconds > WALL_CLOCK_SECONDS ? [text] : [];
   });
-  const well = aheadMs.size === 0
+  const okText = aheadMs.size === 0
     ? "Other members were not asked for their time; use -all"
     : `The wall clocks of ${aheadMs.size} members agree`;
   const advice = "Look at the time service there, such as chrony.";
   const problem = anyOf(wrong, "warn", advice, "Wall clocks differ: ");
-  return check("wall-clocks", well, problem);
+  return check("wall-clocks", okText, problem);
 }
 
 function namesOf({ members }: Observations): Check {
@@ -504,8 +519,8 @@ function tagsOf({ members }: Observations): Check {
   const full = members.filter(({ tagBytes }) =>
     tagBytes > TAG_BYTES_MAX * TAG_WARN_SHARE
   ).map(({ name, tagBytes }) => `${name} (${tagBytes})`);
-  const lead = `Tags near the limit of ${TAG_BYTES_MAX} bytes: `;
+  const prefix = `Tags near the limit of ${TAG_BYTES_MAX} bytes: `;
   const advice = "Shorten names and values of tags.";
-  const problem = anyOf(full, "warn", advice, lead);
+  const problem = anyOf(full, "warn", advice, prefix);
   return check("tags", "All tags have room to grow", problem);
 }

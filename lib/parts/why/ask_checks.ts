@@ -11,7 +11,7 @@ import { decodeFailed, type FailedCheck } from "../../views/failed_check.ts";
 import { isCheckTag } from "../../views/member.ts";
 
 /** How long an answer is used for everybody who asks, ms. */
-const KNOWN_MS = 5_000;
+const CACHE_MS = 5_000;
 /** Members that one request can ask about; the others have no texts. */
 const MEMBERS_MAX = 200;
 /** Queries that run at a time. */
@@ -21,25 +21,25 @@ const TIMEOUT_MS = 2_000;
 /** By the name of the member; members that do not answer are missing. */
 export type FailedByMember = ReadonlyMap<string, readonly FailedCheck[]>;
 
-interface Asked {
+interface CachedAnswer {
   readonly answer: Promise<FailedByMember>;
   /** From when on it is asked again; `Infinity` until the answer is here. */
-  againMs: number;
+  expiresMs: number;
 }
 
 export class FailedChecks {
-  readonly #asked = new Map<string, Asked>();
+  readonly #cache = new Map<string, CachedAnswer>();
   /** The last query of each line. The next one in it waits for that. */
-  readonly #lines: Promise<unknown>[] = Array(QUERIES_MAX).fill(undefined);
-  #queries = 0;
+  readonly #queues: Promise<unknown>[] = Array(QUERIES_MAX).fill(undefined);
+  #queryCount = 0;
 
   constructor(readonly driver: NodeDriver) {}
 
   /** @param names of members; only those that are alive have an answer */
   async of(names: readonly string[]): Promise<FailedByMember> {
     const nowMs = monotonicMs();
-    for (const [name, { againMs }] of this.#asked) {
-      if (nowMs >= againMs) this.#asked.delete(name);
+    for (const [name, { expiresMs }] of this.#cache) {
+      if (nowMs >= expiresMs) this.#cache.delete(name);
     }
     const { engine } = this.driver;
     const members = [...new Set(names)].flatMap((name) => {
@@ -47,13 +47,13 @@ export class FailedChecks {
       return member?.status === "alive" ? [member] : [];
     }).slice(0, MEMBERS_MAX);
     const unasked = members.filter(({ name, tags }) =>
-      !this.#asked.has(name) && [...tags.keys()].some(isCheckTag)
+      !this.#cache.has(name) && [...tags.keys()].some(isCheckTag)
     );
     for (const group of groupsOf(unasked.map(({ name }) => name))) {
       this.#askInTurn(group);
     }
     const found = await Promise.all(members.map(async ({ name }) => {
-      const asked = this.#asked.get(name);
+      const asked = this.#cache.get(name);
       const checks = asked === undefined ? [] : (await asked.answer).get(name);
       return checks === undefined ? [] : [[name, checks] as const];
     }));
@@ -61,17 +61,17 @@ export class FailedChecks {
   }
 
   #askInTurn(names: readonly string[]): void {
-    const line = this.#queries++ % QUERIES_MAX;
-    const answer = Promise.resolve(this.#lines[line])
+    const queueIndex = this.#queryCount++ % QUERIES_MAX;
+    const answer = Promise.resolve(this.#queues[queueIndex])
       .then(() => this.#ask(names))
       // Without a free place for a query, the texts are missing for a while.
       .catch((): FailedByMember => new Map());
-    this.#lines[line] = answer;
-    const asked: Asked = { answer, againMs: Infinity };
-    answer.then(() => asked.againMs = monotonicMs() + KNOWN_MS).catch(
+    this.#queues[queueIndex] = answer;
+    const asked: CachedAnswer = { answer, expiresMs: Infinity };
+    answer.then(() => asked.expiresMs = monotonicMs() + CACHE_MS).catch(
       reportError,
     );
-    for (const name of names) this.#asked.set(name, asked);
+    for (const name of names) this.#cache.set(name, asked);
   }
 
   #ask(names: readonly string[]): Promise<FailedByMember> {

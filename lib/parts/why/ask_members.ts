@@ -6,7 +6,7 @@ import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { KeyError, type NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
 import type { RpcKeyReport } from "../../control/protocol.ts";
-import { PacedLooks } from "./paced_looks.ts";
+import { PacedQueries } from "./paced_queries.ts";
 
 /** Members that carry a copy of each answer, for those that cannot reach us. */
 const RELAYS = 2;
@@ -36,17 +36,17 @@ export interface Survey {
 
 export class MemberSurveys {
   readonly #stop = new AbortController();
-  readonly #why: PacedLooks<Survey>;
-  readonly #keys: PacedLooks<RpcKeyReport>;
+  readonly #why: PacedQueries<Survey>;
+  readonly #keys: PacedQueries<RpcKeyReport>;
 
   constructor(driver: NodeDriver) {
     const { signal } = this.#stop;
-    this.#why = new PacedLooks(
+    this.#why = new PacedQueries(
       (subject) => askWhy(driver, subject),
       WHY_RATE,
       signal,
     );
-    this.#keys = new PacedLooks(() => listKeys(driver), KEYS_RATE, signal);
+    this.#keys = new PacedQueries(() => listKeys(driver), KEYS_RATE, signal);
   }
 
   /**
@@ -55,12 +55,12 @@ export class MemberSurveys {
    * @throws {StateError} if too many other questions wait
    */
   about(subject: string): Promise<Survey> {
-    return this.#why.at(subject);
+    return this.#why.resultFor(subject);
   }
 
   /** The keys of the members that answer. */
   keys(): Promise<RpcKeyReport> {
-    return this.#keys.at("");
+    return this.#keys.resultFor("");
   }
 
   /** Makes the questions fail that still wait for their turn. */

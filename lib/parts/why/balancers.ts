@@ -23,7 +23,7 @@ const FINDING = openObject({
 });
 
 /** Collects the findings in the answers of other members to `_serf_why`. */
-export class ToldFindings {
+export class ReportedFindings {
   readonly all: AgentFinding[] = [];
 
   /** @param self the asker, which knows its own findings better */

@@ -29,9 +29,9 @@ export interface DoctorReport {
 export const NAMES_SHOWN = 5;
 
 export function listed(names: readonly string[], separator = ", "): string {
-  const rest = names.length - NAMES_SHOWN;
+  const omitted = names.length - NAMES_SHOWN;
   return names.slice(0, NAMES_SHOWN).join(separator) +
-    (rest > 0 ? ` and ${rest} more` : "");
+    (omitted > 0 ? ` and ${omitted} more` : "");
 }
 
 /** `1 member answers`, `2 members answer`. */
@@ -45,37 +45,37 @@ export function membersWho(
 
 /** Something that may be wrong, and what to do about it. */
 export type Problem = readonly [
-  isSo: boolean,
+  isPresent: boolean,
   level: Level,
   text: string,
   advice: string,
 ];
 
-/** A problem if anything was found. @param lead begins the text */
+/** A problem if anything was found. @param prefix begins the text */
 export function anyOf(
   found: readonly string[],
   level: Level,
   advice: string,
-  lead = "",
+  prefix = "",
 ): Problem {
-  return [found.length > 0, level, lead + listed(found, "; "), advice];
+  return [found.length > 0, level, prefix + listed(found, "; "), advice];
 }
 
 /** `name: fault` for each that has one. */
 export function faults(
-  rows: readonly (readonly [name: string, fault: string | undefined])[],
+  entries: readonly (readonly [name: string, fault: string | undefined])[],
 ): string[] {
-  return rows.filter(([, fault]) => fault !== undefined)
+  return entries.filter(([, fault]) => fault !== undefined)
     .map(([name, fault]) => `${name}: ${fault}`);
 }
 
 /** A check that finds the first of some problems, or that all is well. */
 export function check(
   name: string,
-  well: string,
+  okText: string,
   ...problems: readonly Problem[]
 ): Check {
-  const found = problems.find(([isSo]) => isSo);
-  const [, level, text, advice] = found ?? [true, "ok", well, ""];
+  const found = problems.find(([isPresent]) => isPresent);
+  const [, level, text, advice] = found ?? [true, "ok", okText, ""];
   return { name, level, text, advice };
 }

@@ -11,8 +11,8 @@ import { isDraining, viewMember } from "../../views/member.ts";
 import { timeText } from "../../views/member_json.ts";
 import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
-import { ToldFindings } from "./balancers.ts";
-import { companionsOf, Inquiry } from "./evidence.ts";
+import { ReportedFindings } from "./balancers.ts";
+import { companionsOf, TestimonyCollector } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf, type WhyReport } from "./report.ts";
 import type { FailingCheck, SeenWork } from "../../views/work_text.ts";
@@ -87,11 +87,15 @@ export async function whyOf(
   ]);
   const nowMs = monotonicMs();
   // The query may have waited for its turn, which is no delay of the member.
-  const inquiry = new Inquiry(node, self, survey?.asked.atMs ?? nowMs);
-  const told = new ToldFindings(self);
+  const inquiry = new TestimonyCollector(
+    node,
+    self,
+    survey?.asked.atMs ?? nowMs,
+  );
+  const reported = new ReportedFindings(self);
   for (const { from, payload, atMs } of survey?.answers ?? []) {
     inquiry.answered(from, payload, atMs);
-    told.add(from, payload);
+    reported.add(from, payload);
   }
   const known = inquiry.end(engine.testimony(node, nowMs), nowMs);
   const isKnown = engine.member(node) !== undefined ||
@@ -109,7 +113,7 @@ export async function whyOf(
     ...each,
     agent: self,
   }));
-  const balancers = [...here, ...told.all];
+  const balancers = [...here, ...reported.all];
   return reportOf({ ...known, trials, checks, work, balancers });
 }
 

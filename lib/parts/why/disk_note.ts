@@ -8,7 +8,7 @@
 import type { LoggedTrouble } from "../../log/recent_trouble.ts";
 
 /** Source: strerror(3), for ENOSPC, EDQUOT and EROFS. */
-const DISK_TROUBLES = [
+const DISK_ERRORS = [
   "no space left on device",
   "disk quota exceeded",
   "read-only file system",
@@ -19,15 +19,15 @@ export function diskNotes(
   log: { recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[] },
 ): readonly { readonly disk: string }[] {
   const logged = [...log.recentTrouble("ERR"), ...log.recentTrouble("WARN")];
-  const disk = DISK_TROUBLES.find((text) =>
+  const disk = DISK_ERRORS.find((text) =>
     logged.some(({ line }) => line.includes(text))
   );
   return disk === undefined ? [] : [{ disk }];
 }
 
 /** @param notes of another member, which may be anything */
-export function diskTroubleIn(notes: readonly unknown[]): string | undefined {
-  return DISK_TROUBLES.find((text) =>
+export function diskErrorIn(notes: readonly unknown[]): string | undefined {
+  return DISK_ERRORS.find((text) =>
     notes.some((note) => Object(note).disk === text)
   );
 }

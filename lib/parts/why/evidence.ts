@@ -126,7 +126,7 @@ export class Evidence {
       return "failed";
     }
     if (this.trial !== undefined) return this.trial.stream;
-    const { newest } = this.seen("refused", "connected", "undialable");
+    const { newest } = this.seenByOthers("refused", "connected", "undialable");
     if (newest?.kind === FactKind.refused) return "refused";
     return newest?.kind === FactKind.connected ? "connected" : "failed";
   }
@@ -139,17 +139,17 @@ export class Evidence {
   }
 
   /** What others saw of the member. */
-  seen(...names: FactName[]): Sightings {
+  seenByOthers(...names: FactName[]): Sightings {
     return sightings(this.others, names);
   }
 
   /** What the member noted about itself. */
-  noted(...names: FactName[]): Sightings {
+  notedBySubject(...names: FactName[]): Sightings {
     return sightings([[this.subject, this.self]], names);
   }
 
   /** What the member noted about the asker. */
-  back(...names: FactName[]): Sightings {
+  notedAboutAsker(...names: FactName[]): Sightings {
     const { self, subject } = this;
     return sightings([[subject, self && { facts: self.back }]], names);
   }
@@ -196,7 +196,7 @@ const WITNESSES_MAX = 1_024;
  * after the other, so all ages are moved to the end of the inquiry. How long an answer was
  * on its way is unknown, so its facts may be older, by at most the time since the question.
  */
-export class Inquiry {
+export class TestimonyCollector {
   readonly #answers = new Map<string, { atMs: number; testimony: Testimony }>();
 
   constructor(

@@ -10,7 +10,7 @@ export function examinedText(given: Case): string {
   const seen: string[] = [];
   const unseen: string[] = [];
   if (trial !== undefined) {
-    seen.push(`the ways from ${asker} (${waysText(trial)})`);
+    seen.push(`the ways from ${asker} (${pathText(trial)})`);
     unseen.push("the ways from other members");
   } else {
     if (subject === asker && trials.size > 0) {
@@ -30,7 +30,7 @@ export function examinedText(given: Case): string {
   return `Looked at: ${seen.join("; ")}. Not at: ${unseen.join("; ")}.`;
 }
 
-function waysText(trial: Trial): string {
+function pathText(trial: Trial): string {
   const { pings, longMs, stream } = trial;
   const count = pings === undefined
     ? ""

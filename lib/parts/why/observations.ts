@@ -31,10 +31,10 @@ import type { Fact, FactRing } from "../../facts/ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
 import { worstFinding } from "../plugins/findings.ts";
 import type { MemberSurveys } from "./ask_members.ts";
-import { ToldFindings } from "./balancers.ts";
+import { ReportedFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
-import { diskTroubleIn } from "./disk_note.ts";
-import { Inquiry } from "./evidence.ts";
+import { diskErrorIn } from "./disk_note.ts";
+import { TestimonyCollector } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
@@ -100,11 +100,11 @@ async function observeAll(
   const { name, node, answers, process } = agent;
   const { engine } = node;
   const isEncrypted = engine.stats().get("encrypted") === "true";
-  const [trials, seeds, keys, files, delayMs, told] = await Promise.all([
-    tryMembers(node, triedOf(engine.members(), name), name),
+  const [trials, seeds, keys, files, delayMs, reported] = await Promise.all([
+    tryMembers(node, membersToTry(engine.members(), name), name),
     seedsOf(agent, asker),
     keysOf(surveys, isEncrypted),
-    triedFiles(settings),
+    checkFiles(settings),
     loopDelay(),
     askMembers(node, name, all ? surveys : undefined),
     waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, asker)),
@@ -117,7 +117,7 @@ async function observeAll(
   const work = isFailing ? await workOf(agent, name) : undefined;
   const plugins = pluginsOf(await answers.plugins(undefined, asker));
   // The agent knows the rest by itself, at this moment.
-  const { testimonies } = told;
+  const { testimonies } = reported;
   const stats = engine.stats();
   const members = engine.members();
   const nowMs = monotonicMs();
@@ -130,14 +130,14 @@ async function observeAll(
   const names = [
     ...trials.keys(),
     ...testimonies.keys(),
-    ...suspicions.doubters,
+    ...suspicions.accusers,
   ];
   const isAlive = ([name]: readonly [string, unknown]) =>
     engine.member(name)?.status === "alive";
   const recent = process.recentMetrics();
   const buffer = process.descriptors?.receiveBuffer();
   return {
-    ...{ seeds, keys, files, services, plugins, ...told, ...suspicions },
+    ...{ seeds, keys, files, services, plugins, ...reported, ...suspicions },
     work: work === undefined ? "" : workText(work),
     node: name,
     members: members.map((member) => ({
@@ -194,15 +194,15 @@ function isOfThisMachine(host: string): boolean {
   }
 }
 
-function triedOf(members: readonly Member[], self: string): string[] {
-  const those = (status: string) =>
+function membersToTry(members: readonly Member[], self: string): string[] {
+  const namesWith = (status: string) =>
     members.filter((each) => each.status === status && each.name !== self)
       .map(({ name }) => name);
-  const alive = those("alive");
+  const alive = namesWith("alive");
   seededRandom().shuffle(alive);
   return [
     ...alive.slice(0, TRIED_MAX),
-    ...those("failed").slice(0, NAMES_SHOWN),
+    ...namesWith("failed").slice(0, NAMES_SHOWN),
   ];
 }
 
@@ -217,23 +217,23 @@ async function askMembers(
   self: string,
   surveys: MemberSurveys | undefined,
 ) {
-  const inquiry = new Inquiry("", "", monotonicMs());
+  const inquiry = new TestimonyCollector("", "", monotonicMs());
   const aheadMs = new Map<string, number>();
-  const findings = new ToldFindings(self);
+  const findings = new ReportedFindings(self);
   const otherDisks = new Map<string, string>();
   if (surveys !== undefined) {
     const { asked, answers } = await surveys.about("");
     for (const { from, payload, atMs, wallMs } of answers) {
       inquiry.answered(from, payload, atMs);
-      const toldMs = wallMsIn(payload);
+      const reportedMs = wallMsIn(payload);
       const isMember = driver.engine.member(from) !== undefined;
       if (isMember) findings.add(from, payload);
-      const disk = diskTroubleIn(notesIn(payload));
+      const disk = diskErrorIn(notesIn(payload));
       if (isMember && from !== self && disk) otherDisks.set(from, disk);
-      if (toldMs === undefined || !isMember) continue;
+      if (reportedMs === undefined || !isMember) continue;
       // It was read between the question and the answer.
-      const nearestMs = Math.min(Math.max(toldMs, asked.wallMs), wallMs);
-      aheadMs.set(from, toldMs - nearestMs);
+      const nearestMs = Math.min(Math.max(reportedMs, asked.wallMs), wallMs);
+      aheadMs.set(from, reportedMs - nearestMs);
     }
   }
   return {
@@ -268,9 +268,9 @@ function verdictsOf(
   },
 ) {
   return new Map(names.flatMap((subject) => {
-    const told = testimonies.get(subject);
+    const reported = testimonies.get(subject);
     const all = new Map([[self, engine.testimony(subject, nowMs)]]);
-    if (told !== undefined) all.set(subject, told);
+    if (reported !== undefined) all.set(subject, reported);
     const given = { subject, asker: self, testimonies: all, trials };
     const { cause, certain, verdict, advice } = reportOf(given);
     if (cause === "healthy" || cause === "unknown") return [];
@@ -317,7 +317,7 @@ async function keysOf(surveys: MemberSurveys, isEncrypted: boolean) {
   };
 }
 
-async function triedFiles(
+async function checkFiles(
   { snapshotPath, keyringFile, tagsFile, eventLog, bodiesDir }:
     ExaminedSettings,
 ): Promise<{ readonly path: string; readonly error?: string }[]> {
@@ -394,16 +394,16 @@ function sumOf({ intervals }: RpcMetricsReport, name: string): number {
  * Trouble that goes on shows again within this time, ms: a member that cannot reach us accuses
  * us again soon after each refutation, and one with another key tries to join.
  */
-const LATELY_MS = 60_000;
+const RECENT_MS = 60_000;
 /** Fewer accusations were ended by a success, such as after a restart. */
-const DOUBTS_MIN = 3;
+const ACCUSATIONS_MIN = 3;
 
 interface Suspicions {
   readonly hasFacts: boolean;
   /** Members that do not reach this one now, and so accuse it again and again. */
-  readonly doubters: readonly string[];
+  readonly accusers: readonly string[];
   /** Members, or hosts that are none, that sent what our keys do not decrypt. */
-  readonly strangers: readonly string[];
+  readonly otherKeys: readonly string[];
   readonly otherLabels: readonly string[];
   /** Names that are taken and claimed again. */
   readonly claims: readonly string[];
@@ -421,25 +421,27 @@ export function suspicionsOf(
   nameAt: (address: string) => string,
 ): Suspicions {
   const facts = [...ring?.newestFirst() ?? []]
-    .filter(({ lastMs }) => nowMs - lastMs <= LATELY_MS);
+    .filter(({ lastMs }) => nowMs - lastMs <= RECENT_MS);
   const textsOf = (wanted: FactKind, textOf: (fact: Fact) => string) => [
     ...new Set(facts.filter(({ kind }) => kind === wanted).map(textOf)),
   ];
   const senderOf = ({ who, other }: Fact) => who || nameAt(other);
   return {
     hasFacts: ring !== undefined,
-    doubters: doubters(facts, self),
-    strangers: textsOf(FactKind.keyDiffers, senderOf),
+    accusers: accusers(facts, self),
+    otherKeys: textsOf(FactKind.keyDiffers, senderOf),
     otherLabels: textsOf(FactKind.labelDiffers, senderOf),
     claims: textsOf(FactKind.claimed, ({ who, other }) => `${who} at ${other}`),
   };
 }
 
-function doubters(facts: readonly Fact[], self: string): readonly string[] {
+function accusers(facts: readonly Fact[], self: string): readonly string[] {
   // After a restart, the cluster may still have our own leave, which we refute as well.
   const refuted = facts.filter(({ kind, who, other }) =>
     kind === FactKind.refuted && who === self && other !== self
   );
   const total = refuted.reduce((sum, { count }) => sum + count, 0);
-  return total < DOUBTS_MIN ? [] : [...new Set(refuted.map((f) => f.other))];
+  return total < ACCUSATIONS_MIN
+    ? []
+    : [...new Set(refuted.map((f) => f.other))];
 }

@@ -5,7 +5,12 @@ import { type AgentFinding, findingsText } from "./balancers.ts";
 import type { Case } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
-import { type Cause, DEEDS, FACT_WORDS, verdictWords } from "./words.ts";
+import {
+  ACTS_OF_OTHERS,
+  type Cause,
+  FACT_WORDS,
+  verdictWords,
+} from "./words.ts";
 import {
   heldText,
   type SeenWork,
@@ -62,7 +67,7 @@ export interface WhyReport {
 }
 
 /** Equal notes that follow each other within this time are one line, ms. */
-const SAME_MS = 15_000;
+const MERGE_WITHIN_MS = 15_000;
 const LINES_MAX = 100;
 
 export function reportOf(given: Case): WhyReport {
@@ -72,7 +77,7 @@ export function reportOf(given: Case): WhyReport {
     cause: each.cause,
     ...verdictWords(subject, each),
   }));
-  const isWell = verdict.cause === "healthy" || verdict.agoMs > 0;
+  const isHealthy = verdict.cause === "healthy" || verdict.agoMs > 0;
   return {
     node: subject,
     cause: verdict.cause,
@@ -80,10 +85,10 @@ export function reportOf(given: Case): WhyReport {
     ...verdictWords(subject, verdict),
     blamed: verdict.blamed,
     ...(also.length > 0 && { also }),
-    ...(isWell && { examined: examinedText(given) }),
+    ...(isHealthy && { examined: examinedText(given) }),
     witnesses: [...testimonies.keys()].sort(),
     timeline: timelineOf(given),
-    ...(work && { work: realWork(work, given, verdict.cause) }),
+    ...(work && { work: correctedTraffic(work, given, verdict.cause) }),
     ...(balancers.length > 0 && {
       balancers: balancers.map(({ agent, plugin, level, text }) => (
         { agent, plugin, up: level === "ok", text }
@@ -93,7 +98,7 @@ export function reportOf(given: Case): WhyReport {
 }
 
 /** What the lists say of a member, corrected by what the balancers do. */
-function realWork(
+function correctedTraffic(
   work: SeenWork,
   { asker, balancers = [] }: Case,
   cause: Cause,
@@ -109,10 +114,11 @@ function realWork(
     getsNone ? { ...work, getsWork: false, held: undefined } : work,
     cause,
   );
-  const isKept = work.held !== undefined || work.isLastServer;
+  const isKeptInList = work.held !== undefined || work.isLastServer;
   // Without a list here, the agent knows only what one would do.
   if (
-    isKept && cause !== "held" && work.lists.length + balancers.length === 0
+    isKeptInList && cause !== "held" &&
+    work.lists.length + balancers.length === 0
   ) {
     const text =
       `No plug-in at ${asker} has it in a list. A list of its role would keep it: ${
@@ -120,15 +126,17 @@ function realWork(
       }`;
     return { ...report, text };
   }
-  const unsaid = balancers.filter((each) =>
+  const unmentioned = balancers.filter((each) =>
     cause !== "balancerDown" || !isDown(each)
   );
-  const text = [report.text, findingsText(unsaid)].filter((each) => each !== "")
+  const text = [report.text, findingsText(unmentioned)].filter((each) =>
+    each !== ""
+  )
     .join(". ");
   return { ...report, text };
 }
 
-interface Draft {
+interface DraftLine {
   readonly firstMs: number;
   lastMs: number;
   count: number;
@@ -136,36 +144,36 @@ interface Draft {
   readonly witnesses: Set<string>;
   /** Who the line is about. */
   readonly actors: Set<string>;
-  readonly rest: string;
+  readonly predicate: string;
 }
 
 function timelineOf({ subject, testimonies }: Case): WhyLine[] {
   const notes = [...testimonies].flatMap(([witness, { facts }]) =>
     facts.map((fact) => ({ witness, fact }))
   ).sort((a, b) => b.fact.firstAgoMs - a.fact.firstAgoMs);
-  const drafts: Draft[] = [];
+  const drafts: DraftLine[] = [];
   /** The last one of each text. Earlier ones are too old already. */
-  const latest = new Map<string, Draft>();
+  const latest = new Map<string, DraftLine>();
   for (const { witness, fact } of notes) {
     const name = factName(fact.kind);
     if (name === undefined) continue;
     const { firstAgoMs, lastAgoMs, count, other, value } = fact;
-    const rest = FACT_WORDS[name](subject, other, value);
-    const isDeed = DEEDS.has(name);
-    const actor = isDeed ? other : witness;
-    const key = name === "answeredLate" ? name : `${name} ${rest}`;
+    const predicate = FACT_WORDS[name](subject, other, value);
+    const isActOfOther = ACTS_OF_OTHERS.has(name);
+    const actor = isActOfOther ? other : witness;
+    const key = name === "answeredLate" ? name : `${name} ${predicate}`;
     let draft = latest.get(key);
-    if (draft === undefined || draft.lastMs - firstAgoMs > SAME_MS) {
+    if (draft === undefined || draft.lastMs - firstAgoMs > MERGE_WITHIN_MS) {
       draft = {
         ...{ firstMs: firstAgoMs, lastMs: Infinity, count: 0 },
-        ...{ fact: name, witnesses: new Set(), actors: new Set(), rest },
+        ...{ fact: name, witnesses: new Set(), actors: new Set(), predicate },
       };
       drafts.push(draft);
       latest.set(key, draft);
     }
     draft.lastMs = Math.min(draft.lastMs, lastAgoMs);
     // Of a deed, only the number of witnesses would be counted.
-    draft.count = isDeed ? 1 : draft.count + count;
+    draft.count = isActOfOther ? 1 : draft.count + count;
     draft.actors.add(actor);
     draft.witnesses.add(witness);
   }
@@ -175,7 +183,7 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
     fact: draft.fact,
     witnesses: [...draft.witnesses],
     count: draft.count,
-    text: `${namesText([...draft.actors])} ${draft.rest}`,
+    text: `${namesText([...draft.actors])} ${draft.predicate}`,
   }));
 }
 

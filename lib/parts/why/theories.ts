@@ -48,7 +48,7 @@ interface Theory {
 type Finding = Partial<Omit<Verdict, "cause">>;
 
 /** Something that goes on leaves a fact at least this often, ms. */
-const NOW_MS = 30_000;
+const ONGOING_MS = 30_000;
 /** Clocks, and the moments at which members notice the same thing, differ by this, ms. */
 const SLACK_MS = 5_000;
 /** A member that stood still for less has no trouble that others would notice, ms. */
@@ -56,9 +56,9 @@ const STANDSTILL_MS = 2_000;
 /** Nobody overlooks a member that does not answer for so long, ms. */
 const NOTICED_MS = 30_000;
 /** Fewer events of a kind are no pattern. */
-const PATTERN = 3;
+const PATTERN_COUNT_MIN = 3;
 /** Trouble that one in so many witnesses has is a trouble of the network. */
-const SOME = 4;
+const WITNESS_SHARE_DIVISOR = 4;
 
 /** What a member that does not answer looks like in any case. */
 const SILENCE: readonly Cause[] = [
@@ -69,7 +69,7 @@ const SILENCE: readonly Cause[] = [
   "crashed",
 ];
 /** What is wrong with a member that answers, but not in every way. */
-const WAYS: readonly Cause[] = [
+const PARTIAL_FAILURES: readonly Cause[] = [
   "udpFiltered",
   "tcpFiltered",
   "refusal",
@@ -96,8 +96,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   left: {
     beats: SILENCE,
     holds(e) {
-      const left = e.seen("left");
-      const later = e.seen("failed", "joined").lastAgoMs;
+      const left = e.seenByOthers("left");
+      const later = e.seenByOthers("failed", "joined").lastAgoMs;
       const hasLeft = e.own.state === "left" ||
         left.lastAgoMs < Infinity && left.lastAgoMs <= later;
       if (e.answers || !hasLeft) return undefined;
@@ -108,8 +108,9 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   forced: {
     beats: ["left", ...SILENCE],
     holds(e) {
-      const { witnesses: [operator], lastAgoMs } = e.seen("forced");
-      const isOver = e.answers || lastAgoMs > e.seen("joined").lastAgoMs;
+      const { witnesses: [operator], lastAgoMs } = e.seenByOthers("forced");
+      const isOver = e.answers ||
+        lastAgoMs > e.seenByOthers("joined").lastAgoMs;
       if (operator === undefined || isOver) return undefined;
       return { isCertain: true, detail: operator };
     },
@@ -118,7 +119,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     holds(e) {
       if (e.answers || e.stream !== "refused") return undefined;
       // A firewall between two members refuses too, but not one between all.
-      const { witnesses } = e.seen("refused");
+      const { witnesses } = e.seenByOthers("refused");
       const isCertain = e.trial !== undefined &&
         (witnesses.length > 1 || e.own.known === 2);
       return unlessAllAlike(e, { isCertain });
@@ -127,7 +128,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   hung: {
     holds(e) {
       if (e.answers || e.stream !== "connected") return undefined;
-      const isCertain = e.seen("connected").witnesses.length > 1;
+      const isCertain = e.seenByOthers("connected").witnesses.length > 1;
       return unlessAllAlike(e, { isCertain });
     },
   },
@@ -140,7 +141,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   silent: {
     holds(e) {
       const isKnown = e.trial !== undefined ||
-        e.seen("silent", "undialable", "failed").count > 0;
+        e.seenByOthers("silent", "undialable", "failed").count > 0;
       if (e.answers || e.stream !== "failed" || !isKnown) return undefined;
       const isCompared = e.companions.size > 0 || e.others.length > 1;
       return isCompared ? {} : { doubt: uncomparedText(e.asker) };
@@ -154,7 +155,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       "link",
       "oneWay",
       "slow",
-      ...WAYS,
+      ...PARTIAL_FAILURES,
       ...BACKGROUND,
     ],
     holds(e) {
@@ -190,11 +191,11 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   claimed: {
     beats: ["moved", "restarted", "restartedBlank", ...SILENCE],
     holds(e) {
-      const { newest, lastAgoMs } = e.seen("claimed");
+      const { newest, lastAgoMs } = e.seenByOthers("claimed");
       // Afterwards, the members may have believed the other one.
       const isSettled =
-        lastAgoMs + SLACK_MS > e.seen("joined", "moved").lastAgoMs;
-      if (newest === undefined || lastAgoMs > NOW_MS || isSettled) {
+        lastAgoMs + SLACK_MS > e.seenByOthers("joined", "moved").lastAgoMs;
+      if (newest === undefined || lastAgoMs > ONGOING_MS || isSettled) {
         return undefined;
       }
       return { isCertain: true, detail: newest.other };
@@ -203,9 +204,9 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   misaddressed: {
     beats: ["link", "oneWay", ...SILENCE],
     holds(e) {
-      const { newest, lastAgoMs } = e.seen("heard");
-      const isLast = lastAgoMs < 2 * NOW_MS &&
-        lastAgoMs < e.seen("joined").lastAgoMs;
+      const { newest, lastAgoMs } = e.seenByOthers("heard");
+      const isLast = lastAgoMs < 2 * ONGOING_MS &&
+        lastAgoMs < e.seenByOthers("joined").lastAgoMs;
       const isSilent = !e.answers && e.stream === "failed";
       if (!isSilent || !isLast || !newest?.other) return undefined;
       return { detail: newest.other };
@@ -213,7 +214,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   },
   slow: {
     beats: ["isolated", "oneWay", "link", "lossy", ...SILENCE, ...BACKGROUND],
-    holds: (e) => isSlowItself(e) ?? isSlow(e),
+    holds: (e) => askerIsSlow(e) ?? subjectIsSlow(e),
   },
   link: {
     beats: SILENCE,
@@ -226,8 +227,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: ["link", ...SILENCE],
     holds(e) {
       if (!isReachedByOthers(e)) return undefined;
-      const isHeardThere = e.back("heard").lastAgoMs < NOW_MS;
-      const isHeardHere = e.seen("heard").lastAgoMs < NOW_MS;
+      const isHeardThere = e.notedAboutAsker("heard").lastAgoMs < ONGOING_MS;
+      const isHeardHere = e.seenByOthers("heard").lastAgoMs < ONGOING_MS;
       if (isHeardThere === isHeardHere) return undefined;
       const blamed = [e.subject, e.asker];
       const [from, to] = isHeardThere ? blamed : blamed.toReversed();
@@ -237,17 +238,18 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
 
   // --- It answers, but not in every way -------------------------------------------
 
-  udpFiltered: closedWay("udpFiltered", "slow"),
-  tcpFiltered: closedWay("tcpFiltered"),
-  refusal: closedWay("refusal"),
-  mtu: closedWay("mtu", "tcpFiltered"),
+  udpFiltered: blockedPath("udpFiltered", "slow"),
+  tcpFiltered: blockedPath("tcpFiltered"),
+  refusal: blockedPath("refusal"),
+  mtu: blockedPath("mtu", "tcpFiltered"),
   lossy: {
     holds(e) {
       const finding = blameFor(e, "lossy");
       if (finding === undefined) return undefined;
       // Unless it stands out, the testimonies about the whole network say more.
       const isCommon = finding.blamed !== undefined &&
-        (losesEverywhere(e) ?? isEverywhere(e, "answeredLate")) !== undefined;
+        (networkWideLoss(e) ?? networkWideFinding(e, "answeredLate")) !==
+          undefined;
       if (isCommon) return undefined;
       const isOwn = finding.isOwn === true;
       const detail = lossText(isOwn ? e.trials : [e.trial]);
@@ -258,11 +260,11 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
 
   // --- It answers, but gets no work -----------------------------------------------
 
-  drained: work("drained"),
-  held: work("held"),
-  checkFails: work("checkFails"),
-  checkWarns: work("checkWarns"),
-  flaps: work("flaps"),
+  drained: trafficTheory("drained"),
+  held: trafficTheory("held"),
+  checkFails: trafficTheory("checkFails"),
+  checkWarns: trafficTheory("checkWarns"),
+  flaps: trafficTheory("flaps"),
   balancerDown: {
     // These say that it gets work. The others explain why it gets none.
     beats: ["held", "checkWarns", "slow", ...BACKGROUND],
@@ -277,39 +279,41 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
 
   // --- It is well, and something has happened to it -------------------------------
 
-  restarted: { holds: (e) => startedAgain(e, true) },
-  restartedBlank: { holds: (e) => startedAgain(e, false) },
+  restarted: { holds: (e) => restartFinding(e, true) },
+  restartedBlank: { holds: (e) => restartFinding(e, false) },
   paused: {
-    holds: (e) => wasMissed(e) === false ? undefined : stoodStill(e),
+    holds: (e) => wasMissed(e) === false ? undefined : pauseFinding(e),
   },
   clockJumped: {
-    holds: (e) => wasMissed(e) === false ? stoodStill(e) : undefined,
+    holds: (e) => wasMissed(e) === false ? pauseFinding(e) : undefined,
   },
   moved: {
     beats: ["restarted", "restartedBlank"],
     holds(e) {
-      const { newest, lastAgoMs } = e.seen("moved");
+      const { newest, lastAgoMs } = e.seenByOthers("moved");
       if (!e.answers || newest === undefined) return undefined;
-      return past(lastAgoMs, newest.other);
+      return pastFinding(lastAgoMs, newest.other);
     },
   },
   keysChanged: {
     holds(e) {
-      const { newest, lastAgoMs } = e.noted("keysChanged");
-      return newest === undefined ? undefined : past(lastAgoMs, newest.other);
+      const { newest, lastAgoMs } = e.notedBySubject("keysChanged");
+      return newest === undefined
+        ? undefined
+        : pastFinding(lastAgoMs, newest.other);
     },
   },
 
   // --- The network as a whole -----------------------------------------------------
 
-  loss: { holds: losesEverywhere },
+  loss: { holds: networkWideLoss },
   lateness: {
     beats: ["loss"],
-    holds: (e) => isEverywhere(e, "answeredLate"),
+    holds: (e) => networkWideFinding(e, "answeredLate"),
   },
   // They are rare.
-  brokenStreams: { holds: (e) => isEverywhere(e, "broken", 1) },
-  duplicates: { holds: (e) => isEverywhere(e, "repeated") },
+  brokenStreams: { holds: (e) => networkWideFinding(e, "broken", 1) },
+  duplicates: { holds: (e) => networkWideFinding(e, "repeated") },
 };
 
 /** The best verdict, followed by any others that hold now. */
@@ -340,7 +344,7 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
 }
 
 /** @param beats causes that this one explains, besides the background */
-function closedWay(symptom: Symptom, ...beats: readonly Cause[]): Theory {
+function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Theory {
   return {
     beats: [...beats, ...BACKGROUND],
     holds: (e) => blameFor(e, symptom),
@@ -387,12 +391,12 @@ function unlessAllAlike(e: Evidence, finding: Finding): Finding {
 }
 
 /** The asker gets the answers of several members late, and none in time. */
-function isSlowItself(e: Evidence): Finding | undefined {
+function askerIsSlow(e: Evidence): Finding | undefined {
   // A member that is cut off loses the others; a slow one hears of them in the end.
-  const isSo = e.isLagging && e.own.live * 2 > e.own.known &&
+  const isConfirmed = e.isLagging && e.own.live * 2 > e.own.known &&
     Evidence.membersWith(e.own, "answeredLate") +
           e.trials.filter(isLate).length >= 2;
-  if (!isSo) return undefined;
+  if (!isConfirmed) return undefined;
   const finding = { blamed: [e.asker], detail: "0" };
   if (e.trials.some(isAnswered) || e.others.length > 1) return finding;
   return {
@@ -401,13 +405,16 @@ function isSlowItself(e: Evidence): Finding | undefined {
   };
 }
 
-function isSlow(e: Evidence): Finding | undefined {
+function subjectIsSlow(e: Evidence): Finding | undefined {
   const { trial, self, own } = e;
   if (trial === undefined) return undefined;
-  const late = e.seen("answeredLate");
-  const wasLate = late.lastAgoMs < NOW_MS;
-  const refuted = e.noted("refuted").count;
-  const finding = { isCertain: refuted >= PATTERN, detail: String(refuted) };
+  const late = e.seenByOthers("answeredLate");
+  const wasLate = late.lastAgoMs < ONGOING_MS;
+  const refuted = e.notedBySubject("refuted").count;
+  const finding = {
+    isCertain: refuted >= PATTERN_COUNT_MIN,
+    detail: String(refuted),
+  };
   if (isLate(trial)) return wasLate ? finding : undefined;
   // Only silence can be an answer that is still on its way.
   const isContradicted = trial.shortMs !== undefined ||
@@ -423,7 +430,7 @@ function isSlow(e: Evidence): Finding | undefined {
   };
 }
 
-function past(agoMs: number, detail = ""): Finding {
+function pastFinding(agoMs: number, detail = ""): Finding {
   return { isCertain: true, blamed: [], agoMs, detail };
 }
 
@@ -436,9 +443,9 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
       if (e.isAlone && Evidence.membersWith(e.own, kind) > 0) {
         return { isCertain: true, blamed: [e.asker] };
       }
-      const { newest, lastAgoMs } = e.seen(kind);
-      const isLast = lastAgoMs < e.seen("joined").lastAgoMs &&
-        lastAgoMs <= e.seen("keyDiffers", "labelDiffers").lastAgoMs;
+      const { newest, lastAgoMs } = e.seenByOthers(kind);
+      const isLast = lastAgoMs < e.seenByOthers("joined").lastAgoMs &&
+        lastAgoMs <= e.seenByOthers("keyDiffers", "labelDiffers").lastAgoMs;
       const isUnread = !e.answers && e.stream !== "failed" && isLast;
       if (newest === undefined || !isUnread) return undefined;
       return { isCertain: true, detail: newest.other };
@@ -450,19 +457,22 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
 function isReachedByOthers(e: Evidence): boolean {
   if (e.answers || e.stream === "connected") return false;
   // It may have been started since the trial.
-  if (e.self !== undefined) return e.noted("started").lastAgoMs > 2 * SLACK_MS;
-  const around = e.seen("answeredAround").lastAgoMs;
-  const isLast = around < 2 * NOW_MS &&
-    around < e.seen("silent", "failed", "joined").lastAgoMs;
+  if (e.self !== undefined) {
+    return e.notedBySubject("started").lastAgoMs > 2 * SLACK_MS;
+  }
+  const around = e.seenByOthers("answeredAround").lastAgoMs;
+  const isLast = around < 2 * ONGOING_MS &&
+    around < e.seenByOthers("silent", "failed", "joined").lastAgoMs;
   // A crash also ends in refusals, but then nobody reaches the member afterwards.
   return isLast &&
     (e.stream === "failed" ||
-      e.seen("refused").firstAgoMs > around + SLACK_MS &&
-        e.seen("refused").firstAgoMs < e.seen("joined").lastAgoMs);
+      e.seenByOthers("refused").firstAgoMs > around + SLACK_MS &&
+        e.seenByOthers("refused").firstAgoMs <
+          e.seenByOthers("joined").lastAgoMs);
 }
 
 /** What its services and those who follow them say of a member that is reached. */
-function work(cause: WorkCause): Theory {
+function trafficTheory(cause: WorkCause): Theory {
   return {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
@@ -472,12 +482,12 @@ function work(cause: WorkCause): Theory {
   };
 }
 
-function startedAgain(
+function restartFinding(
   e: Evidence,
   remembers: boolean,
 ): Finding | undefined {
-  const started = e.noted("started");
-  const stillMs = e.noted("late").newest?.value ?? 0;
+  const started = e.notedBySubject("started");
+  const stillMs = e.notedBySubject("late").newest?.value ?? 0;
   const agoMs = started.lastAgoMs + e.answerMs;
   // The clock of a witness may have jumped since.
   const knew = e.others.filter(([, { facts }]) =>
@@ -489,24 +499,25 @@ function startedAgain(
   const isAgain = started.newest !== undefined && (hasMemory || wasKnown);
   if (!isAgain || hasMemory !== remembers) return undefined;
   const others = Evidence.membersWith(e.own, "failed");
-  const isPlanned = e.seen("left").lastAgoMs < e.seen("failed").lastAgoMs;
+  const isPlanned =
+    e.seenByOthers("left").lastAgoMs < e.seenByOthers("failed").lastAgoMs;
   return {
-    ...past(started.lastAgoMs, others === 0 ? "" : String(others)),
+    ...pastFinding(started.lastAgoMs, others === 0 ? "" : String(others)),
     ...(isPlanned && { advice: "Nothing to do: it had left in good order." }),
   };
 }
 
-function stoodStill(e: Evidence): Finding | undefined {
-  const { newest, lastAgoMs } = e.noted("late");
+function pauseFinding(e: Evidence): Finding | undefined {
+  const { newest, lastAgoMs } = e.notedBySubject("late");
   if (newest === undefined || newest.value < STANDSTILL_MS) return undefined;
-  return past(lastAgoMs, String(newest.value));
+  return pastFinding(lastAgoMs, String(newest.value));
 }
 
 /** Whether others missed the member while it stood still; `undefined` if nobody can tell. */
 function wasMissed(e: Evidence): boolean | undefined {
-  const { newest, lastAgoMs } = e.noted("late");
+  const { newest, lastAgoMs } = e.notedBySubject("late");
   if (newest === undefined || e.others.length === 0) return undefined;
-  const silence = e.seen("unanswered", "silent", "accused", "failed");
+  const silence = e.seenByOthers("unanswered", "silent", "accused", "failed");
   const overlaps = silence.count > 0 &&
     silence.firstAgoMs >= lastAgoMs - SLACK_MS &&
     silence.lastAgoMs <= lastAgoMs + newest.value + SLACK_MS;
@@ -514,16 +525,16 @@ function wasMissed(e: Evidence): boolean | undefined {
 }
 
 /** Loss that the witnesses remember is over if the present trials show none. */
-function losesEverywhere(e: Evidence): Finding | undefined {
+function networkWideLoss(e: Evidence): Finding | undefined {
   const isNow = e.trials.some((each) => hasTraceOf(each, "lossy"));
-  return isNow ? isEverywhere(e, "answeredAround") : undefined;
+  return isNow ? networkWideFinding(e, "answeredAround") : undefined;
 }
 
 /**
  * Whether several witnesses have had the same trouble with several members lately. One witness
  * alone cannot tell the network from its own cable.
  */
-function isEverywhere(
+function networkWideFinding(
   { own, others, self, answers }: Evidence,
   name: FactName,
   membersMin = 2,
@@ -533,13 +544,14 @@ function isEverywhere(
   const members = Evidence.membersWith;
   // Members that are gone or stood still are trouble for all, but not of the network.
   const paused = all.filter((each) => members(each, "late") > 0).length;
-  const troubled = all.filter((each) =>
+  const affected = all.filter((each) =>
     members(each, name) - members(each, "failed") - paused >= membersMin
   );
-  const count = troubled.flatMap(({ tallies }) => tallies)
+  const count = affected.flatMap(({ tallies }) => tallies)
     .filter(({ kind }) => kind === FactKind[name])
     .reduce((sum, tally) => sum + tally.count, 0);
-  const isSo = answers && count >= PATTERN && troubled.length >= 2 &&
-    troubled.length * SOME >= all.length;
-  return isSo ? { blamed: [], agoMs: 1 } : undefined;
+  const isConfirmed = answers && count >= PATTERN_COUNT_MIN &&
+    affected.length >= 2 &&
+    affected.length * WITNESS_SHARE_DIVISOR >= all.length;
+  return isConfirmed ? { blamed: [], agoMs: 1 } : undefined;
 }

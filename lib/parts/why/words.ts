@@ -316,7 +316,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
 };
 
 /** Something that ended longer ago is no longer a reason to act, ms. */
-const OLD_NEWS_MS = 120_000;
+const STALE_MS = 120_000;
 
 /** What happened, with any other reading, and what to do. */
 export function verdictWords(
@@ -326,17 +326,20 @@ export function verdictWords(
   const { cause, doubt, agoMs } = verdict;
   const { says, advice } = WORDS[cause];
   const text = says(who, verdict);
-  const oldNews = `Nothing to do now: that was ${
+  const staleAdvice = `Nothing to do now: that was ${
     Math.round(agoMs / 60_000)
   } min ago.`;
   return {
     verdict: doubt === undefined ? text : `${text}. But ${doubt}`,
-    advice: verdict.advice ?? (agoMs > OLD_NEWS_MS ? oldNews : advice),
+    advice: verdict.advice ?? (agoMs > STALE_MS ? staleAdvice : advice),
   };
 }
 
 /** Facts that tell of something that `other` did; everybody hears of it. */
-export const DEEDS: ReadonlySet<FactName> = new Set(["accused", "failed"]);
+export const ACTS_OF_OTHERS: ReadonlySet<FactName> = new Set([
+  "accused",
+  "failed",
+]);
 
 /**
  * What a witness noted, as the end of a sentence that begins with its name, or with

@@ -40,7 +40,7 @@ export interface AskOptions {
   readonly isTcp?: boolean;
   readonly bytesMax?: number;
   /** See `Client`. */
-  readonly place?: number;
+  readonly subsetOffset?: number;
 }
 
 export function ask(
@@ -49,12 +49,12 @@ export function ask(
   type: string,
   options: AskOptions = {},
 ): OraclePacket {
-  const { isTcp = false, place = 0 } = options;
+  const { isTcp = false, subsetOffset = 0 } = options;
   const { bytesMax = isTcp ? 65_535 : 1_232 } = options;
   const query = decodeQuery(question(name, type, options));
   if (query === undefined) throw new Error("The question was ignored");
   return read(
-    answerQuery(query, zone, { bytesMax, isTcp, place }, new Random(1)),
+    answerQuery(query, zone, { bytesMax, isTcp, subsetOffset }, new Random(1)),
   );
 }
 

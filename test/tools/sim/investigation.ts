@@ -18,7 +18,7 @@ import type { TrialResult } from "../../../lib/swim/output.ts";
 import {
   type Case,
   companionsOf,
-  Inquiry,
+  TestimonyCollector,
 } from "../../../lib/parts/why/evidence.ts";
 import { explain } from "../../../lib/parts/why/theories.ts";
 import type { Cause, Verdict } from "../../../lib/parts/why/words.ts";
@@ -155,7 +155,7 @@ function collect(
 ): Case {
   const engine = asker.engine as SerfEngine;
   const nowMs = () => asker.clockMs(cluster.nowMs);
-  const inquiry = new Inquiry(subject.name, asker.name, nowMs());
+  const inquiry = new TestimonyCollector(subject.name, asker.name, nowMs());
   const trials = new Map<string, TrialResult>();
   const pending = new Map<unknown, string>();
   const before = engine.testimony(subject.name, nowMs());

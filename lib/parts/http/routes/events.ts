@@ -88,8 +88,8 @@ export function addEvents(app: App): void {
       call.query.since ?? "";
     const reader = readJournal({
       target: app.agent,
-      next: await perform(() => journal.placeOf(since)),
-      read: (next, max) => journal.written(next, max),
+      next: await perform(() => journal.startNumberOf(since)),
+      read: (next, max) => journal.readWritten(next, max),
       show: shownRecord,
       gap: (lost) => [{ event: "gap", json: JSON.stringify({ lost }) }],
     });

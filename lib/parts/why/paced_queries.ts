@@ -13,24 +13,24 @@ import { StateError } from "../../serf/core.ts";
 /** Most different questions that wait for their turn. Further ones are refused. */
 const WAITING_MAX = 16;
 
-export class PacedLooks<Result> {
-  readonly #look: (subject: string) => Promise<Result>;
+export class PacedQueries<Result> {
+  readonly #send: (subject: string) => Promise<Result>;
   readonly #budget: Budget;
   readonly #gapMs: number;
   readonly #signal: AbortSignal;
   /** The looks that wait or run, by subject. */
-  readonly #open = new Map<string, Promise<Result>>();
+  readonly #pending = new Map<string, Promise<Result>>();
   /** Resolves when the last waiting look has started. */
   #lastTurn: Promise<void> = Promise.resolve();
   #waiting = 0;
 
   /** @param signal makes the waiting looks fail, because the agent stops */
   constructor(
-    look: (subject: string) => Promise<Result>,
+    send: (subject: string) => Promise<Result>,
     rate: BudgetRate,
     signal: AbortSignal,
   ) {
-    this.#look = look;
+    this.#send = send;
     this.#budget = new Budget(rate);
     this.#gapMs = 1_000 / rate.perSecond;
     this.#signal = signal;
@@ -41,28 +41,28 @@ export class PacedLooks<Result> {
    *
    * @throws {StateError} if too many others wait, or the agent stops
    */
-  async at(subject: string): Promise<Result> {
-    let result = this.#open.get(subject);
+  async resultFor(subject: string): Promise<Result> {
+    let result = this.#pending.get(subject);
     if (result === undefined) {
       if (this.#waiting >= WAITING_MAX) {
         throw new StateError(
           "Too many questions to all members are waiting; try again in a few seconds",
         );
       }
-      result = this.#lookInTurn(subject)
-        .finally(() => this.#open.delete(subject));
-      this.#open.set(subject, result);
+      result = this.#sendInTurn(subject)
+        .finally(() => this.#pending.delete(subject));
+      this.#pending.set(subject, result);
     }
     return await result;
   }
 
-  async #lookInTurn(subject: string): Promise<Result> {
+  async #sendInTurn(subject: string): Promise<Result> {
     this.#waiting++;
     this.#lastTurn = this.#lastTurn.then(() => this.#takeBudget());
     await this.#lastTurn;
     this.#waiting--;
     if (this.#signal.aborted) throw new StateError("The agent is stopping");
-    return await this.#look(subject);
+    return await this.#send(subject);
   }
 
   async #takeBudget(): Promise<void> {
