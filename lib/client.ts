@@ -38,7 +38,7 @@ export {
   type RpcSeedsReport,
   type RpcStats,
 } from "./control/protocol.ts";
-export type { WorkCause, WorkReport } from "./views/work_text.ts";
+export type { WorkCause, WorkReport } from "./views/traffic_text.ts";
 export type { WhyBalancer, WhyLine, WhyReport } from "./parts/why/report.ts";
 export type { Cause } from "./parts/why/words.ts";
 export type { Check, DoctorReport, Level } from "./parts/why/check.ts";

@@ -74,15 +74,16 @@ export const CMD_MISTAKES: readonly Mistake[] = [
   {
     effect: "a client never hears that its query has ended",
     file: "lib/control/record_streams.ts",
-    right: "if (!turn.isOver) this.#turns.push(turn);",
-    wrong: "if (!turn.isOver && write !== undefined) this.#turns.push(turn);",
+    right: "if (!stream.isOver) this.#rotation.push(stream);",
+    wrong:
+      "if (!stream.isOver && write !== undefined) this.#rotation.push(stream);",
     tests: ["test/rpc"],
   },
   {
     effect: "a client that stops a stream also stops its query",
     file: "lib/control/record_streams.ts",
-    right: "turn.seq !== seq || isOfQuery(turn)",
-    wrong: "turn.seq !== seq",
+    right: "stream.seq !== seq || isOfQuery(stream)",
+    wrong: "stream.seq !== seq",
     tests: ["test/rpc"],
   },
 ];

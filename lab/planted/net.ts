@@ -98,7 +98,7 @@ export const NET_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a query goes on for a client that is gone",
   file: CLIENT_CONNECTION,
-  right: "for (const giveUp of this.#giveUps) giveUp();",
+  right: "for (const cancel of this.#queryCancels) cancel();",
   wrong: "",
   tests: ["test/net/rpc"],
 }, {

@@ -38,7 +38,7 @@ import {
   isOpenToAll,
   NO_TOKEN,
 } from "../control/auth.ts";
-import { sourceOf } from "../control/client_places.ts";
+import { sourceOf } from "../control/client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../control/limits.ts";
 import type { RpcAccess } from "../control/port/answers.ts";
 import type { AgentLog } from "../log/log.ts";
@@ -46,7 +46,7 @@ import { reachOfHost } from "./open_ports.ts";
 import { setupText, starting } from "../net/start_error.ts";
 
 /** A timer does not notice that the clock was set, so we look at it again, ms. */
-const CLOCK_LOOK_MS = 60_000;
+const CLOCK_CHECK_MS = 60_000;
 /** Longest text of a change in the log, characters. */
 const CHANGE_LENGTH_MAX = 256;
 
@@ -144,7 +144,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
       reachOfHost(ipOfEndpoint(from)) === "this machine";
     const holder = token === undefined
       ? this.#holderWithoutToken(isLocal)
-      : await this.#holderInTurn(token, from);
+      : await this.#holderWhenAllowed(token, from);
     return "refused" in holder ? holder : { ...holder, from, isLocal };
   }
 
@@ -180,7 +180,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     return { name: NO_TOKEN, rights: { allows } };
   }
 
-  #holderInTurn(token: string, from: string): Promise<Holder | Refusal> {
+  #holderWhenAllowed(token: string, from: string): Promise<Holder | Refusal> {
     // A proxy has one budget for all of its clients, with and without the prefix.
     const source = sourceOf(from.replace(PROXY_PREFIX, ""));
     return new Promise((resolve) => {
@@ -212,7 +212,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     // Also when all have expired: the clock may be wrong, and set later.
     if (this.#entries.every(({ expiresMs }) => expiresMs === Infinity)) return;
     const expiresMs = this.tokens?.nextExpiryMs ?? Infinity;
-    const waitMs = Math.min(expiresMs - wallMs(), CLOCK_LOOK_MS);
+    const waitMs = Math.min(expiresMs - wallMs(), CLOCK_CHECK_MS);
     this.#expiry = setTimeout(
       () => wallMs() < expiresMs ? this.#awaitExpiry() : this.#onRightsLost(),
       Math.max(0, waitMs),

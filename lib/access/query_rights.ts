@@ -26,7 +26,7 @@ export function queryScopes(
   if (name === ENCRYPT) return ["keys"];
   if (name === DRAIN_NOTE) return [`query:${DRAIN}`];
   if (name !== ROLLOUT) return [`query:${name}`];
-  const { action, rollout } = steeringIn(payload);
+  const { action, rollout } = rolloutCommandIn(payload);
   if (rollout === undefined) return ["rollout"];
   const isPush = rollout.startsWith("config:") && action !== "look";
   return [
@@ -42,14 +42,14 @@ export function queryChange(
 ): string | undefined {
   if (name === PUSHED) return undefined;
   if (name === DRAIN_NOTE && payload.length === 0) return undefined;
-  const { action, rollout } = name === ROLLOUT ? steeringIn(payload) : {};
+  const { action, rollout } = name === ROLLOUT ? rolloutCommandIn(payload) : {};
   if (action === undefined) return `query ${name}`;
   if (action === "abort") return `rollout -abort ${rollout}`;
   return action === "begin" ? `rollout ${rollout}` : undefined;
 }
 
 /** What a query does to which rollout. Members check the rest of it. */
-function steeringIn(
+function rolloutCommandIn(
   payload: Uint8Array,
 ): { readonly action?: string; readonly rollout?: string } {
   try {

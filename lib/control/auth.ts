@@ -57,7 +57,7 @@ export function holderOf(
  * Whether a client may do everything because it knows `rpc_auth`, or because the agent
  * wants no token. It then learns nothing from guessing tokens.
  */
-export function isOmnipotent(
+export function hasFullAccess(
   { name, rights }: Holder,
   known: KnownTokens,
 ): boolean {

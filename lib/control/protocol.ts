@@ -338,7 +338,7 @@ export class ValueCutter {
 
   push(bytes: Uint8Array): void {
     if (this.#end + bytes.length > this.#buffer.length) {
-      this.#makeRoom(bytes.length);
+      this.#reserve(bytes.length);
     }
     this.#buffer.set(bytes, this.#end);
     this.#end += bytes.length;
@@ -366,14 +366,14 @@ export class ValueCutter {
   }
 
   /** Moves the held bytes to the front, of a larger buffer if necessary. */
-  #makeRoom(more: number): void {
+  #reserve(more: number): void {
     const held = this.#buffer.subarray(this.#start, this.#end);
     const needed = held.length + more;
     // Doubling the size means that a long value is rescanned only a few times.
-    const isSpacious = needed <= this.#buffer.length / 2;
-    const room = isSpacious ? this.#buffer : new Uint8Array(2 * needed);
-    room.set(held);
-    this.#buffer = room;
+    const fitsInPlace = needed <= this.#buffer.length / 2;
+    const target = fitsInPlace ? this.#buffer : new Uint8Array(2 * needed);
+    target.set(held);
+    this.#buffer = target;
     this.#start = 0;
     this.#end = held.length;
     this.#scanner.restart(0);

@@ -152,7 +152,7 @@ export class RecordStreams {
   readonly #scopes = new WeakMap<QueryStream, readonly Scope[]>();
   /** All streams; the first is the next to write. */
   // deno-lint-ignore no-explicit-any
-  #turns: RecordStream<any>[] = [];
+  #rotation: RecordStream<any>[] = [];
 
   /**
    * @param peer the client's address as the log names it
@@ -171,17 +171,17 @@ export class RecordStreams {
 
   /** Queries that run, or whose replies have yet to be written. */
   get queryCount(): number {
-    return this.#turns.filter(isOfQuery).length;
+    return this.#rotation.filter(isOfQuery).length;
   }
 
   /** Those of them that are for results. */
   get resultQueryCount(): number {
-    return this.#turns.filter(({ content }) => content === RESULTS).length;
+    return this.#rotation.filter(({ content }) => content === RESULTS).length;
   }
 
   /** The rights that those queries need. */
   get queryScopes(): readonly Scope[] {
-    return this.#turns.flatMap((stream) => this.#scopes.get(stream) ?? []);
+    return this.#rotation.flatMap((stream) => this.#scopes.get(stream) ?? []);
   }
 
   /** @returns the error for the client, empty on success */
@@ -209,7 +209,7 @@ export class RecordStreams {
   #open<Item>(seq: bigint, content: Content<Item>): RecordStream<Item> {
     const text = this.#dropText(content.name);
     const stream = new RecordStream(seq, content, () => this.warn(text));
-    this.#turns.push(stream);
+    this.#rotation.push(stream);
     return stream;
   }
 
@@ -217,8 +217,8 @@ export class RecordStreams {
   stop(seq: bigint): void {
     this.#events.delete(seq);
     if (this.#monitor?.seq === seq) this.#monitor = undefined;
-    this.#turns = this.#turns.filter((turn) =>
-      turn.seq !== seq || isOfQuery(turn)
+    this.#rotation = this.#rotation.filter((stream) =>
+      stream.seq !== seq || isOfQuery(stream)
     );
   }
 
@@ -226,7 +226,7 @@ export class RecordStreams {
     this.#events.clear();
     this.#monitor = undefined;
     this.#pending.clear();
-    this.#turns = [];
+    this.#rotation = [];
   }
 
   pendingQuery(id: bigint): QueryEvent | undefined {
@@ -265,10 +265,10 @@ export class RecordStreams {
 
   /** Takes the records of the stream whose turn it is. */
   take(): RecordWrite | undefined {
-    for (const turn of [...this.#turns]) {
-      const write = turn.take();
-      this.#turns.shift();
-      if (!turn.isOver) this.#turns.push(turn);
+    for (const stream of [...this.#rotation]) {
+      const write = stream.take();
+      this.#rotation.shift();
+      if (!stream.isOver) this.#rotation.push(stream);
       if (write !== undefined) return write;
     }
     return undefined;

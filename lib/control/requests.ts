@@ -185,7 +185,7 @@ const part = {
   payload: ["Payload", bytes],
 } as const;
 
-const room = {
+const displacement = {
   /** Configs that the members may forget if there is no room for this one otherwise. */
   displace: ["Displace", slice(str)],
 } as const;
@@ -208,7 +208,7 @@ export const eventPart = request("event-part", {
     isConfig: ["Config", bool],
     coalesce: ["Coalesce", bool],
     ...part,
-  }, room),
+  }, displacement),
   answer: only("Copies", u32),
   scope: (part) => [`event:${eventNameOf(part)}`, ...scopesToDisplace(part)],
   // One line for all parts.
@@ -232,7 +232,7 @@ function eventNameOf(
  * claim that they need (`lib/parts/pushed_files/claim.ts`); empty before the last part.
  */
 export const keepConfig = request("keep-config", {
-  args: struct({ name: ["Name", str], ...part }, room),
+  args: struct({ name: ["Name", str], ...part }, displacement),
   answer: only("Claim", lossyStr),
   scope: (part) => [`event:config:${part.name}`, ...scopesToDisplace(part)],
 });

@@ -40,9 +40,9 @@ import type { Counter } from "../kit/metrics.ts";
 import type { Type } from "../wire/record.ts";
 import { WireError } from "../wire/wire_error.ts";
 import {
+  hasFullAccess,
   holderOf,
   holderWithoutToken,
-  isOmnipotent,
   type KnownTokens,
   NO_TOKEN,
 } from "./auth.ts";
@@ -84,7 +84,7 @@ export type SessionRequests =
   | "monitor"
   | "stop";
 
-export interface Asked {
+export interface IncomingRequest {
   /** That of its answer. */
   readonly name: string;
   readonly request: AnyRequest;
@@ -93,7 +93,7 @@ export interface Asked {
 }
 
 /** Requests by their command on the wire. */
-export type Commands = ReadonlyMap<string, Omit<Asked, "args">>;
+export type Commands = ReadonlyMap<string, Omit<IncomingRequest, "args">>;
 
 export function commandsOf(
   requests: Readonly<Record<string, AnyRequest>>,
@@ -113,14 +113,14 @@ export type SessionOutput =
   /** The client may give commands from now on. */
   | { readonly kind: "open" }
   /** Perform it, then call `answer` or `refuse`. */
-  | { readonly kind: "request"; readonly asked: Asked }
+  | { readonly kind: "request"; readonly asked: IncomingRequest }
   /** Follow the log at this level: call `startMonitor`, then `offerLog`. */
   | { readonly kind: "openMonitor"; readonly level: LogLevel }
   | { readonly kind: "closeMonitor" }
   /** Call `compareToken` or `refuseToken` when it is the token's turn. */
   | { readonly kind: "holdToken" }
   /** The client has tried something that its token does not allow. */
-  | { readonly kind: "refused"; readonly asked: Asked }
+  | { readonly kind: "refused"; readonly asked: IncomingRequest }
   | {
     readonly kind: "log";
     readonly level: LogLevel;
@@ -168,9 +168,9 @@ type OwnAnswers = {
 
 type Reading =
   | { readonly kind: "header" }
-  | { readonly kind: "body"; readonly of: Omit<Asked, "args"> }
+  | { readonly kind: "body"; readonly of: Omit<IncomingRequest, "args"> }
   | { readonly kind: "droppedBody" }
-  | { readonly kind: "performing"; readonly asked: Asked }
+  | { readonly kind: "performing"; readonly asked: IncomingRequest }
   | { readonly kind: "heldToken"; readonly key: string }
   | { readonly kind: "closed" };
 
@@ -433,19 +433,19 @@ export class ServerSession {
     }
   }
 
-  #onRequest(asked: Asked): void {
+  #onRequest(asked: IncomingRequest): void {
     this.#reading = { kind: "header" };
     if (this.#refuseUnlessAllowed(asked)) return;
     const answer = this.#answers[asked.name as keyof OwnAnswers];
     if (answer !== undefined) return answer(asked.args as never);
-    if (this.#lacksRoomFor(asked.request)) {
+    if (this.#isOverQueryLimit(asked.request)) {
       return this.#respond(RpcErrorText.tooManyQueries);
     }
     this.#reading = { kind: "performing", asked };
     this.#outputs.push({ kind: "request", asked });
   }
 
-  #lacksRoomFor(request: AnyRequest): boolean {
+  #isOverQueryLimit(request: AnyRequest): boolean {
     const isForResults = request === requests.queryResults;
     if (request !== requests.query && !isForResults) return false;
     const { queryCount, resultQueryCount } = this.streams;
@@ -463,7 +463,7 @@ export class ServerSession {
   }
 
   /** @returns whether the request was refused */
-  #refuseUnlessAllowed(asked: Asked): boolean {
+  #refuseUnlessAllowed(asked: IncomingRequest): boolean {
     const { request, args } = asked;
     const scope = missingScope(request, args, this.holder.rights);
     if (scope === undefined) return false;
@@ -483,7 +483,7 @@ export class ServerSession {
 
   #onToken(key: string): void {
     const { guard } = this.options;
-    if (this.#isOmnipotent || !guard || guard.isOpen()) {
+    if (this.#hasFullAccess || !guard || guard.isOpen()) {
       return this.#authenticate(key);
     }
     this.#reading = { kind: "heldToken", key };
@@ -498,7 +498,7 @@ export class ServerSession {
       return this.#respond("");
     }
     this.#respond(RpcErrorText.invalidAuthToken);
-    if (this.#isOmnipotent) return;
+    if (this.#hasFullAccess) return;
     guard?.onWrong();
     this.#wrongTokens++;
     const isLast = this.#wrongTokens >= limits.wrongTokensMax;
@@ -509,8 +509,8 @@ export class ServerSession {
   }
 
   /** Whether the client may do everything, and so learns nothing from a guess. */
-  get #isOmnipotent(): boolean {
-    return this.isOpen && isOmnipotent(this.holder, this.options.known);
+  get #hasFullAccess(): boolean {
+    return this.isOpen && hasFullAccess(this.holder, this.options.known);
   }
 
   #open(holder: Holder): void {

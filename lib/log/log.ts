@@ -23,7 +23,7 @@ import { RingBuffer } from "../kit/ring.ts";
 import { cutText } from "../kit/short_text.ts";
 import { visibleEntry } from "../kit/visible.ts";
 import { jsonLogLine, textLogLine } from "./line.ts";
-import { type LoggedTrouble, RecentTrouble } from "./recent_trouble.ts";
+import { type LoggedProblem, RecentProblems } from "./recent_problems.ts";
 
 /** Lines kept for monitors that connect later. */
 export const MONITOR_LINES_MAX = 512;
@@ -77,7 +77,7 @@ export class AgentLog {
   isJson: boolean;
   readonly #options: AgentLogOptions;
   readonly #ring = new RingBuffer<Entry>(MONITOR_LINES_MAX);
-  readonly #trouble = new RecentTrouble();
+  readonly #problems = new RecentProblems();
   readonly #subscribers = new Set<
     { readonly rank: number; readonly listener: LogListener }
   >();
@@ -100,7 +100,7 @@ export class AgentLog {
     const rank = logLevelRank(level);
     const entry = new Entry(level, atMs, text);
     this.#ring.push(entry);
-    this.#trouble.add(level, text, entry, atMs);
+    this.#problems.add(level, text, entry, atMs);
     if (rank >= this.#rank) {
       this.#show(
         this.isJson
@@ -164,8 +164,8 @@ export class AgentLog {
   }
 
   /** The different errors or warnings of the last ten minutes, newest first. */
-  recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[] {
-    return this.#trouble.of(level, this.#options.now());
+  recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[] {
+    return this.#problems.of(level, this.#options.now());
   }
 
   /** @param text with its newline */

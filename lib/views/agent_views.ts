@@ -12,7 +12,12 @@ import type { NodeDriver } from "../net/driver.ts";
 import { monotonicMs } from "../net/clock.ts";
 import type { RestoredSnapshot } from "../serf/snapshot/file.ts";
 import type { Selection } from "../kit/selection.ts";
-import type { LiveView, OpenOptions, ViewSource, Work } from "./published.ts";
+import type {
+  LiveView,
+  OpenOptions,
+  TrafficStatus,
+  ViewSource,
+} from "./published.ts";
 import type { ViewSettings } from "./settings.ts";
 import type { RecentEvents, ViewDriver } from "./view_driver.ts";
 
@@ -71,10 +76,10 @@ export class AgentViews implements ViewSource {
    * Whether DNS and Consul's paths give a member work among those of its role; `undefined` if
    * there is no such member.
    */
-  async workOf(name: string): Promise<Work | undefined> {
+  async trafficStatusOf(name: string): Promise<TrafficStatus | undefined> {
     const view = await this.open({});
     view.close();
-    return view.workOf(name);
+    return view.trafficStatusOf(name);
   }
 
   /** An operator has removed a member, so no list keeps it as one of its last servers. */

@@ -17,7 +17,7 @@
  * first two losses have no consequence.
  */
 
-import { takesWork, type ViewMember } from "./member.ts";
+import { acceptsTraffic, type ViewMember } from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
 
 /** What is known about a member. It never changes afterwards. */
@@ -47,7 +47,7 @@ interface Flaps {
   /** How long it must be well before it counts as steady, ms; 0 if it does not flap. */
   readonly waitMs: number;
   /** Since when it is well, ms; `Infinity` while it is lost. */
-  readonly wellMs: number;
+  readonly healthySinceMs: number;
   /** As it was when it was lost last: views show this while they keep it out. */
   readonly lost: ViewMember;
 }
@@ -93,7 +93,7 @@ export class Census {
     let live = 0;
     for (const entry of this.entries.values()) {
       const { failedMs = -Infinity } = entry;
-      if (isHere(entry) || failedMs > toMs) live++;
+      if (isPresent(entry) || failedMs > toMs) live++;
       else if (failedMs > fromMs) lost++;
     }
     return { lost, total: live + lost };
@@ -114,7 +114,7 @@ export function entryAfter(
   const flaps = flapsOf(known, view, loss, rules, nowMs);
   const failedMs = view.status !== "failed" && !view.isUnreachable
     ? undefined
-    : isHere(known)
+    : isPresent(known)
     ? nowMs
     : known.failedMs;
   return {
@@ -133,14 +133,14 @@ function stoppedMsOf(
 ): number | undefined {
   const hasNoWeight = now.service.weight === 0;
   const hasLostWeight = hasNoWeight && before.service.weight > 0;
-  if (worksLess(before, now) || hasLostWeight) return nowMs;
-  const works = !hasNoWeight && takesWork(now) &&
-    now.service.checks.keys().every((name) => takesWork(now, name));
+  if (acceptsLessTraffic(before, now) || hasLostWeight) return nowMs;
+  const works = !hasNoWeight && acceptsTraffic(now) &&
+    now.service.checks.keys().every((name) => acceptsTraffic(now, name));
   return works ? undefined : before.stoppedMs;
 }
 
 /** Whether a member is alive, reachable and has not said that it would go, whatever its checks say. */
-export function isHere({ view }: CensusEntry): boolean {
+export function isPresent({ view }: CensusEntry): boolean {
   return view.status === "alive" && !view.isUnreachable &&
     !view.service.isDraining;
 }
@@ -159,8 +159,8 @@ function lossOf(
 
 /** Whether a member does less work than before, and has not said that it would. */
 function isLoss(before: ViewMember, now: ViewMember): boolean {
-  const hasSaidSo = now.service.isDraining || isLeaving(now);
-  return !hasSaidSo && worksLess(before, now);
+  const isAnnounced = now.service.isDraining || isLeaving(now);
+  return !isAnnounced && acceptsLessTraffic(before, now);
 }
 
 function isLeaving({ status }: ViewMember): boolean {
@@ -168,11 +168,14 @@ function isLeaving({ status }: ViewMember): boolean {
 }
 
 /** Whether a member has given up work, for all of its services or for one. */
-export function worksLess(before: ViewMember, now: ViewMember): boolean {
-  if (!takesWork(before)) return false;
-  return !takesWork(now) ||
+export function acceptsLessTraffic(
+  before: ViewMember,
+  now: ViewMember,
+): boolean {
+  if (!acceptsTraffic(before)) return false;
+  return !acceptsTraffic(now) ||
     now.service.checks.keys().some((name) =>
-      takesWork(before, name) && !takesWork(now, name)
+      acceptsTraffic(before, name) && !acceptsTraffic(now, name)
     );
 }
 
@@ -185,13 +188,16 @@ function flapsOf(
 ): Flaps | undefined {
   const { flaps } = known;
   if (loss === undefined) {
-    return flaps?.wellMs === Infinity ? { ...flaps, wellMs: nowMs } : flaps;
+    return flaps?.healthySinceMs === Infinity
+      ? { ...flaps, healthySinceMs: nowMs }
+      : flaps;
   }
   if (view.isUnreachable) return flaps;
   // A loss that began with silence has not been counted yet.
-  const isCounted = !known.view.isUnreachable || flaps?.wellMs === Infinity;
+  const isCounted = !known.view.isUnreachable ||
+    flaps?.healthySinceMs === Infinity;
   if (loss === known.loss && flaps !== undefined && isCounted) {
-    return { ...flaps, lost: lostForm(view, flaps, flaps, rules) };
+    return { ...flaps, lost: lostView(view, flaps, flaps, rules) };
   }
   const { viewFlapFailures, viewFlapWindowMs } = rules;
   if (viewFlapFailures === 0) return undefined;
@@ -202,11 +208,11 @@ function flapsOf(
   ].slice(-viewFlapFailures);
   // One that has just returned need not fail so often again.
   const wasFlapping = flaps !== undefined &&
-    steadyMs(flaps) > nowMs - viewFlapWindowMs;
+    stableAtMs(flaps) > nowMs - viewFlapWindowMs;
   const isFlapping = wasFlapping || losses.length === viewFlapFailures;
   const waitMs = isFlapping ? nextWaitMs(flaps, rules, nowMs) : 0;
-  const lost = lostForm(view, { losses, waitMs }, flaps, rules);
-  return { losses, waitMs, wellMs: Infinity, lost };
+  const lost = lostView(view, { losses, waitMs }, flaps, rules);
+  return { losses, waitMs, healthySinceMs: Infinity, lost };
 }
 
 /** It doubles if the last one was not enough. */
@@ -216,14 +222,14 @@ function nextWaitMs(
   nowMs: number,
 ): number {
   if (flaps === undefined || flaps.waitMs === 0) return viewFlapWaitMinMs;
-  const hasReturned = steadyMs(flaps) <= nowMs;
+  const hasReturned = stableAtMs(flaps) <= nowMs;
   return hasReturned
     ? Math.min(2 * flaps.waitMs, viewFlapWaitMaxMs)
     : flaps.waitMs;
 }
 
 /** How to show a member that is lost. It stays the same value as long as it looks the same. */
-function lostForm(
+function lostView(
   view: ViewMember,
   { losses, waitMs }: Pick<Flaps, "losses" | "waitMs">,
   flaps: Flaps | undefined,
@@ -231,7 +237,7 @@ function lostForm(
 ): ViewMember {
   if (waitMs === 0) return view;
   const isSame = waitMs === flaps?.waitMs &&
-    looksOf(flaps.lost) === looksOf(view);
+    appearanceOf(flaps.lost) === appearanceOf(view);
   if (isSame) return flaps.lost;
   const isFirst = flaps === undefined || flaps.waitMs === 0;
   const counted = isFirst ? losses : losses.slice(-1);
@@ -249,13 +255,13 @@ function lostForm(
   return { ...view, flapping };
 }
 
-function looksOf({ status, ip, port, tags }: ViewMember): string {
+function appearanceOf({ status, ip, port, tags }: ViewMember): string {
   return JSON.stringify([status, ip, port, ...tags]);
 }
 
 /** When a member no longer counts as flapping, ms; `Infinity` while it is lost. */
-export function steadyMs({ waitMs, wellMs }: Flaps): number {
-  return waitMs === 0 ? -Infinity : wellMs + waitMs;
+export function stableAtMs({ waitMs, healthySinceMs }: Flaps): number {
+  return waitMs === 0 ? -Infinity : healthySinceMs + waitMs;
 }
 
 function spanText(ms: number): string {

@@ -128,9 +128,9 @@ export class ViewEngine implements Timed {
     ]);
     this.#update([...changes, ...givenUp], nowMs);
     if (this.#cold === undefined) return flapping;
-    this.#meet(nowMs);
+    this.#scheduleOpening(nowMs);
     // An agent that knows enough members when it opens its first view has met them.
-    if (metCount === 0 && this.#metMs !== undefined) this.#begin(nowMs);
+    if (metCount === 0 && this.#metMs !== undefined) this.#openLists(nowMs);
     return flapping;
   }
 
@@ -166,11 +166,11 @@ export class ViewEngine implements Timed {
 
   /** Call after the rules have changed; `handleTimeout` then does the rest. */
   rulesChanged(nowMs: number): void {
-    if (this.#cold !== undefined) this.#meet(nowMs);
+    if (this.#cold !== undefined) this.#scheduleOpening(nowMs);
   }
 
   /** Opens the views soon if enough members are there; others may be on their way. */
-  #meet(nowMs: number): void {
+  #scheduleOpening(nowMs: number): void {
     const { rules, metCount } = this.census;
     // An agent that has met no other member knows nothing, however long it waits.
     this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
@@ -187,7 +187,9 @@ export class ViewEngine implements Timed {
   }
 
   handleTimeout(nowMs: number): void {
-    if (this.#cold !== undefined && nowMs >= this.#openMs) this.#begin(nowMs);
+    if (this.#cold !== undefined && nowMs >= this.#openMs) {
+      this.#openLists(nowMs);
+    }
     for (const list of this.#lists) list.handleTimeout(nowMs);
     if (nowMs >= (this.#restoredUntilMs ?? Infinity)) {
       this.#restoredUntilMs = undefined;
@@ -195,7 +197,7 @@ export class ViewEngine implements Timed {
     this.#dropUnneeded(nowMs);
   }
 
-  #begin(nowMs: number): void {
+  #openLists(nowMs: number): void {
     this.#cold = undefined;
     for (const list of this.#lists) list.open(nowMs);
   }

@@ -41,17 +41,17 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
 
 /** @returns those of the right form; any member can answer */
 export function decodeFailed(payload: Uint8Array): readonly FailedCheck[] {
-  let rows: unknown;
+  let items: unknown;
   try {
-    rows = parseJson(utf8Text(payload));
+    items = parseJson(utf8Text(payload));
   } catch {
     return [];
   }
-  return Array.isArray(rows) ? rows.filter(isFailedCheck) : [];
+  return Array.isArray(items) ? items.filter(isFailedCheck) : [];
 }
 
-function isFailedCheck(row: unknown): row is FailedCheck {
-  const { name, service = "", state, since, held_until, output } = Object(row);
+function isFailedCheck(item: unknown): item is FailedCheck {
+  const { name, service = "", state, since, held_until, output } = Object(item);
   return [name, service, state, since, output]
     .every((value) => typeof value === "string") &&
     [since, held_until ?? since].every((time) => TIME.test(time));

@@ -25,9 +25,14 @@
  */
 
 import type { Census } from "./census.ts";
-import { takesWork } from "./member.ts";
+import { acceptsTraffic } from "./member.ts";
 import type { Held } from "./published.ts";
-import { isFailing, isLostByCheck, roleOf, type Row } from "./row.ts";
+import {
+  isFailing,
+  isLostByCheck,
+  type ListItem,
+  roleOf,
+} from "./list_item.ts";
 
 export class Guards {
   readonly #census: Census;
@@ -55,18 +60,18 @@ export class Guards {
   }
 
   /** Decides anew. @returns why losses are held back, if any are */
-  judge(rows: readonly Row[], nowMs: number): Held | undefined {
-    this.#whole.judge(rows, nowMs);
-    for (const row of rows) {
-      if (!isFailing(row)) continue;
-      const role = roleOf(row);
+  evaluate(items: readonly ListItem[], nowMs: number): Held | undefined {
+    this.#whole.evaluate(items, nowMs);
+    for (const item of items) {
+      if (!isFailing(item)) continue;
+      const role = roleOf(item);
       if (this.#roles.has(role)) continue;
       this.#roles.set(role, new Guard(this.#census, role));
     }
     if (this.#roles.size > 0) {
-      const rowsByRole = Map.groupBy(rows, roleOf);
+      const itemsByRole = Map.groupBy(items, roleOf);
       for (const [role, guard] of this.#roles) {
-        guard.judge(rowsByRole.get(role) ?? [], nowMs);
+        guard.evaluate(itemsByRole.get(role) ?? [], nowMs);
         if (guard.isIdle(nowMs)) this.#roles.delete(role);
       }
     }
@@ -77,9 +82,9 @@ export class Guards {
    * Why a member that is lost is shown as it was; `undefined` if it is not. If several guards
    * hold it, the one of its role says most.
    */
-  heldFor(row: Row, nowMs: number): Held | undefined {
-    const guards = [this.#roles.get(roleOf(row)), this.#whole];
-    return guards.find((each) => each?.holdsBack(row, nowMs))?.held;
+  heldFor(item: ListItem, nowMs: number): Held | undefined {
+    const guards = [this.#roles.get(roleOf(item)), this.#whole];
+    return guards.find((each) => each?.holdsBack(item, nowMs))?.held;
   }
 
   #all(): Guard[] {
@@ -123,7 +128,7 @@ class Guard {
   }
 
   /** Since when losses count that are not older than `windowMs`, ms. */
-  #countedMs(nowMs: number, windowMs: number): number {
+  #countFromMs(nowMs: number, windowMs: number): number {
     const untilMs = this.#hold?.sinceMs ?? nowMs;
     return Math.max(this.#acceptedMs, untilMs - windowMs);
   }
@@ -133,35 +138,36 @@ class Guard {
     this.#hold = undefined;
   }
 
-  holdsBack(row: Row, nowMs: number): boolean {
+  holdsBack(item: ListItem, nowMs: number): boolean {
     if (this.#hold === undefined) return false;
-    if (!this.#hold.coversFailures && !isLostByCheck(row)) return false;
-    const { lostMs = -Infinity } = row;
+    if (!this.#hold.coversFailures && !isLostByCheck(item)) return false;
+    const { lostMs = -Infinity } = item;
     const { viewShrinkWindowMs } = this.#census.rules;
-    return this.#isNew(row) || this.#hold.isByCheck &&
-        isLostByCheck(row) && !row.isOut &&
-        lostMs > this.#countedMs(nowMs, viewShrinkWindowMs);
+    return this.#isNew(item) || this.#hold.isByCheck &&
+        isLostByCheck(item) && !item.isKeptOut &&
+        lostMs > this.#countFromMs(nowMs, viewShrinkWindowMs);
   }
 
   /** Whether a member is lost, and neither have readers seen it nor was it accepted. */
-  #isNew(row: Row): boolean {
-    const { loss } = row.entry;
-    return loss !== undefined && loss.atMs > this.#acceptedMs && isFailing(row);
+  #isNew(item: ListItem): boolean {
+    const { loss } = item.entry;
+    return loss !== undefined && loss.atMs > this.#acceptedMs &&
+      isFailing(item);
   }
 
-  judge(rows: readonly Row[], nowMs: number): void {
+  evaluate(items: readonly ListItem[], nowMs: number): void {
     const before = this.#hold;
     const { rules } = this.#census;
-    const fromMs = this.#countedMs(nowMs, rules.viewHoldMs);
-    const failing = rows.filter(isFailing);
+    const fromMs = this.#countFromMs(nowMs, rules.viewHoldMs);
+    const failing = items.filter(isFailing);
     const isWhole = this.#role === undefined;
     const { lost, live } = failing.length === 0
       ? { lost: 0, live: 0 }
-      : this.#tally(rows, nowMs);
+      : this.#tally(items, nowMs);
     // Members without a role cannot replace each other.
     const coversFailures = isWhole || this.#role !== "" && live > 0;
     const covered = coversFailures ? failing : failing.filter(isLostByCheck);
-    const newMs = covered.filter((row) => this.#isNew(row))
+    const newMs = covered.filter((item) => this.#isNew(item))
       .reduce(
         (ms, { entry }) => Math.min(ms, entry.loss?.atMs ?? ms),
         Infinity,
@@ -207,16 +213,19 @@ class Guard {
   }
 
   /** Counts the members that take work and those lost lately. */
-  #tally(rows: readonly Row[], nowMs: number): { lost: number; live: number } {
+  #tally(
+    items: readonly ListItem[],
+    nowMs: number,
+  ): { lost: number; live: number } {
     const { viewShrinkWindowMs } = this.#census.rules;
-    const countedMs = this.#countedMs(nowMs, viewShrinkWindowMs);
+    const countFromMs = this.#countFromMs(nowMs, viewShrinkWindowMs);
     const tally = { lost: 0, live: 0 };
-    for (const row of rows) {
-      const { entry: { view, loss }, lostMs = -Infinity, isOut } = row;
-      const isNew = this.#isNew(row);
-      const isGone = loss !== undefined || isOut === true;
-      if (isNew || isGone && lostMs > countedMs) tally.lost++;
-      else if (takesWork(view) && !isOut) tally.live++;
+    for (const item of items) {
+      const { entry: { view, loss }, lostMs = -Infinity, isKeptOut } = item;
+      const isNew = this.#isNew(item);
+      const isGone = loss !== undefined || isKeptOut === true;
+      if (isNew || isGone && lostMs > countFromMs) tally.lost++;
+      else if (acceptsTraffic(view) && !isKeptOut) tally.live++;
     }
     return tally;
   }

@@ -18,7 +18,7 @@ export interface ViewMember extends Member {
   /** Wall clock: when the member got its status, as far as this agent knows. */
   readonly sinceMs: number;
   /** Whether readers give it work, if that is not what it says itself; see `traffic.ts`. */
-  readonly getsWork?: boolean;
+  readonly getsTraffic?: boolean;
   /**
    * When this agent last saw it stop working, ms; only comparable with that of other members.
    * Absent if it works, if it was never seen working, or if an operator has given it up. The floor
@@ -220,7 +220,7 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
  *
  * @param name of a `port.NAME`, for the work of that service; "" for that of the member
  */
-export function takesWork(member: ViewMember, name = ""): boolean {
+export function acceptsTraffic(member: ViewMember, name = ""): boolean {
   const { status, service: { isDraining, checks } } = member;
   return status === "alive" && !isDraining && !member.isUnreachable &&
     (checks.size === 0 || healthOf(member, name).state !== "critical");

@@ -10,9 +10,9 @@ import type { MemberEvent } from "../serf/event.ts";
 import type { Member } from "../serf/member/member.ts";
 import type { MemberChange, ViewEngine } from "./engine.ts";
 import {
+  acceptsTraffic,
   asWorking,
   isDraining,
-  takesWork,
   type ViewMember,
   viewMember,
 } from "./member.ts";
@@ -26,7 +26,7 @@ export interface PastEvent extends MemberEvent {
  * Call before the engine gets the present members for the first time. If no member has
  * stopped working, it does nothing.
  */
-export function recall(
+export function replayPast(
   engine: ViewEngine,
   present: readonly MemberChange[],
   events: readonly PastEvent[],
@@ -67,5 +67,5 @@ export function recall(
 function hasStopped(member: Member): boolean {
   return member.status !== "alive" ||
     !isDraining(member.tags) &&
-      !takesWork(viewMember(member, 0));
+      !acceptsTraffic(viewMember(member, 0));
 }

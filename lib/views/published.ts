@@ -81,8 +81,8 @@ export interface ListReader {
 }
 
 /** Whether those who follow a list give a member work; `traffic.ts` decides it. */
-export interface Work {
-  readonly getsWork: boolean;
+export interface TrafficStatus {
+  readonly getsTraffic: boolean;
   /** What speaks against it; absent if nothing does. */
   readonly obstacle?: Obstacle | "flapping" | "standby";
   /** Whether this agent has never seen it work, so that others may still hold their lists. */
@@ -110,7 +110,7 @@ export interface LiveView {
    *
    * @param reader without one, each role counts as a list of its own
    */
-  workOf(name: string, reader?: ListReader): Work | undefined;
+  trafficStatusOf(name: string, reader?: ListReader): TrafficStatus | undefined;
   /**
    * Publishes all members as they are: ends a hold, lets members in that flap, and gives up the
    * members that the floor keeps. The last of these applies to all views of the agent.

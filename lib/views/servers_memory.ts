@@ -19,8 +19,8 @@ import { FORMAT_FIELDS, readReplicated } from "../net/disk/stored_format.ts";
 import { fileErrorText } from "../net/system_error.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import {
+  acceptsTraffic,
   roleOfMember,
-  takesWork,
   type ViewMember,
   viewMemberOf,
 } from "./member.ts";
@@ -131,7 +131,7 @@ function storedOf(
 ): StoredMember[] {
   const workedMs = ({ stoppedMs }: ViewMember) => stoppedMs ?? Number.MAX_VALUE;
   const servers = members.filter((each) =>
-    takesWork(each) || each.stoppedMs !== undefined
+    acceptsTraffic(each) || each.stoppedMs !== undefined
   )
     .sort((a, b) => workedMs(b) - workedMs(a));
   return [...Map.groupBy(servers, roleOfMember).values()]

@@ -61,13 +61,13 @@
 import { defined } from "../kit/assert.ts";
 import type { Census, CensusChange, CensusEntry } from "./census.ts";
 import { Guards } from "./guard.ts";
-import { takesWork, type ViewMember } from "./member.ts";
+import { acceptsTraffic, type ViewMember } from "./member.ts";
 import {
   byName,
   type Held,
   type ListReader,
   type Published,
-  type Work,
+  type TrafficStatus,
 } from "./published.ts";
 import {
   isKeptByFloor,
@@ -80,9 +80,9 @@ import {
   hasDeparted,
   isFailing,
   keepFlappingOut,
-  type Row,
-  workIn,
-} from "./row.ts";
+  type ListItem,
+  trafficStatusIn,
+} from "./list_item.ts";
 import type { Selector } from "../kit/selection.ts";
 
 const LIST_NAMES = ["members", "current", "lastServers", "forgotten"] as const;
@@ -92,7 +92,7 @@ export class StableList {
   readonly #census: Census;
   readonly #selector: Selector;
   readonly #epoch: string;
-  readonly #rows = new Map<string, Row>();
+  readonly #items = new Map<string, ListItem>();
   /** The forgotten members of the census at the last look, and those that are selected. */
   #forgotten: Record<"all" | "selected", readonly ViewMember[]> = {
     all: [],
@@ -101,7 +101,7 @@ export class StableList {
   #cold: Held | undefined;
   readonly #guards: Guards;
   published: Published;
-  #count = 1;
+  #version = 1;
   /** The first change that is not published yet, ms. */
   #changedMs: number | undefined;
   #dueMs = Infinity;
@@ -132,14 +132,18 @@ export class StableList {
       held: undefined,
     };
     this.#replay(nowMs);
-    this.#count = 1;
+    this.#version = 1;
     this.published = { ...this.published, index: `${epoch}-1` };
   }
 
-  /** As `LiveView.workOf`. */
-  workOf(name: string, nowMs: number, reader?: ListReader): Work | undefined {
-    const row = this.#rows.get(name);
-    if (row === undefined) return undefined;
+  /** As `LiveView.trafficStatusOf`. */
+  trafficStatusOf(
+    name: string,
+    nowMs: number,
+    reader?: ListReader,
+  ): TrafficStatus | undefined {
+    const item = this.#items.get(name);
+    if (item === undefined) return undefined;
     const all = this.#all();
     const traffic = reader === undefined ? trafficByRole(all) : trafficOf(
       all,
@@ -147,9 +151,14 @@ export class StableList {
     );
     const own = defined(
       traffic.find(({ member }) => member.name === name),
-      "each row is in the list",
+      "each item is in the list",
     );
-    return workIn(row, own, this.#guards.heldFor(row, nowMs), this.#census);
+    return trafficStatusIn(
+      item,
+      own,
+      this.#guards.heldFor(item, nowMs),
+      this.#census,
+    );
   }
 
   /** The names of the selected members that the floor of some list may keep. */
@@ -165,7 +174,7 @@ export class StableList {
       const selected = forgotten.filter((view) => this.#selects({ view }));
       this.#forgotten = { all: forgotten, selected };
     }
-    return [...this.#rows.values()].map(({ shown, entry }) =>
+    return [...this.#items.values()].map(({ shown, entry }) =>
       shown ?? entry.view
     ).concat(this.#forgotten.selected);
   }
@@ -186,21 +195,21 @@ export class StableList {
       this.#forgotten.all !== this.#census.forgotten;
     let isUrgent = false;
     for (const [name, entry, hasNewTags] of changes) {
-      const row = this.#rows.get(name);
+      const item = this.#items.get(name);
       // Comparing again is too much work when hundreds fail, and views are many.
       const isSelected = entry !== undefined &&
-        (hasNewTags ? this.#selects(entry) : row !== undefined);
+        (hasNewTags ? this.#selects(entry) : item !== undefined);
       if (isSelected) {
         hasChanged = true;
-        if (row === undefined) this.#rows.set(name, { entry });
+        if (item === undefined) this.#items.set(name, { entry });
         else {
-          row.entry = entry;
-          isUrgent ||= hasDeparted(row);
+          item.entry = entry;
+          isUrgent ||= hasDeparted(item);
         }
-      } else if (row !== undefined) {
+      } else if (item !== undefined) {
         hasChanged = true;
-        isUrgent ||= row.shown !== undefined;
-        this.#rows.delete(name);
+        isUrgent ||= item.shown !== undefined;
+        this.#items.delete(name);
       }
     }
     if (isUrgent) this.#publish(nowMs);
@@ -219,8 +228,10 @@ export class StableList {
    */
   release(nowMs: number): void {
     const { held } = this.published;
-    const isAnyOut = [...this.#rows.values()].some(({ isOut }) => isOut);
-    if (this.#cold === undefined && (held !== undefined || isAnyOut)) {
+    const isAnyKeptOut = [...this.#items.values()].some(({ isKeptOut }) =>
+      isKeptOut
+    );
+    if (this.#cold === undefined && (held !== undefined || isAnyKeptOut)) {
       this.#releasedMs = nowMs;
       this.#guards.release(nowMs);
     }
@@ -240,7 +251,7 @@ export class StableList {
       if (!this.#selects(entry)) continue;
       const { loss } = entry;
       const isRecent = loss !== undefined && loss.atMs > fromMs;
-      this.#rows.set(name, { entry: isRecent ? loss.before : entry });
+      this.#items.set(name, { entry: isRecent ? loss.before : entry });
       if (isRecent) lost.push(entry);
     }
     const losses = [...Map.groupBy(lost, ({ loss }) => loss?.atMs ?? nowMs)]
@@ -272,10 +283,10 @@ export class StableList {
   #publish(nowMs: number): void {
     this.#changedMs = undefined;
     this.#dueMs = Infinity;
-    const rows = [...this.#rows.values()];
-    const held = this.#cold ?? this.#update(rows, nowMs);
+    const items = [...this.#items.values()];
+    const held = this.#cold ?? this.#update(items, nowMs);
     const last = this.published;
-    const lists = this.#listsOf(rows);
+    const lists = this.#listsOf(items);
     // A list that is as before stays the same array, so that readers can compare quickly.
     const reused = (name: keyof Lists) =>
       isSameList(lists[name], last[name]) ? last[name] : lists[name];
@@ -289,17 +300,19 @@ export class StableList {
     const isSame = held === last.held &&
       LIST_NAMES.every((name) => isSameList(next[name], last[name]));
     if (isSame) return;
-    const index = `${this.#epoch}-${++this.#count}`;
+    const index = `${this.#epoch}-${++this.#version}`;
     this.published = { index, ...next, held };
   }
 
-  #listsOf(rows: readonly Row[]): Lists {
+  #listsOf(items: readonly ListItem[]): Lists {
     const all = this.#all();
     const traffic = trafficByRole(all);
-    const getsWork = (i: number) => traffic[i]?.state === "active";
+    const getsTraffic = (i: number) => traffic[i]?.state === "active";
     const currentList = () =>
       this.#listOf(
-        rows.map(({ entry }, i) => withWork(entry.view, getsWork(i))),
+        items.map(({ entry }, i) =>
+          withTrafficFlag(entry.view, getsTraffic(i))
+        ),
       );
     if (this.#cold !== undefined) {
       return {
@@ -309,7 +322,9 @@ export class StableList {
         forgotten: [],
       };
     }
-    const shown = all.map((member, i) => withWork(member, getsWork(i)));
+    const shown = all.map((member, i) =>
+      withTrafficFlag(member, getsTraffic(i))
+    );
     // The usual case, which saves a second decision about thousands of members.
     const hasServer = traffic.some((each) =>
       each.port !== undefined && isKnownToWork(each)
@@ -321,12 +336,12 @@ export class StableList {
       );
     const isLast = new Set(lastServers);
     const { kept = [], others = [] } = Object.groupBy(
-      shown.slice(rows.length),
+      shown.slice(items.length),
       (member) => isLast.has(member) ? "kept" : "others",
     );
-    const members = this.#listOf(shown.slice(0, rows.length).concat(kept));
+    const members = this.#listOf(shown.slice(0, items.length).concat(kept));
     const isCurrent = kept.length === 0 &&
-      rows.every(({ entry, shown }) => entry.view === shown);
+      items.every(({ entry, shown }) => entry.view === shown);
     return {
       members,
       current: isCurrent ? members : currentList(),
@@ -336,29 +351,29 @@ export class StableList {
   }
 
   /** Updates what readers see of each member. @returns why losses are held back, if any are */
-  #update(rows: readonly Row[], nowMs: number): Held | undefined {
-    this.#returnMs = keepFlappingOut(rows, {
+  #update(items: readonly ListItem[], nowMs: number): Held | undefined {
+    this.#returnMs = keepFlappingOut(items, {
       percentMax: this.#census.rules.viewShrinkPercent,
       forgivenMs: this.#releasedMs,
       nowMs,
     });
-    const held = this.#guards.judge(rows, nowMs);
-    for (const row of rows) this.#show(row, nowMs);
+    const held = this.#guards.evaluate(items, nowMs);
+    for (const item of items) this.#show(item, nowMs);
     return held;
   }
 
-  #show(row: Row, nowMs: number): void {
-    const { entry: { view, loss, flaps }, shown, isOut } = row;
-    if (loss !== undefined && shown && this.#guards.heldFor(row, nowMs)) {
-      const before = isFailing(row) ? shown : loss.before.view;
-      row.shown = before.isHeld
+  #show(item: ListItem, nowMs: number): void {
+    const { entry: { view, loss, flaps }, shown, isKeptOut } = item;
+    if (loss !== undefined && shown && this.#guards.heldFor(item, nowMs)) {
+      const before = isFailing(item) ? shown : loss.before.view;
+      item.shown = before.isHeld
         ? before
         : { ...before, isHeld: true, stoppedMs: view.stoppedMs };
       return;
     }
-    if (isFailing(row)) row.lostMs = nowMs;
-    else if (loss === undefined && !isOut) row.lostMs = undefined;
-    row.shown = isOut && flaps !== undefined ? flaps.lost : view;
+    if (isFailing(item)) item.lostMs = nowMs;
+    else if (loss === undefined && !isKeptOut) item.lostMs = undefined;
+    item.shown = isKeptOut && flaps !== undefined ? flaps.lost : view;
   }
 
   /** Members in the order of the list, without those of other statuses. */
@@ -376,12 +391,12 @@ function isSameList(
 }
 
 /** By the members without a note. A list stays the same as long as its members do. */
-const opposites = new WeakMap<ViewMember, ViewMember>();
+const flaggedCopies = new WeakMap<ViewMember, ViewMember>();
 
 /** A member with a note if readers do the opposite of what it says. */
-function withWork(member: ViewMember, getsWork: boolean): ViewMember {
-  if (getsWork === takesWork(member)) return member;
-  const known = opposites.get(member) ?? { ...member, getsWork };
-  opposites.set(member, known);
+function withTrafficFlag(member: ViewMember, getsTraffic: boolean): ViewMember {
+  if (getsTraffic === acceptsTraffic(member)) return member;
+  const known = flaggedCopies.get(member) ?? { ...member, getsTraffic };
+  flaggedCopies.set(member, known);
   return known;
 }

@@ -24,7 +24,7 @@ import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
 import { viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
-import { type PastEvent, recall } from "./past.ts";
+import { type PastEvent, replayPast } from "./past.ts";
 import {
   compileSelection,
   needsCompiler,
@@ -43,13 +43,13 @@ import type { ViewSettings } from "./settings.ts";
 import { ServersMemory } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
 import { allOf } from "./stopped.ts";
-import { lastingTroubleOf } from "./work_text.ts";
+import { lastingProblemOf } from "./traffic_text.ts";
 
 /**
  * Shortest time between two looks at the changed members, ms. In a large cluster a new list
  * takes milliseconds, and thousands of members may join one by one.
  */
-export const LOOK_EVERY_MS = 100;
+export const REFRESH_INTERVAL_MS = 100;
 /**
  * How long to wait for further changes, ms. When many members fail together, the news come in
  * several packets, and each new list wakes all who wait for one.
@@ -68,7 +68,7 @@ const VIEWS_MAX = 64;
  * Log lines about views that are held when they are opened. Clients of the HTTP port can
  * open new ones in a loop.
  */
-const OPENED_LINES = { perSecond: 1, burst: VIEWS_MAX };
+const LOG_RATE = { perSecond: 1, burst: VIEWS_MAX };
 /**
  * When the log warns of a view that is cold or keeps members without an end, ms: after more time
  * than restarts take, and then again and again.
@@ -109,7 +109,7 @@ interface SharedView {
   readonly label: string;
   readonly list: StableList;
   readonly readers: Set<Set<Listener>>;
-  told: Published;
+  notified: Published;
   /** When the log warns of its trouble next; `Infinity` while it has none. */
   remindMs: number;
 }
@@ -120,12 +120,12 @@ export class ViewDriver implements ViewSource {
   readonly #memory: ServersMemory | undefined;
   /** By the key of their selection, the last one opened at the end. */
   readonly #views = new Map<string, SharedView>();
-  readonly #openedLines = new Budget(OPENED_LINES);
+  readonly #openedLines = new Budget(LOG_RATE);
   /** By member, the tags such as `backup=true` that the log has named. */
   readonly #looseTags = new Map<string, string>();
-  readonly #looseTagLines = new Budget(OPENED_LINES);
-  readonly #wakeUp = new WakeUp(() => this.#look());
-  #lookedMs = -Infinity;
+  readonly #looseTagLines = new Budget(LOG_RATE);
+  readonly #wakeUp = new WakeUp(() => this.#refresh());
+  #refreshedMs = -Infinity;
   /** When the first of the changed members has changed. */
   #changedMs = -Infinity;
   /** The wall clock when the monotonic clock was 0. */
@@ -167,8 +167,8 @@ export class ViewDriver implements ViewSource {
 
   /** An operator has removed a member, so no floor may keep it. The node need not know it. */
   giveUp(name: string): void {
-    if (this.#isClosed || this.#lookedMs === -Infinity) return;
-    this.#look();
+    if (this.#isClosed || this.#refreshedMs === -Infinity) return;
+    this.#refresh();
     this.#engine.giveUp([name], monotonicMs());
     this.#publish();
   }
@@ -185,7 +185,7 @@ export class ViewDriver implements ViewSource {
   rulesChanged(): void {
     if (this.#isClosed) return;
     this.#engine.rulesChanged(monotonicMs());
-    this.#look();
+    this.#refresh();
   }
 
   async open(
@@ -199,20 +199,20 @@ export class ViewDriver implements ViewSource {
     const key = selectionKey(selection);
     let view = this.#views.get(key);
     this.#views.delete(key);
-    if (this.#followClock()) this.#look();
+    if (this.#followClock()) this.#refresh();
     if (view === undefined) {
       const selector = compileSelection(selection, compile);
       const doubt = statusDoubt(selection, selector);
       if (doubt !== undefined && !takesAnyStatus) throw new SyntaxError(doubt);
-      this.#look();
+      this.#refresh();
       const nowMs = monotonicMs();
       const list = this.#engine.open(selector, newRunId(), nowMs);
-      const told = list.published;
+      const notified = list.published;
       view = {
         label: labelOf(selection),
         list,
         readers: new Set(),
-        told,
+        notified,
         remindMs: Infinity,
       };
       const isLogged = this.#openedLines.take(1, nowMs);
@@ -240,7 +240,7 @@ export class ViewDriver implements ViewSource {
       if (++count % READ_AT_ONCE === 0) await yieldToSockets();
     }
     if (count < READ_AT_ONCE) return;
-    this.#look();
+    this.#refresh();
     await yieldToSockets();
   }
 
@@ -259,11 +259,12 @@ export class ViewDriver implements ViewSource {
       },
       release: () => {
         // Failures since the last look belong to what is released.
-        this.#look();
+        this.#refresh();
         this.#engine.release(view.list, monotonicMs());
         this.#publish();
       },
-      workOf: (name, reader) => view.list.workOf(name, monotonicMs(), reader),
+      trafficStatusOf: (name, reader) =>
+        view.list.trafficStatusOf(name, monotonicMs(), reader),
       close: () => view.readers.delete(own),
     };
   }
@@ -301,7 +302,7 @@ export class ViewDriver implements ViewSource {
     return [name, member && viewMember(member, statusMs, isUnreachable)];
   }
 
-  #look(): void {
+  #refresh(): void {
     if (!this.#isRestored) return;
     this.#followClock();
     const nowMs = monotonicMs();
@@ -311,12 +312,12 @@ export class ViewDriver implements ViewSource {
       );
       this.#changed.clear();
       for (const change of changes) this.#noteLooseTags(change, nowMs);
-      if (this.#lookedMs === -Infinity) {
-        recall(this.#engine, changes, this.#pastEvents(nowMs));
+      if (this.#refreshedMs === -Infinity) {
+        replayPast(this.#engine, changes, this.#pastEvents(nowMs));
       }
-      this.#lookedMs = nowMs;
-      const unsteady = this.#engine.handleMembers(changes, nowMs);
-      for (const { name, flapping } of unsteady) {
+      this.#refreshedMs = nowMs;
+      const flappers = this.#engine.handleMembers(changes, nowMs);
+      for (const { name, flapping } of flappers) {
         this.#options.log("WARN", `agent: ${quoteText(name)} ${flapping}`);
       }
     }
@@ -354,12 +355,12 @@ export class ViewDriver implements ViewSource {
   #publish(): void {
     const { open, held, changes } = this.#options.metrics.of(VIEW_METRICS);
     for (const view of this.#views.values()) {
-      const { list: { published }, readers, told } = view;
-      if (published === told) continue;
+      const { list: { published }, readers, notified } = view;
+      if (published === notified) continue;
       changes.add();
       this.#memory?.saveSoon();
-      view.told = published;
-      this.#noteHold(view, told.held, true);
+      view.notified = published;
+      this.#noteHold(view, notified.held, true);
       for (const call of [...readers].flatMap((each) => [...each])) {
         try {
           call(published);
@@ -377,7 +378,7 @@ export class ViewDriver implements ViewSource {
   }
 
   #noteHold(
-    { label, told: { held } }: SharedView,
+    { label, notified: { held } }: SharedView,
     before: Held | undefined,
     isLogged: boolean,
   ): void {
@@ -401,7 +402,7 @@ export class ViewDriver implements ViewSource {
   #remind(view: SharedView): void {
     const nowMs = monotonicMs();
     const text = view.readers.size > 0
-      ? lastingTroubleOf(view.told)
+      ? lastingProblemOf(view.notified)
       : undefined;
     if (text === undefined) view.remindMs = Infinity;
     else if (view.remindMs === Infinity) {
@@ -414,13 +415,16 @@ export class ViewDriver implements ViewSource {
 
   #arm(): void {
     if (this.#isClosed) return;
-    const lookMs = this.#changed.size > 0
-      ? Math.max(this.#lookedMs + LOOK_EVERY_MS, this.#changedMs + GATHER_MS)
+    const refreshMs = this.#changed.size > 0
+      ? Math.max(
+        this.#refreshedMs + REFRESH_INTERVAL_MS,
+        this.#changedMs + GATHER_MS,
+      )
       : Infinity;
     const dueMs = this.#engine.nextDeadlineMs() ?? Infinity;
     const remindMs = this.#views.values()
       .reduce((ms, { remindMs }) => Math.min(ms, remindMs), Infinity);
-    this.#wakeUp.set(Math.min(lookMs, dueMs, remindMs));
+    this.#wakeUp.set(Math.min(refreshMs, dueMs, remindMs));
   }
 }
 

@@ -2,7 +2,10 @@
 
 import assert from "node:assert/strict";
 import type { LiveView, Published } from "../../lib/views/published.ts";
-import { LOOK_EVERY_MS, ViewDriver } from "../../lib/views/view_driver.ts";
+import {
+  REFRESH_INTERVAL_MS,
+  ViewDriver,
+} from "../../lib/views/view_driver.ts";
 import { viewRules } from "../../lib/views/agent_views.ts";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
@@ -220,7 +223,7 @@ Deno.test("members that fail almost together change a list once", async () => {
     views.membersChanged(new Set([name]));
   };
   const view = await views.open({});
-  await pause(LOOK_EVERY_MS);
+  await pause(REFRESH_INTERVAL_MS);
   let changes = 0;
   view.subscribe(() => changes++);
   fail("b");

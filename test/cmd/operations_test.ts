@@ -20,7 +20,7 @@ import type { IncidentName, Role } from "../tools/sim/incidents.ts";
 import { investigate, type Moment } from "../tools/sim/investigation.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { WELL } from "../why/healthy.ts";
+import { HEALTHY } from "../why/healthy.ts";
 
 const TEXTS = ["../../docs/operations.md", "operations.txt"].map((path) =>
   Deno.readTextFileSync(new URL(path, import.meta.url))
@@ -157,14 +157,14 @@ const SEEN: readonly Partial<Observations>[] = [
       stream: "answered",
     }]]),
   },
-  { members: WELL.members.slice(0, 1), trials: new Map(), expect: 0 },
+  { members: HEALTHY.members.slice(0, 1), trials: new Map(), expect: 0 },
   {
     seeds: [{
       ...{ address: "no-such-host.invalid", isOwn: false },
       error: "lookup no-such-host.invalid: no such host",
     }],
   },
-  { strangers: ["127.0.0.1"] },
+  { otherKeys: ["127.0.0.1"] },
   { otherLabels: ["127.0.0.1"] },
 ];
 
@@ -172,7 +172,7 @@ Deno.test("serf doctor prints what the examples show", () => {
   const shown = examples().filter(({ line }) => line.startsWith("serf doctor"));
   assert.equal(shown.length, SEEN.length);
   for (const [i, example] of shown.entries()) {
-    assertShown(example, doctorText(examine({ ...WELL, ...SEEN[i] })));
+    assertShown(example, doctorText(examine({ ...HEALTHY, ...SEEN[i] })));
   }
 });
 

@@ -12,7 +12,10 @@ import assert from "node:assert/strict";
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import type { RpcMember } from "../../lib/control/protocol.ts";
 import type { QueryStream } from "../../lib/control/record_streams.ts";
-import { type Asked, ServerSession } from "../../lib/control/server_session.ts";
+import {
+  type IncomingRequest,
+  ServerSession,
+} from "../../lib/control/server_session.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { Member } from "../../lib/serf/member/member.ts";
 import { decodeValue } from "../../lib/wire/msgpack_value.ts";
@@ -87,7 +90,7 @@ function playServer(
   });
   const result = { doubledRefusals: 0, skippedRecords: 0 };
   const unanswered: CapturedMessage[] = [];
-  let performing: { asked: Asked; of: CapturedMessage } | undefined;
+  let performing: { asked: IncomingRequest; of: CapturedMessage } | undefined;
   const queries: Queries = new Map();
   let written = new Uint8Array(0);
   const collect = () => {
@@ -172,7 +175,7 @@ type Queries = Map<bigint, QueryStream>;
 function answerAs(
   session: ServerSession,
   queries: Queries,
-  { request }: Asked,
+  { request }: IncomingRequest,
   answer: CapturedMessage,
 ): void {
   const error = headerField(answer, "Error") as string;
@@ -187,7 +190,7 @@ function answerAs(
 
 /** Compares what was understood with the decoded view in the capture. */
 function checkRequest(
-  { request, args }: Asked,
+  { request, args }: IncomingRequest,
   message: CapturedMessage,
 ): void {
   if (request.args === undefined) return assert.equal(message.body, undefined);

@@ -5,7 +5,7 @@ import fc from "../properties.ts";
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import { encodeAuth } from "../tools/rpc/bodies.ts";
 import { request, shaken } from "./sessions.ts";
-import { ClientPlaces } from "../../lib/control/client_places.ts";
+import { ClientSlots } from "../../lib/control/client_slots.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import { NO_RPC_LIMITS } from "./no_limits.ts";
 import { TokenTurns } from "../../lib/control/port/token_turns.ts";
@@ -15,20 +15,20 @@ import { HeldClock } from "../net/held_clock.ts";
 const FEW = { clientsMax: 4, strangersMax: 3, strangersPerSourceMax: 2 };
 
 /** Places newcomers called `SOURCE NUMBER`; who was pushed out by each. */
-function placeAll(
-  places: ClientPlaces<string>,
+function allocateAll(
+  slots: ClientSlots<string>,
   clients: readonly string[],
 ): (string | undefined)[] {
   return clients.map((client) => {
-    const admission = places.place(client, client.split(" ")[0] as string);
+    const admission = slots.allocate(client, client.split(" ")[0] as string);
     return admission.kind === "refused" ? "refused" : admission.evicted;
   });
 }
 
-Deno.test("ClientPlaces evicts the strangers of a newcomer's own source first", () => {
-  const places = new ClientPlaces<string>(FEW);
+Deno.test("ClientSlots evicts the strangers of a newcomer's own source first", () => {
+  const slots = new ClientSlots<string>(FEW);
   const clients = ["b 1", "a 1", "a 2", "a 3", "a 4"];
-  assert.deepEqual(placeAll(places, clients), [
+  assert.deepEqual(allocateAll(slots, clients), [
     undefined,
     undefined,
     undefined,
@@ -36,68 +36,72 @@ Deno.test("ClientPlaces evicts the strangers of a newcomer's own source first", 
     "a 2",
   ]);
   // A newcomer from elsewhere takes the place of the source with the most.
-  assert.deepEqual(placeAll(places, ["c 1"]), ["a 3"]);
-  assert.deepEqual(places.all(), ["b 1", "a 4", "c 1"]);
+  assert.deepEqual(allocateAll(slots, ["c 1"]), ["a 3"]);
+  assert.deepEqual(slots.all(), ["b 1", "a 4", "c 1"]);
 });
 
-Deno.test("ClientPlaces never evicts admitted or held clients", () => {
-  const places = new ClientPlaces<string>(FEW);
-  placeAll(places, ["a 1", "a 2"]);
-  places.admit("a 1");
-  placeAll(places, ["a 3"]);
-  places.hold("a 2");
-  assert.deepEqual(placeAll(places, ["a 4"]), ["a 3"]);
-  places.hold("a 4");
-  assert.deepEqual(placeAll(places, ["a 5"]), ["refused"]);
+Deno.test("ClientSlots never evicts admitted or held clients", () => {
+  const slots = new ClientSlots<string>(FEW);
+  allocateAll(slots, ["a 1", "a 2"]);
+  slots.admit("a 1");
+  allocateAll(slots, ["a 3"]);
+  slots.hold("a 2");
+  assert.deepEqual(allocateAll(slots, ["a 4"]), ["a 3"]);
+  slots.hold("a 4");
+  assert.deepEqual(allocateAll(slots, ["a 5"]), ["refused"]);
   // One that has waited counts as the newest.
-  places.release("a 2");
-  assert.deepEqual(placeAll(places, ["a 6"]), ["a 2"]);
-  assert.deepEqual([...places.admitted], ["a 1"]);
-  for (const client of places.all()) places.admit(client);
-  placeAll(places, ["b 1"]);
-  places.admit("b 1");
-  assert.deepEqual(placeAll(places, ["c 1"]), ["refused"], "all are admitted");
+  slots.release("a 2");
+  assert.deepEqual(allocateAll(slots, ["a 6"]), ["a 2"]);
+  assert.deepEqual([...slots.admitted], ["a 1"]);
+  for (const client of slots.all()) slots.admit(client);
+  allocateAll(slots, ["b 1"]);
+  slots.admit("b 1");
+  assert.deepEqual(
+    allocateAll(slots, ["c 1"]),
+    ["refused"],
+    "all are admitted",
+  );
 });
 
-Deno.test("ClientPlaces: 1,030 silent clients leave room for one that is not", () => {
-  const places = new ClientPlaces<string>(RPC_LIMITS);
+Deno.test("ClientSlots: 1,030 silent clients leave room for one that is not", () => {
+  const slots = new ClientSlots<string>(RPC_LIMITS);
   const silent = Array.from({ length: 1_030 }, (_, i) => `a ${i}`);
-  assert.ok(!placeAll(places, silent).includes("refused"));
-  assert.equal(places.size, RPC_LIMITS.strangersPerSourceMax);
-  assert.deepEqual(placeAll(places, ["b 1"]), [undefined]);
+  assert.ok(!allocateAll(slots, silent).includes("refused"));
+  assert.equal(slots.size, RPC_LIMITS.strangersPerSourceMax);
+  assert.deepEqual(allocateAll(slots, ["b 1"]), [undefined]);
   // From a thousand sources, none of which is over its share.
   const spread = Array.from({ length: 1_030 }, (_, i) => `s${i} 1`);
-  assert.ok(!placeAll(places, spread).includes("refused"));
-  assert.equal(places.size, RPC_LIMITS.strangersMax);
+  assert.ok(!allocateAll(slots, spread).includes("refused"));
+  assert.equal(slots.size, RPC_LIMITS.strangersMax);
 });
 
-Deno.test("ClientPlaces always keeps its limits", () => {
+Deno.test("ClientSlots always keeps its limits", () => {
   const step = fc.record({
     what: fc.constantFrom("place", "admit", "hold", "release", "remove"),
     client: fc.nat(20),
   });
   fc.assert(fc.property(fc.array(step, { maxLength: 200 }), (steps) => {
-    const places = new ClientPlaces<string>(FEW);
+    const slots = new ClientSlots<string>(FEW);
     for (const { what, client: number } of steps) {
       const source = String(number % 3);
       const client = `${source} ${number}`;
-      const admitted = [...places.admitted];
+      const admitted = [...slots.admitted];
       if (what === "place") {
-        if (!places.all().includes(client)) places.place(client, source);
+        if (!slots.all().includes(client)) slots.allocate(client, source);
       } else {
-        places[what as "admit" | "hold" | "release" | "remove"](client);
+        slots[what as "admit" | "hold" | "release" | "remove"](client);
       }
-      assert.ok(places.size <= FEW.clientsMax);
-      const strangerCount = places.size - [...places.admitted].length;
+      assert.ok(slots.size <= FEW.clientsMax);
+      const strangerCount = slots.size - [...slots.admitted].length;
       assert.ok(strangerCount <= FEW.strangersMax);
       for (const other of ["0", "1", "2"]) {
-        const strangers = places.all().filter((each) =>
-          each.startsWith(other) && ![...places.admitted].includes(each)
+        const strangers = slots.all().filter((each) =>
+          each.startsWith(other) && ![...slots.admitted].includes(each)
         );
         assert.ok(strangers.length <= FEW.strangersPerSourceMax);
       }
       for (const each of admitted) {
-        if (what !== "remove") assert.ok([...places.admitted].includes(each));
+        if (what !== "remove") assert.ok([...slots.admitted].includes(each));
       }
     }
   }));

@@ -59,7 +59,7 @@ export class FakeViews implements ViewSource {
         this.#listeners.add(listener);
         return () => this.#listeners.delete(listener);
       },
-      workOf: () => undefined,
+      trafficStatusOf: () => undefined,
       release: () => this.set(this.published.members),
       close: () => this.openCount--,
     });

@@ -1,7 +1,7 @@
 /** Members whose checks fail are lost to a view like those that fail, and guarded alike. */
 
 import assert from "node:assert/strict";
-import { takesWork } from "../../lib/views/member.ts";
+import { acceptsTraffic } from "../../lib/views/member.ts";
 import { current, FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web" };
@@ -20,7 +20,7 @@ Deno.test("a critical check takes a member out immediately, a warning does not",
   const list = cluster.open({ name: "[a-f]" });
   cluster.set("alive", "a", { ...WEB, check: "warning:disk" });
   cluster.advance(1_000);
-  assert.ok(takesWork(list.published.members[0] as never));
+  assert.ok(acceptsTraffic(list.published.members[0] as never));
   cluster.set("alive", "b", CRITICAL);
   assert.equal(shown(list), "a b! c d e f");
   cluster.set("alive", "b", WEB);
@@ -113,7 +113,8 @@ Deno.test("the checks of one service are guarded like those of the member", () =
     "check.admin": "critical:login",
   };
   const admins = () =>
-    list.published.members.filter((each) => takesWork(each, "admin")).length;
+    list.published.members.filter((each) => acceptsTraffic(each, "admin"))
+      .length;
   cluster.set("alive", "a", tags);
   assert.deepEqual([shown(list), admins()], ["a b c d e f", 5]);
   cluster.set("alive", "b c d e f", tags);

@@ -12,7 +12,7 @@ import {
   trafficByRole,
   trafficOf,
 } from "../../lib/views/traffic.ts";
-import { lastingTroubleOf } from "../../lib/views/work_text.ts";
+import { lastingProblemOf } from "../../lib/views/traffic_text.ts";
 import {
   current,
   FakeCluster,
@@ -75,20 +75,20 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
   site.expect("a b c d");
   assert.equal(shown(site.web), "a:left b:left c:left d:left");
   assert.equal(shown(site.alive), "");
-  assert.deepEqual(site.web.workOf("a", 0), {
-    getsWork: true,
+  assert.deepEqual(site.web.trafficStatusOf("a", 0), {
+    getsTraffic: true,
     obstacle: "gone",
     isLastServer: true,
   });
   assert.match(
-    lastingTroubleOf(site.all.published) ?? "",
+    lastingProblemOf(site.all.published) ?? "",
     /^keeps "a", "b", "c", "d", which/,
   );
   site.cluster.set("alive", "b", SICK);
   site.expect("a c d");
   site.cluster.set("alive", "b", WEB);
   site.expect("b");
-  assert.equal(lastingTroubleOf(site.all.published), undefined);
+  assert.equal(lastingProblemOf(site.all.published), undefined);
 });
 
 Deno.test("neither the end of a hold nor reaping takes the last servers", () => {
@@ -183,7 +183,7 @@ Deno.test("an agent that has met no other member stays cold", () => {
   cluster.advance(30 * DAY_MS);
   assert.equal(shown(list), "| cold");
   assert.match(
-    lastingTroubleOf(list.published) ?? "",
+    lastingProblemOf(list.published) ?? "",
     /^still shows no members/,
   );
   cluster.set("alive", "a");

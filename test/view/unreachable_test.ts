@@ -6,7 +6,7 @@ import { checksOf } from "../../lib/parts/http/routes/consul_records.ts";
 import { serversOf } from "../../lib/parts/plugins/servers.ts";
 import { viewMember } from "../../lib/views/member.ts";
 import { memberJson } from "../../lib/views/member_json.ts";
-import { workReport } from "../../lib/views/work_text.ts";
+import { trafficReport } from "../../lib/views/traffic_text.ts";
 import {
   type FakeCluster,
   formed,
@@ -45,11 +45,11 @@ Deno.test("an unreachable member is out at once, for every kind of reader", () =
     ],
     ["alive", true, "critical", ["unreachable"]],
   );
-  const work = list.workOf("a", cluster.nowMs);
-  assert.deepEqual(work, { getsWork: false, obstacle: "unreachable" });
+  const work = list.trafficStatusOf("a", cluster.nowMs);
+  assert.deepEqual(work, { getsTraffic: false, obstacle: "unreachable" });
   assert.equal(
-    workReport(
-      { getsWork: false, obstacle: "unreachable", lists: [] },
+    trafficReport(
+      { getsTraffic: false, obstacle: "unreachable", lists: [] },
       "silent",
     ).text,
     "It gets no work: its machine answers nobody",
@@ -75,8 +75,8 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
   cluster.set("alive", "a", WEB);
   const list = cluster.open();
   silence(cluster, "a", WEB);
-  assert.deepEqual(list.workOf("a", cluster.nowMs), {
-    getsWork: true,
+  assert.deepEqual(list.trafficStatusOf("a", cluster.nowMs), {
+    getsTraffic: true,
     obstacle: "unreachable",
     isLastServer: true,
   });

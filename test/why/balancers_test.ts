@@ -38,7 +38,7 @@ function reportWith(more: Partial<Case>): WhyReport {
     asker: "lb",
     testimonies: new Map([["lb", ALIVE], ["x", ALIVE]]),
     trials: new Map([["x", { shortMs: 1, longMs: 1, stream: "answered" }]]),
-    work: { getsWork: true, lists: ["web"] },
+    traffic: { getsTraffic: true, lists: ["web"] },
     ...more,
   });
 }
@@ -58,9 +58,9 @@ Deno.test("it still gets work if another program has it", () => {
   const { cause, work } = reportWith({ balancers: [DOWN, UP] });
   assert.deepEqual([cause, work?.gets_work], ["balancerDown", true]);
   assert.match(work?.text ?? "", /HAProxy has x UP \(plug-in web at lb2\)$/);
-  const both = { getsWork: true, lists: ["web", "nginx"] };
+  const both = { getsTraffic: true, lists: ["web", "nginx"] };
   assert.equal(
-    reportWith({ balancers: [DOWN], work: both }).work?.gets_work,
+    reportWith({ balancers: [DOWN], traffic: both }).work?.gets_work,
     true,
   );
 });
@@ -69,8 +69,8 @@ Deno.test("a held list gives no work to a server that is down", () => {
   const { verdict, work } = reportWith({
     balancers: [DOWN],
     checks: [{ name: "http", isCritical: true, output: "", since: "" }],
-    work: {
-      getsWork: true,
+    traffic: {
+      getsTraffic: true,
       obstacle: "check",
       held: "all failed",
       lists: ["web"],

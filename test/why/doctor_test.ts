@@ -7,7 +7,7 @@ import {
 } from "../../lib/parts/why/observations.ts";
 import type { Trial } from "../../lib/parts/why/symptoms.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
-import { WELL } from "./healthy.ts";
+import { HEALTHY } from "./healthy.ts";
 
 /** What `serf why b` says. */
 const CRASHED: Observations["verdicts"] = new Map([["b", {
@@ -23,7 +23,7 @@ function reached(
 ): Observations["trials"] {
   return new Map([["b", { shortMs, longMs, stream }]]);
 }
-const B_FAILED = WELL.members.map((each) =>
+const B_FAILED = HEALTHY.members.map((each) =>
   each.name === "b" ? { ...each, status: "failed" as const } : each
 );
 
@@ -174,7 +174,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
 ];
 
 Deno.test("a healthy cluster passes all checks", () => {
-  const { level, checks } = examine(WELL);
+  const { level, checks } = examine(HEALTHY);
   assert.equal(level, "ok", JSON.stringify(checks));
   assert.ok(checks.every(({ advice }) => advice === ""));
   assert.equal(checks[0]?.text, "1 member answers over UDP");
@@ -182,7 +182,7 @@ Deno.test("a healthy cluster passes all checks", () => {
 
 Deno.test("an advertised address is blamed if all answers are lost", () => {
   const { checks } = examine({
-    ...WELL,
+    ...HEALTHY,
     advertised: { address: "192.0.2.1:7946", isOurs: false },
     trials: reached(undefined, undefined, "answered"),
   });
@@ -196,7 +196,7 @@ Deno.test("an advertised address is blamed if all answers are lost", () => {
 
 Deno.test("what an agent cannot know is no problem", () => {
   const { level, checks } = examine({
-    ...WELL,
+    ...HEALTHY,
     descriptors: undefined,
     receiveBuffer: undefined,
     hasFacts: false,
@@ -214,8 +214,8 @@ Deno.test("what an agent cannot know is no problem", () => {
 
 Deno.test("the first agent of a cluster is well, also with its own address as a seed", () => {
   const alone = {
-    ...WELL,
-    members: WELL.members.slice(0, 1),
+    ...HEALTHY,
+    members: HEALTHY.members.slice(0, 1),
     trials: new Map(),
     expect: 0,
   };
@@ -249,7 +249,7 @@ Deno.test("suspicionsOf() has no doubts that a success has ended", () => {
 
 Deno.test("a member that failed is explained as `serf why` does, and nobody else is blamed", () => {
   const found = (more: Partial<Observations>) =>
-    examine({ ...WELL, members: B_FAILED, trials: new Map(), ...more })
+    examine({ ...HEALTHY, members: B_FAILED, trials: new Map(), ...more })
       .checks.filter(({ level }) => level !== "ok");
   assert.deepEqual(
     found({ verdicts: CRASHED, expect: 0, healthScore: 2 }),
@@ -266,7 +266,7 @@ Deno.test("a member that failed is explained as `serf why` does, and nobody else
 Deno.test("the log and the configuration give notes, for those who may read the log", () => {
   const notesOf = (isSecret: boolean) => {
     const logged = { errors: ["[ERR] a"], warnings: ["[WARN] c"], isSecret };
-    const { level, checks } = examine({ ...WELL, logged, doubts: ["Odd"] });
+    const { level, checks } = examine({ ...HEALTHY, logged, doubts: ["Odd"] });
     assert.equal(level, "ok");
     return checks.filter(({ advice }) => advice !== "").map(({ text }) => text);
   };
@@ -281,13 +281,17 @@ Deno.test("the log and the configuration give notes, for those who may read the 
 });
 
 Deno.test("a member that answers now has the right keys", () => {
-  const { level } = examine({ ...WELL, otherKeys: ["b"], otherLabels: ["b"] });
+  const { level } = examine({
+    ...HEALTHY,
+    otherKeys: ["b"],
+    otherLabels: ["b"],
+  });
   assert.equal(level, "ok");
 });
 
 Deno.test("each problem fails its own check only, with an advice", () => {
   for (const [change, expected, level] of CASES) {
-    const report = examine({ ...WELL, ...change });
+    const report = examine({ ...HEALTHY, ...change });
     const found = report.checks.filter((check) => check.level !== "ok");
     const [first] = found;
     assert.equal(found.length, 1, expected);

@@ -1,7 +1,7 @@
 import type { Observations } from "../../lib/parts/why/observations.ts";
 
 /** What the doctor sees of an agent that is well, in a cluster of two. */
-export const WELL: Observations = {
+export const HEALTHY: Observations = {
   node: "a",
   members: ["a", "b"].map((name) => ({
     name,
@@ -28,7 +28,7 @@ export const WELL: Observations = {
   files: [{ path: "/k" }],
   logged: { errors: [], warnings: ["[WARN] c"], isSecret: false },
   services: [{ name: "web", level: "passing", output: "200 OK" }],
-  work: "it gets work",
+  traffic: "it gets work",
   plugins: [{ name: "haproxy" }],
   otherPlugins: [],
   otherDisks: new Map(),

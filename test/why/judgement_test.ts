@@ -247,7 +247,7 @@ Deno.test("a planned or an old restart needs no action", () => {
 Deno.test("a dead member gets no work from a list that nobody has", () => {
   const textWith = (lists: readonly string[]) =>
     ask({ x: REFUSED }, {}, {
-      work: { getsWork: true, isLastServer: true, lists },
+      traffic: { getsTraffic: true, isLastServer: true, lists },
     }).work?.text ?? "";
   assert.match(
     textWith([]),

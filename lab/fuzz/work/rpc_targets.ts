@@ -23,7 +23,7 @@ import { filterMembers } from "../../../lib/kit/selection.ts";
 import type { ArgsOf } from "../../../lib/control/request.ts";
 import type { membersFiltered } from "../../../lib/control/requests.ts";
 import {
-  type Asked,
+  type IncomingRequest,
   ServerSession,
 } from "../../../lib/control/server_session.ts";
 import { member } from "../../../test/tools/fake_agent.ts";
@@ -72,7 +72,7 @@ function drawCall(random: Random): readonly [string, (i: number) => Call] {
 }
 
 /** @returns the error, if there is one */
-function answerTo(asked: Asked, name: string, tally: Tally): string {
+function answerTo(asked: IncomingRequest, name: string, tally: Tally): string {
   if (asked.name !== "membersFiltered") return "";
   const filter = asked.args as ArgsOf<typeof membersFiltered>;
   try {

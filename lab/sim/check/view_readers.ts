@@ -30,7 +30,7 @@ import { ViewChecker } from "../../../test/tools/view/view_checker.ts";
 import type { Report } from "../../../lib/sim/check/violation.ts";
 
 /** Time between two looks at the members, as in `lib/views/view_driver.ts`, ms. */
-const LOOK_EVERY_MS = 100;
+const REFRESH_INTERVAL_MS = 100;
 /** A node without an input for so long was paused, or its clock has jumped, ms. */
 const GAP_MS = 2_000;
 
@@ -131,7 +131,7 @@ export class ViewReaders implements ClusterObserver {
       engine.handleTimeout(atMs);
       this.#read(node, agent, atMs);
     }
-    if (nowMs - agent.lookedMs < LOOK_EVERY_MS) return;
+    if (nowMs - agent.lookedMs < REFRESH_INTERVAL_MS) return;
     const isFirst = agent.lookedMs === -Infinity;
     agent.lookedMs = nowMs;
     const changed = node.engine.takeChangedMembers?.();

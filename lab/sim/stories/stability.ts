@@ -9,7 +9,7 @@
 import { Cluster, type ClusterObserver } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
-import { takesWork, viewMember } from "../../../lib/views/member.ts";
+import { acceptsTraffic, viewMember } from "../../../lib/views/member.ts";
 import type { StableList } from "../../../lib/views/stable_list.ts";
 import { VIEW_RULES } from "./views.ts";
 
@@ -57,7 +57,7 @@ export interface StabilityReport {
 const READERS = 10;
 const QUIET_MS = 20_000;
 const SECOND_MS = 1_000;
-const LOOK_EVERY_MS = 100;
+const REFRESH_INTERVAL_MS = 100;
 const CRITICAL: ReadonlyMap<string, string> = new Map([[
   "check",
   "critical:http",
@@ -115,7 +115,9 @@ class Reader implements ClusterObserver {
 
   onSettled(node: SimNode): void {
     const { nowMs } = this.#cluster;
-    if (node !== this.#node || nowMs - this.#lookedMs < LOOK_EVERY_MS) return;
+    if (node !== this.#node || nowMs - this.#lookedMs < REFRESH_INTERVAL_MS) {
+      return;
+    }
     this.#lookedMs = nowMs;
     const { published } = this.#list;
     const changed = node.engine?.takeChangedMembers?.() ?? new Set();
@@ -137,7 +139,7 @@ class Reader implements ClusterObserver {
 
   #count(): void {
     const namesOf = (members: StableList["published"]["members"]) =>
-      members.filter((each) => takesWork(each)).map(({ name }) => name);
+      members.filter((each) => acceptsTraffic(each)).map(({ name }) => name);
     const { members, current } = this.#list.published;
     this.members.see(namesOf(current));
     const listed = namesOf(members);

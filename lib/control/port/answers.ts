@@ -9,9 +9,9 @@ import type { KnownTokens } from "../auth.ts";
 import { type AnswerOf, type ArgsOf, encode } from "../request.ts";
 import {
   type Answer,
-  type Asked,
   type Commands,
   emptyAnswer,
+  type IncomingRequest,
   type Requests,
   type SessionRequests,
 } from "../server_session.ts";
@@ -97,7 +97,7 @@ export class UnanswerableError extends Error {}
  * @throws {UnanswerableError}
  */
 export function answerTo(
-  { name, request, args }: Asked,
+  { name, request, args }: IncomingRequest,
   answers: Answers,
   asker: Asker,
 ): Answer | Promise<Answer> {

@@ -36,11 +36,15 @@ export class ClientLines {
   }
 
   accepted(peer: string): void {
-    this.#say(this.#accepted, "INFO", `agent.ipc: Accepted client: ${peer}`);
+    this.#logWithinBudget(
+      this.#accepted,
+      "INFO",
+      `agent.ipc: Accepted client: ${peer}`,
+    );
   }
 
   complain(level: LogLevel, text: string): void {
-    this.#say(this.#complaints, level, text);
+    this.#logWithinBudget(this.#complaints, level, text);
   }
 
   close(): void {
@@ -48,7 +52,7 @@ export class ClientLines {
     this.#summarize();
   }
 
-  #say(
+  #logWithinBudget(
     kind: { readonly budget: Budget; leftOut: number },
     level: LogLevel,
     text: string,

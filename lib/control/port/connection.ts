@@ -14,12 +14,12 @@ import { unreachable } from "../../kit/assert.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { NO_TOKEN } from "../auth.ts";
-import { type ClientPlaces, sourceOf } from "../client_places.ts";
+import { type ClientSlots, sourceOf } from "../client_slots.ts";
 import type { RpcLimits } from "../limits.ts";
 import { REQUEST_LIMITS, RpcErrorText } from "../protocol.ts";
 import { WRITE_BYTES } from "../record_streams.ts";
 import {
-  type Asked,
+  type IncomingRequest,
   ServerSession,
   type SessionOutput,
   type SessionWrite,
@@ -69,7 +69,7 @@ export interface ClientPort {
   readonly limits: RpcLimits;
   readonly counts: RpcMetrics;
   readonly lines: ClientLines;
-  readonly places: ClientPlaces<Connection>;
+  readonly slots: ClientSlots<Connection>;
   /** Clients without a place that are being told so. */
   readonly refused: Set<Connection>;
   readonly fit: Fit;
@@ -81,10 +81,10 @@ export class Connection {
   readonly #source: string;
   readonly #session: ServerSession;
   #closeMonitor: (() => void) | undefined;
-  readonly #giveUps = new Set<() => void>();
+  readonly #queryCancels = new Set<() => void>();
   #writing: SessionWrite["of"] | undefined;
   #isWriteLoopRunning = false;
-  #isSettling = false;
+  #isProcessing = false;
   /** Whether a shutdown waits for the answer to the present request. */
   #isAwaited = false;
   #isDropped = false;
@@ -117,8 +117,8 @@ export class Connection {
 
   /** Serves the client if there is a place for it. */
   start(): void {
-    const { places, counts, lines, limits } = this.port;
-    const admission = places.place(this, this.#source);
+    const { slots, counts, lines, limits } = this.port;
+    const admission = slots.allocate(this, this.#source);
     if (admission.kind === "refused") return this.#refuse();
     if (admission.evicted !== undefined) {
       counts.evictions.add();
@@ -162,13 +162,13 @@ export class Connection {
   /** Must be called after tokens have expired or were revoked. */
   reviewRights(): void {
     this.#session.reviewRights();
-    this.#settle();
+    this.#processOutputs();
   }
 
   offerEvent(event: SerfEvent): void {
     if (!this.#session.streams.hasEventStreams) return;
     this.#session.streams.offerEvent(event);
-    this.#settle();
+    this.#processOutputs();
   }
 
   /** Whether the client gets this query, and is allowed to answer it. */
@@ -190,8 +190,8 @@ export class Connection {
   }
 
   /** Resolves when something is so, or the connection has ended. */
-  async #until(isSo: () => boolean): Promise<void> {
-    while (!this.#isDropped && !isSo()) {
+  async #until(condition: () => boolean): Promise<void> {
+    while (!this.#isDropped && !condition()) {
       this.#change ??= Promise.withResolvers<void>();
       await this.#change.promise;
     }
@@ -218,19 +218,19 @@ export class Connection {
           isUsualEnd(error) ? undefined : systemErrorText(error),
         );
       }
-      this.#settle();
+      this.#processOutputs();
     }
   }
 
   /** Processes the session's outputs, including those that this causes. */
-  #settle(): void {
-    if (this.#isSettling || this.#isDropped) return;
-    this.#isSettling = true;
+  #processOutputs(): void {
+    if (this.#isProcessing || this.#isDropped) return;
+    this.#isProcessing = true;
     let outputs: SessionOutput[];
     while ((outputs = this.#session.drain()).length > 0) {
       for (const output of outputs) this.#onOutput(output);
     }
-    this.#isSettling = false;
+    this.#isProcessing = false;
     if (!this.#isWriteLoopRunning) this.#writeAll().catch(this.#fail);
     this.#announceChange();
   }
@@ -254,7 +254,7 @@ export class Connection {
     switch (output.kind) {
       case "open":
         this.#cancelLimit();
-        this.port.places.admit(this);
+        this.port.slots.admit(this);
         return;
       case "request":
         this.#perform(output.asked).catch(this.#fail);
@@ -288,13 +288,13 @@ export class Connection {
   }
 
   #holdToken(): void {
-    const { counts, places, target } = this.port;
+    const { counts, slots, target } = this.port;
     counts.heldTokens.add();
-    places.hold(this);
+    slots.hold(this);
     const isWaiting = target.access.turns.wait(this, this.#source, () => {
-      places.release(this);
+      slots.release(this);
       this.#session.compareToken();
-      this.#settle();
+      this.#processOutputs();
     });
     if (!isWaiting) this.#session.refuseToken();
   }
@@ -304,21 +304,21 @@ export class Connection {
       level,
       (line) => {
         this.#session.streams.offerLog(line);
-        this.#settle();
+        this.#processOutputs();
       },
     );
     this.#closeMonitor = unsubscribe;
     this.#session.streams.startMonitor(backlog);
   }
 
-  async #perform(asked: Asked): Promise<void> {
+  async #perform(asked: IncomingRequest): Promise<void> {
     // A client must read its answers before it gets many new ones.
     if (
       this.#session.responseBytes >= WRITE_BYTES || this.#writing === "answer"
     ) {
       await this.#until(() => !this.#isAnswering);
       if (this.#isDropped) return;
-      if (this.#session.refuseIfRightIsLost()) return this.#settle();
+      if (this.#session.refuseIfRightIsLost()) return this.#processOutputs();
     }
     const { target } = this.port;
     const { holder, streams } = this.#session;
@@ -347,14 +347,14 @@ export class Connection {
       this.#session.refuse(error.message);
     }
     this.#isAwaited = false;
-    this.#settle();
+    this.#processOutputs();
   }
 
   get #author(): Author {
     return { name: this.#session.holder.name, from: this.#peer };
   }
 
-  #audit({ request, args }: Asked, result: string): void {
+  #audit({ request, args }: IncomingRequest, result: string): void {
     const change = request.change?.(args);
     if (change === undefined) return;
     this.port.target.access.audit(this.#author, change, result);
@@ -364,30 +364,30 @@ export class Connection {
     // The client may have gone while its request waited.
     if (this.#isDropped) return;
     let lastReplyMs = -Infinity;
-    let giveUp = start({
+    let cancel = start({
       onReply: (reply) => {
         // HashiCorp's command never asks for results.
         if (!stream.content.isLossless) lastReplyMs = monotonicMs();
         stream.offer(reply);
-        this.#settle();
+        this.#processOutputs();
       },
       onDone: () => {
-        this.#giveUps.delete(giveUp);
+        this.#queryCancels.delete(cancel);
         // A disconnected client has given up the query already.
         if (this.#isDropped) return;
         const end = () => {
-          this.#giveUps.delete(giveUp);
+          this.#queryCancels.delete(cancel);
           stream.end({ kind: "done" });
-          this.#settle();
+          this.#processOutputs();
         };
         const waitMs = lastReplyMs + QUERY_END_DELAY_MS - monotonicMs();
         if (waitMs <= 0) return end();
         const timer = setTimeout(end, waitMs);
-        giveUp = () => clearTimeout(timer);
-        this.#giveUps.add(giveUp);
+        cancel = () => clearTimeout(timer);
+        this.#queryCancels.add(cancel);
       },
     });
-    this.#giveUps.add(giveUp);
+    this.#queryCancels.add(cancel);
     const stream = this.#session.openQuery();
   }
 
@@ -451,10 +451,10 @@ export class Connection {
     this.#cancelLimit();
     this.#session.handleEnd();
     this.#closeMonitor?.();
-    for (const giveUp of this.#giveUps) giveUp();
+    for (const cancel of this.#queryCancels) cancel();
     closeQuietly(this.conn);
     this.#announceChange();
-    this.port.places.remove(this);
+    this.port.slots.remove(this);
     this.port.target.access.turns.forget(this);
     this.port.refused.delete(this);
   }

@@ -5,7 +5,7 @@
  * Source: serf, `ipc.go`.
  */
 
-import { ClientPlaces } from "../client_places.ts";
+import { ClientSlots } from "../client_slots.ts";
 import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
 import type { CertificateSource } from "../../net/certificate.ts";
 import { ClientLines } from "./client_lines.ts";
@@ -19,7 +19,7 @@ import { RpcListener } from "../../net/listener.ts";
 import { reportError } from "../../platform/mod.ts";
 
 /** Time between two looks at the file of a Unix socket, ms. */
-const LOOK_INTERVAL_MS = 30_000;
+const SOCKET_CHECK_INTERVAL_MS = 30_000;
 
 export interface RpcServerOptions {
   readonly target: RpcTarget;
@@ -45,25 +45,25 @@ export class RpcServer {
   ) {
     const counts = target.metrics.of(RPC_METRICS);
     const fit = CONNECTIONS.claim("rpc", limits.clientsMax + REFUSALS_MAX);
-    const places = new ClientPlaces<Connection>(limits, fit);
+    const slots = new ClientSlots<Connection>(limits, fit);
     this.#listener = RpcListener.open(at, certificates);
     this.endpoint = this.#listener.endpoint;
     this.#port = {
       endpoint: this.endpoint,
-      ...{ target, limits, counts, places },
+      ...{ target, limits, counts, slots },
       lines: new ClientLines(target, counts.unloggedLines, limits),
       refused: new Set(),
       fit,
     };
     this.#unsubscribe = [
       target.subscribeEvents((event) => {
-        for (const client of places.admitted) client.offerEvent(event);
+        for (const client of slots.admitted) client.offerEvent(event);
       }),
       target.addResponder((query) =>
-        [...places.admitted].some((client) => client.mayAnswer(query))
+        [...slots.admitted].some((client) => client.mayAnswer(query))
       ),
       target.access.subscribe(() => {
-        for (const client of places.admitted) client.reviewRights();
+        for (const client of slots.admitted) client.reviewRights();
       }),
       "path" in at ? watchSocket(at.path, target) : () => {},
     ];
@@ -82,7 +82,7 @@ export class RpcServer {
   }
 
   get connectionCount(): number {
-    return this.#port.places.size;
+    return this.#port.slots.size;
   }
 
   /**
@@ -94,8 +94,8 @@ export class RpcServer {
     this.#isShutDown = true;
     for (const unsubscribe of this.#unsubscribe) unsubscribe();
     const closing = this.#listener.close();
-    const { places, refused, lines } = this.#port;
-    const connections = [...places.all(), ...refused];
+    const { slots, refused, lines } = this.#port;
+    const connections = [...slots.all(), ...refused];
     await Promise.all(connections.map((each) => each.shutdown()));
     await closing;
     lines.close();
@@ -123,7 +123,7 @@ export function watchSocket(
       `agent.ipc: Socket ${path} was removed or replaced, so that no command ` +
         "reaches this agent until it is restarted",
     );
-  }, LOOK_INTERVAL_MS);
+  }, SOCKET_CHECK_INTERVAL_MS);
   return () => clearInterval(timer);
 }
 

@@ -58,9 +58,9 @@ export class TokenTurns {
    * @returns false when the line of its source is full
    */
   wait(client: object, source: string, compare: () => void): boolean {
-    const line = [...this.#waiting.values()]
+    const queue = [...this.#waiting.values()]
       .filter((each) => each.source === source);
-    if (line.length >= this.#waitingPerSourceMax) return false;
+    if (queue.length >= this.#waitingPerSourceMax) return false;
     this.#waiting.set(client, { source, compare });
     this.#compareDue();
     return true;

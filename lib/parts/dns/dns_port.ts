@@ -46,7 +46,7 @@ import {
   type MalformedQuery,
 } from "../../wire/dns/query.ts";
 import { PACKET_BYTES_MAX, UDP_BYTES_MAX } from "../../wire/dns/writer.ts";
-import { ClientPlaces } from "../../control/client_places.ts";
+import { ClientSlots } from "../../control/client_slots.ts";
 import { reachOf } from "../../access/open_ports.ts";
 import type { LoadedPart, OpenPart, PortAgent, StartUpFact } from "../part.ts";
 import {
@@ -168,7 +168,7 @@ export class DnsPort implements OpenPart {
   readonly #sockets = new Map<string, UdpSocket | undefined>();
   /** Answers to questions need the address that was asked; these packets do not. */
   readonly #toSecondaries: UdpSocket | undefined;
-  readonly #clients = new ClientPlaces<Client>({
+  readonly #clients = new ClientSlots<Client>({
     clientsMax: CONNECTIONS_MAX,
     strangersMax: CONNECTIONS_MAX,
     strangersPerSourceMax: CONNECTIONS_PER_SOURCE_MAX,
@@ -422,7 +422,7 @@ export class DnsPort implements OpenPart {
   async #serve(conn: Deno.TcpConn): Promise<void> {
     const ip = plainHost(conn.remoteAddr.hostname);
     const client: Client = { conn, ip, deadlineMs: Infinity, isClosed: false };
-    const admission = this.#clients.place(client, sourceOfIp(ip));
+    const admission = this.#clients.allocate(client, sourceOfIp(ip));
     if (admission.kind === "refused") return close(client);
     if (admission.evicted !== undefined) close(admission.evicted);
     const { connections } = this.#metrics;

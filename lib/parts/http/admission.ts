@@ -14,7 +14,7 @@
 import type { Caller } from "../../access/rights.ts";
 import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { CONNECTIONS, type Fit } from "../../net/connection_budget.ts";
-import { ClientPlaces } from "../../control/client_places.ts";
+import { ClientSlots } from "../../control/client_slots.ts";
 import type { HttpLimits } from "./limits.ts";
 import type { HttpPeer, Pieces } from "./message.ts";
 import type { HttpMetrics } from "./metrics.ts";
@@ -41,7 +41,7 @@ export interface Client {
 }
 
 export class Admission {
-  readonly #places: ClientPlaces<Client>;
+  readonly #places: ClientSlots<Client>;
   readonly #fit: Fit;
   /** Streams and waiting requests, by a function that ends each; the value is its source. */
   readonly #streams = new Map<(reason: string) => void, string>();
@@ -59,7 +59,7 @@ export class Admission {
   constructor(readonly limits: HttpLimits, readonly metrics: HttpMetrics) {
     const { connectionsMax, connectionsPerSourceMax } = limits;
     this.#fit = CONNECTIONS.claim("http", connectionsMax);
-    this.#places = new ClientPlaces({
+    this.#places = new ClientSlots({
       clientsMax: connectionsMax,
       strangersMax: connectionsMax,
       strangersPerSourceMax: connectionsPerSourceMax,
@@ -69,7 +69,7 @@ export class Admission {
 
   /** @returns whether the connection has got a place, perhaps that of another one */
   admit(connection: Client, source: string): boolean {
-    const place = this.#places.place(connection, source);
+    const place = this.#places.allocate(connection, source);
     const isPlaced = place.kind === "placed";
     const loser = isPlaced ? place.evicted : connection;
     if (loser !== undefined) {

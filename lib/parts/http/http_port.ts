@@ -15,7 +15,7 @@ import {
   type CertificateFiles,
   certificateWarnings,
 } from "../certificate.ts";
-import { sourceOf } from "../../control/client_places.ts";
+import { sourceOf } from "../../control/client_slots.ts";
 import { PARTS } from "../list.ts";
 import { isBeyond, reachOf, whereText } from "../../access/open_ports.ts";
 import type { LoadedPart, OpenPart, Part } from "../part.ts";

@@ -1,7 +1,7 @@
 /** The records of `/v1/watch/members`: first all members, then every change. */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
-import { takesWork, type ViewMember } from "../../views/member.ts";
+import { acceptsTraffic, type ViewMember } from "../../views/member.ts";
 import { heldJson, memberJson } from "../../views/member_json.ts";
 import type { LiveView, Published } from "../../views/published.ts";
 import { Derived } from "./derived.ts";
@@ -104,7 +104,7 @@ function changesBetween(
 export function memberText(member: ViewMember, rttMs?: number): string {
   const text = JSON.stringify({
     ...memberJson(member),
-    gets_work: member.getsWork ?? takesWork(member),
+    gets_work: member.getsTraffic ?? acceptsTraffic(member),
   });
   return rttMs === undefined ? text : `${text.slice(0, -1)},"rtt_ms":${rttMs}}`;
 }

@@ -12,7 +12,7 @@ import type { Metrics } from "../../kit/metrics.ts";
 import { pause } from "../../net/clock.ts";
 import type { RpcPlugin } from "../../control/protocol.ts";
 import type { ViewMember } from "../../views/member.ts";
-import type { ViewSource, Work } from "../../views/published.ts";
+import type { TrafficStatus, ViewSource } from "../../views/published.ts";
 import type { CheckedEntry } from "./entry.ts";
 import { type PluginFinding, worstFinding } from "./findings.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
@@ -75,9 +75,11 @@ export class AgentPlugins {
   }
 
   /** Whether the lists of the plug-ins give a member work. Those without it are left out. */
-  workOf(node: string): readonly (readonly [plugin: string, work: Work])[] {
+  trafficStatusOf(
+    node: string,
+  ): readonly (readonly [plugin: string, work: TrafficStatus])[] {
     return [...this.#running].flatMap(([name, running]) => {
-      const work = running.workOf(node);
+      const work = running.trafficStatusOf(node);
       return work === undefined ? [] : [[name, work] as const];
     });
   }

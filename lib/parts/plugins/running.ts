@@ -14,16 +14,16 @@ import { inOneLine } from "../../kit/saved_text.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
 import { WakeUp } from "../../net/wake_up.ts";
 import type { RpcPlugin } from "../../control/protocol.ts";
-import { healthOf, takesWork } from "../../views/member.ts";
+import { acceptsTraffic, healthOf } from "../../views/member.ts";
 import { heldJson, timeText } from "../../views/member_json.ts";
 import {
   type Held,
   type LiveView,
   type Published,
+  type TrafficStatus,
   withLastServers,
-  type Work,
 } from "../../views/published.ts";
-import { lastServersText } from "../../views/work_text.ts";
+import { lastServersText } from "../../views/traffic_text.ts";
 import { Cycle, type CycleOutcome } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
@@ -123,7 +123,7 @@ export class RunningPlugin {
       [...members, ...this.#syncedView?.members ?? []]
         .some(({ name }) => nodes.has(name));
     const wrong = members.filter((each) =>
-      nodes.has(each.name) && takesWork(each) === isDraining
+      nodes.has(each.name) && acceptsTraffic(each) === isDraining
     );
     if (!isConcerned) return undefined;
     if (this.isInStep && wrong.length === 0) {
@@ -155,10 +155,10 @@ export class RunningPlugin {
   }
 
   /** Whether its list gives a member work; `undefined` if the member is not in it. */
-  workOf(node: string): Work | undefined {
+  trafficStatusOf(node: string): TrafficStatus | undefined {
     const { view } = this.#host;
     return this.#followsMembers
-      ? view.workOf(node, { port: this.#port })
+      ? view.trafficStatusOf(node, { port: this.#port })
       : undefined;
   }
 
@@ -198,7 +198,9 @@ export class RunningPlugin {
         ),
       ],
       members:
-        members.filter(({ status, getsWork }) => status !== "left" || getsWork)
+        members.filter(({ status, getsTraffic }) =>
+          status !== "left" || getsTraffic
+        )
           .length,
       held: hold,
       error: this.#error,

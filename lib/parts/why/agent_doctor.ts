@@ -442,7 +442,7 @@ function configOf({ doubts, logged: { isSecret } }: Observations): Check {
   ]);
 }
 
-function servicesOf({ services, work }: Observations): Check {
+function servicesOf({ services, traffic }: Observations): Check {
   const { length } = services;
   const okText = length === 0
     ? "No checks of services are configured"
@@ -450,7 +450,8 @@ function servicesOf({ services, work }: Observations): Check {
   const found = (wanted: string) =>
     services.filter(({ level }) => level === wanted)
       .map(({ name, output }) => `${name}: ${output.split("\n")[0]}`);
-  const repair = `Repair the service: ${work}. \`serf check run\` tries again.`;
+  const repair =
+    `Repair the service: ${traffic}. \`serf check run\` tries again.`;
   return check(
     "services",
     okText,

@@ -15,14 +15,17 @@ import { ReportedFindings } from "./balancers.ts";
 import { companionsOf, TestimonyCollector } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf, type WhyReport } from "./report.ts";
-import type { FailingCheck, SeenWork } from "../../views/work_text.ts";
+import type {
+  DescribedTraffic,
+  FailingCheck,
+} from "../../views/traffic_text.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { AgentViews } from "../../views/agent_views.ts";
 import type { OwnDescriptors } from "../../agent/own_descriptors.ts";
 import type { Answers, AnswersTo } from "../../control/port/answers.ts";
 import type { RpcMetricsReport } from "../../control/protocol.ts";
 import type { Request } from "../../control/request.ts";
-import type { LoggedTrouble } from "../../log/recent_trouble.ts";
+import type { LoggedProblem } from "../../log/recent_problems.ts";
 import type { PartAgent } from "../part.ts";
 import type { ViewSource } from "../../views/published.ts";
 
@@ -48,9 +51,9 @@ export interface ExaminedAgent extends PartAgent {
     recentMetrics(): RpcMetricsReport;
   };
   readonly journal: Pick<Journal, "recent">;
-  readonly plugins: Pick<AgentPlugins, "workOf" | "findings">;
-  readonly views: ViewSource & Pick<AgentViews, "workOf">;
-  recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[];
+  readonly plugins: Pick<AgentPlugins, "trafficStatusOf" | "findings">;
+  readonly views: ViewSource & Pick<AgentViews, "trafficStatusOf">;
+  recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
 }
 
 /**
@@ -108,13 +111,13 @@ export async function whyOf(
       : " that this agent knows. With -all, the other members are asked too";
     throw new RangeError(`There is no member '${node}'${hint}`);
   }
-  const work = await workOf(agent, node);
+  const traffic = await trafficStatusOf(agent, node);
   const here = agent.plugins.findings(node).map((each) => ({
     ...each,
     agent: self,
   }));
   const balancers = [...here, ...reported.all];
-  return reportOf({ ...known, trials, checks, work, balancers });
+  return reportOf({ ...known, trials, checks, traffic, balancers });
 }
 
 /**
@@ -123,17 +126,18 @@ export async function whyOf(
  *
  * @returns `undefined` if the agent does not know the member
  */
-export async function workOf(
+export async function trafficStatusOf(
   { plugins, views, journal, node: { engine } }: ExaminedAgent,
   node: string,
-): Promise<SeenWork | undefined> {
-  const all = plugins.workOf(node);
-  const using = all.filter(([, { getsWork }]) => getsWork);
-  const work = (using[0] ?? all[0])?.[1] ?? await views.workOf(node);
-  if (work === undefined) return undefined;
-  const { held, returnsMs, ...rest } = work;
+): Promise<DescribedTraffic | undefined> {
+  const all = plugins.trafficStatusOf(node);
+  const using = all.filter(([, { getsTraffic }]) => getsTraffic);
+  const traffic = (using[0] ?? all[0])?.[1] ??
+    await views.trafficStatusOf(node);
+  if (traffic === undefined) return undefined;
+  const { held, returnsMs, ...rest } = traffic;
   const untilMs = held === undefined ? returnsMs : held.untilMs;
-  const drainMs = work.obstacle === "drain"
+  const drainMs = traffic.obstacle === "drain"
     ? drainMsOf(journal, node)
     : undefined;
   return {

@@ -5,7 +5,7 @@
  * the words of the system are told, without paths or anything else from the line.
  */
 
-import type { LoggedTrouble } from "../../log/recent_trouble.ts";
+import type { LoggedProblem } from "../../log/recent_problems.ts";
 
 /** Source: strerror(3), for ENOSPC, EDQUOT and EROFS. */
 const DISK_ERRORS = [
@@ -16,9 +16,9 @@ const DISK_ERRORS = [
 
 /** The notes for an answer to `_serf_why`: one if the agent has lately logged such an error. */
 export function diskNotes(
-  log: { recentTrouble(level: "ERR" | "WARN"): readonly LoggedTrouble[] },
+  log: { recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[] },
 ): readonly { readonly disk: string }[] {
-  const logged = [...log.recentTrouble("ERR"), ...log.recentTrouble("WARN")];
+  const logged = [...log.recentProblems("ERR"), ...log.recentProblems("WARN")];
   const disk = DISK_ERRORS.find((text) =>
     logged.some(({ line }) => line.includes(text))
   );

@@ -8,7 +8,10 @@ import {
   type Testimony,
   type TimedFact,
 } from "../../facts/testimony.ts";
-import type { FailingCheck, SeenWork } from "../../views/work_text.ts";
+import type {
+  DescribedTraffic,
+  FailingCheck,
+} from "../../views/traffic_text.ts";
 import type { AgentFinding } from "./balancers.ts";
 import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
 
@@ -26,7 +29,7 @@ export interface Case {
   readonly answerMs?: number;
   /** The checks of its services that fail now, the critical ones first. */
   readonly checks?: readonly FailingCheck[];
-  readonly work?: SeenWork | undefined;
+  readonly traffic?: DescribedTraffic | undefined;
   /** What load balancers that should send it traffic say of it. */
   readonly balancers?: readonly AgentFinding[];
 }
@@ -73,7 +76,7 @@ export class Evidence {
   readonly trial: Trial | undefined;
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
-  readonly work: SeenWork | undefined;
+  readonly traffic: DescribedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
   /** All trials of this moment, of the member and of its companions. */
   readonly trials: readonly Trial[];
@@ -88,7 +91,7 @@ export class Evidence {
     this.trial = trials.get(subject);
     this.answerMs = given.answerMs ?? 0;
     this.check = given.checks?.[0];
-    this.work = given.work;
+    this.traffic = given.traffic;
     this.balancers = given.balancers ?? [];
     this.subject = subject;
     this.asker = asker;

@@ -25,7 +25,7 @@ import type {
 import type { Member } from "../../serf/member/member.ts";
 import { nodeNameProblem } from "../../serf/member/node_name.ts";
 import { notesIn, wallMsIn } from "../../serf/query/why_query.ts";
-import { workText } from "../../views/work_text.ts";
+import { trafficText } from "../../views/traffic_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
@@ -39,8 +39,12 @@ import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../../control/port/answers.ts";
-import { type ExaminedAgent, tryMembers, workOf } from "./diagnosis.ts";
-import type { LoggedTrouble } from "../../log/recent_trouble.ts";
+import {
+  type ExaminedAgent,
+  trafficStatusOf,
+  tryMembers,
+} from "./diagnosis.ts";
+import type { LoggedProblem } from "../../log/recent_problems.ts";
 
 /** Live members that are tried; in larger clusters, a random choice. */
 const TRIED_MAX = 32;
@@ -114,7 +118,7 @@ async function observeAll(
   ) => level === undefined ? [] : [{ name, level, output }]);
   // Loads the views, which most agents do without.
   const isFailing = services.some(({ level }) => level === "critical");
-  const work = isFailing ? await workOf(agent, name) : undefined;
+  const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
   const plugins = pluginsOf(await answers.plugins(undefined, asker));
   // The agent knows the rest by itself, at this moment.
   const { testimonies } = reported;
@@ -138,7 +142,7 @@ async function observeAll(
   const buffer = process.descriptors?.receiveBuffer();
   return {
     ...{ seeds, keys, files, services, plugins, ...reported, ...suspicions },
-    work: work === undefined ? "" : workText(work),
+    traffic: traffic === undefined ? "" : trafficText(traffic),
     node: name,
     members: members.map((member) => ({
       name: member.name,
@@ -162,8 +166,8 @@ async function observeAll(
       BigInt(stats.get(`${clock}_time`) ?? 0)
     ),
     logged: {
-      errors: linesOf(agent.recentTrouble("ERR")),
-      warnings: linesOf(agent.recentTrouble("WARN")),
+      errors: linesOf(agent.recentProblems("ERR")),
+      warnings: linesOf(agent.recentProblems("WARN")),
       // As for `serf monitor`.
       isSecret: !asker.rights.allows("admin"),
     },
@@ -339,8 +343,8 @@ async function checkFiles(
   );
 }
 
-function linesOf(troubles: readonly LoggedTrouble[]): readonly string[] {
-  return troubles.map(({ line, count }) => {
+function linesOf(problems: readonly LoggedProblem[]): readonly string[] {
+  return problems.map(({ line, count }) => {
     // Some errors list their causes on further lines.
     const text = shortText(line.replace(/\n\s*/g, " "), LINE_MAX);
     return count > 1 ? `${text} (${count} times)` : text;

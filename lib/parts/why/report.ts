@@ -12,11 +12,11 @@ import {
   verdictWords,
 } from "./words.ts";
 import {
+  type DescribedTraffic,
   heldText,
-  type SeenWork,
+  trafficReport,
   type WorkReport,
-  workReport,
-} from "../../views/work_text.ts";
+} from "../../views/traffic_text.ts";
 
 /** One line of the history: what one or several members noted at about one time. */
 export interface WhyLine {
@@ -71,7 +71,7 @@ const MERGE_WITHIN_MS = 15_000;
 const LINES_MAX = 100;
 
 export function reportOf(given: Case): WhyReport {
-  const { subject, testimonies, work, balancers = [] } = given;
+  const { subject, testimonies, traffic, balancers = [] } = given;
   const [verdict, ...further] = explain(given);
   const also = further.map((each) => ({
     cause: each.cause,
@@ -88,7 +88,7 @@ export function reportOf(given: Case): WhyReport {
     ...(isHealthy && { examined: examinedText(given) }),
     witnesses: [...testimonies.keys()].sort(),
     timeline: timelineOf(given),
-    ...(work && { work: correctedTraffic(work, given, verdict.cause) }),
+    ...(traffic && { work: correctedTraffic(traffic, given, verdict.cause) }),
     ...(balancers.length > 0 && {
       balancers: balancers.map(({ agent, plugin, level, text }) => (
         { agent, plugin, up: level === "ok", text }
@@ -99,7 +99,7 @@ export function reportOf(given: Case): WhyReport {
 
 /** What the lists say of a member, corrected by what the balancers do. */
 function correctedTraffic(
-  work: SeenWork,
+  traffic: DescribedTraffic,
   { asker, balancers = [] }: Case,
   cause: Cause,
 ): WorkReport {
@@ -109,20 +109,20 @@ function correctedTraffic(
       each.agent === asker && each.plugin === list && isDown(each)
     );
   const getsNone = balancers.length > 0 && balancers.every(isDown) &&
-    work.lists.every(isDownIn);
-  const report = workReport(
-    getsNone ? { ...work, getsWork: false, held: undefined } : work,
+    traffic.lists.every(isDownIn);
+  const report = trafficReport(
+    getsNone ? { ...traffic, getsTraffic: false, held: undefined } : traffic,
     cause,
   );
-  const isKeptInList = work.held !== undefined || work.isLastServer;
+  const isKeptInList = traffic.held !== undefined || traffic.isLastServer;
   // Without a list here, the agent knows only what one would do.
   if (
     isKeptInList && cause !== "held" &&
-    work.lists.length + balancers.length === 0
+    traffic.lists.length + balancers.length === 0
   ) {
     const text =
       `No plug-in at ${asker} has it in a list. A list of its role would keep it: ${
-        heldText(work)
+        heldText(traffic)
       }`;
     return { ...report, text };
   }

@@ -35,7 +35,7 @@ import {
   whoseSymptom,
 } from "./symptoms.ts";
 import type { Cause, Verdict } from "./words.ts";
-import { explainWork, type WorkCause } from "../../views/work_text.ts";
+import { explainTraffic, type WorkCause } from "../../views/traffic_text.ts";
 
 interface Theory {
   /** Causes that leave some of the same facts, but explain less. */
@@ -476,7 +476,7 @@ function trafficTheory(cause: WorkCause): Theory {
   return {
     beats: ["slow", ...BACKGROUND],
     holds(e) {
-      const verdict = e.answers ? explainWork(e) : undefined;
+      const verdict = e.answers ? explainTraffic(e) : undefined;
       return verdict?.cause === cause ? verdict : undefined;
     },
   };

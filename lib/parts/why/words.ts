@@ -4,7 +4,7 @@
  */
 
 import type { FactName } from "../../facts/kinds.ts";
-import type { WorkCause } from "../../views/work_text.ts";
+import type { WorkCause } from "../../views/traffic_text.ts";
 
 export interface Verdict {
   readonly cause: Cause;

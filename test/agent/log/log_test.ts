@@ -114,7 +114,7 @@ Deno.test("AgentLog.log() cuts entries that are too long, for all consumers", ()
   assert.deepEqual(log.subscribe("INFO", () => {}).backlog, lines);
 });
 
-Deno.test("AgentLog.recentTrouble() has each error once, newest first, for ten minutes", () => {
+Deno.test("AgentLog.recentProblems() has each error once, newest first, for ten minutes", () => {
   let nowMs = NOON.getTime();
   const log = new AgentLog({
     level: "INFO",
@@ -122,7 +122,7 @@ Deno.test("AgentLog.recentTrouble() has each error once, newest first, for ten m
     now: () => nowMs,
   });
   const errors = () =>
-    log.recentTrouble("ERR").map(({ line, count }) =>
+    log.recentProblems("ERR").map(({ line, count }) =>
       `${line.replace(/^.*\] /, "")} ${count}`
     );
   log.log("ERR", "agent: no space");
@@ -138,7 +138,7 @@ Deno.test("AgentLog.recentTrouble() has each error once, newest first, for ten m
     "agent: refused by 10.0.0.1:4712 2",
     "agent: no space 1",
   ]);
-  assert.ok(log.recentTrouble("WARN").length <= 16);
+  assert.ok(log.recentProblems("WARN").length <= 16);
   nowMs += 300_000;
   assert.deepEqual(errors(), ["agent: refused by 10.0.0.1:4712 2"]);
 });

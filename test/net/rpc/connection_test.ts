@@ -12,7 +12,7 @@ import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { Connection } from "../../../lib/control/port/connection.ts";
 import { dialRpc } from "../../../lib/net/endpoint.ts";
 import { ClientLines } from "../../../lib/control/port/client_lines.ts";
-import { ClientPlaces } from "../../../lib/control/client_places.ts";
+import { ClientSlots } from "../../../lib/control/client_slots.ts";
 import {
   encodeEvent,
   encodeForceLeave,
@@ -185,7 +185,7 @@ function connectionOf(conn: NarrowConn, target: FakeTarget): Connection {
   const counts = target.metrics.of(RPC_METRICS);
   return new Connection(conn as unknown as RpcConn, {
     ...{ endpoint: { path: "/narrow" }, target, limits: RPC_LIMITS, counts },
-    places: new ClientPlaces(RPC_LIMITS),
+    slots: new ClientSlots(RPC_LIMITS),
     fit: (usualMax) => usualMax,
     lines: new ClientLines(target, counts.unloggedLines, RPC_LIMITS),
     refused: new Set(),

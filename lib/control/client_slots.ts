@@ -33,13 +33,13 @@ type Admission<T> =
   | { readonly kind: "refused" }
   | { readonly kind: "placed"; readonly evicted: T | undefined };
 
-type PlaceLimits = Pick<
+type SlotLimits = Pick<
   RpcLimits,
   "clientsMax" | "strangersMax" | "strangersPerSourceMax"
 >;
 
-export class ClientPlaces<T> {
-  readonly #limits: PlaceLimits;
+export class ClientSlots<T> {
+  readonly #limits: SlotLimits;
   readonly #fit: Fit;
   readonly admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
@@ -49,7 +49,7 @@ export class ClientPlaces<T> {
   readonly #held = new Set<T>();
 
   /** @param fit lowers the limits if the process may open few files */
-  constructor(limits: PlaceLimits, fit: Fit = (usualMax) => usualMax) {
+  constructor(limits: SlotLimits, fit: Fit = (usualMax) => usualMax) {
     this.#limits = limits;
     this.#fit = fit;
   }
@@ -67,7 +67,7 @@ export class ClientPlaces<T> {
    *
    * @param source where it comes from; clients with the same source share a limit
    */
-  place(client: T, source: string): Admission<T> {
+  allocate(client: T, source: string): Admission<T> {
     const { clientsMax, strangersMax, strangersPerSourceMax } = this.#limits;
     const own = this.#strangers.get(source) ?? new Set<T>();
     const isShareUsed = own.size >= this.#fit(strangersPerSourceMax);

@@ -15,10 +15,10 @@ const ENTRIES_MAX = 16;
 /** Entries that are equal up to here, numbers aside, are the same, characters. */
 const COMPARED_MAX = 256;
 
-type Entry = Pick<LoggedTrouble, "line">;
+type Entry = Pick<LoggedProblem, "line">;
 
 /** The latest of several entries that say the same. */
-export interface LoggedTrouble {
+export interface LoggedProblem {
   readonly line: string;
   /** How often it was logged since it was first recent. */
   readonly count: number;
@@ -30,7 +30,7 @@ interface Kept {
   readonly count: number;
 }
 
-export class RecentTrouble {
+export class RecentProblems {
   /** By what they say, the latest at the end. */
   readonly #kept = {
     ERR: new Map<string, Kept>(),
@@ -49,7 +49,7 @@ export class RecentTrouble {
   }
 
   /** Those of the last ten minutes, newest first. */
-  of(level: "ERR" | "WARN", nowMs: number): readonly LoggedTrouble[] {
+  of(level: "ERR" | "WARN", nowMs: number): readonly LoggedProblem[] {
     return [...this.#kept[level].values()]
       .filter(({ atMs }) => nowMs - atMs < RECENT_MS)
       .map(({ entry: { line }, count }) => ({ line, count }))

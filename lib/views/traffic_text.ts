@@ -10,7 +10,7 @@ import { cutText, shortText } from "../kit/short_text.ts";
 import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
 import type { ViewMember } from "./member.ts";
-import type { Published, Work } from "./published.ts";
+import type { Published, TrafficStatus } from "./published.ts";
 
 /** Why a member gets no work, or does so in spite of something. */
 export type WorkCause =
@@ -21,7 +21,7 @@ export type WorkCause =
   | "flaps";
 
 /** The same with its sentence, see `lib/parts/why/words.ts`. */
-export interface WorkVerdict {
+export interface TrafficVerdict {
   readonly cause: WorkCause;
   readonly isCertain: boolean;
   readonly detail: string;
@@ -42,7 +42,8 @@ export interface FailingCheck {
 }
 
 /** Whether a member gets work from those who follow the cluster, with texts for people. */
-export interface SeenWork extends Omit<Work, "held" | "returnsMs"> {
+export interface DescribedTraffic
+  extends Omit<TrafficStatus, "held" | "returnsMs"> {
   /** Why it gets work in spite of that, such as `5 of 5 members failed their checks`. */
   readonly held?: string | undefined;
   /** When that ends, or when it comes back, such as `14:02 UTC`; absent while it is unknown. */
@@ -68,25 +69,26 @@ const OUTPUT_CHARS = 120;
 /** Most members that a sentence names. */
 const NAMES_MAX = 5;
 /** Why a member that is well gets no work. Operators mostly intend that, so it is no verdict. */
-const UNUSED: Partial<Record<NonNullable<Work["obstacle"]>, string>> = {
-  port: "it has no port in its tags, unlike the others",
-  weight: "it has the weight 0",
-  standby: "it is a backup, and others get the work",
-};
+const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
+  {
+    port: "it has no port in its tags, unlike the others",
+    weight: "it has the weight 0",
+    standby: "it is a backup, and others get the work",
+  };
 const MAYBE_HELD = "agents that have seen it work may still hold their lists";
 
 /** @returns `undefined` if there is nothing to explain */
-export function explainWork({ check, work }: {
+export function explainTraffic({ check, traffic }: {
   readonly check: FailingCheck | undefined;
-  readonly work: SeenWork | undefined;
-}): WorkVerdict | undefined {
+  readonly traffic: DescribedTraffic | undefined;
+}): TrafficVerdict | undefined {
   const verdict = (
     cause: WorkCause,
     detail: string,
     isCertain = true,
-  ): WorkVerdict => ({ cause, detail, isCertain });
-  if (work?.obstacle === "drain") {
-    const { drainsSince, drainReason } = work;
+  ): TrafficVerdict => ({ cause, detail, isCertain });
+  if (traffic?.obstacle === "drain") {
+    const { drainsSince, drainReason } = traffic;
     const text = drainsSince === undefined
       ? "it drains"
       : `it has been draining since ${drainsSince}`;
@@ -95,54 +97,57 @@ export function explainWork({ check, work }: {
       : ` (${oneLine(shortText(drainReason, DRAIN_REASON_BYTES_MAX))})`;
     return verdict("drained", text + why);
   }
-  const flapping = flappingText(work);
+  const flapping = flappingText(traffic);
   if (check?.isCritical) {
     const text = checkText(check);
-    if (work?.held !== undefined || work?.isLastServer) {
-      return verdict("held", `${text}: ${heldText(work)}`);
+    if (traffic?.held !== undefined || traffic?.isLastServer) {
+      return verdict("held", `${text}: ${heldText(traffic)}`);
     }
     const what = check.service ? ` for ${check.service}` : "";
     const detail = `gets no work${what}: ${text}`;
     if (flapping !== undefined) {
       return verdict("checkFails", `${detail}; it ${flapping}`);
     }
-    return work?.isUnseen
+    return traffic?.isUnseen
       ? verdict("checkFails", `${detail}; ${MAYBE_HELD}`, false)
       : verdict("checkFails", detail);
   }
-  if (work?.obstacle === "flapping" && flapping !== undefined) {
+  if (traffic?.obstacle === "flapping" && flapping !== undefined) {
     return verdict("flaps", flapping);
   }
   return check && verdict("checkWarns", checkText(check));
 }
 
 /** Whether others give a member work, as the end of a sentence about its trouble. */
-export function workText(work: SeenWork): string {
-  const unused = unusedText(work);
+export function trafficText(traffic: DescribedTraffic): string {
+  const unused = unusedText(traffic);
   if (unused !== undefined) return `it gets no work: ${unused}`;
-  if (!work.getsWork && work.obstacle === "unreachable") {
+  if (!traffic.getsTraffic && traffic.obstacle === "unreachable") {
     return "it gets no work: its machine answers nobody";
   }
-  if (!work.getsWork) return "others give it no work";
-  return work.held === undefined && !work.isLastServer
+  if (!traffic.getsTraffic) return "others give it no work";
+  return traffic.held === undefined && !traffic.isLastServer
     ? "it gets work"
-    : `it still gets work: ${heldText(work)}`;
+    : `it still gets work: ${heldText(traffic)}`;
 }
 
-export function workReport(work: SeenWork, cause: string): WorkReport {
-  const { getsWork, lists, held, isLastServer } = work;
-  const isSaid = cause === "held" ||
-    held === undefined && !isLastServer && unusedText(work) === undefined &&
-      work.obstacle !== "unreachable";
+export function trafficReport(
+  traffic: DescribedTraffic,
+  cause: string,
+): WorkReport {
+  const { getsTraffic, lists, held, isLastServer } = traffic;
+  const isInVerdict = cause === "held" ||
+    held === undefined && !isLastServer && unusedText(traffic) === undefined &&
+      traffic.obstacle !== "unreachable";
   const listText = lists.length === 1
     ? `plug-in ${lists[0]} has it in its list`
     : `plug-ins ${lists.join(", ")} have it in their lists`;
   const text = [
-    ...(isSaid ? [] : [workText(work)]),
+    ...(isInVerdict ? [] : [trafficText(traffic)]),
     ...(lists.length === 0 ? [] : [listText]),
   ].join("; ");
   return {
-    gets_work: getsWork,
+    gets_work: getsTraffic,
     lists,
     text: `${text.slice(0, 1).toUpperCase()}${text.slice(1)}`,
   };
@@ -164,7 +169,7 @@ export function lastServersText(members: readonly ViewMember[]): string {
  *
  * @returns `undefined` if it follows the members, or will by itself
  */
-export function lastingTroubleOf(
+export function lastingProblemOf(
   { held, members, forgotten, lastServers }: Published,
 ): string | undefined {
   if (held?.by === "cold") {
@@ -176,24 +181,28 @@ export function lastingTroubleOf(
   }
   const kept = new Set([
     ...lastServers,
-    ...[...members, ...forgotten].filter(({ getsWork }) => getsWork === true),
+    ...[...members, ...forgotten].filter(({ getsTraffic }) =>
+      getsTraffic === true
+    ),
   ]);
   return kept.size === 0 ? undefined : lastServersText([...kept]);
 }
 
-function unusedText({ obstacle }: SeenWork): string | undefined {
+function unusedText({ obstacle }: DescribedTraffic): string | undefined {
   return obstacle && UNUSED[obstacle];
 }
 
 /** Why a list keeps a member that does not work. */
-export function heldText({ held, until }: SeenWork): string {
+export function heldText({ held, until }: DescribedTraffic): string {
   if (held === undefined) return "no other server of its list works";
   const end = until === undefined ? "" : ` until ${until}`;
   return `${held}, so the list is held${end}`;
 }
 
-function flappingText(work: SeenWork | undefined): string | undefined {
-  const { flapping, until } = work ?? {};
+function flappingText(
+  traffic: DescribedTraffic | undefined,
+): string | undefined {
+  const { flapping, until } = traffic ?? {};
   return flapping && until ? `${flapping} (${until})` : flapping;
 }
 
@@ -206,8 +215,8 @@ function checkText(
       : ["a warning", "warning"];
     return `its check ${name}, which passes now, counts as ${as} until ${heldUntil}, because it kept ${kept}`;
   }
-  const said = cutText(output.split("\n")[0] ?? "", OUTPUT_CHARS);
+  const firstLine = cutText(output.split("\n")[0] ?? "", OUTPUT_CHARS);
   return `its check ${name} has ${isCritical ? "failed" : "warned"}` +
     (since === "" ? "" : ` since ${since}`) +
-    (said === "" ? "" : `, with "${said}"`);
+    (firstLine === "" ? "" : `, with "${firstLine}"`);
 }

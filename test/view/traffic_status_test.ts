@@ -27,15 +27,19 @@ function working({ published }: StableList): string {
 Deno.test("a member whose check fails gets no work, unless most fail with it", () => {
   const cluster = webServers();
   const list = cluster.open({ tags: new Map([["role", "web"]]) });
-  const workOf = (name: string) => list.workOf(name, cluster.nowMs);
-  assert.deepEqual(workOf("a"), { getsWork: true });
-  assert.equal(workOf("db"), undefined);
+  const trafficStatusOf = (name: string) =>
+    list.trafficStatusOf(name, cluster.nowMs);
+  assert.deepEqual(trafficStatusOf("a"), { getsTraffic: true });
+  assert.equal(trafficStatusOf("db"), undefined);
   cluster.set("alive", "a", CRITICAL);
-  assert.deepEqual(workOf("a"), { getsWork: false, obstacle: "check" });
+  assert.deepEqual(trafficStatusOf("a"), {
+    getsTraffic: false,
+    obstacle: "check",
+  });
   assert.equal(working(list), "b c d e");
   cluster.set("alive", "b c d e", CRITICAL);
-  const { held, ...work } = workOf("a") ?? {};
-  assert.deepEqual(work, { getsWork: true, obstacle: "check" });
+  const { held, ...work } = trafficStatusOf("a") ?? {};
+  assert.deepEqual(work, { getsTraffic: true, obstacle: "check" });
   assert.equal(
     held?.text,
     "5 of 5 members with role=web failed their checks within 30 s",
@@ -47,14 +51,17 @@ Deno.test("a member whose check fails gets no work, unless most fail with it", (
   cluster.advance(1_000);
   assert.equal(list.published, before, "the list has not changed");
   cluster.advance(600_000);
-  assert.deepEqual(workOf("a"), {
-    getsWork: true,
+  assert.deepEqual(trafficStatusOf("a"), {
+    getsTraffic: true,
     obstacle: "check",
     isLastServer: true,
   });
   cluster.set("alive", "e", WEB);
   cluster.advance(250);
-  assert.deepEqual(workOf("a"), { getsWork: false, obstacle: "check" });
+  assert.deepEqual(trafficStatusOf("a"), {
+    getsTraffic: false,
+    obstacle: "check",
+  });
   assert.equal(working(list), "e");
 });
 
@@ -69,7 +76,7 @@ Deno.test("the reason of a hold is that of the member's role", () => {
       ["a", "5 of 5 members with role=web failed their checks"],
     ] as const
   ) {
-    const { held } = list.workOf(name, cluster.nowMs) ?? {};
+    const { held } = list.trafficStatusOf(name, cluster.nowMs) ?? {};
     assert.equal(held?.text.replace(" within 30 s", ""), text);
   }
 });
@@ -89,13 +96,23 @@ Deno.test("members without a role are called so", () => {
 Deno.test("a member that drains or has failed gets no work", () => {
   const cluster = webServers();
   const list = cluster.open();
-  const workOf = (name: string) => list.workOf(name, cluster.nowMs);
+  const trafficStatusOf = (name: string) =>
+    list.trafficStatusOf(name, cluster.nowMs);
   cluster.set("alive", "a", { ...WEB, drain: "yes" });
   cluster.set("failed", "b");
   cluster.set("left", "c");
-  assert.deepEqual(workOf("a"), { getsWork: false, obstacle: "drain" });
-  assert.deepEqual(workOf("b"), { getsWork: false, obstacle: "gone" });
-  assert.deepEqual(workOf("c"), { getsWork: false, obstacle: "gone" });
+  assert.deepEqual(trafficStatusOf("a"), {
+    getsTraffic: false,
+    obstacle: "drain",
+  });
+  assert.deepEqual(trafficStatusOf("b"), {
+    getsTraffic: false,
+    obstacle: "gone",
+  });
+  assert.deepEqual(trafficStatusOf("c"), {
+    getsTraffic: false,
+    obstacle: "gone",
+  });
 });
 
 Deno.test("a member that is well, but flapped, has a time at which it comes back", () => {
@@ -109,16 +126,16 @@ Deno.test("a member that is well, but flapped, has a time at which it comes back
   }
   const flapping = "failed its checks 3 times within 10 min, " +
     "and stays out until it has been well for 1 min";
-  assert.deepEqual(list.workOf("a", cluster.nowMs), {
-    getsWork: false,
+  assert.deepEqual(list.trafficStatusOf("a", cluster.nowMs), {
+    getsTraffic: false,
     obstacle: "flapping",
     flapping,
     returnsMs: cluster.nowMs + 55_000,
   });
   assert.equal(working(list), "b c d db e x1 x2 x3 x4 x5 x6");
   cluster.set("alive", "a", CRITICAL);
-  assert.deepEqual(list.workOf("a", cluster.nowMs), {
-    getsWork: false,
+  assert.deepEqual(list.trafficStatusOf("a", cluster.nowMs), {
+    getsTraffic: false,
     obstacle: "check",
     flapping,
   });
@@ -134,7 +151,7 @@ Deno.test("a member that failed, and whose checks failed, has both in its reason
     cluster.advance(1_000);
   }
   assert.match(
-    list.workOf("a", cluster.nowMs)?.flapping ?? "",
+    list.trafficStatusOf("a", cluster.nowMs)?.flapping ?? "",
     /^failed, or its checks did, 3 times within 10 min, and stays out/,
   );
 });

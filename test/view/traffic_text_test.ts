@@ -4,11 +4,11 @@ import assert from "node:assert/strict";
 import type { Testimony } from "../../lib/facts/testimony.ts";
 import { reportOf } from "../../lib/parts/why/report.ts";
 import {
+  type DescribedTraffic,
   type FailingCheck,
-  type SeenWork,
-  workReport,
-  workText,
-} from "../../lib/views/work_text.ts";
+  trafficReport,
+  trafficText,
+} from "../../lib/views/traffic_text.ts";
 
 const ALIVE: Testimony = {
   state: "alive",
@@ -19,8 +19,8 @@ const ALIVE: Testimony = {
   lost: [],
   back: [],
 };
-const WORKS: SeenWork = { getsWork: true, lists: [] };
-const IDLE: SeenWork = { getsWork: false, lists: [] };
+const WORKS: DescribedTraffic = { getsTraffic: true, lists: [] };
+const IDLE: DescribedTraffic = { getsTraffic: false, lists: [] };
 
 const WEB: FailingCheck = {
   name: "web",
@@ -38,7 +38,7 @@ const FLAPPING =
   "failed its checks 3 times within 10 min, and stays out until it has been well for 1 min";
 
 function verdictOf(
-  work?: SeenWork,
+  traffic?: DescribedTraffic,
   ...checks: readonly FailingCheck[]
 ): string {
   const { cause, verdict, certain } = reportOf({
@@ -47,7 +47,7 @@ function verdictOf(
     testimonies: new Map([["a", ALIVE], ["x", ALIVE]]),
     trials: new Map([["x", { shortMs: 1, longMs: 1, stream: "answered" }]]),
     checks,
-    work,
+    traffic,
   });
   return `${certain ? "" : "maybe "}${cause}: ${verdict}`;
 }
@@ -66,7 +66,7 @@ Deno.test("serf why says whether a member whose check fails gets work", () => {
   );
   const held = "5 of 5 members failed their checks";
   assert.equal(
-    verdictOf({ ...check, getsWork: true, held, until: "08:56 UTC" }, WEB),
+    verdictOf({ ...check, getsTraffic: true, held, until: "08:56 UTC" }, WEB),
     `held: x still gets work, although ${failed}: ${held}, so the list is held until 08:56 UTC`,
   );
   assert.equal(
@@ -102,15 +102,15 @@ Deno.test("serf why tells drains, flapping and warnings apart", () => {
   assert.equal(verdictOf(), "healthy: x is well");
 });
 
-Deno.test("workText() ends a sentence about the trouble of a member", () => {
+Deno.test("trafficText() ends a sentence about the trouble of a member", () => {
   const held = "5 of 5 members failed their checks";
   const check = { ...IDLE, obstacle: "check" } as const;
-  assert.equal(workText(check), "others give it no work");
+  assert.equal(trafficText(check), "others give it no work");
   assert.equal(
-    workText({ ...check, getsWork: true, held, until: "08:56 UTC" }),
+    trafficText({ ...check, getsTraffic: true, held, until: "08:56 UTC" }),
     `it still gets work: ${held}, so the list is held until 08:56 UTC`,
   );
-  assert.equal(workText(WORKS), "it gets work");
+  assert.equal(trafficText(WORKS), "it gets work");
 });
 
 Deno.test("the report has what the verdict does not say", () => {
@@ -121,18 +121,18 @@ Deno.test("the report has what the verdict does not say", () => {
     held,
     until: "08:56 UTC",
   } as const;
-  assert.deepEqual(workReport(crashed, "crashed"), {
+  assert.deepEqual(trafficReport(crashed, "crashed"), {
     gets_work: true,
     lists: [],
     text:
       "It still gets work: 3 of 5 members failed, so the list is held until 08:56 UTC",
   });
-  const one = workReport({ ...WORKS, lists: ["haproxy"] }, "healthy");
+  const one = trafficReport({ ...WORKS, lists: ["haproxy"] }, "healthy");
   assert.equal(one.text, "Plug-in haproxy has it in its list");
   const lists = ["haproxy", "nginx"];
   assert.equal(
-    workReport({ ...crashed, lists }, "held").text,
+    trafficReport({ ...crashed, lists }, "held").text,
     "Plug-ins haproxy, nginx have it in their lists",
   );
-  assert.equal(workReport(WORKS, "healthy").text, "");
+  assert.equal(trafficReport(WORKS, "healthy").text, "");
 });
