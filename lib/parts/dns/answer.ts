@@ -1,13 +1,16 @@
 /**
- * Answers questions from a zone, and transfers all of it to secondary name servers.
+ * Answers DNS questions from a zone, and transfers the zone to secondary name
+ * servers.
  *
- * Over UDP, an answer that lacks members says so (TC), and most clients ask again over TCP.
- * There, the longest packet has about 4,000 addresses or 1,000 SRV records, and a larger
- * role does not fit. Each client gets a part of it (`record_ring.ts`), which does not say TC:
- * programs in Go take that for a failure over TCP.
+ * Over UDP, an answer that lacks members has the flag TC (truncated), and most
+ * clients then ask again over TCP. A TCP packet holds about 4,000 addresses or
+ * 1,000 SRV records, so a larger role does not fit there either. Each client
+ * then gets a subset (`record_ring.ts`) without TC, because Go programs treat
+ * TC over TCP as a failure.
  *
- * Source: RFC 1035, 2308 (missing names and records), 2181 (section 9, TC), 6891
- * (EDNS), 8482 (ANY); 5936 (AXFR), 1995 (IXFR), 1996 (NOTIFY), 1982 (serial numbers).
+ * Source: RFC 1035, 2308 (missing names and records), 2181 (section 9, TC),
+ * 6891 (EDNS), 8482 (ANY); 5936 (AXFR), 1995 (IXFR), 1996 (NOTIFY), 1982
+ * (serial numbers).
  */
 
 import { putNewest } from "../../kit/newest.ts";
@@ -32,6 +35,7 @@ import {
 } from "../../wire/dns/writer.ts";
 import type { Zone } from "./zone.ts";
 
+/** The response codes of DNS (RCODE). */
 export const ERROR = {
   NONE: 0,
   FORMAT: 1,
@@ -40,21 +44,24 @@ export const ERROR = {
   NOT_IMPLEMENTED: 4,
   REFUSED: 5,
   NOT_AUTHORITATIVE: 9,
-  /** Of EDNS. */
+  /** The version of EDNS is not supported (BADVERS). */
   VERSION: 16,
 } as const;
 
 const ANSWER = 0x8000;
 const AUTHORITATIVE = 0x0400;
 const TRUNCATED = 0x0200;
-/** What clients without EDNS take over UDP. */
+/** The longest UDP answer that a client without EDNS accepts. */
 const PLAIN_BYTES_MAX = 512;
 
 export interface Client {
-  /** Longest answer that the way to the client allows. */
+  /** The longest answer that the network path to the client allows. */
   readonly bytesMax: number;
   readonly isTcp: boolean;
-  /** Where its part of a long answer begins, see `subsetOffsetOf`; 0 if absent. */
+  /**
+   * Where the client's subset of a long answer begins; see `subsetOffsetOf`.
+   * The default is 0.
+   */
   readonly subsetOffset?: number;
 }
 
@@ -63,22 +70,40 @@ interface Sections {
   readonly flags?: number;
   readonly answers?: readonly DnsRecord[];
   readonly authorities?: readonly DnsRecord[];
-  /** Left out if they do not fit: clients can ask for them. */
+  /**
+   * These records are left out if they do not fit, because clients can ask for
+   * them.
+   */
   readonly additionals?: readonly DnsRecord[];
-  /** The answers, those of the first priority first; made when they are needed. */
+  /**
+   * The encoded answers, one ring for each SRV priority in ascending order.
+   * They are built on first use.
+   */
   rings?: readonly RecordRing[];
 }
 
-/** From how many records on an answer is remembered: collecting them takes a while. */
+/**
+ * An answer with at least this many records is cached, because collecting them
+ * takes a while.
+ */
 const LONG_ANSWER = 32;
-/** How many of them to remember; then the oldest is forgotten. */
+/**
+ * The most cached answers for each zone. Beyond this, the oldest is dropped.
+ */
 const LONG_ANSWERS_MAX = 16;
-/** By type and name. */
+/** The cached answers of each zone, by type and name. */
 const longAnswers = new WeakMap<Zone, Map<string, Sections>>();
-/** Most records that are written anew for each client, in an order of its own. */
+/**
+ * An answer with up to this many records is shuffled and encoded anew for each
+ * client.
+ */
 const SHUFFLED_MAX = 1_000;
 
-/** @param random orders the records, so that clients spread over them */
+/**
+ * Encodes the answer to a query.
+ *
+ * @param random shuffles the records, so that clients spread over the members
+ */
 export function answerQuery(
   query: DnsQuery | MalformedQuery,
   zone: Zone,
@@ -102,6 +127,7 @@ export function answerQuery(
   return writeSubset(query, sections, { ...client, bytesMax }, random);
 }
 
+/** Encodes as many records as fit, beginning at the client's offset. */
 function writeSubset(
   query: DnsQuery,
   sections: Sections,
@@ -130,7 +156,10 @@ function writeSubset(
   return writer.finish(query.id, flagsOf(query, error, all));
 }
 
-/** Tells a client to ask over TCP, where nobody can forge its address. */
+/**
+ * An answer that tells the client to ask again over TCP, where its address
+ * cannot be forged.
+ */
 export function answerTruncated(query: DnsQuery | MalformedQuery): Uint8Array {
   return emptyAnswer(query, ERROR.NONE, AUTHORITATIVE | TRUNCATED);
 }
@@ -138,9 +167,10 @@ export function answerTruncated(query: DnsQuery | MalformedQuery): Uint8Array {
 /**
  * An answer without records.
  *
- * It repeats the question if that can be read: resolvers ignore an answer that does not
- * (RFC 5452, section 9.1). With no error, it also needs `AUTHORITATIVE`: otherwise glibc
- * concludes that this server does not know the zone.
+ * It repeats the question if that can be decoded, because resolvers ignore an
+ * answer that does not (RFC 5452, section 9.1). Without an error it also needs
+ * the flag `AUTHORITATIVE`, or glibc concludes that this server does not know
+ * the zone.
  */
 export function emptyAnswer(
   query: DnsQuery | MalformedQuery,
@@ -163,7 +193,9 @@ function flagsOf(
   return ANSWER | (opcode << 11) | repeatedFlags | (error & 0xf) | flags;
 }
 
-/** @returns `undefined` if it does not fit */
+/**
+ * Encodes a complete answer; `undefined` if it does not fit into `bytesMax`.
+ */
 function write(
   query: DnsQuery,
   sections: Sections,
@@ -193,7 +225,7 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
   }
   if (opcode !== OPCODE.QUERY) return { error: ERROR.NOT_IMPLEMENTED };
   const isIn = query.class === CLASS_IN || query.class === CLASS_ANY;
-  // A transfer over UDP; `transferZone` has those over TCP.
+  // AXFR arrives here only over UDP. `transferZone` handles it over TCP.
   if (!isIn || type === TYPE.AXFR) return { error: ERROR.REFUSED };
   const key = `${type} ${name}`;
   const known = longAnswers.get(zone)?.get(key);
@@ -204,14 +236,15 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
   if (found === "missing") {
     return { ...negativeAnswer(zone), error: ERROR.NAME };
   }
-  // For ANY, the records of one type (RFC 8482, section 4.1).
+  // ANY is answered with the records of one type only (RFC 8482, section 4.1).
   const types = type === TYPE.ANY
     ? [TYPE.SOA, TYPE.A, TYPE.AAAA, TYPE.SRV, TYPE.PTR]
     : [type];
   const answers = types.values().map((each) => found(each))
     .find((records) => records.length > 0) ?? [];
   if (answers.length === 0) {
-    // The SOA of another zone would make resolvers suspicious.
+    // A reverse name is outside of our domain, and resolvers distrust the SOA
+    // of another zone.
     return `.${name}`.endsWith(`.${zone.options.domain}`)
       ? negativeAnswer(zone)
       : { error: ERROR.NONE, flags: AUTHORITATIVE };
@@ -232,7 +265,10 @@ function sectionsFor(query: DnsQuery, zone: Zone): Sections {
   return sections;
 }
 
-/** Says that something is missing, and for how long others may remember it. */
+/**
+ * An answer without records. Its SOA says how long resolvers may cache that
+ * result.
+ */
 function negativeAnswer({ soa }: Zone): Sections {
   return { error: ERROR.NONE, flags: AUTHORITATIVE, authorities: [soa] };
 }
@@ -255,17 +291,19 @@ function addressesOfTargets(
 // --- Transfers ----------------------------------------------------------------
 
 /**
- * A packet ends with the record that reaches this length, bytes. Names beyond it could not be
- * pointed at, and the agent makes so much in less than a millisecond.
+ * A transfer packet ends with the record that reaches this length. Name
+ * compression cannot point beyond it, and the agent encodes this much in less
+ * than a millisecond.
  */
 const PACKET_BYTES = 16_384;
 
 /**
- * Most bytes of the records of a name and type. An answer cannot have more, and BIND refuses a
- * zone in which a name has. It leaves room for what name servers add to an answer.
+ * The most bytes in the records of one name and type. An answer cannot hold
+ * more, and BIND refuses a zone with a larger set. The limit leaves space for
+ * what name servers add to an answer.
  */
 const SET_BYTES_MAX = 64_000;
-/** So many always fit. */
+/** This many records always fit into `SET_BYTES_MAX`. */
 const SMALL_SET = 200;
 
 export function isTransfer({ opcode, type, class: each }: DnsQuery): boolean {
@@ -274,14 +312,14 @@ export function isTransfer({ opcode, type, class: each }: DnsQuery): boolean {
 }
 
 /**
- * The packets that answer a question for the whole zone or its changes, and `undefined` in
- * between, where the agent may do other work.
+ * Yields the packets of a zone transfer (AXFR or IXFR). Between them it yields
+ * `undefined` wherever the caller should let other tasks run.
  *
- * We keep no older zones, so the answer to a question for changes is the whole zone,
- * or the SOA alone if the secondary has it already.
+ * We keep no older zones, so IXFR gets the whole zone, or only the SOA if the
+ * secondary is up to date.
  *
- * @param subsetOffset of the secondary, see `subsetOffsetOf`: it gets the same part of a large role as if it
- * asked for that
+ * @param subsetOffset the offset of the secondary, so that it gets the same
+ *   subset of a large role as in an ordinary answer; see `subsetOffsetOf`
  */
 export function* transferZone(
   query: DnsQuery,
@@ -307,7 +345,8 @@ export function* transferZone(
     return writer.finish(query.id, ANSWER | AUTHORITATIVE);
   };
   for (const records of isKnown ? [] : zone.recordSets()) {
-    // Some sets take ten milliseconds, even if they turn out to be empty.
+    // Collecting a set can take ten milliseconds, even if it turns out to be
+    // empty.
     yield undefined;
     const subset = records.length <= SMALL_SET
       ? records
@@ -323,7 +362,10 @@ export function* transferZone(
   yield finish();
 }
 
-/** Whether a serial number is later than another. They begin again after 2^32. */
+/**
+ * Whether serial number `a` is later than `b`. Serial numbers wrap around at
+ * 2^32.
+ */
 export function isNewer(a: number, b: number): boolean {
   return a !== b && ((a - b) >>> 0) < 0x8000_0000;
 }

@@ -1,14 +1,14 @@
 /**
- * Limits how many questions an agent answers, so that a flood of them neither delays
- * gossip nor hits others: over UDP, answers go to the address that the question names,
- * which anyone can forge.
+ * Limits how many DNS questions an agent answers. A flood must not delay
+ * gossip, and must not be reflected at a victim: a UDP answer goes to the
+ * source address of the question, which anyone can forge.
  *
- *     within the budgets of its source and of all ──▶ answer
- *     ... but much longer than the questions ───────▶ "ask over TCP"
- *     beyond the budgets ──▶ now and then "ask over TCP" ──▶ else nothing
+ * |    within the budget of its source and the total ──▶ answer
+ * |    ... but the answers far exceed the questions ───▶ "ask over TCP"
+ * |    beyond the budgets ──▶ sometimes "ask over TCP" ──▶ otherwise dropped
  *
- * Nobody can forge an address over TCP, and it has budgets of its own. So a client whose
- * address is misused still gets its answers.
+ * A source address cannot be forged over TCP, which has separate budgets. So a
+ * client whose address is misused still gets its answers.
  *
  * Source: Response Rate Limiting of BIND ("slip").
  */
@@ -16,34 +16,44 @@
 import { Budget, SourceBudgets } from "../../kit/budget.ts";
 
 /**
- * Packets to read. One that is dropped takes 0.012 ms, so a flood takes an eighth of a
- * processor at most; the system drops the rest. The runtime reads packets that are there
- * one after another and does nothing else meanwhile, so only a few may come in a row.
+ * The rate at which packets are read; the system drops the others. Discarding a
+ * packet takes 0.012 ms, so a flood uses an eighth of a processor at most. The
+ * burst is small because the runtime does nothing else while it reads waiting
+ * packets.
  */
 const READ_RATE = { perSecond: 10_000, burst: 50 };
-/** Pause after these, ms. The system keeps some hundred packets. */
+/**
+ * The pause when `READ_RATE` is used up. The system buffers a few hundred
+ * packets meanwhile.
+ */
 const READ_PAUSE_MS = 5;
-/** For one source. A busy resolver without a cache asks about a thousand a second. */
+/**
+ * The answers for one source. A busy resolver without a cache asks about a
+ * thousand times a second.
+ */
 const SOURCE_RATE = { perSecond: 2_000, burst: 500 };
-/** For all sources together. An answer takes about 0.05 ms. */
+/** The answers for all sources together. An answer takes about 0.05 ms. */
 const RATE = { perSecond: 4_000, burst: 1_000 };
-/** Referrals to TCP, for all sources together. */
+/** The referrals to TCP, for all sources together. */
 const REFERRAL_RATE = { perSecond: 100, burst: 100 };
 /**
- * Bytes by which the answers to one source may be longer than its questions. Enough for
- * two thousand short answers a second, or fifty of the longest.
+ * The bytes by which the answers to one source may exceed its questions. This
+ * is enough for two thousand short answers a second, or fifty of the longest.
  */
 const EXCESS_RATE = { perSecond: 65_536, burst: 65_536 };
 /**
- * Time for answers, ms, over UDP and as much over TCP: in a cluster of thousands, an
- * answer can take a millisecond.
+ * The milliseconds spent on answers, separately for UDP and TCP. In a cluster
+ * of thousands, one answer can take a millisecond.
  */
 const WORK_RATE = { perSecond: 200, burst: 50 };
-/** What must be left of it for the next answer, ms. */
+/** An answer is begun only if this much of `WORK_RATE` is left. */
 const WORK_LEFT_MS = 5;
 const SOURCES_MAX = 1_024;
 
-/** How many answers, for each source and for all, and how much work. */
+/**
+ * The budgets of one transport: answers for each source, answers in total, and
+ * processing time.
+ */
 class AnswerBudget {
   readonly #sources = new SourceBudgets(SOURCE_RATE, {
     sourcesMax: SOURCES_MAX,
@@ -70,19 +80,28 @@ export class DnsBudget {
     sourcesMax: SOURCES_MAX,
   });
 
-  /** Counts a packet. @returns how long to wait before the next one is read, ms */
+  /**
+   * Counts a packet that was read.
+   *
+   * @returns how long to wait before reading the next one
+   */
   pauseMs(nowMs: number): number {
     return this.#reads.take(1, nowMs) ? 0 : READ_PAUSE_MS;
   }
 
-  /** @returns whether to refer a question to TCP that gets no answer */
+  /**
+   * Whether a question beyond the budget may get a referral to TCP instead of
+   * being dropped.
+   */
   takeReferral(nowMs: number): boolean {
     return this.#referrals.take(1, nowMs);
   }
 
   /**
-   * @param bytes by which an answer over UDP is longer than its question
-   * @returns whether to send it to this source
+   * Limits amplification.
+   *
+   * @param bytes how much longer a UDP answer is than its question
+   * @returns whether the answer may be sent to this source
    */
   takeExcess(source: string, bytes: number, nowMs: number): boolean {
     return bytes <= 0 || this.#excess.take(source, bytes, nowMs);

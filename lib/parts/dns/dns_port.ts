@@ -1,11 +1,12 @@
 /**
- * The DNS port of an agent: answers questions about the members, as the stabilised view has
- * them, over UDP and TCP and within budgets.
+ * The DNS port of an agent. It answers questions about the members of a
+ * stabilised view, over UDP and TCP, within the budgets of `budget.ts`.
  *
- * An answer must come from the address that was asked, or the client ignores it (RFC 2181,
- * section 4.1). For a UDP socket of every interface, the system chooses the address by the
- * route back, which is wrong for floating addresses, containers and machines in several
- * networks. So each address of this machine has a socket of its own, as with BIND.
+ * An answer must come from the address that was asked, or the client ignores it
+ * (RFC 2181, section 4.1). For a UDP socket on the wildcard address, the system
+ * chooses the source address by the return route, which is wrong for floating
+ * addresses, containers and machines in several networks. So each address of
+ * this machine has its own socket, as in BIND.
  */
 
 import {
@@ -73,23 +74,26 @@ import { Zone, type ZoneOptions } from "./zone.ts";
 const DNS_PORT = 53;
 const CONNECTIONS_MAX = 256;
 const CONNECTIONS_PER_SOURCE_MAX = 128;
-/** How long a connection may wait for a question, or for its client to read, ms. */
+/** How long a connection may wait for a question, or for its client to read. */
 const IDLE_MS = 30_000;
-/** Time between searches for overdue connections, and for new addresses, ms. */
+/**
+ * How often we look for idle connections and for changed addresses of this
+ * machine.
+ */
 const SWEEP_INTERVAL_MS = 1_000;
 /**
- * Most addresses with a socket. Machines with more have them for others, such as the
- * services of Kubernetes.
+ * The most addresses that get a socket. A machine with more addresses holds
+ * them for other purposes, such as Kubernetes services.
  */
 const ADDRESSES_MAX = 512;
-/** Longest question with all records that may come with it, bytes. */
+/** The longest question, including any records that come with it. */
 const QUESTION_BYTES_MAX = 4_096;
 /**
- * Longest answer over UDP to a client on this machine, bytes: packets on the loopback
- * interface are not split.
+ * The longest UDP answer to a client on this machine. It can be large, because
+ * the loopback interface does not fragment it.
  */
 const LOCAL_BYTES_MAX = 16_384;
-/** Pause before a question over TCP that is beyond the budget is answered, ms. */
+/** How long a TCP question waits before the budget is tried again. */
 const PAUSE_MS = 100;
 
 const READERS = {
@@ -99,7 +103,7 @@ const READERS = {
     return at;
   },
 
-  /** In lower case, without the dot at the end. */
+  /** Returns the domain in lower case, without the final dot. */
   dnsDomain({ dnsDomain }): string {
     const domain = dnsDomain.replace(/\.$/, "").toLowerCase();
     if (isDnsName(domain) && domain.length <= DOMAIN_CHARS_MAX) return domain;
@@ -108,7 +112,7 @@ const READERS = {
 
   dnsTransfer: ({ dnsTransfer }) => addressesIn(dnsTransfer),
 
-  /** As `ip:port`. */
+  /** Returns each secondary as `ip:port`. */
   dnsNotify: ({ dnsNotify }) =>
     dnsNotify.map((text) => {
       const { host, port } = parseIp(text) === undefined
@@ -148,7 +152,7 @@ interface Client {
 }
 
 export class DnsPort implements OpenPart {
-  /** Where it listens, with the port that the system chose. */
+  /** The listening address, with the port that the system chose. */
   readonly at: HostPort;
   readonly #agent: PortAgent;
   readonly #view: LiveView;
@@ -164,9 +168,15 @@ export class DnsPort implements OpenPart {
   readonly #transfers = new Transfers();
   readonly #notifier: Notifier;
   readonly #listener: Deno.TcpListener;
-  /** By the address that they listen on; `undefined` while it cannot be bound. */
+  /**
+   * The UDP sockets by local address; `undefined` while an address cannot be
+   * bound.
+   */
   readonly #sockets = new Map<string, UdpSocket | undefined>();
-  /** Answers to questions need the address that was asked; these packets do not. */
+  /**
+   * The socket for notifications. Unlike answers, they may come from any local
+   * address.
+   */
   readonly #toSecondaries: UdpSocket | undefined;
   readonly #clients = new ClientSlots<Client>({
     clientsMax: CONNECTIONS_MAX,
@@ -176,13 +186,19 @@ export class DnsPort implements OpenPart {
   readonly #sweeper: ReturnType<typeof setInterval>;
   #isClosed = false;
   readonly #serial = new ZoneSerial(wallMs());
-  /** Set while a change waits for its serial. */
+  /**
+   * The timer for a change that must wait until the next second for its serial.
+   */
   readonly #nextSerial = new WakeUp(() => this.#zoneChanged());
-  /** The zone of the last question, and what it was made of. */
+  /** The cached zone, and the list of members that it was built from. */
   #zone: Zone | undefined;
   #published: Published | undefined;
 
-  /** @throws {Error} if it cannot be opened; the agent keeps running */
+  /**
+   * Opens the port.
+   *
+   * @throws {Error} if it cannot be opened; nothing is left open then
+   */
   static async open(agent: PortAgent, settings: DnsSettings): Promise<DnsPort> {
     const at = await READERS.dnsAddr(settings);
     const view = await agent.views.open({});
@@ -238,7 +254,8 @@ export class DnsPort implements OpenPart {
       );
       this.#toSecondaries.receive().catch(reportError);
     }
-    // It has shown that the port is free at every address.
+    // This socket only proved that the port is free. Each address now gets its
+    // own socket.
     udp.close();
     this.#followAddresses();
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
@@ -278,8 +295,8 @@ export class DnsPort implements OpenPart {
   // --- The zone -----------------------------------------------------------------
 
   /**
-   * Gives the zone its next serial and tells the secondaries, now or in the next second. Answers
-   * have the change at once in any case.
+   * Raises the serial and notifies the secondaries, now or in the next second.
+   * Ordinary answers show the change at once in either case.
    */
   #zoneChanged(): void {
     const waitMs = this.#serial.raise(wallMs());
@@ -288,6 +305,10 @@ export class DnsPort implements OpenPart {
     this.#notifier.zoneChanged();
   }
 
+  /**
+   * The present zone. It is rebuilt only if the members or the serial have
+   * changed.
+   */
   #current(): Zone {
     const { published } = this.#view;
     const serial = this.#serial.value;
@@ -298,20 +319,24 @@ export class DnsPort implements OpenPart {
     }
     this.#published = published;
     const isCold = published.held?.by === "cold";
-    // Agents that start together find each other by these answers.
+    // A cold view is empty, but agents that start together need these answers
+    // to find each other.
     const members = isCold ? published.current : withForgotten(published);
     return this.#zone = new Zone(members, { ...this.#options, serial, isCold });
   }
 
   // --- UDP ----------------------------------------------------------------------
 
-  /** Opens and closes sockets as addresses of this machine have come and gone. */
+  /**
+   * Opens a socket for each new address of this machine, and closes those of
+   * addresses that are gone.
+   */
   #followAddresses(): void {
     let present: ReadonlySet<string>;
     try {
       present = new Set(addressesFor(listenHostOf(this.at.host)));
     } catch {
-      // The system is short of descriptors. The next call may work.
+      // The system is short of descriptors. The next sweep tries again.
       return;
     }
     for (const [host, socket] of this.#sockets) {
@@ -335,7 +360,8 @@ export class DnsPort implements OpenPart {
       this.#sockets.set(host, socket);
       socket.receive(QUESTION_BYTES_MAX).catch(reportError);
     } catch (error) {
-      // An IPv6 address cannot be used in its first second.
+      // The next sweep tries again. A new IPv6 address cannot be bound in its
+      // first second.
       this.#sockets.set(host, undefined);
       if (!isNew || !isSystemError(error, "EADDRINUSE")) return;
       const address = formatEndpoint(host, port);
@@ -403,7 +429,10 @@ export class DnsPort implements OpenPart {
     return answer;
   }
 
-  /** Clients on this machine have the address that other machines see. */
+  /**
+   * Where a client's subset begins. Loopback clients use our advertised
+   * address, or those of all machines would get the same subset.
+   */
   #subsetOffsetOf(ip: string): number {
     return subsetOffsetOf(
       isLoopback(ip) ? this.#agent.advertised.host : ip,
@@ -413,12 +442,14 @@ export class DnsPort implements OpenPart {
 
   // --- TCP ----------------------------------------------------------------------
 
-  /** An error in the answer to one client ends nothing else. */
+  /** Logs an unexpected error. It affects only the answer to one client. */
   #failed(error: unknown): void {
     this.#errorLog.log("answer", `Failed to answer: ${errorDetails(error)}`);
   }
 
-  /** Answers the questions of a connection in their order, until it ends. */
+  /**
+   * Answers the questions of a connection in order, until the connection ends.
+   */
   async #serve(conn: Deno.TcpConn): Promise<void> {
     const ip = plainHost(conn.remoteAddr.hostname);
     const client: Client = { conn, ip, deadlineMs: Infinity, isClosed: false };
@@ -438,7 +469,7 @@ export class DnsPort implements OpenPart {
         }
       }
     } catch {
-      // The client is gone, or was closed.
+      // The client has disconnected, or we have closed the connection.
     }
     close(client);
     this.#clients.remove(client);
@@ -487,18 +518,22 @@ function close(client: Client): void {
   closeQuietly(client.conn);
 }
 
+/** The local addresses that a listening address stands for. */
 function addressesFor(host: string): readonly string[] {
   if (!isWildcard(host)) return [host];
   return localAddresses()
     .filter(({ address }) => host === "::" || !address.includes(":"))
-    // Such an address has a meaning only together with its interface.
+    // A link-local address is valid only together with its interface.
     .map(({ name, address }) =>
       /^fe[89ab]/i.test(address) ? `${address}%${name}` : address
     )
     .slice(0, ADDRESSES_MAX);
 }
 
-/** Whether a client is on this machine. Nobody can forge these addresses from outside. */
+/**
+ * Whether a client is on this machine. Loopback addresses cannot be forged from
+ * outside.
+ */
 function isLoopback(ip: string): boolean {
   return ip.startsWith("127.") || ip === "::1";
 }

@@ -1,8 +1,10 @@
 /**
- * Finds hosts by one kind of their names, such as those of nodes or tags.
+ * An index from one kind of name, such as node names or tags, to the hosts that
+ * have it.
  *
- * A zone with thousands of members is made again after each change, and most questions need
- * one kind of names. So an index is made for the first question that needs it.
+ * A zone with thousands of members is rebuilt after each change, and most
+ * questions need only one kind of name. So each index is built when a question
+ * first needs it.
  */
 
 import {
@@ -15,15 +17,15 @@ import {
   suffixesOf,
 } from "./names.ts";
 
-/** In the order of the zone, each once. */
+/** Hosts in the order of the zone, without duplicates. */
 export type Hosts = readonly Host[];
-/** Hosts with a name in common. Several groups can have the same name. */
+/** Names with their hosts. A name may occur several times. */
 type Groups = Iterable<readonly [name: string, hosts: Hosts]>;
 
 export class NameIndex {
   readonly #groups: () => Groups;
   #byName: ReadonlyMap<string, Hosts> | undefined;
-  /** The names that end others, without their first labels. */
+  /** All proper suffixes of the names, such as `role` for `web.role`. */
   #above: ReadonlySet<string> | undefined;
 
   constructor(groups: () => Groups) {
@@ -34,6 +36,7 @@ export class NameIndex {
     return this.all.get(name);
   }
 
+  /** Whether a longer name ends with this one. */
   hasBelow(name: string): boolean {
     this.#above ??= namesAbove(this.all.keys());
     return this.#above.has(name);
@@ -44,7 +47,10 @@ export class NameIndex {
   }
 }
 
-/** By `VALUE.TAG`, except those that are also names of nodes or services. */
+/**
+ * Groups hosts by `VALUE.TAG`. Names that look like those of nodes or services
+ * are left out.
+ */
 export function* groupByTag(hosts: Hosts): Groups {
   const byTag = new Map<string, Map<string, Host[]>>();
   const groupFor = ([tag, value]: [string, string]) => {
@@ -52,7 +58,9 @@ export function* groupByTag(hosts: Hosts): Groups {
     if (byValue === undefined) byTag.set(tag, byValue = new Map());
     return groupOf(byValue, value);
   };
-  /** Many members share their map of tags. */
+  /**
+   * Many members share one map of tags, so its groups are looked up only once.
+   */
   const byTags = new Map<ReadonlyMap<string, string>, readonly Host[][]>();
   for (const host of hosts) {
     const { tags } = host.view;
@@ -73,7 +81,7 @@ export function* groupByTag(hosts: Hosts): Groups {
   }
 }
 
-/** By the services that they offer. Gossip is the one of all. */
+/** Groups hosts by the services that they offer. Every host offers gossip. */
 export function* groupByService(hosts: Hosts): Groups {
   const byService = new Map<string, Host[]>();
   for (const host of hosts) {
@@ -134,7 +142,7 @@ function namesAbove(names: Iterable<string>): ReadonlySet<string> {
   const above = new Set<string>();
   for (const name of names) {
     for (const suffix of suffixesOf(name)) {
-      // What is above of it is there already.
+      // The shorter suffixes were added together with this one.
       if (above.has(suffix)) break;
       above.add(suffix);
     }

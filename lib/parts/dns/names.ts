@@ -1,14 +1,15 @@
 /**
- * Turns names of nodes, tags and values into names that DNS can carry.
+ * Converts node names, tag names and tag values into valid DNS names.
  *
- * Members choose these texts, and any byte may be in them. Most are valid already.
- * The others get a readable part and six digits that depend on the whole text, so
- * that they are the same at every agent and after a restart:
+ * Members choose these texts, and they may contain any byte. Most are valid
+ * already. The others get a readable part and six hexadecimal digits of a hash
+ * of the whole text, so that every agent gives them the same name, also after a
+ * restart:
  *
- *     Web-1      ->  web-1
- *     my node!   ->  my-node-7c2910
+ * |    Web-1      ->  web-1
+ * |    my node!   ->  my-node-7c2910
  *
- * DNS ignores case, so texts that differ only in case have the same name.
+ * DNS ignores case, so valid texts that differ only in case have the same name.
  *
  * Source: RFC 1035, section 2.3; underscores as in RFC 2181, section 11.
  */
@@ -17,24 +18,30 @@ import { parseIp } from "../../kit/address.ts";
 import { hashOf, utf8Bytes } from "../../kit/bytes.ts";
 import type { ViewMember } from "../../views/member.ts";
 
-/** Longest name of a node and longest value of a tag, characters. */
+/** The longest node name or tag value that is used unchanged. */
 const TEXT_CHARS_MAX = 100;
-/** Longest name of a tag or service, characters. */
+/** The longest tag name or service name that is used unchanged. */
 export const KEY_CHARS_MAX = 40;
-/** Longest domain, characters. With it, no name gets longer than DNS allows. */
+/**
+ * The longest domain. With these three limits, no name is longer than DNS
+ * allows.
+ */
 export const DOMAIN_CHARS_MAX = 100;
 
 const LABEL = "[a-z0-9_](?:[a-z0-9_-]{0,61}[a-z0-9_])?";
 const NAME = new RegExp(`^${LABEL}(?:\\.${LABEL})*$`, "i");
-/** Length of the readable part of a text that is no name, characters. */
+/** The length of the readable part of a converted text. */
 const READABLE_CHARS = 32;
 
-/** Whether a text is a name in DNS, without a dot at its end. */
+/** Whether a text is a valid DNS name without a final dot. */
 export function isDnsName(text: string): boolean {
   return text.length <= 253 && NAME.test(text);
 }
 
-/** @returns in lower case, of one or more labels, at most `charsMax` characters */
+/**
+ * The DNS name for a text: in lower case, with one or more labels, and at most
+ * `charsMax` characters long.
+ */
 export function dnsNameOf(text: string, charsMax = TEXT_CHARS_MAX): string {
   const lower = text.toLowerCase();
   if (text.length <= charsMax && NAME.test(text)) return lower;
@@ -45,14 +52,15 @@ export function dnsNameOf(text: string, charsMax = TEXT_CHARS_MAX): string {
   return `${readable}${readable && "-"}${digits}`;
 }
 
-/** The name of a service, which is one label: `_NAME._tcp`. */
+/** The single label for a service, as in `_NAME._tcp`. */
 export function serviceNameOf(text: string): string {
   return dnsNameOf(text, KEY_CHARS_MAX).replaceAll(".", "-");
 }
 
 /**
- * The name for the way back from an address: `4.3.2.10.in-addr.arpa`, or its counterpart
- * for IPv6. Source: RFC 1035, 3.5; RFC 3596, 2.5.
+ * The name for a reverse lookup, such as `4.3.2.10.in-addr.arpa`.
+ *
+ * Source: RFC 1035, section 3.5; RFC 3596, section 2.5.
  */
 export function reverseNameOf(address: Uint8Array): string {
   return address.length === 4
@@ -60,7 +68,7 @@ export function reverseNameOf(address: Uint8Array): string {
     : `${[...address.toHex()].reverse().join(".")}.ip6.arpa`;
 }
 
-/** The names above a name, the longest first. */
+/** Yields the parent names of a name, longest first. */
 export function* suffixesOf(name: string): Generator<string> {
   let dot = name.indexOf(".");
   while (dot >= 0) {
@@ -71,20 +79,24 @@ export function* suffixesOf(name: string): Generator<string> {
 
 // --- Members ------------------------------------------------------------------
 
-/** The service that every member offers: gossip. */
+/** The name of the service that every member offers, which is gossip. */
 export const GOSSIP = "serf";
 export const NODE = "node";
 export const ADDR = "addr";
 export const ROLE = "role";
 
 /**
- * A member with its names.
+ * A member with its DNS names.
  *
- * There is a new zone after each change, and most members are the same as before. So a
- * member keeps its host, and names are made when a question needs them.
+ * Each change makes a new zone, in which most members are unchanged. So a
+ * member keeps its `Host` across zones, and names are built only when a
+ * question needs them.
  */
 export class Host {
-  /** In the order of the zone, below 2^32. Neighbours in a network are far from each other. */
+  /**
+   * Orders the zone. It is a 32-bit hash of the address, so that neighbours in
+   * a network end up far apart.
+   */
   readonly sortKey: number;
   #node: string | undefined;
 
@@ -97,28 +109,38 @@ export class Host {
     this.sortKey = Math.imul(hashOf(gossip), 0x9e37_79b1) >>> 0;
   }
 
-  /** Name of the node, without the domain. */
+  /** The DNS form of the node name, without the domain. */
   get node(): string {
     return this.#node ??= dnsNameOf(this.view.name);
   }
 
-  /** `NODE.node.serf`. */
+  /** The full name, `NODE.node.serf`. */
   get name(): string {
     return `${this.node}.${NODE}.${this.domain}`;
   }
 
-  /** `undefined` if the tag `addr` names a host elsewhere. */
+  /**
+   * The IP address of the service; `undefined` if the tag `addr` is a host
+   * name.
+   */
   get serviceIp(): Uint8Array | undefined {
     return this.#hasSeparateAddress
       ? parseIp(this.view.service.address)
       : this.gossip;
   }
 
+  /**
+   * Whether the tag `addr` gives the service an IP address other than the
+   * gossip address.
+   */
   get hasOwnIp(): boolean {
     return this.#hasSeparateAddress && this.serviceIp !== undefined;
   }
 
-  /** Name of the service address; `undefined` if it is no name. */
+  /**
+   * The name that SRV records point to; `undefined` if the tag `addr` is no
+   * valid DNS name.
+   */
   get serviceName(): string | undefined {
     if (!this.#hasSeparateAddress) return this.name;
     if (this.hasOwnIp) return `${this.node}.${ADDR}.${this.domain}`;
@@ -126,7 +148,7 @@ export class Host {
     return isDnsName(address) ? address.toLowerCase() : undefined;
   }
 
-  /** For the way back from its addresses. */
+  /** The reverse-lookup names of the gossip address and the service address. */
   get reverse(): readonly string[] {
     const { gossip, serviceIp = gossip } = this;
     const addresses = serviceIp === gossip ? [gossip] : [gossip, serviceIp];
@@ -140,7 +162,10 @@ export class Host {
 
 const hosts = new WeakMap<ViewMember, Host>();
 
-/** @returns `undefined` if the member has no valid address */
+/**
+ * The cached `Host` of a member; `undefined` if the member has no valid
+ * address.
+ */
 export function hostOf(view: ViewMember, domain: string): Host | undefined {
   const known = hosts.get(view);
   if (known?.domain === domain) return known;

@@ -1,19 +1,22 @@
 /**
- * The records of a name that has many, in a ring, written once for all answers.
+ * Chooses a subset of the records of a name when they do not all fit into a
+ * packet.
  *
- * A packet has room for a part of the members of a large role. Each client gets its own part,
- * which begins at the place of the client:
+ * The records form a circle, and are encoded once for all answers. Each client
+ * gets the records that follow its own offset on the circle:
  *
- *              client A ──▶ r1  r2  r3
- *                        r8            r4
- *                          r7  r6  r5 ◀── client B
+ * |             client A ──▶ r1  r2  r3
+ * |                       r8            r4
+ * |                         r7  r6  r5 ◀── client B
  *
- * So all members get their share of clients. A client gets nearly the same part each time,
- * because HAProxy and nginx replace servers that an answer lacks: a member that comes or goes
- * changes a part by a record or two. The parts also move on around the ring once a week, for
- * networks in which one resolver asks for everybody.
+ * So every member gets its share of the clients. A client gets nearly the same
+ * subset each time, because HAProxy and nginx replace the servers that an
+ * answer lacks: a member that comes or goes changes a subset by a record or
+ * two. All offsets also move around the circle once a week, for networks in
+ * which one resolver asks for all clients.
  *
- * The order is that of the zone, which is one of hashes, so that a part has members of all racks.
+ * The records are in the order of the zone, which is by hash, so a subset has
+ * members of all racks.
  */
 
 import { hashOfText } from "../../kit/bytes.ts";
@@ -22,26 +25,28 @@ import { type DnsRecord, TYPE } from "../../wire/dns/record.ts";
 import { PacketWriter } from "../../wire/dns/writer.ts";
 
 /**
- * In this time, a part moves around the ring, ms. Of 10,000 members, one leaves it each minute. A
- * proxy with 20 of 140 servers replaces one in seven minutes.
+ * The time in which an offset moves once around the circle. With 10,000
+ * members, a subset loses one member each minute. A proxy that uses 20 of 140
+ * servers replaces one every seven minutes.
  */
 const ROTATION_MS = 7 * 86_400_000;
 
 /**
- * Where the part of a client begins, from 0 to 1. All agents agree on it.
+ * Where the subset of a client begins, as a fraction of the circle from 0 to 1.
+ * All agents compute the same offset.
  *
- * @param nowMs since 1970
+ * @param nowMs the wall clock, ms since 1970
  */
 export function subsetOffsetOf(ip: string, nowMs: number): number {
   return (hashOfText(ip) / 2 ** 32 + nowMs / ROTATION_MS) % 1;
 }
 
-/** Makes a ring for each priority, the first one first. */
+/** Makes one ring for each SRV priority, the preferred priority first. */
 export function ringsOf(records: readonly DnsRecord[]): readonly RecordRing[] {
   return byPriority(records).map((each) => new RecordRing(each));
 }
 
-/** The part of a client, as `RecordRing.write` gives it. */
+/** The records of a client's subset, chosen as in `RecordRing.write`. */
 export function subsetOf(
   records: readonly DnsRecord[],
   subsetOffset: number,
@@ -60,7 +65,10 @@ export function subsetOf(
   return subset;
 }
 
-/** Only clients with room for all of a priority get records of the next one. */
+/**
+ * Groups records by SRV priority. A client gets records of the next priority
+ * only if all preferred records fit.
+ */
 function byPriority(
   records: readonly DnsRecord[],
 ): readonly (readonly DnsRecord[])[] {
@@ -72,12 +80,12 @@ function byPriority(
 
 export class RecordRing {
   readonly length: number;
-  /** What answers have for the records, one after another. */
+  /** The encoded records, one after another. */
   readonly #bytes: Uint8Array;
-  /** Where each begins, and where the last one ends. */
+  /** The byte offset of each record, followed by the end of the last one. */
   readonly #starts: Uint32Array;
 
-  /** @param records of one name */
+  /** Encodes the records, which must all have the same name. */
   constructor(records: readonly DnsRecord[]) {
     const writer = PacketWriter.forPieces(records);
     this.length = records.length;
@@ -89,7 +97,11 @@ export class RecordRing {
     this.#bytes = writer.pieces;
   }
 
-  /** Writes the part of a client, see `subsetOffsetOf`. @returns the number of records */
+  /**
+   * Writes the subset that begins at `subsetOffset` and fits into `bytesMax`.
+   *
+   * @returns the number of records written
+   */
   write(
     writer: PacketWriter,
     subsetOffset: number,
@@ -98,7 +110,8 @@ export class RecordRing {
   ): number {
     const start = Math.floor(subsetOffset * this.length);
     const count = this.#countWithin(bytesMax, start);
-    // Many programs only use the first record.
+    // Begin with a random record of the subset, because many programs use only
+    // the first.
     const first = start + random.below(Math.max(1, count));
     this.#copy(writer, first, start + count);
     this.#copy(writer, start, first);
@@ -114,7 +127,10 @@ export class RecordRing {
     return count;
   }
 
-  /** @param from a place on the first round, `to` on the first or the second */
+  /**
+   * Copies the records from index `from` up to `to`. Indexes beyond the length
+   * wrap around once.
+   */
   #copy(writer: PacketWriter, from: number, to: number): void {
     const { length } = this;
     if (from < length && to > length) {
@@ -128,7 +144,10 @@ export class RecordRing {
     writer.copy(bytes, to - from);
   }
 
-  /** Where the record at a place begins, counted on around the ring. */
+  /**
+   * The byte offset of a record, as if the encoded records were there twice in
+   * a row.
+   */
   #startOf(index: number): number {
     const { length } = this;
     return index <= length

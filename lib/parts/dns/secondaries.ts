@@ -1,6 +1,6 @@
 /**
- * Secondary name servers, which copy the whole zone: who may, whom to tell about changes, and
- * how many at a time.
+ * Serves secondary name servers, which copy the whole zone: checks who may copy
+ * it, limits the transfers, and sends notifications of changes.
  *
  * Source: RFC 1996, section 3 (NOTIFY).
  */
@@ -15,23 +15,30 @@ import { decodeResponse, encodeQuestion } from "../../wire/dns/response.ts";
 import { encodeNotify, transferZone } from "./answer.ts";
 import type { Zone } from "./zone.ts";
 
-/** Transfers at a time; the others wait. BIND has the same limit. */
+/** The most transfers at a time; further ones wait. BIND has the same limit. */
 const TRANSFERS_MAX = 10;
-/** Time between attempts to begin a transfer, ms. */
+/** How often a waiting transfer tries to begin. */
 const WAIT_MS = 100;
-/** Shortest time between the news for one secondary, ms. */
+/**
+ * The shortest time between notifications of different changes to one
+ * secondary.
+ */
 const INTERVAL_MS = 200;
-/** Wait for a confirmation, ms. It doubles with each attempt. */
+/** The first wait for a confirmation. It doubles with each attempt. */
 const RETRY_MS = 1_000;
 const ATTEMPTS_MAX = 7;
 
 /**
- * @param texts addresses and networks, such as `10.0.0.53`, `10.0.0.0/8` and `fd00::/8`
- * @returns whether an address is among them
+ * Parses a list of allowed addresses.
+ *
+ * @param texts addresses and networks, such as `10.0.0.53`, `10.0.0.0/8` and
+ *   `fd00::/8`
+ * @returns a function that tests whether an IP address is in the list
  * @throws {SyntaxError} if a text is neither an IP address nor a network
  */
 export function addressesIn(texts: readonly string[]): (ip: string) => boolean {
-  // An address, or what all addresses of a network begin with.
+  // Each entry becomes the prefix, in the form of `binaryOf`, that its
+  // addresses share.
   const prefixes = texts.map((text) => {
     const [, ip = "", length] = /^([^/]*)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
     const digits = binaryOf(ip) ?? "";
@@ -43,6 +50,7 @@ export function addressesIn(texts: readonly string[]): (ip: string) => boolean {
     prefixes.some((prefix) => binaryOf(ip)?.startsWith(prefix) ?? false);
 }
 
+/** An IP address as text: "4" or "6" for its family, followed by its bits. */
 function binaryOf(ip: string): string | undefined {
   const bytes = parseIp(ip);
   return bytes &&
@@ -53,20 +61,26 @@ function binaryOf(ip: string): string | undefined {
 }
 
 /**
- * Transfers of the zone, in turns.
+ * Runs zone transfers, interleaved with each other and with the agent's other
+ * tasks.
  *
- *     secondary 1   packet ────────── packet ────────── packet
- *     secondary 2          packet ────────── packet
- *     the agent           ↑      ↑   other work    ↑
+ * |    secondary 1   packet ────────── packet ────────── packet
+ * |    secondary 2          packet ────────── packet
+ * |    the agent           ↑      ↑   other work    ↑
  *
- * The zone of a large cluster has hundreds of packets. Each is made when its secondary has taken
- * the one before, so a slow one costs no memory for packets. It holds the zone that it began
- * with, though, so there are only a few transfers at a time.
+ * The zone of a large cluster has hundreds of packets. Each is encoded only
+ * after the previous one was sent, so a slow secondary costs no memory for
+ * packets. But each transfer keeps the zone that it began with, so only a few
+ * run at a time.
  */
 export class Transfers {
   #count = 0;
 
-  /** @param isOver whether the secondary has lost its connection */
+  /**
+   * Yields the packets of one transfer, after waiting until it may begin.
+   *
+   * @param isOver returns whether the secondary has disconnected
+   */
   async *send(
     query: DnsQuery,
     subsetOffset: number,
@@ -90,11 +104,12 @@ export class Transfers {
 }
 
 export interface NotifierOptions {
-  /** Their addresses, `ip:port`. */
+  /** The addresses of the secondaries, as `ip:port`. */
   readonly secondaries: readonly string[];
   readonly random: Random;
   zone(): Zone;
   send(to: string, bytes: Uint8Array): void;
+  /** Called when a secondary has not confirmed a change after all attempts. */
   onSilent(secondary: string): void;
   /** Called at most once for each secondary, with the serial of its copy of the zone. */
   onSerial(serial: number): void;
@@ -102,9 +117,12 @@ export interface NotifierOptions {
 
 interface Secondary {
   readonly address: string;
-  /** Of the last packet to it. */
+  /** The message ID of the last notification. */
   id?: number | undefined;
-  /** Of the last question for its serial; `answered` when it need not be asked again. */
+  /**
+   * The message ID of the last question for its serial, or `answered` once it
+   * has answered.
+   */
   question?: number | "answered";
   attempts: number;
   sentMs: number;
@@ -112,10 +130,12 @@ interface Secondary {
 }
 
 /**
- * Tells secondaries that the zone has changed, until they confirm it.
+ * Notifies secondaries that the zone has changed, and repeats that until they
+ * confirm.
  *
- * A secondary also confirms a serial that is lower than its own, and then keeps its old copy. So
- * each is asked for its serial, too, until it has answered once.
+ * A secondary also confirms a serial that is lower than its own, but then keeps
+ * its old copy. So each secondary is also asked for its serial, until it has
+ * answered once.
  */
 export class Notifier {
   readonly #options: NotifierOptions;
@@ -165,7 +185,7 @@ export class Notifier {
   #notify(secondary: Secondary): void {
     const { zone, send, random, onSilent } = this.#options;
     const current = zone();
-    // A secondary keeps what it has until we know more.
+    // We have not met the cluster yet, so the secondary should keep its copy.
     if (current.options.isCold) return;
     if (secondary.attempts === ATTEMPTS_MAX) {
       return onSilent(secondary.address);

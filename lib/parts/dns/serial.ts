@@ -1,12 +1,15 @@
 /**
- * The serial number of the zone: the time in seconds. Pure: the caller gives the time.
+ * The serial number of the zone, which is the time in seconds. The caller
+ * passes in the clock.
  *
- * A secondary copies the zone only if the serial is higher than its own, so the serial must
- * grow over restarts, although the agent stores nothing. Therefore it grows at most once in a
- * second, and never passes the clock. Further changes in that second share the next serial.
+ * A secondary copies the zone only if our serial is higher than its own, so the
+ * serial must grow across restarts, although the agent stores nothing.
+ * Therefore it grows at most once a second, and does not overtake the clock.
+ * Further changes in the same second share the next serial.
  *
- * It can still be ahead: the clock may be set back, or a secondary may have a higher serial
- * from an earlier run. It then grows by one, until the clock has caught up.
+ * The serial can still be ahead if the clock was set back, or if a secondary
+ * has a higher serial from an earlier run. It then grows by one for each
+ * change, until the clock has caught up.
  *
  * Source: RFC 1982 (serial numbers).
  */
@@ -15,7 +18,7 @@ import { isNewer } from "./answer.ts";
 
 export class ZoneSerial {
   #value: number;
-  /** The second of the clock in which it has grown last. */
+  /** The second in which the serial was last raised. */
   #second: number;
 
   /** An earlier run may have used this second, so the serial first grows in the next one. */
@@ -28,9 +31,10 @@ export class ZoneSerial {
   }
 
   /**
-   * Takes the next serial, unless one was taken in this second.
+   * Raises the serial, unless it was already raised in this second.
    *
-   * @returns 0 if it has; otherwise the time until the next second, ms
+   * @returns 0 if it was raised; otherwise the milliseconds until the next
+   *   second
    */
   raise(wallMs: number): number {
     const second = secondOf(wallMs);

@@ -1,27 +1,28 @@
 /**
- * The members as a zone of DNS: which names exist, and their records.
+ * The members as a DNS zone: which names exist, and which records they have.
  *
- *     serf.                                SOA, NS
- *     ns.serf.                             A, AAAA of this agent
- *     NODE.node.serf.                      A or AAAA, TXT, SRV: gossip
- *     NODE                                 the same, for a member called x.node.serf
- *     NODE.addr.serf.                      A or AAAA: the tag `addr`, if it is an IP
- *     VALUE.TAG.serf., in any number       A, AAAA, SRV: members with these tags
- *     _SERVICE._tcp.serf., or before tags  SRV: members that offer the service
- *     4.3.2.10.in-addr.arpa.               PTR
+ * |    serf.                                SOA, NS
+ * |    ns.serf.                             A, AAAA of this agent
+ * |    NODE.node.serf.                      A or AAAA, TXT, SRV: gossip
+ * |    NODE                                 the same, for a member called x.node.serf
+ * |    NODE.addr.serf.                      A or AAAA: the tag `addr`, if it is an IP
+ * |    VALUE.TAG.serf., in any number       A, AAAA, SRV: members with these tags
+ * |    _SERVICE._tcp.serf., or before tags  SRV: members that offer the service
+ * |    4.3.2.10.in-addr.arpa.               PTR
  *
- * A member offers SERVICE if it has the tag `port.SERVICE`, or the role SERVICE and
- * the tag `port`. Every member offers `serf`, which is gossip.
+ * A member offers SERVICE if it has the tag `port.SERVICE`, or the role SERVICE
+ * and the tag `port`. Every member offers `serf`, which is gossip.
  *
- * A name exists as long as the cluster knows a member that has it, even one that
- * failed, left or drains. So a service without members has no records, but is not
- * called unknown: resolvers remember unknown names, and some everything below them.
- * For the same reason `role.serf.` exists, below which there are others (RFC 8020).
+ * A name exists as long as the cluster knows a member that has it, even a
+ * member that has failed, has left or is draining. So a service without working
+ * members has no records, but is not NXDOMAIN: resolvers cache that answer, and
+ * some apply it to all names below. For the same reason a parent name such as
+ * `role.serf.` exists (RFC 8020).
  *
- * Each name with tags or a service is a list of its own for `lib/views/traffic.ts`, which
- * decides whose records it has.
+ * For each name with tags or a service, `lib/views/traffic.ts` decides
+ * separately which members are in the answer.
  *
- * A zone never changes. For other members, make another one.
+ * A zone is immutable. When the members change, the caller makes a new zone.
  */
 
 import { roleOfMember, type ViewMember } from "../../views/member.ts";
@@ -52,42 +53,52 @@ import {
 } from "../../wire/dns/record.ts";
 
 const TRANSPORTS = ["_tcp", "_udp"] as const;
-/** Most labels in front of the domain. Longer names match nothing. */
+/** The most labels in front of the domain. Longer names match nothing. */
 const LABELS_MAX = 32;
-/** Weights below this are multiplied by it, which is the unit of HAProxy. */
+/**
+ * HAProxy divides SRV weights by this. If all weights of an answer are smaller,
+ * they are multiplied by it.
+ */
 const WEIGHT_UNIT = 256;
 
-/** How long secondaries wait, s, if they are not notified. */
+/** How often secondaries check for changes if no notification arrives. */
 const REFRESH_S = 60;
 const RETRY_S = 10;
-/** How long they answer without us. */
+/** How long secondaries keep answering while they cannot reach us. */
 const EXPIRE_S = 7 * 86_400;
 
 export interface ZoneOptions {
-  /** Valid, in lower case, without a dot at the end. */
+  /** A valid name in lower case, without a final dot. */
   readonly domain: string;
   readonly serial: number;
   readonly ttlS: number;
   readonly negativeTtlS: number;
-  /** Where this agent answers, for `ns`. */
+  /** The IP address of this agent, for the name `ns`. */
   readonly server: Uint8Array;
   /**
-   * Whether the agent has yet to meet the cluster. It then knows some members, but
-   * not which are missing.
+   * Whether the agent has not met the cluster yet. It then knows some members,
+   * but cannot say that a name is missing.
    */
   readonly isCold: boolean;
 }
 
-/** The records of a name by their type. */
+/** Returns the records of one name that have this type. */
 type Records = (type: number) => DnsRecord[];
 
-/** `outside`: not ours. `missing`: no such name. `unsure`: this agent cannot know yet. */
+/**
+ * The result of a lookup: the records, `outside` for a name in another zone,
+ * `missing` for a name that does not exist, or `unsure` if this agent cannot
+ * know yet.
+ */
 export type Found = Records | "outside" | "missing" | "unsure";
 
 const NO_HOSTS: Hosts = [];
-/** For a name that has none, but others below it. */
+/** The records of a name that exists only because there are names below it. */
 const EMPTY: Records = () => [];
-/** What an agent knows before it has met the cluster: itself, and where some members gossip. */
+/**
+ * The names that an agent answers before it has met the cluster: its own, and
+ * the gossip addresses of the members that it knows.
+ */
 const CERTAIN = /^ns$|\.node$|^_serf\._(tcp|udp)(\.|$)/;
 const TYPES: readonly RecordType[] = [
   TYPE.SOA,
@@ -103,14 +114,17 @@ export class Zone {
   readonly #all: Hosts;
   readonly #nodes: NameIndex;
   readonly #addresses: NameIndex;
-  /** By `VALUE.TAG`. */
+  /** The hosts by `VALUE.TAG`. */
   readonly #tags: NameIndex;
   readonly #services: NameIndex;
   readonly #reverse: NameIndex;
-  /** Members that are gone, but still targets of SRV records; made when first needed. */
+  /**
+   * The members that are gone, but still targets of SRV records. The set is
+   * built on first use.
+   */
   #goneTargets: ReadonlySet<ViewMember> | undefined;
 
-  /** @param members in any status */
+  /** Makes a zone of members in any status. */
   constructor(members: readonly ViewMember[], options: ZoneOptions) {
     this.options = options;
     const hosts = members.map((view) => hostOf(view, options.domain))
@@ -147,17 +161,19 @@ export class Zone {
     return isCertain && found !== undefined ? found : "unsure";
   }
 
-  /** Those of the domain itself. */
+  /** The records of the domain itself. */
   #ownRecords(type: number): DnsRecord[] {
     const { domain: name, ttlS } = this.options;
-    // A secondary learns from the SOA that it should ask over TCP (RFC 1995, 2).
+    // IXFR over UDP gets only the SOA, which tells a secondary to ask over TCP
+    // (RFC 1995, section 2).
     if (type === TYPE.SOA || type === TYPE.IXFR) return [this.soa];
     return type === TYPE.NS ? [{ name, ttlS, type, target: `ns.${name}` }] : [];
   }
 
   /**
-   * Others may remember that a name is missing for the TTL of this record or for its last
-   * number, whichever is shorter (RFC 2308, section 3). So both are the negative TTL.
+   * The SOA record. Resolvers cache a missing name for the TTL of this record
+   * or for its last field, whichever is shorter (RFC 2308, section 3). So both
+   * are the negative TTL.
    */
   get soa(): DnsRecord & { readonly type: typeof TYPE.SOA } {
     const { domain, negativeTtlS, serial } = this.options;
@@ -176,8 +192,9 @@ export class Zone {
   }
 
   /**
-   * The records of each name and type below the domain, the SOA first. Of the names with
-   * several tags it has those for a service of a role; there are too many others.
+   * Yields the records of each name and type for a transfer, the SOA first.
+   * Names that combine several conditions are too many, so only those for a
+   * service of a role are included.
    */
   *recordSets(): Generator<readonly DnsRecord[]> {
     for (const name of this.#names()) {
@@ -212,7 +229,11 @@ export class Zone {
     }
   }
 
-  /** @param name without the domain */
+  /**
+   * Looks up a name in our domain; `undefined` if it does not exist.
+   *
+   * @param name the name without the domain
+   */
   #findInside(name: string, base: Base): Records | undefined {
     const { domain, server } = this.options;
     const labels = name.split(".");
@@ -238,7 +259,7 @@ export class Zone {
     if (last === NODE || last === ADDR) {
       const names = last === NODE ? this.#nodes : this.#addresses;
       const key = labels.join(".");
-      // A member may have the whole name of its machine, which is below our domain.
+      // A node name may be a full host name that already ends in `node.DOMAIN`.
       const hosts = names.get(key) ?? names.get(`${key}.${last}.${domain}`);
       if (hosts === undefined) {
         return key === "" || names.hasBelow(key) ? EMPTY : undefined;
@@ -258,13 +279,18 @@ export class Zone {
   }
 
   /**
-   * The members with all of the tags. Values and names of tags may have dots, so a
-   * member counts if its tags fit any division of the labels.
+   * Finds the members that have all tags in a sequence of `VALUE.TAG` pairs.
+   * Values and tag names may contain dots, so every way of dividing the labels
+   * into pairs is tried.
    *
-   * @returns `isWhole`: whether the first labels are a value, and not only its end
+   * @returns the hosts, and `isWhole`, which is false if the labels are only
+   *   the parent of such a name
    */
   #findTags(labels: readonly string[]): { hosts: Hosts; isWhole: boolean } {
-    /** The members that fit the labels from a place to the end. */
+    /**
+     * For each index, the members that match the labels from that index to the
+     * end.
+     */
     const fitting: Hosts[] = Array(labels.length).fill(NO_HOSTS);
     fitting.push(this.#all);
     let above = NO_HOSTS;
@@ -288,7 +314,10 @@ export class Zone {
       : { hosts: above, isWhole: false };
   }
 
-  /** Whether the name of a member has records. Clients look up the targets of SRV records. */
+  /**
+   * Whether the node name of a member has records. A member that is gone keeps
+   * them while SRV records point to it.
+   */
   #hasNodeRecords(host: Host): boolean {
     if (isAlive(host)) return true;
     this.#goneTargets ??= goneTargetsOf(this.#all);
@@ -301,7 +330,10 @@ export class Zone {
   }
 }
 
-/** Numbers are sorted ten times as fast as objects. */
+/**
+ * Sorts hosts by `sortKey`. It packs key and index into one number, because
+ * numbers sort ten times as fast as objects.
+ */
 function sortedByKey(hosts: Hosts): Hosts {
   const { length } = hosts;
   const keys = Float64Array.from(
@@ -333,7 +365,7 @@ function addressRecords(
   if (type !== TYPE.A && type !== TYPE.AAAA) return [];
   const length = type === TYPE.A ? 4 : 16;
   const records: DnsRecord[] = [];
-  // A set of records has each one once, and members may share an address.
+  // Members may share an address, but a record set must not contain duplicates.
   const known = new Set<number | string>();
   for (const address of addresses) {
     if (address?.length !== length) continue;
@@ -347,7 +379,10 @@ function addressRecords(
   return records;
 }
 
-/** Numbers are found faster than texts, and most addresses are IPv4. */
+/**
+ * A key for an address in a set. IPv4 addresses become numbers, which are
+ * faster than strings.
+ */
 function keyOf(address: Uint8Array): number | string {
   if (address.length !== 4) return address.toHex();
   let number = 0;
@@ -371,7 +406,10 @@ function memberRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
   return addressRecords(base, type, ipsOf(active));
 }
 
-/** The members with a port that are gone, but that the floor of their role keeps. */
+/**
+ * The members with a port that are gone, but are kept as the last servers of
+ * their role.
+ */
 function goneTargetsOf(hosts: Hosts): ReadonlySet<ViewMember> {
   const offering = hosts.map(({ view }) => view)
     .filter(({ service }) =>
@@ -395,7 +433,11 @@ function nodeRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
     : addressRecords(base, type, hosts.map(({ gossip }) => gossip));
 }
 
-/** @param service empty for the one that the tag `port` stands for */
+/**
+ * The SRV records of the hosts that get traffic or stand by.
+ *
+ * @param service the DNS name of the service; empty for the tag `port`
+ */
 function serviceRecords(
   base: Base,
   service: string,
@@ -430,7 +472,12 @@ function serviceRecords(
   return records;
 }
 
-/** @param name of a service in DNS; the tag `port` stands for it unless a `port.NAME` does */
+/**
+ * The port at which a member offers a service: that of the matching tag
+ * `port.NAME`, or else of the tag `port`.
+ *
+ * @param name the DNS name of the service
+ */
 function offerOf(
   { service: { port, ports } }: ViewMember,
   name: string,

@@ -1,23 +1,24 @@
 /**
- * The journal on a disk: lines that are only appended, in segments of limited size.
+ * Stores the journal on disk, as append-only lines in segment files of limited
+ * size.
  *
- *     DIR/runs                        the runs of the agent (`runs.ts`)
- *     DIR/000000000001.jsonl          the format, then records 1, 2, ... one to a line
- *     DIR/000000004711.jsonl          the next segment, named by its first record
+ * |    DIR/runs                        the runs of the agent (`runs.ts`)
+ * |    DIR/000000000001.jsonl          the format, then records 1, 2, ... one to a line
+ * |    DIR/000000004711.jsonl          the next segment, named by its first record
  *
- * A long record, such as one about thousands of members, is packed (`packed_lines.ts`), and so
- * is a finished segment, to about a sixth of its size. When there is no more room, the oldest
- * segment is deleted.
+ * A long record, such as one about thousands of members, is packed (compressed,
+ * see `packed_lines.ts`). So is a finished segment, to about a sixth of its
+ * size. When the journal reaches its size limit, the oldest segment is deleted.
  *
- * A line that was not written completely, because the agent or the machine crashed, is cut off
- * at the next start. Damaged lines are skipped (`lines.ts`), and readers are told how many
- * records are missing. If another program deletes, replaces or shortens the newest segment, the
- * next record begins a new one.
+ * A line that a crash left incomplete is cut off at the next start. Damaged
+ * lines are skipped (`lines.ts`), and readers are told how many records are
+ * missing. If another program deletes, replaces or shortens the newest segment,
+ * the next record begins a new segment.
  *
- * A record counts as written when the disk was tried, even if it has failed: those who follow
- * get it from memory. So a full disk does not keep an agent from starting. A crash of the
- * machine can delete records that were shown, about those of the last second; `runs.ts` says
- * how their readers continue.
+ * A record counts as written once the write was attempted, even if it failed,
+ * and readers then get it from memory. So a full disk does not stop the agent
+ * or its readers. A crash of the machine can lose about the last second of
+ * records, which readers may have seen; `runs.ts` explains how they continue.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -45,28 +46,46 @@ import type { EventLogSettings } from "./part.ts";
 import { MODE, Runs, type StoredRecord, textOfRuns } from "./runs.ts";
 
 const SEGMENT_BYTES = 4_194_304;
-/** A smaller log has smaller segments, so that only a part of it is deleted at a time. */
+/**
+ * A small journal has smaller segments, so that only a small share of it is
+ * deleted at a time.
+ */
 const SEGMENTS_MIN = 16;
-/** Records that may wait for the disk. Beyond that, new ones are lost. */
+/**
+ * The most records that may wait for the disk. Further records are not stored.
+ */
 const WAITING_MAX = 8_192;
-/** A crash of the machine loses the records of this time, ms, and of a write to the disk. */
+/**
+ * The time from a write until it is flushed. A crash of the machine loses the
+ * records of this time.
+ */
 const SYNC_PAUSE_MS = 1_000;
+/** A line with at least this many characters is packed at once. */
 const PACKED_LENGTH = 16_384;
-/** How much is read at a time; also within how many bytes the search for a record ends. */
+/**
+ * How much is read at a time. The binary search for a record also stops at this
+ * distance.
+ */
 const BLOCK_BYTES = 32_768;
 
 const NEWLINE = 0x0a;
 const SEGMENT_NAME = /^(\d{12})\.jsonl$/;
-/** One character for each byte. */
+/**
+ * Decodes one character for each byte, so that string indexes are file offsets.
+ */
 const LATIN_1 = new TextDecoder("latin1");
 const TORN_RECORD = /^\d/;
-/** A segment without records, perhaps with a torn line, or with NUL after a power failure. */
+/**
+ * Matches a segment without records. It may end in an incomplete line, or in
+ * NUL bytes after a power failure.
+ */
 const EMPTY_SEGMENT = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
 
 export const part: LoadedPart<EventLogSettings> = {
   failure: "Error opening the event log: ",
   readers: {
-    // On a full disk, the agent starts, and tries again with each event.
+    // A full disk does not prevent the start. The agent tries again with each
+    // event.
     eventLog: ({ eventLog }) =>
       ignoreDiskFailure(() =>
         checkUsable(eventLog, async () => {
@@ -79,7 +98,7 @@ export const part: LoadedPart<EventLogSettings> = {
 
 export interface JournalDiskOptions {
   readonly folder: string;
-  /** Size of all segments together, bytes. */
+  /** The size limit of all segments together. */
   readonly bytesMax: number;
   log(level: LogLevel, text: string): void;
 }
@@ -87,27 +106,29 @@ export interface JournalDiskOptions {
 export class JournalDisk {
   readonly #options: JournalDiskOptions;
   readonly #segmentBytes: number;
-  /** The first record of each segment, oldest first. */
+  /** The number of the first record of each segment, oldest first. */
   readonly #segmentStarts: number[];
-  /** The newest segment. Absent if the next record begins one. */
+  /**
+   * The newest segment; `undefined` if the next record must begin a new one.
+   */
   #file: Deno.FsFile | undefined;
   #bytes = 0;
   #waiting: StoredRecord[] = [];
   #writing: Promise<void> | undefined;
   #syncTimer: ReturnType<typeof setTimeout> | undefined;
   #syncing: Promise<void> | undefined;
-  /** Segments to which no record will be added, until they are packed. */
+  /** The finished segments that have not been packed yet. */
   readonly #finished: number[] = [];
   #compacting: Promise<void> | undefined;
   #isFull = false;
-  /** Why the disk fails; it is logged once. */
+  /** The present disk error, kept so that it is logged only once. */
   #errorText: string | undefined;
   /** Number of the newest record that readers may see. */
   written = 0;
   #onWritten: () => void = () => {};
 
   /**
-   * Opens a journal, or begins one. Creates the folder if it is missing.
+   * Opens a journal, or begins a new one. Creates the folder if it is missing.
    *
    * @throws {NewerFileError} for the journal of a newer release
    * @throws {Error} the system's error, unless the disk is full
@@ -143,12 +164,12 @@ export class JournalDisk {
     this.#segmentStarts = segmentStarts;
   }
 
-  /** Number of the oldest record that is kept; 1 if there is none. */
+  /** The number of the oldest record that is kept; 1 if there is none. */
   get oldest(): number {
     return this.#segmentStarts[0] ?? 1;
   }
 
-  /** Calls the listener, of which there is one, when records were written. */
+  /** Sets the one listener that is called after records were written. */
   onWritten(listener: () => void): void {
     this.#onWritten = listener;
   }
@@ -164,7 +185,10 @@ export class JournalDisk {
 
   // --- Writing --------------------------------------------------------------
 
-  /** Writes a record soon. Its number follows that of the last one. */
+  /**
+   * Queues a record for writing. Its number must follow that of the previous
+   * record.
+   */
   write(record: StoredRecord): void {
     if (this.#waiting.length >= WAITING_MAX) {
       if (!this.#isFull) this.#logLoss("the disk is too slow");
@@ -177,7 +201,8 @@ export class JournalDisk {
   }
 
   async #writeAll(): Promise<void> {
-    // Records that come in the meantime are written together.
+    // Yield once, so that records which are added in the same task are written
+    // together.
     await undefined;
     while (this.#waiting.length > 0) {
       const records = this.#waiting;
@@ -186,7 +211,8 @@ export class JournalDisk {
         await this.#append(records);
         this.#logDiskState(undefined);
       } catch (error) {
-        // The next records go to a new segment, since a part of these may be in this one.
+        // This segment may end in a partial record, so the next records go to a
+        // new one.
         this.#closeSegment();
         this.#logDiskState(error);
       }
@@ -216,7 +242,10 @@ export class JournalDisk {
     this.#bytes += bytes.length;
   }
 
-  /** Closes the newest segment if records that we add to it could not be read again. */
+  /**
+   * Closes the newest segment if another program has deleted, replaced or
+   * shortened it. Records appended to it could not be read again.
+   */
   async #leaveChangedSegment(): Promise<void> {
     const first = this.#segmentStarts.at(-1);
     if (this.#file === undefined || first === undefined) return;
@@ -238,7 +267,7 @@ export class JournalDisk {
     try {
       await writeAll(this.#file, utf8Bytes(FORMAT_LINE));
     } catch (error) {
-      // An empty one for each record would count as a segment at the next start.
+      // Otherwise a full disk would leave an empty segment for each record.
       await Deno.remove(path).catch(() => {});
       throw error;
     }
@@ -248,7 +277,10 @@ export class JournalDisk {
     this.#compacting ??= this.#compact();
   }
 
-  /** Packs what is finished. Only then it shows how much room there is. */
+  /**
+   * Packs the finished segments, and then deletes old ones. Only the packed
+   * sizes show how many fit.
+   */
   async #compact(): Promise<void> {
     do {
       for (let first; (first = this.#finished.shift()) !== undefined;) {
@@ -259,7 +291,10 @@ export class JournalDisk {
     this.#compacting = undefined;
   }
 
-  /** Deletes the oldest segments if the newest could not grow otherwise. */
+  /**
+   * Deletes the oldest segments until the newest can grow to its full size
+   * within the limit.
+   */
   async #deleteOldest(): Promise<void> {
     let bytes = this.#segmentBytes;
     let surplus = this.#segmentStarts.length - 1;
@@ -280,7 +315,7 @@ export class JournalDisk {
       const text = await packFile(linesIn(await Deno.open(path), () => false));
       await replaceFile(path, utf8Bytes(text), { mode: MODE });
     } catch {
-      // It can be read as it is.
+      // The segment stays unpacked, and can still be read.
     }
   }
 
@@ -306,7 +341,11 @@ export class JournalDisk {
     this.#options.log("ERR", `Events are lost: ${why}`);
   }
 
-  /** Logs when the disk begins to fail, and when it works again. */
+  /**
+   * Logs when the disk begins to fail, and when it works again.
+   *
+   * @param error `undefined` after a successful write
+   */
   #logDiskState(error: unknown): void {
     const errorText = error === undefined ? undefined : systemErrorText(error);
     if (errorText === this.#errorText) return;
@@ -316,7 +355,12 @@ export class JournalDisk {
     else log("ERR", `The newest events are only in memory: ${errorText}`);
   }
 
-  /** Cuts off an incomplete line. @returns the number of the newest record */
+  /**
+   * Opens the newest segment, and cuts off an incomplete last line. A segment
+   * without any readable record is set aside.
+   *
+   * @returns the number of the newest record
+   */
   async #repair(): Promise<number> {
     const { log } = this.#options;
     const last = this.#segmentStarts.at(-1);
@@ -346,18 +390,24 @@ export class JournalDisk {
       this.#file = await Deno.open(path, { append: true });
       this.#bytes = end;
     }
-    // An empty segment is named by the record that would have been its first.
+    // An empty segment is named after the record that would have been its
+    // first.
     return newest ?? last - 1;
   }
 
   // --- Reading --------------------------------------------------------------
 
   /**
-   * The records from a number on that can be read, oldest first.
+   * Reads the records from number `from` on, oldest first. Damaged records are
+   * skipped.
    *
-   * @param options `end`: the number after the last one that is wanted, but for those packed
-   * with it; `lengthMax`: the last one reaches this length, characters; `packedMax`: leaves
-   * lines packed that hold so many records at most
+   * @param options.end the first number that is not wanted; a line that stays
+   *   packed may reach beyond it
+   * @param options.max the most records
+   * @param options.lengthMax the result ends with the record that reaches this
+   *   many characters in total
+   * @param options.packedMax a line that holds at most this many records is
+   *   returned still packed
    * @throws {Error} the system's error
    */
   async read(
@@ -391,7 +441,10 @@ export class JournalDisk {
     return found;
   }
 
-  /** The first record since a time, ms since 1970; `undefined` if there is none. */
+  /**
+   * The first record at or after a time (ms since 1970); `undefined` if there
+   * is none.
+   */
   async firstSince(ms: number): Promise<StoredRecord | undefined> {
     const isBefore = ({ atMs }: Position) => atMs < ms;
     const start = await this.#lastSegmentBefore(isBefore);
@@ -401,7 +454,10 @@ export class JournalDisk {
     return undefined;
   }
 
-  /** Index of the last segment whose first record is before the wanted ones, or 0. */
+  /**
+   * Finds by binary search the last segment that begins before the wanted
+   * records. Returns its index, or 0.
+   */
   async #lastSegmentBefore(
     isBefore: (record: Position) => boolean,
   ): Promise<number> {
@@ -414,7 +470,8 @@ export class JournalDisk {
       if (record !== undefined && isBefore(record)) low = middle;
       else high = middle;
     }
-    // The oldest may have been deleted in the meantime.
+    // Old segments may have been deleted during the search, which shifts the
+    // indexes.
     return Math.max(
       0,
       this.#segmentStarts.indexOf(segmentStarts[low] as number),
@@ -422,11 +479,11 @@ export class JournalDisk {
   }
 
   /**
-   * Reads some hundred records at a time.
+   * Yields the wanted records, a few hundred at a time.
    *
-   * @param start index of the first segment
-   * @param isBefore whether a record comes before those that are wanted
-   * @param packedMax leaves lines packed that hold so many records at most
+   * @param start the index of the first segment to read
+   * @param isBefore whether a record comes before the wanted records
+   * @param packedMax a line that holds at most this many records stays packed
    */
   async *#readFrom(
     start: number,
@@ -443,7 +500,7 @@ export class JournalDisk {
     }
   }
 
-  /** Opens a segment; `undefined` if it was the oldest, and has just been deleted. */
+  /** Opens a segment; `undefined` if it has been deleted. */
   async #open(first: number): Promise<Deno.FsFile | undefined> {
     try {
       return await Deno.open(this.#pathOf(first));
@@ -459,7 +516,10 @@ export class JournalDisk {
   }
 }
 
-/** Reads a segment from about the first wanted record on, and closes it. */
+/**
+ * Yields the lines of a segment from shortly before the first wanted record on,
+ * and closes the file.
+ */
 async function* linesIn(
   opened: Deno.FsFile,
   isBefore: (record: Position) => boolean,
@@ -472,7 +532,7 @@ async function* linesIn(
   for (let count; (count = await file.read(block)) !== null;) {
     const text = decoder.decode(block.subarray(0, count), { stream: true });
     remainder += text;
-    // A line can be much longer than what is read at a time.
+    // A line can be much longer than a block.
     if (!text.includes("\n")) continue;
     const lines = remainder.split("\n");
     remainder = lines.pop() ?? "";
@@ -481,8 +541,9 @@ async function* linesIn(
 }
 
 /**
- * The beginning of a line before the first wanted record, and close to it if lines are short.
- * Readers take a page at a time, and reading all before it would take longer with each page.
+ * Finds by binary search the offset of a line shortly before the first wanted
+ * record. Readers fetch one page at a time, and reading from the start of the
+ * segment would take longer with each page.
  */
 async function seekOffsetOf(
   file: Deno.FsFile,
@@ -499,7 +560,10 @@ async function seekOffsetOf(
   return low;
 }
 
-/** The first record whose line begins in a part of a file, however long the line is. */
+/**
+ * The first record whose line begins in this byte range of a file, however long
+ * the line is.
+ */
 async function nextRecord(
   file: Deno.FsFile,
   from: number,
@@ -510,14 +574,14 @@ async function nextRecord(
     await file.seek(from, Deno.SeekMode.Start);
     const count = await file.read(block) ?? 0;
     const text = LATIN_1.decode(block.subarray(0, count));
-    // A file begins with a line.
+    // The first line of a file has no newline before it, so we add one.
     const end = from === 0 ? "\n" : "";
     const head = nextHeadIn(end + text);
     if (head !== undefined) {
       return { ...head, start: from + head.start - end.length };
     }
     if (count < block.length) return undefined;
-    // The beginning of a line may be cut off.
+    // Blocks overlap, because a block may end within the head of a line.
     from += count - HEAD_LENGTH_MAX;
   }
   return undefined;

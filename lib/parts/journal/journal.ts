@@ -1,18 +1,20 @@
 /**
- * The journal: what this agent has seen, numbered, for everybody who reads it.
+ * The journal: a numbered sequence of the events that this agent has seen, for
+ * any number of readers.
  *
- *     events, notes ──add──▶ the newest, in memory ──▶ /v1/events, /v1/queries
- *                                 │
- *                                 └─▶ disk, if there is one ──▶ /v1/event-log, `serf events`,
- *                                                               handlers that resume
+ * |    events, notes ──add──▶ the newest, in memory ──▶ /v1/events, /v1/queries
+ * |                                │
+ * |                                └─▶ disk, if there is one ──▶ /v1/event-log, `serf events`,
+ * |                                                              handlers that resume
  *
- * A reader is a place in the journal, so a slow one costs no memory. It learns later how many
- * records it has missed. The id of a record is also a cursor: a reader that keeps it together
- * with its own results sees each record once, however often it is killed.
+ * A reader only holds a position in the journal, so a slow reader costs no
+ * memory. It learns later how many records it has missed. The id of a record is
+ * also a cursor: a reader that stores the cursor together with its own results
+ * sees each record once, however often it is killed.
  *
- * The readers on the right get a record when it is written, so that an agent that is killed
- * has shown nothing that it does not know later. Without a disk, nothing survives the agent,
- * and they get it immediately.
+ * Readers of the disk get a record only after it is written. So an agent that
+ * is killed has shown them no record that its next run lacks. Without a disk
+ * nothing survives the agent, and they get each record immediately.
  */
 
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
@@ -31,42 +33,59 @@ import { eventMemberJson, timeText } from "../../views/member_json.ts";
 import type { JournalDisk } from "./disk.ts";
 import type { StoredRecord } from "./runs.ts";
 
+/** The most records that are kept in memory. */
 export const RECENT_MAX = 1_024;
-/** Their size as `RecentRecord` estimates it. The newest one is kept, however long it is. */
+/**
+ * The limit on the estimated length of all records in memory. The newest record
+ * is kept however long it is.
+ */
 export const RECENT_LENGTH_MAX = 1_048_576;
-/** What a record takes besides its texts, and each member in it. */
+/**
+ * The estimated length of a record without its texts, and of each member in it.
+ */
 const OVERHEAD_LENGTH = 100;
-/** How many members become JSON at a time, which takes about a millisecond. */
+/**
+ * How many members are converted to JSON without a pause. This takes about a
+ * millisecond.
+ */
 const MEMBERS_AT_ONCE = 1_000;
 const PAGE_MAX = 1_024;
 /**
- * Length at which a page ends, characters. An agent is busy with each 100,000 for about a
- * millisecond, and an event with thousands of members has more.
+ * A page ends when it reaches this many characters. The agent needs about a
+ * millisecond for each 100,000, and a single event with thousands of members
+ * can be longer.
  */
 export const PAGE_LENGTH = 262_144;
 const WAIT_MAX_MS = 60_000;
 /**
- * How often all readers together are woken, times a second. More would take more than a
- * quarter of a processor. A thousand readers get records in groups, every 100 ms.
+ * The limit on wake-ups of all readers together. More would take over a quarter
+ * of a processor. With a thousand readers, each gets its records in batches
+ * every 100 ms.
  */
 const WAKES_PER_SECOND = 10_000;
 /** With fewer readers than this, every record wakes them immediately. */
 const FEW_READERS = 10;
 const CURSOR = /^([0-9a-f]{8})-(\d{1,15})$/;
 
-/** The newest records also have what filters and answers need. */
+/**
+ * A record that is still in memory also has its event, so that filters need not
+ * parse the JSON.
+ */
 export interface JournalRecord extends StoredRecord {
-  /** Absent in notes, such as the start of the agent. */
+  /** The event; absent in notes, such as the start of the agent. */
   readonly event?: SerfEvent | undefined;
 }
 
-/** What is not an event, such as a change by an operator. */
+/** A record that is not a Serf event, such as a change by an operator. */
 interface Note {
   readonly type: string;
   readonly text?: string;
 }
 
-/** Makes its JSON for the first reader: most agents have none, and handlers would wait. */
+/**
+ * A record in memory. It builds its JSON on first use, because most agents have
+ * no readers, and building it at once would delay the handlers.
+ */
 class RecentRecord implements JournalRecord {
   #json: string | undefined;
 
@@ -102,7 +121,7 @@ class RecentRecord implements JournalRecord {
     this.#json ??= `${none.slice(0, -2)}${pieces.join(",")}]}`;
   }
 
-  /** About how many characters the JSON has, without making it. */
+  /** Estimates the length of the JSON without building it. */
   get length(): number {
     const { event, note } = this;
     if (event === undefined) return OVERHEAD_LENGTH + (note?.text?.length ?? 0);
@@ -118,26 +137,28 @@ class RecentRecord implements JournalRecord {
   }
 }
 
-/** Records that follow each other, and where to continue. */
+/** Consecutive records, and where to continue. */
 export interface JournalPage {
   readonly records: readonly JournalRecord[];
-  /** Number of the record that comes after them. */
+  /** The number of the next record to read. */
   readonly next: number;
-  /** How many records among them are no longer there. */
+  /** How many records in this range are no longer available. */
   readonly lost: number;
 }
 
 export interface JournalOptions {
   now(): number;
-  /** Absent if memory is enough. */
+  /** The storage on disk; absent if the journal is kept only in memory. */
   readonly disk?: JournalDisk | undefined;
 }
 
 export class Journal {
   readonly #options: JournalOptions;
-  /** Begins the ids of this run of the agent. */
+  /**
+   * The id of this run of the agent, with which the ids of new records begin.
+   */
   readonly #run: string;
-  /** The newest records, oldest first. No number is missing. */
+  /** The newest records, oldest first, without gaps in their numbers. */
   readonly #recent: RecentRecord[] = [];
   #length = 0;
   /** Number of the newest record; the first one has 1. */
@@ -162,12 +183,15 @@ export class Journal {
     return this.idOf(this.newest);
   }
 
-  /** Number of the oldest record in memory, or of the next one if there is none. */
+  /**
+   * The number of the oldest record in memory, or of the next record if there
+   * is none.
+   */
   get oldest(): number {
     return this.#recent[0]?.number ?? this.newest + 1;
   }
 
-  /** Number of the newest record that the next run of the agent will know, if it can. */
+  /** The number of the newest record that `readWritten` may return. */
   get #written(): number {
     return this.#options.disk?.written ?? this.newest;
   }
@@ -177,14 +201,20 @@ export class Journal {
       `${this.#run}-${number}`;
   }
 
-  /** The number in an id; `undefined` if it is not from this run of the agent. */
+  /**
+   * The number in an id; `undefined` if the id is not from this run of the
+   * agent.
+   */
   numberOf(id: string): number | undefined {
     const [, run, number] = CURSOR.exec(id) ?? [];
     const isKnown = run === this.#run && Number(number) <= this.newest;
     return isKnown ? Number(number) : undefined;
   }
 
-  /** The event with an id; `undefined` for a note, or if it was long ago. */
+  /**
+   * The event with this id; `undefined` for a note, or if the record is no
+   * longer in memory.
+   */
   eventOf(id: string): JournalRecord["event"] {
     const number = this.numberOf(id) ?? -1;
     return this.#recent[number - this.oldest]?.event;
@@ -218,7 +248,10 @@ export class Journal {
 
   // --- Reading --------------------------------------------------------------
 
-  /** Records from a number on, as far as they are in memory. */
+  /**
+   * Returns up to `max` records from number `next` to `last`, as far as they
+   * are in memory.
+   */
   recent(next: number, max: number, last = this.newest): JournalPage {
     const { oldest } = this;
     const begin = Math.max(next, oldest);
@@ -228,10 +261,13 @@ export class Journal {
   }
 
   /**
-   * Records from a number on, also from the disk, but none that is not written yet.
+   * Returns up to `max` records from number `next` on, from memory or from
+   * disk. Records that still wait for the disk are left out.
    *
-   * @param options `lengthMax`: the page ends with the record that reaches this length,
-   * characters; `packedMax`: leaves lines as they are on disk that hold so many records at most
+   * @param options.lengthMax the page ends with the record that reaches this
+   *   many characters in total
+   * @param options.packedMax a line on disk that holds at most this many
+   *   records is returned still packed
    * @throws {Error} the system's error
    */
   async readWritten(
@@ -258,11 +294,12 @@ export class Journal {
   }
 
   /**
-   * Number of the record with which to begin.
+   * The number of the first record that a reader should get.
    *
-   * @param since the last cursor, a duration such as `1h` or `2d`, a time such as
-   * `2026-12-20 12:21Z`, `now`, or empty for all
-   * @throws {RangeError} if it is neither, or a cursor that is not from this journal
+   * @param since the reader's last cursor, a duration such as `1h` or `2d`, a
+   *   time such as `2026-12-20 12:21Z`, `now`, or empty for all records
+   * @throws {RangeError} if `since` is none of these, or is a cursor of another
+   *   journal
    */
   async startNumberOf(since: string): Promise<number> {
     const { disk } = this.#options;
@@ -272,7 +309,9 @@ export class Journal {
     if (run !== undefined) {
       const next = disk?.runs.after(run, Number(number)) ??
         (run === this.#run ? Number(number) + 1 : Infinity);
-      // Earlier releases could note a run while an older run was still writing.
+      // Earlier releases could register a new run while an older run was still
+      // writing. The list of runs then wrongly suggests that the reader's
+      // record was lost, so we check the disk.
       const goesBack = next <= Number(number);
       if (goesBack && await this.#isOnDisk(since, Number(number))) {
         return Number(number) + 1;
@@ -290,7 +329,10 @@ export class Journal {
     return (older ?? first)?.number ?? this.#written + 1;
   }
 
-  /** Whether the record with a number has this id, so that no crash has deleted it. */
+  /**
+   * Whether the record with this number has this id, which proves that no crash
+   * has deleted it.
+   */
   async #isOnDisk(id: string, number: number): Promise<boolean> {
     const limits = { end: number + 1, max: 1, lengthMax: 1, packedMax: 0 };
     const [record] = await this.#options.disk?.read(number, limits) ?? [];
@@ -298,9 +340,10 @@ export class Journal {
   }
 
   /**
-   * The records after a cursor, or of the last time, or all.
+   * Answers the request `read-events`: returns a page of records, after waiting
+   * up to `waitMs` for the first.
    *
-   * @throws {RangeError} as `startNumberOf`
+   * @throws {RangeError} as `startNumberOf` does
    */
   async read(
     { since, max, waitMs, bytesMax, mayBePacked = false }: RpcEventRequest,
@@ -311,7 +354,8 @@ export class Journal {
     }
     const last = this.#written;
     let wanted = Math.max(1, Math.min(max, PAGE_MAX));
-    // Without `bytesMax`, the client counts what it gets.
+    // A client without `bytesMax` counts the lines of a page, so each must hold
+    // one record.
     const packedMax = !mayBePacked ? 0 : bytesMax === undefined ? 1 : wanted;
     const records: string[] = [];
     let left = bytesMax ?? PAGE_LENGTH;
@@ -327,7 +371,8 @@ export class Journal {
       }
       lost += page.lost;
       next = page.next;
-      // A rest of the page would divide the next line that holds several records.
+      // Filling up the page would split the next packed line, which we would
+      // have to unpack.
       if (packedMax > 1 && records.length > 0) break;
     } while (wanted > 0 && left > 0);
     const [oldest] = this.#recent;
@@ -356,13 +401,21 @@ export class Journal {
     });
   }
 
-  /** Calls the reader when there may be new records. @returns ends the subscription */
+  /**
+   * Calls `reader` whenever there may be new records, and when the journal
+   * closes.
+   *
+   * @returns a function that ends the subscription
+   */
   subscribe(reader: () => void): () => void {
     this.#readers.add(reader);
     return () => this.#readers.delete(reader);
   }
 
-  /** Writes what waits for the disk, and wakes all readers for the last time. */
+  /**
+   * Writes the waiting records to disk, and wakes all readers for the last
+   * time.
+   */
   async close(): Promise<void> {
     this.isClosed = true;
     await this.#options.disk?.close();
@@ -387,7 +440,10 @@ function countOf({ count = 1 }: StoredRecord): number {
   return count;
 }
 
-/** How many records reach a length; all if they are shorter. */
+/**
+ * How many of the first records are needed to reach a total length; all if they
+ * are shorter.
+ */
 function countWithin(records: readonly StoredRecord[], length: number): number {
   let left = length;
   const last = records.findIndex(({ json }) => (left -= json.length) <= 0);
@@ -397,7 +453,9 @@ function countWithin(records: readonly StoredRecord[], length: number): number {
 const DAY_MS = 86_400_000;
 
 /**
- * @param text a duration up to now, or a date, perhaps with a time
+ * Parses a point in time.
+ *
+ * @param text a duration before now, or a date with an optional time
  * @returns ms since 1970
  */
 function timeOf(text: string, nowMs: number): number {
@@ -421,10 +479,10 @@ function timeOf(text: string, nowMs: number): number {
 
 // --- Events in JSON -----------------------------------------------------------
 
-/** A payload may be any bytes, but most are text. */
+/** A payload in JSON. Most payloads are text, but any bytes are possible. */
 export interface PayloadJson {
   readonly payload?: string;
-  /** For a payload that is not valid UTF-8. */
+  /** Replaces `payload` if the bytes are not valid UTF-8. */
   readonly payload_base64?: string;
 }
 
@@ -438,7 +496,11 @@ export function payloadJson(payload: Uint8Array): PayloadJson {
   }
 }
 
-/** @throws {SyntaxError} if it is no base64 */
+/**
+ * The inverse of `payloadJson`.
+ *
+ * @throws {SyntaxError} if `payload_base64` is not valid base64
+ */
 export function payloadBytes(
   { payload, payload_base64: base64 }: PayloadJson,
 ): Uint8Array {
@@ -459,7 +521,10 @@ function eventFields(event: SerfEvent): Readonly<Record<string, unknown>> {
     : { ...shared, from: event.sourceNode };
 }
 
-/** An event as the journal knows it: with all that scripts are told. */
+/**
+ * An event that was read back from the journal. It has the fields that handler
+ * scripts get.
+ */
 export interface RecordedEvent {
   readonly id: string;
   readonly atMs: number;
@@ -470,9 +535,9 @@ export interface RecordedEvent {
 }
 
 /**
- * Makes an event of a record again.
+ * Parses the JSON of a record into an event.
  *
- * @returns `undefined` for a note or a query, or if the disk has damaged it
+ * @returns `undefined` for a note, a query or a damaged record
  */
 export function eventOf(json: string): RecordedEvent | undefined {
   try {

@@ -1,12 +1,13 @@
 /**
- * Reads the lines of a segment of the journal, which a disk, an editor or a second agent may
- * have damaged.
+ * Parses the lines of a journal segment, which a disk, an editor or a second
+ * agent may have damaged. A line has the record's number, its time and its
+ * JSON:
  *
- *     4711 1798000000000 {"id":"1a2b3c4d-4711","at":"...","type":"user",...}
+ * |    4711 1798000000000 {"id":"1a2b3c4d-4711","at":"...","type":"user",...}
  *
- * A line is a record if its JSON is whole, and its id ends with the number at its beginning.
- * Other lines are skipped. So is a record whose number was used before: the first one counts.
- * Readers therefore always get rising numbers.
+ * A line is a record if its JSON is complete and its id ends with the line's
+ * number. Other lines are skipped, and so is a record whose number is not
+ * higher than the previous one. Readers therefore always get rising numbers.
  */
 
 import {
@@ -16,30 +17,39 @@ import {
 } from "../../net/packed_lines.ts";
 import type { StoredRecord } from "./runs.ts";
 
-/** The number and the time, before an id with the same number. */
+/**
+ * Matches the number and the time of a line, if an id with the same number
+ * follows.
+ */
 const HEAD = /^(\d{1,15}) (\d{1,16}) (?=\{"id":"\w+-\1")/;
 const NEXT_HEAD = /\n(\d{1,15}) (\d{1,16}) \{"id":"\w+-\1"/;
-/** More characters than `NEXT_HEAD` matches. */
+/** An upper bound on the length of a match of `NEXT_HEAD`. */
 export const HEAD_LENGTH_MAX = 128;
 
 export type Position = Pick<StoredRecord, "number" | "atMs">;
 
-/** Turns lines into records. It remembers the last number, so each reading needs its own. */
+/**
+ * Turns lines into records. It remembers the last number, so each pass over the
+ * journal needs a new reader.
+ */
 export class RecordReader {
   readonly #isBefore: (record: Position) => boolean;
   readonly #packedMax: number;
   #lastNumber = 0;
 
   /**
-   * @param isBefore whether a record comes before those that are wanted
-   * @param packedMax leaves lines packed that hold at most this many records, all of them wanted
+   * Starts a pass.
+   *
+   * @param isBefore whether a record comes before the wanted records
+   * @param packedMax a line stays packed if it holds at most this many records
+   *   and all are wanted
    */
   constructor(isBefore: (record: Position) => boolean, packedMax: number) {
     this.#isBefore = isBefore;
     this.#packedMax = packedMax;
   }
 
-  /** The wanted records in the next lines. */
+  /** Returns the wanted records in the next lines. */
   async read(lines: readonly string[]): Promise<StoredRecord[]> {
     const records: StoredRecord[] = [];
     const take = (record: StoredRecord | undefined): void => {
@@ -55,7 +65,8 @@ export class RecordReader {
         take(record);
         continue;
       }
-      // The time of the last record in the line is not known.
+      // The time of the last record in a packed line is unknown without
+      // unpacking it.
       const last = { number: record.number + count - 1, atMs: Infinity };
       if (!this.#isWanted(last)) continue;
       if (count <= this.#packedMax && this.#isWanted(record)) {
@@ -73,7 +84,8 @@ export class RecordReader {
 }
 
 /**
- * The highest number that some lines have used, also for a record whose JSON is damaged.
+ * The highest record number in these lines, including records whose JSON is
+ * damaged.
  *
  * @returns `undefined` if no line has a number
  */
@@ -82,14 +94,18 @@ export function highestNumberIn(lines: readonly string[]): number | undefined {
   for (const line of lines) {
     const record = recordOf(line);
     if (record === undefined) continue;
-    // The newest segment has packed lines if somebody has deleted the segments after it.
+    // Even the newest segment can be packed, if somebody has deleted the
+    // segments after it.
     const last = record.number + Math.max(1, packedCountOf(line)) - 1;
     highest = Math.max(highest ?? last, last);
   }
   return highest;
 }
 
-/** The first record that follows a line end in a text, and the index at which it begins. */
+/**
+ * Finds the first record that follows a newline in a text, and the index at
+ * which its line begins.
+ */
 export function nextHeadIn(
   text: string,
 ): Position & { readonly start: number } | undefined {

@@ -1,17 +1,19 @@
 /**
- * The runs of the agent that have written a journal, and what cursors mean in it.
+ * The list of the agent's runs that have written a journal. It gives cursors
+ * their meaning.
  *
- *     run 1a2b3c4d   records 1 2 3 4 5 [6 7]
- *     run 5e6f7a8b                      6 7 8 9 ...
+ * |    run 1a2b3c4d   records 1 2 3 4 5 [6 7]
+ * |    run 5e6f7a8b                      6 7 8 9 ...
  *
- * A cursor names a run and a record: `1a2b3c4d-5`. A crash of the machine can delete records
- * that readers have already seen, here 6 and 7, and the next run uses their numbers again.
- * So a reader with the cursor `1a2b3c4d-7` has everything of its run, and continues with
- * the first record of the next one.
+ * A cursor names a run and a record: `1a2b3c4d-5`. A crash of the machine can
+ * delete records that readers have already seen, here 6 and 7, and the next run
+ * uses their numbers again. So a reader with the cursor `1a2b3c4d-7` has all
+ * records of that run, and continues with the first record of the next run.
  *
- * The file is read and written at each start, before anything else in the folder changes. So
- * its format is also that of the places of handlers (`resumed_handlers.ts`), which have no room
- * to say theirs. If it is lost or damaged, the records tell which runs wrote them.
+ * The file `runs` is read and written at each start, before anything else in
+ * the folder changes. So its format number also covers the cursor files of
+ * handlers (`resumed_handlers.ts`), which have none. If the file is lost or
+ * damaged, the list is rebuilt from the ids of the records.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -25,24 +27,32 @@ import {
 import { newRunId } from "../../net/entropy.ts";
 import { ignoreDiskFailure } from "../../net/system_error.ts";
 
-/** Runs that are remembered. Cursors of older ones are refused. */
+/** The most runs that are remembered. Cursors of older runs are refused. */
 const RUNS_MAX = 1_024;
-/** Names and payloads may be secrets of the cluster. */
+/**
+ * Only the owner may read the files, because names and payloads may be secret.
+ */
 export const MODE = 0o600;
 const LINE = /^([0-9a-f]{8}) (\d{1,15})$/;
 const FORMAT = /^format .*\n/;
 const RECORD_ID = /^\{"id":"([0-9a-f]{8})-/;
 
 export interface StoredRecord {
-  /** Counts the records, from 1. */
+  /** The position of the record in the journal, counted from 1. */
   readonly number: number;
-  /** ms since 1970. */
+  /** When the record was added, ms since 1970. */
   readonly atMs: number;
-  /** JSON on one line. */
+  /** The record as JSON on one line. */
   readonly json: string;
-  /** How many records the line holds, if it is packed: this one and those that follow. */
+  /**
+   * For a packed line, how many consecutive records it holds, beginning with
+   * this one.
+   */
   readonly count?: number;
-  /** Makes the JSON, if that takes so long that the agent must do other work meanwhile. */
+  /**
+   * Builds the JSON of a large record in steps, so that the agent's other tasks
+   * can run in between.
+   */
   prepare?(): Promise<void>;
 }
 
@@ -50,9 +60,15 @@ type Run = readonly [id: string, first: number];
 
 export class Runs {
   readonly #folder: string;
-  /** Oldest first. Empty if the file cannot be read, until `begin`. */
+  /**
+   * The runs, oldest first. Without a readable file, the list is empty until
+   * `begin`.
+   */
   #runs: readonly Run[];
-  /** False while the disk is full: nobody may use a cursor of this run in the next one. */
+  /**
+   * False while the file could not be written. The next run would then not know
+   * this run's cursors.
+   */
   #isSaved = true;
 
   private constructor(folder: string, runs: readonly Run[]) {
@@ -63,7 +79,7 @@ export class Runs {
   /**
    * Reads the earlier runs. A damaged file is set aside.
    *
-   * @param warn gets a sentence about a damaged file
+   * @param warn is called with a message if the file is damaged
    * @throws {NewerFileError} for the journal of a newer release
    * @throws {Error} the system's error
    */
@@ -78,7 +94,7 @@ export class Runs {
       const [, id, first] = LINE.exec(line) ?? [];
       return id === undefined ? [] : [[id, Number(first)]];
     });
-    // After the last line comes an empty one.
+    // The final newline leaves an empty last element.
     const isWhole = runs.length > 0 && runs.length === lines.length - 1;
     if (isWhole) return new Runs(folder, runs);
     const path = runsPathIn(folder);
@@ -87,11 +103,12 @@ export class Runs {
   }
 
   /**
-   * Begins a run. It is on the disk before a reader can see a cursor of it, unless the disk
-   * is full.
+   * Begins a new run. Unless the disk is full, the run is stored before any
+   * reader can see one of its cursors.
    *
    * @param first the number that its first record will have
-   * @param records reads the journal, if only that knows the earlier runs
+   * @param records reads the whole journal; it is called only if the list of
+   *   runs must be rebuilt
    * @throws {Error} the system's error, unless the disk is at fault
    */
   async begin(
@@ -117,9 +134,9 @@ export class Runs {
   }
 
   /**
-   * Writes the file if it is gone, or could not be written before.
+   * Writes the file again if it was deleted, or could not be written before.
    *
-   * @returns whether it was gone, and so perhaps the whole folder
+   * @returns whether it was deleted, perhaps with the whole folder
    * @throws {Error} the system's error
    */
   async restore(): Promise<boolean> {
@@ -138,7 +155,10 @@ export class Runs {
     this.#isSaved = true;
   }
 
-  /** @param number 0 for the cursor before the first record */
+  /**
+   * The cursor of a record. The number 0 gives the cursor before the first
+   * record.
+   */
   cursorAt(number: number): string {
     const [id] = this.#runs.findLast(([, first]) => first <= number) ??
       this.#runs[0] ?? [];
@@ -146,7 +166,8 @@ export class Runs {
   }
 
   /**
-   * Number of the record that follows one of a run, which may not exist yet.
+   * The number of the record that follows a cursor. That record may not exist
+   * yet.
    *
    * @returns `Infinity` for an unknown run
    */
@@ -159,7 +180,9 @@ export class Runs {
 }
 
 /**
- * @returns `undefined` if there is no journal
+ * Reads the file of runs.
+ *
+ * @returns `undefined` if there is no such file
  * @throws {NewerFileError} for the journal of a newer release
  * @throws {Error} the system's error
  */

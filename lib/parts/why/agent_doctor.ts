@@ -1,8 +1,10 @@
 /**
- * The checks of `serf doctor`: each says what was found and what to do about it.
+ * The checks of `serf doctor`. Each check reports what it found and what to do
+ * about it.
  *
- * `observations.ts` observes, and this file judges. What is wrong with another member is said in
- * the words of `serf why`, so the two commands cannot contradict each other.
+ * `observations.ts` collects the facts, and this file judges them. A problem of
+ * another member is described with the verdict of `serf why`, so the two
+ * commands cannot contradict each other.
  */
 
 import { FactKind } from "../../facts/kinds.ts";
@@ -27,21 +29,28 @@ const TAG_BYTES_MAX = 512;
 const TAG_WARN_SHARE = 0.8;
 const LOOP_DELAY_MS = 100;
 const QUEUED_MAX = 128;
-/** Free descriptors below which a burst of connections may use up the rest. */
+/**
+ * With fewer free file descriptors, a burst of connections may use them all.
+ */
 const DESCRIPTORS_LEFT_MIN = 64;
 const DESCRIPTORS_WARN_SHARE = 0.8;
-/** No cluster counts this far; see `serf/lamport.ts`. */
+/** No real cluster reaches this Lamport time; see `serf/lamport.ts`. */
 const CLOCK_MAX = 2n ** 62n;
-/** Wall clocks that differ by no more are right enough. */
+/** The largest difference between wall clocks that causes no warning. */
 const WALL_CLOCK_SECONDS = 5;
-/** Causes of which a member knows best itself. */
+/**
+ * The causes that `serf doctor -all` takes from a member's report about itself.
+ */
 const SELF_REPORTED_CAUSES: readonly Cause[] = [
   "paused",
   "clockJumped",
   "slow",
 ];
 
-/** Scripts look for this name. The checks about other members cover what it has looked for. */
+/**
+ * A check that always passes. It stays because scripts look for its name; the
+ * checks `reachable` and `others` now do its job.
+ */
 const ACCUSERS = check(
   "accusers",
   "Members that suspect others wrongly are named under 'reachable' and 'others'",
@@ -53,6 +62,7 @@ export async function examineAgent(
   return examine(await observe(...given));
 }
 
+/** Runs all checks. The level of the report is that of the worst check. */
 export function examine(seen: Observations): DoctorReport {
   const checks = [
     ...pathChecks(seen),
@@ -85,7 +95,10 @@ export function examine(seen: Observations): DoctorReport {
   return { node: seen.node, level, checks };
 }
 
-/** What a check says if the agent has noted no problem. */
+/**
+ * The text of a passing check that depends on recorded facts. Without facts, it
+ * says that the result is unknown.
+ */
 function ifFactsAreKept({ hasFacts }: Observations, okText: string): string {
   return hasFacts
     ? okText
@@ -93,8 +106,9 @@ function ifFactsAreKept({ hasFacts }: Observations, okText: string): string {
 }
 
 /**
- * Whether this agent tells others a wrong address. It is not one of this machine, and no member
- * answers over UDP, although all do over TCP: answers go to that address.
+ * Whether this agent advertises a wrong address: the address is not one of this
+ * machine, and all members answer over TCP but none over UDP. UDP answers go to
+ * the advertised address, while TCP answers use the connection.
  */
 function advertisesWrongAddress({ advertised, trials }: Observations): boolean {
   return !advertised.isOurs && trials.size > 0 &&
@@ -104,10 +118,10 @@ function advertisesWrongAddress({ advertised, trials }: Observations): boolean {
 }
 
 /**
- * Other members with a problem, in the words of `serf why`. If it knows no cause, the fact has
- * to do.
+ * Describes the problems of other members with the verdicts of `serf why`.
  *
- * @param fact follows the name, such as "has failed"
+ * @param fact the fallback for a member without a verdict; it follows the name,
+ *   as in "has failed"
  */
 function explained(
   { verdicts }: Observations,
@@ -124,6 +138,10 @@ function explained(
   return anyOf(texts, level, advice);
 }
 
+/**
+ * Checks that UDP, TCP and long packets get through to the members that were
+ * tried.
+ */
 function pathChecks(seen: Observations): Check[] {
   const { trials, trials: { size } } = seen;
   const problemOfMembers = (
@@ -202,13 +220,15 @@ function reachedByOthers(seen: Observations): Check {
   );
 }
 
+/** Checks that no member has failed, and that this agent is not alone. */
 function membersCheck(seen: Observations): Check {
   const { members, expect, seeds, advertised } = seen;
   const alive = members.filter(({ status }) => status === "alive").length;
   const failed = members.filter(({ status }) => status === "failed");
   const live = membersWho(alive, "is", "are");
   const isFirst = members.length === 1 && seeds.every(({ isOwn }) => isOwn);
-  // The others may start after it.
+  // A seed may start before the other members, so being alone is only a
+  // warning.
   const isSeed = members.length === 1 && seeds.some(({ isOwn }) => isOwn);
   return check(
     "members",
@@ -246,7 +266,10 @@ function seedsOf({ seeds }: Observations): Check {
   return check("seeds", okText, anyOf(bad, "warn", advice));
 }
 
-/** Without those that have answered now: their keys or labels were corrected. */
+/**
+ * Leaves out the senders that have just answered a ping: their keys or labels
+ * have been corrected.
+ */
 function stillUnanswered(
   { trials }: Observations,
   senders: readonly string[],
@@ -332,9 +355,14 @@ function healthOfOthers(seen: Observations): Check {
   );
 }
 
+/**
+ * Checks that this agent is not overloaded: its event loop, its gossip queues
+ * and its health score.
+ */
 function ownTimeliness(seen: Observations): Check {
   const { loopDelayMs, healthScore, queued, members, trials } = seen;
-  // Answers that are missing because the other member is gone say nothing about this one.
+  // A member that is gone raises our health score too, although nothing is
+  // wrong here.
   const isExplained = members.some(({ status }) => status === "failed") ||
     trials.values().some(({ shortMs }) => shortMs === undefined);
   return check(
@@ -411,7 +439,10 @@ function filesOf({ files }: Observations): Check {
   return check("files", "The agent can write its files", problem);
 }
 
-/** Only a note, because a healthy agent logs errors, too: a handler may decline a query by failing. */
+/**
+ * Reports recent errors only as a note, because a healthy agent logs errors
+ * too: a handler may decline a query by failing.
+ */
 function logOf({ logged }: Observations): Check {
   const { errors, warnings, isSecret } = logged;
   const lines = [...errors, ...warnings].slice(0, NAMES_SHOWN);
@@ -426,7 +457,10 @@ function logOf({ logged }: Observations): Check {
   ]);
 }
 
-/** Only a note, because the agent works as it did before a release had these doubts. */
+/**
+ * Reports configuration warnings only as a note, because earlier releases
+ * accepted the same configuration and it still works.
+ */
 function configOf({ doubts, logged: { isSecret } }: Observations): Check {
   const text = "The agent has warned of its configuration";
   const lines = doubts.slice(0, NAMES_SHOWN);
@@ -482,7 +516,7 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
   );
 }
 
-/** The logical clocks, which have nothing to do with the time of day. */
+/** Checks the Lamport clocks, which have nothing to do with the time of day. */
 function clocksOf({ clocks }: Observations): Check {
   const far = clocks.find((time) => time > CLOCK_MAX);
   return check("clocks", "The Lamport times, which order events, are sane", [

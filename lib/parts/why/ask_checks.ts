@@ -1,6 +1,9 @@
 /**
- * Asks members what their failing checks say. All members carry each query, so only those are
- * asked whose tags tell of one, once for everybody who wants to know, and a few groups at a time.
+ * Asks members for the output of their failing checks.
+ *
+ * Every query is gossiped to the whole cluster, so this file sends few: it asks
+ * only members whose tags report a failing check, caches the answers, and runs
+ * a limited number of queries at a time.
  */
 
 import { groupsOf } from "../../kit/name_groups.ts";
@@ -10,32 +13,43 @@ import { reportError } from "../../platform/mod.ts";
 import { decodeFailed, type FailedCheck } from "../../views/failed_check.ts";
 import { isCheckTag } from "../../views/member.ts";
 
-/** How long an answer is used for everybody who asks, ms. */
+/** How long an answer is reused for further requests. */
 const CACHE_MS = 5_000;
-/** Members that one request can ask about; the others have no texts. */
+/**
+ * The most members that one request can ask about. Further members are missing
+ * from the result.
+ */
 const MEMBERS_MAX = 200;
-/** Queries that run at a time. */
+/** The most queries that run at the same time. */
 const QUERIES_MAX = 4;
 const TIMEOUT_MS = 2_000;
 
-/** By the name of the member; members that do not answer are missing. */
+/**
+ * The failing checks by member name. Members that did not answer are missing.
+ */
 export type FailedByMember = ReadonlyMap<string, readonly FailedCheck[]>;
 
 interface CachedAnswer {
   readonly answer: Promise<FailedByMember>;
-  /** From when on it is asked again; `Infinity` until the answer is here. */
+  /** When the answer expires; `Infinity` until it has arrived. */
   expiresMs: number;
 }
 
 export class FailedChecks {
   readonly #cache = new Map<string, CachedAnswer>();
-  /** The last query of each line. The next one in it waits for that. */
+  /**
+   * The last query in each of `QUERIES_MAX` queues. The next query in that
+   * queue waits for it.
+   */
   readonly #queues: Promise<unknown>[] = Array(QUERIES_MAX).fill(undefined);
   #queryCount = 0;
 
   constructor(readonly driver: NodeDriver) {}
 
-  /** @param names of members; only those that are alive have an answer */
+  /**
+   * The failing checks of these members. Members that are not alive are left
+   * out.
+   */
   async of(names: readonly string[]): Promise<FailedByMember> {
     const nowMs = monotonicMs();
     for (const [name, { expiresMs }] of this.#cache) {
@@ -64,7 +78,8 @@ export class FailedChecks {
     const queueIndex = this.#queryCount++ % QUERIES_MAX;
     const answer = Promise.resolve(this.#queues[queueIndex])
       .then(() => this.#ask(names))
-      // Without a free place for a query, the texts are missing for a while.
+      // The query could not be sent, usually because too many are running. The
+      // output is then missing until the cache expires.
       .catch((): FailedByMember => new Map());
     this.#queues[queueIndex] = answer;
     const asked: CachedAnswer = { answer, expiresMs: Infinity };

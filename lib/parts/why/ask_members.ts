@@ -1,4 +1,7 @@
-/** The queries to all members that `serf why` and `serf doctor` need, at a limited rate. */
+/**
+ * Sends the cluster-wide queries of `serf why` and `serf doctor`, at a limited
+ * rate.
+ */
 
 import type { BudgetRate } from "../../kit/budget.ts";
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -8,16 +11,23 @@ import { WHY_QUERY } from "../../serf/query/member_queries.ts";
 import type { RpcKeyReport } from "../../control/protocol.ts";
 import { PacedQueries } from "./paced_queries.ts";
 
-/** Members that carry a copy of each answer, for those that cannot reach us. */
+/**
+ * How many members relay a copy of each answer, in case its sender cannot reach
+ * us directly.
+ */
 const RELAYS = 2;
-/** HashiCorp's agents never answer, so a mixed cluster takes all of it. */
+/**
+ * HashiCorp's agents never answer, so in a mixed cluster every survey takes
+ * this long.
+ */
 const TIMEOUT_MS = 5_000;
 
-// Together they stay well below what a member answers (`internalReplies`).
+// Together, these rates stay well below the rate at which a member answers
+// internal queries (`internalReplies`).
 const WHY_RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const KEYS_RATE: BudgetRate = { perSecond: 1, burst: 4 };
 
-/** An instant by both clocks, ms. */
+/** One instant on the monotonic clock and on the wall clock. */
 interface Instant {
   readonly atMs: number;
   readonly wallMs: number;
@@ -28,7 +38,7 @@ interface Answer extends Instant {
   readonly payload: Uint8Array;
 }
 
-/** What the members have said about a subject. */
+/** The answers of all members to one query about a subject. */
 export interface Survey {
   readonly asked: Instant;
   readonly answers: readonly Answer[];
@@ -50,20 +60,21 @@ export class MemberSurveys {
   }
 
   /**
-   * Asks all members about a member, or about themselves if the name is empty.
+   * Asks all members about one member, or about themselves if `subject` is
+   * empty.
    *
-   * @throws {StateError} if too many other questions wait
+   * @throws {StateError} if too many other queries are waiting
    */
   about(subject: string): Promise<Survey> {
     return this.#why.resultFor(subject);
   }
 
-  /** The keys of the members that answer. */
+  /** Lists the keys of the members that answer. */
   keys(): Promise<RpcKeyReport> {
     return this.#keys.resultFor("");
   }
 
-  /** Makes the questions fail that still wait for their turn. */
+  /** Makes the queries fail that have not been sent yet. */
   close(): void {
     this.#stop.abort();
   }
@@ -96,7 +107,7 @@ async function listKeys(driver: NodeDriver): Promise<RpcKeyReport> {
   try {
     return await driver.changeKeys({ kind: "list" });
   } catch (error) {
-    // Some members did not answer.
+    // Some members did not answer. The report still has the others.
     if (error instanceof KeyError) return error.report;
     throw error;
   }

@@ -1,6 +1,7 @@
 /**
- * What plug-ins have found, here and at other members: whether a load balancer really sends a
- * member traffic. To be in its list is not enough, since the balancer has checks of its own.
+ * Collects what plug-ins, here and at other members, know about their load
+ * balancers. A member in a balancer's list may still get no traffic, because
+ * the balancer runs health checks of its own.
  */
 
 import { mistakeIn, oneOf, openObject, text } from "../../kit/schema.ts";
@@ -9,11 +10,13 @@ import type { PluginFinding } from "../plugins/findings.ts";
 import { listed } from "./check.ts";
 
 export interface AgentFinding extends PluginFinding {
-  /** The member that has the plug-in. */
+  /** The member that runs the plug-in. */
   readonly agent: string;
 }
 
-/** Findings that one inquiry keeps; later ones are dropped. */
+/**
+ * The most findings that are kept from one survey. Later findings are dropped.
+ */
 const FINDINGS_MAX = 1_000;
 
 const FINDING = openObject({
@@ -26,10 +29,18 @@ const FINDING = openObject({
 export class ReportedFindings {
   readonly all: AgentFinding[] = [];
 
-  /** @param self the asker, which knows its own findings better */
+  /**
+   * The findings of the asking agent itself are ignored, because it reads them
+   * directly.
+   *
+   * @param self the name of the asking agent
+   */
   constructor(readonly self: string) {}
 
-  /** @param payload may be anything */
+  /**
+   * Adds the findings in one answer. Malformed answers and findings are
+   * ignored.
+   */
   add(agent: string, payload: Uint8Array): void {
     if (agent === this.self) return;
     for (const note of notesIn(payload)) {
@@ -41,7 +52,10 @@ export class ReportedFindings {
   }
 }
 
-/** `HAProxy has w1 DOWN: connection refused (plug-in web at lb)`, for the first of them. */
+/**
+ * Describes the first few findings, as in `HAProxy has w1 DOWN: connection
+ * refused (plug-in web at lb)`.
+ */
 export function findingsText(findings: readonly AgentFinding[]): string {
   const texts = findings.map(({ agent, plugin, text }) =>
     `${text} (plug-in ${plugin} at ${agent})`

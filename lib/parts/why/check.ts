@@ -1,17 +1,26 @@
-/** The checks of `serf doctor`. */
+/**
+ * The types of the report of `serf doctor`, and functions that build its
+ * checks.
+ */
 
-/** "warn": may become a problem. "fail": something does not work. */
+/**
+ * "warn" means that something may become a problem, and "fail" that something
+ * does not work.
+ */
 export type Level = "ok" | "warn" | "fail";
 
-/** One check, and what it has found. */
+/** One check and its result. */
 export interface Check {
   readonly name: string;
   readonly level: Level;
-  /** One line, or more for what the agent has logged. */
+  /**
+   * The result for people. It has several lines only if it quotes the log or
+   * warnings.
+   */
   readonly text: string;
   /**
-   * What to do; empty if it is well. A check with the level "ok" and advice is a note: people
-   * should read it, but it is no reason for an alarm.
+   * What to do; empty if nothing is wrong. A check with the level "ok" and
+   * advice is a note: people should read it, but it is no reason for an alarm.
    */
   readonly advice: string;
 }
@@ -19,22 +28,29 @@ export interface Check {
 /** The checks of one agent. */
 export interface DoctorReport {
   readonly node: string;
-  /** The worst of all checks. */
+  /** The worst level of all checks. */
   readonly level: Level;
-  /** In a fixed order. */
+  /** The checks, always in the same order. */
   readonly checks: readonly Check[];
 }
 
-/** Most names, or sentences, in one text. */
+/** The most names or sentences that one text lists. */
 export const NAMES_SHOWN = 5;
 
+/**
+ * Joins the first few names and counts the others, as in `a, b, c, d, e and 3
+ * more`.
+ */
 export function listed(names: readonly string[], separator = ", "): string {
   const omitted = names.length - NAMES_SHOWN;
   return names.slice(0, NAMES_SHOWN).join(separator) +
     (omitted > 0 ? ` and ${omitted} more` : "");
 }
 
-/** `1 member answers`, `2 members answer`. */
+/**
+ * A count with the matching form of a verb: `1 member answers`, `2 members
+ * answer`.
+ */
 export function membersWho(
   count: number,
   verb: string,
@@ -43,7 +59,10 @@ export function membersWho(
   return count === 1 ? `1 member ${verb}` : `${count} members ${plural}`;
 }
 
-/** Something that may be wrong, and what to do about it. */
+/**
+ * A possible problem: whether it is present, how bad it is, and what to do
+ * about it.
+ */
 export type Problem = readonly [
   isPresent: boolean,
   level: Level,
@@ -51,7 +70,12 @@ export type Problem = readonly [
   advice: string,
 ];
 
-/** A problem if anything was found. @param prefix begins the text */
+/**
+ * A problem that is present if `found` is not empty. Its text lists what was
+ * found.
+ *
+ * @param prefix goes in front of the list
+ */
 export function anyOf(
   found: readonly string[],
   level: Level,
@@ -61,7 +85,7 @@ export function anyOf(
   return [found.length > 0, level, prefix + listed(found, "; "), advice];
 }
 
-/** `name: fault` for each that has one. */
+/** Returns `name: fault` for each entry that has a fault. */
 export function faults(
   entries: readonly (readonly [name: string, fault: string | undefined])[],
 ): string[] {
@@ -69,7 +93,10 @@ export function faults(
     .map(([name, fault]) => `${name}: ${fault}`);
 }
 
-/** A check that finds the first of some problems, or that all is well. */
+/**
+ * Builds a check that reports the first problem that is present, or else
+ * `okText`.
+ */
 export function check(
   name: string,
   okText: string,

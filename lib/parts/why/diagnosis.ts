@@ -1,4 +1,8 @@
-/** Answers `serf why`: collects what this agent and, if wanted, all members know. */
+/**
+ * Answers `serf why`: tests the connection to a member, and collects what this
+ * agent and, with `-all`, the other members know about it. `theories.ts` draws
+ * the conclusion.
+ */
 
 import type { Journal } from "../journal/journal.ts";
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
@@ -29,15 +33,15 @@ import type { LoggedProblem } from "../../log/recent_problems.ts";
 import type { PartAgent } from "../part.ts";
 import type { ViewSource } from "../../views/published.ts";
 
-/** A check of a service here. */
+/** A health check that this agent runs. */
 interface ServiceCheck {
   readonly name: string;
-  /** The last result, if it had one. */
+  /** The last result; absent if the check has not run yet. */
   readonly level?: "passing" | "warning" | "critical";
   readonly output: string;
 }
 
-/** What a program without checks of services does not answer. */
+/** The requests of the optional part `checks`, which an agent may lack. */
 type ServiceAnswers = AnswersTo<{
   checks: Request<void, readonly ServiceCheck[]>;
   runChecks: Request<{ readonly name: string }, unknown>;
@@ -57,10 +61,12 @@ export interface ExaminedAgent extends PartAgent {
 }
 
 /**
- * Finds out why a member is as it is.
+ * Finds the cause of a member's present state.
  *
- * @param options.all whether to ask all members, too, which takes a few seconds at most
- * @throws {RangeError} if the agent keeps no facts, or nobody knows the member
+ * @param options.all whether to ask all members too, which takes a few seconds
+ *   at most
+ * @throws {RangeError} if the agent keeps no facts, or no member that was asked
+ *   knows the name
  */
 export async function whyOf(
   agent: ExaminedAgent,
@@ -89,7 +95,8 @@ export async function whyOf(
     all ? surveys.about(node) : undefined,
   ]);
   const nowMs = monotonicMs();
-  // The query may have waited for its turn, which is no delay of the member.
+  // Measure from when the query was sent: the time that it waited for the rate
+  // limit is not the member's delay.
   const inquiry = new TestimonyCollector(
     node,
     self,
@@ -121,8 +128,9 @@ export async function whyOf(
 }
 
 /**
- * Whether a member gets work. The lists of the plug-ins here decide that if they have it.
- * Otherwise it is what any agent with these rules would do, whatever others are set to.
+ * Whether a member gets traffic. If plug-ins of this agent have the member in
+ * their lists, these lists decide. Otherwise the result is what a list with
+ * this agent's settings would do; other agents may have other settings.
  *
  * @returns `undefined` if the agent does not know the member
  */
@@ -150,7 +158,10 @@ export async function trafficStatusOf(
   };
 }
 
-/** @returns `undefined` if the member is not drained, or gives no reason */
+/**
+ * The reason for a drain; `undefined` if the member is not draining or gives no
+ * reason.
+ */
 function drainReasonIn(
   tags: ReadonlyMap<string, string>,
 ): string | undefined {
@@ -158,7 +169,10 @@ function drainReasonIn(
   return tags.get(DRAIN_REASON_TAG) || undefined;
 }
 
-/** When a member began to drain; `undefined` if the journal does not reach so far. */
+/**
+ * When a member began to drain; `undefined` if the records in memory do not go
+ * back that far.
+ */
 function drainMsOf(
   journal: Pick<Journal, "recent">,
   node: string,
@@ -175,6 +189,10 @@ function drainMsOf(
   return undefined;
 }
 
+/**
+ * Runs a trial (a connectivity test) of each of these members at the same time,
+ * except ourselves.
+ */
 export async function tryMembers(
   driver: NodeDriver,
   names: readonly string[],
@@ -192,7 +210,10 @@ export async function tryMembers(
   return new Map(tried.flat());
 }
 
-/** Adds an error of our own system since the start, if a way to the member did not work. */
+/**
+ * Adds to a failed trial the error, if any, with which our own system refused
+ * to send to the member since `startMs`.
+ */
 function withSendError(
   driver: NodeDriver,
   name: string,
@@ -208,7 +229,10 @@ function withSendError(
   return { ...trial, sendError: { address, text: error.text } };
 }
 
-/** The critical ones first. The member is asked only if its tags say that there are any. */
+/**
+ * The failing checks of a member, critical ones first. The member is asked only
+ * if its tags report a failing check.
+ */
 async function failingChecks(
   { node: { engine } }: ExaminedAgent,
   name: string,
@@ -239,12 +263,12 @@ function rankOf({ isCritical, service }: FailingCheck): number {
   return (isCritical ? 0 : 2) + (service === "" ? 0 : 1);
 }
 
-/** The first full minute at which something is over. */
+/** Formats the end of a period, rounded up to a full minute. */
 function endText(ms: number): string {
   return momentText(Math.ceil(ms / 60_000) * 60_000);
 }
 
-/** `14:02 UTC`, with the date if it is another one. */
+/** Formats a time as `14:02 UTC`, with the date unless it is today. */
 function momentText(ms: number): string {
   const [day = "", clock = ""] = timeText(ms).split("T");
   const [today] = timeText(wallMs()).split("T");

@@ -1,8 +1,9 @@
 /**
- * How an agent tells `serf doctor -all` at another member that its disk gives trouble.
+ * Lets an agent report disk errors to `serf doctor -all` at another member.
  *
- * It goes by its own log, because a question of another member must not make it write. Only
- * the words of the system are told, without paths or anything else from the line.
+ * The agent searches its own log instead of testing the disk, because another
+ * member's query must not make it write. It reports only the system's error
+ * text, without paths or other parts of the log line.
  */
 
 import type { LoggedProblem } from "../../log/recent_problems.ts";
@@ -14,7 +15,10 @@ const DISK_ERRORS = [
   "read-only file system",
 ];
 
-/** The notes for an answer to `_serf_why`: one if the agent has lately logged such an error. */
+/**
+ * The notes for an answer to `_serf_why`: one note if the agent has recently
+ * logged a disk error, otherwise none.
+ */
 export function diskNotes(
   log: { recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[] },
 ): readonly { readonly disk: string }[] {
@@ -25,7 +29,9 @@ export function diskNotes(
   return disk === undefined ? [] : [{ disk }];
 }
 
-/** @param notes of another member, which may be anything */
+/**
+ * Finds a known disk error in the notes of another member, which are untrusted.
+ */
 export function diskErrorIn(notes: readonly unknown[]): string | undefined {
   return DISK_ERRORS.find((text) =>
     notes.some((note) => Object(note).disk === text)

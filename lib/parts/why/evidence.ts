@@ -1,5 +1,13 @@
 /**
- * The testimonies about one member, with the questions that `theories.ts` asks of them.
+ * The evidence about one member, and the questions that `theories.ts` asks
+ * about it.
+ *
+ * - The subject is the member that `serf why` is asked about.
+ * - The asker is the agent that runs the diagnosis.
+ * - A witness is a member that has answered, and its testimony holds the facts
+ *   that it recorded about the subject.
+ * - A trial is a connectivity test from the asker. Companions are other members
+ *   that are tested at the same time, for comparison.
  */
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
@@ -15,29 +23,36 @@ import type {
 import type { AgentFinding } from "./balancers.ts";
 import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
 
+/** Everything that was collected for one diagnosis. */
 export interface Case {
   readonly subject: string;
   readonly asker: string;
-  /** By the name of the witness. The asker's own must be there. */
+  /**
+   * The testimonies by witness name. The asker's own testimony must be present.
+   */
   readonly testimonies: ReadonlyMap<string, Testimony>;
-  /** Which ways from the asker to the member, and to some others, work now, if that was tried. */
+  /** The trials of the subject and its companions by name, if any were run. */
   readonly trials?: ReadonlyMap<string, Trial>;
   /**
-   * How long the member's answer took, ms. What it notes about itself may be older than
-   * its testimony says, by up to this.
+   * How long the subject's answer took. Its facts may be older than its
+   * testimony says, by up to this time.
    */
   readonly answerMs?: number;
-  /** The checks of its services that fail now, the critical ones first. */
+  /** The subject's health checks that fail now, critical ones first. */
   readonly checks?: readonly FailingCheck[];
   readonly traffic?: DescribedTraffic | undefined;
-  /** What load balancers that should send it traffic say of it. */
+  /** What load balancers report about the subject. */
   readonly balancers?: readonly AgentFinding[];
 }
 
+/** A summary of the facts of some kinds. */
 export interface Sightings {
   readonly count: number;
   readonly witnesses: readonly string[];
-  /** When the first and the last of them was seen, ms ago. */
+  /**
+   * How long ago the first and the last fact was seen; `-Infinity` and
+   * `Infinity` if there is none.
+   */
   readonly firstAgoMs: number;
   readonly lastAgoMs: number;
   readonly newest: TimedFact | undefined;
@@ -46,8 +61,10 @@ export interface Sightings {
 const COMPANIONS_MAX = 8;
 
 /**
- * Members to try with the one in question: what fails with all of them is trouble of the
- * asker, what fails with some is a cut. Those that failed long ago tell nothing.
+ * Chooses the companions, spread evenly over the member list. If a test fails
+ * with all of them, the fault is probably the asker's; if it fails with some,
+ * the network may be cut. Members that failed long ago are left out, because
+ * their silence says nothing about the present.
  */
 export function companionsOf(
   members: readonly { readonly name: string; readonly status: string }[],
@@ -67,22 +84,25 @@ export function companionsOf(
 export class Evidence {
   readonly subject: string;
   readonly asker: string;
-  /** What the asker knows. */
+  /** The asker's own testimony. */
   readonly own: Testimony;
-  /** What the member says about itself; `undefined` if it did not answer. */
+  /** The subject's testimony about itself; `undefined` if it did not answer. */
   readonly self: Testimony | undefined;
-  /** Everybody but the member itself. */
+  /** The testimonies of all witnesses except the subject. */
   readonly others: readonly (readonly [string, Testimony])[];
   readonly trial: Trial | undefined;
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
   readonly traffic: DescribedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
-  /** All trials of this moment, of the member and of its companions. */
+  /** The trials of the subject and of its companions. */
   readonly trials: readonly Trial[];
   /** The trials of the companions, by name. */
   readonly companions: ReadonlyMap<string, Trial>;
-  /** Companions that are silent, as opposed to those that answer, refuse or hang. */
+  /**
+   * The companions that are completely silent: they answer no ping, and neither
+   * accept nor refuse a connection.
+   */
   readonly missing: readonly string[];
 
   constructor(given: Case) {
@@ -105,25 +125,32 @@ export class Evidence {
     this.trials = [...trials.values()];
   }
 
-  /** Whether no member answers the asker in time, so that the trouble is its own. */
+  /**
+   * Whether several members were tried and none answered in time, which points
+   * to the asker itself.
+   */
   get isLagging(): boolean {
     return this.trials.length >= 2 && !this.trials.some(isTimely);
   }
 
+  /** Whether the asker has contact with no other member. */
   get isAlone(): boolean {
     const hasWitness = this.others.length + Number(this.self !== undefined) >
       1 + Number(this.subject === this.asker);
     return this.own.live === 1 || this.isLagging && !hasWitness;
   }
 
-  /** Whether the member answers the asker now, in any way. */
+  /** Whether the subject answers the asker now, over UDP or TCP. */
   get answers(): boolean {
     if (this.subject === this.asker) return true;
     if (this.trial === undefined) return this.own.state === "alive";
     return isAnswered(this.trial);
   }
 
-  /** What became of connections to the member: now, or lately if it was not tried. */
+  /**
+   * The outcome of a connection to the subject: from the trial, or from recent
+   * facts if there was no trial.
+   */
   get stream(): Trial["stream"] {
     if (this.trial?.stream === "refused" && this.#isRefusedByAll) {
       return "failed";
@@ -134,30 +161,36 @@ export class Evidence {
     return newest?.kind === FactKind.connected ? "connected" : "failed";
   }
 
-  /** If the members that run refuse connections, too, a refusal is no sign of a crash. */
+  /**
+   * Whether running members refuse connections too. A refusal is then no sign
+   * of a crash.
+   */
   get #isRefusedByAll(): boolean {
     const running = [...this.companions.values()].filter(isAnswered);
     return running.length >= 2 &&
       running.every(({ stream }) => stream === "refused");
   }
 
-  /** What others saw of the member. */
+  /** What other members recorded about the subject. */
   seenByOthers(...names: FactName[]): Sightings {
     return sightings(this.others, names);
   }
 
-  /** What the member noted about itself. */
+  /** What the subject recorded about itself. */
   notedBySubject(...names: FactName[]): Sightings {
     return sightings([[this.subject, this.self]], names);
   }
 
-  /** What the member noted about the asker. */
+  /** What the subject recorded about the asker. */
   notedAboutAsker(...names: FactName[]): Sightings {
     const { self, subject } = this;
     return sightings([[subject, self && { facts: self.back }]], names);
   }
 
-  /** Of how many members other than the one in question a witness saw a kind in the last minute. */
+  /**
+   * About how many members, apart from the subject, a witness recorded this
+   * kind of fact in the last minute.
+   */
   static membersWith(testimony: Testimony, name: FactName): number {
     const kind = FactKind[name];
     return testimony.tallies.find((each) => each.kind === kind)?.members ?? 0;
@@ -189,15 +222,16 @@ function sightings(
   return { count, witnesses, firstAgoMs, lastAgoMs, newest };
 }
 
-/** Witnesses in one inquiry; further answers are left out. */
+/** The most witnesses in one diagnosis. Further answers are ignored. */
 const WITNESSES_MAX = 1_024;
 
 /**
- * Collects testimonies about a member until it can be explained.
+ * Collects the testimonies about a member, and makes a `Case` of them.
  *
- * Facts have ages, which count from the moment of each answer. The answers come one
- * after the other, so all ages are moved to the end of the inquiry. How long an answer was
- * on its way is unknown, so its facts may be older, by at most the time since the question.
+ * A testimony gives the age of each fact at the moment of the answer. Answers
+ * arrive at different times, so all ages are converted to the end of the
+ * collection. The transit time of an answer is unknown, so its facts may be
+ * older, by at most the time since the query was sent.
  */
 export class TestimonyCollector {
   readonly #answers = new Map<string, { atMs: number; testimony: Testimony }>();
@@ -208,7 +242,10 @@ export class TestimonyCollector {
     readonly askedMs: number,
   ) {}
 
-  /** Takes the answer of another member, which may be anything. */
+  /**
+   * Adds the answer of another member. An answer that cannot be decoded is
+   * ignored.
+   */
   answered(from: string, payload: Uint8Array, nowMs: number): void {
     const testimony = decodeTestimony(payload);
     if (testimony !== undefined) this.add(from, testimony, nowMs);
@@ -219,7 +256,11 @@ export class TestimonyCollector {
     this.#answers.set(from, { atMs: nowMs, testimony });
   }
 
-  /** @param own what the asking node itself knows now */
+  /**
+   * Ends the collection.
+   *
+   * @param own the asker's testimony at this moment
+   */
   end(own: Testimony, nowMs: number): Case {
     const { subject, asker, askedMs } = this;
     const answeredMs = this.#answers.get(subject)?.atMs ?? askedMs;

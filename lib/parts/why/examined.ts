@@ -1,4 +1,7 @@
-/** What "is well" rests on: the things that `serf why` has looked at, and those that it has not. */
+/**
+ * Describes what `serf why` has checked and what it has not, so that readers
+ * know how much "is healthy" means.
+ */
 
 import type { Case } from "./evidence.ts";
 import { isAnswered, isLate, type Trial } from "./symptoms.ts";

@@ -1,8 +1,9 @@
 /**
- * Observes what `agent_doctor.ts` judges.
+ * Collects the observations that `agent_doctor.ts` judges.
  *
- * Everything is read or asked at the same time, so it takes a few seconds at most. It
- * changes nothing, and removes the files that it writes to see whether there is room.
+ * All tests and queries run at the same time, so this takes a few seconds at
+ * most. It changes nothing, and removes the files that it writes to test for
+ * free space.
  */
 
 import { localAddresses } from "../../platform/mod.ts";
@@ -46,16 +47,25 @@ import {
 } from "./diagnosis.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
 
-/** Live members that are tried; in larger clusters, a random choice. */
+/**
+ * The most live members that are tried. In a larger cluster they are chosen at
+ * random.
+ */
 const TRIED_MAX = 32;
 
-/** Longest wait for checks of services; then their last results count, ms. */
+/**
+ * The longest wait for the health checks to run again. After it, their previous
+ * results are used.
+ */
 const CHECKS_MS_MAX = 3_000;
 
-/** What is shown of a line of the log, characters. */
+/** The most characters of a log line that are shown. */
 const LINE_MAX = 300;
 
-/** Counters of which any is a loss. What they mean, and why, is in their definitions. */
+/**
+ * The counters whose every increment means that something was lost. `lossesOf`
+ * takes the description and the usual cause from each metric's definition.
+ */
 const LOSSES = [
   "agent.bodies.lost",
   "agent.handlers.lost",
@@ -69,7 +79,10 @@ const LOSSES = [
   "agent.syslog.dropped",
   "agent.metrics.dropped",
 ];
-/** Packets that the system has dropped, which have a check of their own. */
+/**
+ * Counts the packets that the system dropped. The check `buffer` reports it
+ * separately.
+ */
 const RECEIVES_DROPPED = "memberlist.udp.receive_dropped";
 
 export interface ExaminedSettings {
@@ -82,7 +95,10 @@ export interface ExaminedSettings {
   readonly tagsFile: string;
 }
 
-/** Names are those of members. What the system or the agent does not tell is `undefined`. */
+/**
+ * Everything that `serf doctor` judges. A field is `undefined` if the system or
+ * the agent does not report it.
+ */
 export type Observations = Awaited<ReturnType<typeof observeAll>>;
 
 export async function observe(
@@ -91,7 +107,11 @@ export async function observe(
   return await observeAll(...given);
 }
 
-/** @param options.all whether to ask the other members about themselves, too */
+/**
+ * Runs all tests and queries.
+ *
+ * @param options.all whether to ask the other members about themselves too
+ */
 async function observeAll(
   agent: ExaminedAgent,
   settings: ExaminedSettings,
@@ -116,11 +136,12 @@ async function observeAll(
   const services = (await answers.checks?.(undefined, asker) ?? []).flatMap((
     { name, level, output },
   ) => level === undefined ? [] : [{ name, level, output }]);
-  // Loads the views, which most agents do without.
+  // Only ask about traffic if a check fails: it loads the views, which most
+  // agents never need.
   const isFailing = services.some(({ level }) => level === "critical");
   const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
   const plugins = pluginsOf(await answers.plugins(undefined, asker));
-  // The agent knows the rest by itself, at this moment.
+  // Everything else is read from the agent's own state, at one moment.
   const { testimonies } = reported;
   const stats = engine.stats();
   const members = engine.members();
@@ -150,9 +171,9 @@ async function observeAll(
       tagBytes: encodeTags(member.tags, settings.protocolVersion).length,
       isFitForDns: nodeNameProblem(member.name) === undefined,
     })),
-    /** Where others send their packets, and whether this machine has that address. */
+    /** The advertised address, and whether this machine has it. */
     advertised: advertisedBy(node),
-    /** Some live members, and which ways to each work. */
+    /** The trials of the members that are still alive. */
     trials: new Map([...trials].filter(isAlive)),
     verdicts: verdictsOf(engine, name, nowMs, { names, trials, testimonies }),
     expect: settings.expect,
@@ -168,7 +189,7 @@ async function observeAll(
     logged: {
       errors: linesOf(agent.recentProblems("ERR")),
       warnings: linesOf(agent.recentProblems("WARN")),
-      // As for `serf monitor`.
+      // As with `serf monitor`, only the right `admin` may read the log.
       isSecret: !asker.rights.allows("admin"),
     },
     doubts: process.doubts,
@@ -184,12 +205,16 @@ async function observeAll(
 function advertisedBy({ advertised: { host, port } }: NodeDriver) {
   return {
     address: formatEndpoint(host, port),
-    // The interface of a machine has one loopback address, and answers to all.
+    // The loopback interface lists one address, but answers at all of
+    // 127.0.0.0/8.
     isOurs: host.startsWith("127.") || isOfThisMachine(host),
   };
 }
 
-/** Also true if the system does not tell its addresses. */
+/**
+ * Whether this machine has the address. If the system cannot list its
+ * addresses, we assume that it does.
+ */
 function isOfThisMachine(host: string): boolean {
   try {
     return localAddresses().some(({ address }) => address === host);
@@ -211,10 +236,11 @@ function membersToTry(members: readonly Member[], self: string): string[] {
 }
 
 /**
- * What all members say about themselves, this one included, and how far their wall clocks are
- * ahead of most, ms; those of other programs do not tell.
+ * Asks all members, this one included, about themselves. The result also has
+ * how far each wall clock is ahead of the majority. HashiCorp's agents do not
+ * answer.
  *
- * @param surveys without them, nobody is asked
+ * @param surveys `undefined` to ask no member, which gives empty results
  */
 async function askMembers(
   driver: NodeDriver,
@@ -235,22 +261,28 @@ async function askMembers(
       const disk = diskErrorIn(notesIn(payload));
       if (isMember && from !== self && disk) otherDisks.set(from, disk);
       if (reportedMs === undefined || !isMember) continue;
-      // It was read between the question and the answer.
+      // The member read its clock between our query and its answer, so only a
+      // time outside of that span proves a difference.
       const nearestMs = Math.min(Math.max(reportedMs, asked.wallMs), wallMs);
       aheadMs.set(from, reportedMs - nearestMs);
     }
   }
   return {
     aheadMs: comparedWithMost(aheadMs),
-    /** What is wrong with the plug-ins of other members. */
+    /** The problems of the plug-ins of other members. */
     otherPlugins: findings.all,
-    /** What other members have lately logged about their disks, by name. */
+    /**
+     * The disk errors that other members have recently logged, by member name.
+     */
     otherDisks,
     testimonies: inquiry.testimonies(monotonicMs()),
   };
 }
 
-/** Of two members with different times, neither is most, and ours counts. */
+/**
+ * Converts clock offsets from our clock into offsets from the median. Two
+ * members have no majority, so our clock then stays the reference.
+ */
 export function comparedWithMost(
   aheadMs: ReadonlyMap<string, number>,
 ): ReadonlyMap<string, number> {
@@ -260,7 +292,10 @@ export function comparedWithMost(
   return new Map([...aheadMs].map(([name, ms]) => [name, ms - mostMs]));
 }
 
-/** What `serf why` would say of some members, with no further question to anybody. */
+/**
+ * The verdicts that `serf why` would give about these members from what we
+ * already know. Healthy members and unknown causes are left out.
+ */
 function verdictsOf(
   engine: Pick<NodeDriver["engine"], "testimony">,
   self: string,
@@ -283,7 +318,10 @@ function verdictsOf(
   }));
 }
 
-/** The other member that has sent something, or its host if that is not clear. */
+/**
+ * The name of the other member at an address, or only the host if no single
+ * member fits.
+ */
 export function senderAt(
   address: string,
   members: readonly Member[],
@@ -299,7 +337,7 @@ export function senderAt(
   return found?.name ?? host;
 }
 
-/** Addresses, and providers of addresses, with the reason if one is of no use now. */
+/** The configured seeds, each with an error if it cannot be resolved now. */
 async function seedsOf({ name, answers }: ExaminedAgent, asker: Asker) {
   const { seeds } = await answers.seeds(undefined, asker);
   return seeds.map(({ seed, error, places }) => ({
@@ -309,18 +347,24 @@ async function seedsOf({ name, answers }: ExaminedAgent, asker: Asker) {
   }));
 }
 
-/** How many answering members have each key. */
+/**
+ * Counts how many of the answering members have each key; `undefined` without
+ * encryption.
+ */
 async function keysOf(surveys: MemberSurveys, isEncrypted: boolean) {
   if (!isEncrypted) return undefined;
   const { nodes, responses, errors, keyCounts } = await surveys.keys();
   return {
     nodes,
     counts: [...(keyCounts?.values() ?? [])],
-    /** Members that did not answer, or with an error. */
+    /** How many members did not answer, or answered with an error. */
     silent: Math.max(0, nodes - responses) + errors,
   };
 }
 
+/**
+ * Tests whether the agent can write each of its configured files and folders.
+ */
 async function checkFiles(
   { snapshotPath, keyringFile, tagsFile, eventLog, bodiesDir }:
     ExaminedSettings,
@@ -374,7 +418,10 @@ function pluginsOf({ plugins }: RpcPluginsReport) {
   });
 }
 
-/** What was lost in the last minute, and the usual cause, as the end of a sentence. */
+/**
+ * What was lost in the last minute, each with its usual cause as the end of a
+ * sentence.
+ */
 function lossesOf(recent: RpcMetricsReport, metrics: Metrics) {
   return LOSSES.flatMap((name) => {
     const count = sumOf(recent, name);
@@ -385,38 +432,49 @@ function lossesOf(recent: RpcMetricsReport, metrics: Metrics) {
   });
 }
 
-/** The sum of a counter in the last minute. Its name may have that of the host before it. */
+/**
+ * The sum of a counter over the last minute. The reported name may begin with
+ * the host name.
+ */
 function sumOf({ intervals }: RpcMetricsReport, name: string): number {
   return intervals.flatMap(({ metrics }) => metrics)
     .filter((each) => each.name.endsWith(name))
     .reduce((total, { sum }) => total + sum, 0);
 }
 
-// --- What was noted about others ---------------------------------------------------
+// --- Facts that this agent has recorded -------------------------------------
 
 /**
- * Trouble that goes on shows again within this time, ms: a member that cannot reach us accuses
- * us again soon after each refutation, and one with another key tries to join.
+ * A problem that persists shows again within this time: a member that cannot
+ * reach us accuses us again soon after each refutation, and a member with
+ * another key keeps trying to join.
  */
 const RECENT_MS = 60_000;
-/** Fewer accusations were ended by a success, such as after a restart. */
+/** Fewer accusations than this are normal, for example after a restart. */
 const ACCUSATIONS_MIN = 3;
 
 interface Suspicions {
   readonly hasFacts: boolean;
-  /** Members that do not reach this one now, and so accuse it again and again. */
+  /**
+   * The members that keep suspecting this one, and so probably cannot reach it.
+   */
   readonly accusers: readonly string[];
-  /** Members, or hosts that are none, that sent what our keys do not decrypt. */
+  /** The members or hosts that sent messages which our keys do not decrypt. */
   readonly otherKeys: readonly string[];
   readonly otherLabels: readonly string[];
-  /** Names that are taken and claimed again. */
+  /**
+   * The names that a second node has claimed, each with that node's address.
+   */
   readonly claims: readonly string[];
 }
 
 /**
- * @param ring absent if the node keeps no facts
- * @param nameAt the member at an address, or that address without its port, which is a new one
- * for each connection
+ * Finds accusers, wrong keys, wrong labels and name conflicts in the facts of
+ * the last minute.
+ *
+ * @param ring the recorded facts; `undefined` if the node keeps none
+ * @param nameAt returns the member at an address, or else the address without
+ *   its port, which differs for each connection
  */
 export function suspicionsOf(
   ring: FactRing | undefined,
@@ -440,7 +498,8 @@ export function suspicionsOf(
 }
 
 function accusers(facts: readonly Fact[], self: string): readonly string[] {
-  // After a restart, the cluster may still have our own leave, which we refute as well.
+  // After a restart we also refute our own earlier leave, which is no
+  // accusation.
   const refuted = facts.filter(({ kind, who, other }) =>
     kind === FactKind.refuted && who === self && other !== self
   );

@@ -1,16 +1,19 @@
 /**
- * Limits the queries that clients with the right `read` can make this agent send.
+ * Limits the queries that clients with the right `read` can make this agent
+ * send.
  *
- * Every query takes room in gossip, and members answer only a few a second for each agent.
- * Members of earlier releases count looks and changes together. So clients that ask the same
- * question share one query, and different questions wait for their turn.
+ * Every query uses gossip bandwidth, and members answer only a few a second for
+ * each agent. Members of earlier releases have one budget for queries that read
+ * and queries that change something, so many reads could block a change.
+ * Therefore clients that ask the same question share one query, and different
+ * questions wait in a queue.
  */
 
 import { Budget, type BudgetRate } from "../../kit/budget.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { StateError } from "../../serf/core.ts";
 
-/** Most different questions that wait for their turn. Further ones are refused. */
+/** The most different queries that may wait. Further queries are refused. */
 const WAITING_MAX = 16;
 
 export class PacedQueries<Result> {
@@ -18,13 +21,19 @@ export class PacedQueries<Result> {
   readonly #budget: Budget;
   readonly #gapMs: number;
   readonly #signal: AbortSignal;
-  /** The looks that wait or run, by subject. */
+  /** The queries that wait or run, by subject. */
   readonly #pending = new Map<string, Promise<Result>>();
-  /** Resolves when the last waiting look has started. */
+  /** Resolves when the last waiting query may start. */
   #lastTurn: Promise<void> = Promise.resolve();
   #waiting = 0;
 
-  /** @param signal makes the waiting looks fail, because the agent stops */
+  /**
+   * Creates an empty queue.
+   *
+   * @param send sends the query about a subject, and returns its result
+   * @param signal is aborted when the agent stops, and makes the waiting
+   *   queries fail
+   */
   constructor(
     send: (subject: string) => Promise<Result>,
     rate: BudgetRate,
@@ -37,9 +46,9 @@ export class PacedQueries<Result> {
   }
 
   /**
-   * The result of the look at this subject that is under way, or else of a new one.
+   * The result of the pending query about this subject, or else of a new query.
    *
-   * @throws {StateError} if too many others wait, or the agent stops
+   * @throws {StateError} if too many other queries wait, or the agent stops
    */
   async resultFor(subject: string): Promise<Result> {
     let result = this.#pending.get(subject);

@@ -1,4 +1,7 @@
-/** The answer to `serf why`, as one JSON document for all who show it. */
+/**
+ * Builds the answer to `serf why`: one JSON document for the command, the HTTP
+ * port and the library.
+ */
 
 import { factName } from "../../facts/kinds.ts";
 import { type AgentFinding, findingsText } from "./balancers.ts";
@@ -18,9 +21,12 @@ import {
   type WorkReport,
 } from "../../views/traffic_text.ts";
 
-/** One line of the history: what one or several members noted at about one time. */
+/**
+ * One line of the timeline: what one or more members recorded at about the same
+ * time.
+ */
 export interface WhyLine {
-  /** When it began and when it was last seen, ms ago. */
+  /** How long ago it was first seen; `last_ago_ms` is the last time. */
   readonly ago_ms: number;
   readonly last_ago_ms: number;
   readonly fact: string;
@@ -31,42 +37,52 @@ export interface WhyLine {
 
 /** The verdict of a load balancer's own checks. */
 export interface WhyBalancer {
-  /** The member that has the plug-in, and the name of the plug-in. */
+  /** The member that runs the plug-in; `plugin` is the plug-in's name. */
   readonly agent: string;
   readonly plugin: string;
   readonly up: boolean;
   readonly text: string;
 }
 
-/** Why a member is as it is, for people and programs. */
+/** The explanation of a member's state, for people and programs. */
 export interface WhyReport {
   readonly node: string;
   readonly cause: Cause;
-  /** If not, it is only the most likely cause. */
+  /** If false, `cause` is only the most likely cause. */
   readonly certain: boolean;
   readonly verdict: string;
   readonly advice: string;
   /** The members that the verdict is about. */
   readonly blamed: readonly string[];
-  /** Further causes that hold now, too; missing if there are none. */
+  /** Further causes that also apply now; absent if there are none. */
   readonly also?: readonly {
     readonly cause: Cause;
     readonly verdict: string;
     readonly advice: string;
   }[];
-  /** What was looked at, and what was not; only if the member seems well now. */
+  /**
+   * What was checked and what was not; present only if the member seems healthy
+   * now.
+   */
   readonly examined?: string;
-  /** Who has answered. */
+  /** The members whose testimony was used. */
   readonly witnesses: readonly string[];
-  /** Oldest first. */
+  /** What the witnesses recorded, oldest first. */
   readonly timeline: readonly WhyLine[];
-  /** Whether it gets work; missing if the agent does not know the member. */
+  /**
+   * Whether the member gets traffic; absent if the agent does not know the
+   * member.
+   */
   readonly work?: WorkReport;
-  /** What load balancers that should send it traffic say of it; missing if none can tell. */
+  /**
+   * What load balancers report about the member; absent if no balancer reports.
+   */
   readonly balancers?: readonly WhyBalancer[];
 }
 
-/** Equal notes that follow each other within this time are one line, ms. */
+/**
+ * Equal facts that follow each other within this time are merged into one line.
+ */
 const MERGE_WITHIN_MS = 15_000;
 const LINES_MAX = 100;
 
@@ -97,7 +113,10 @@ export function reportOf(given: Case): WhyReport {
   };
 }
 
-/** What the lists say of a member, corrected by what the balancers do. */
+/**
+ * Whether a member gets traffic according to the lists, corrected by what the
+ * load balancers report.
+ */
 function correctedTraffic(
   traffic: DescribedTraffic,
   { asker, balancers = [] }: Case,
@@ -115,7 +134,8 @@ function correctedTraffic(
     cause,
   );
   const isKeptInList = traffic.held !== undefined || traffic.isLastServer;
-  // Without a list here, the agent knows only what one would do.
+  // If no plug-in here lists the member, the agent only knows what such a list
+  // would do.
   if (
     isKeptInList && cause !== "held" &&
     traffic.lists.length + balancers.length === 0
@@ -142,7 +162,7 @@ interface DraftLine {
   count: number;
   readonly fact: string;
   readonly witnesses: Set<string>;
-  /** Who the line is about. */
+  /** The members that the sentence begins with. */
   readonly actors: Set<string>;
   readonly predicate: string;
 }
@@ -152,7 +172,10 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
     facts.map((fact) => ({ witness, fact }))
   ).sort((a, b) => b.fact.firstAgoMs - a.fact.firstAgoMs);
   const drafts: DraftLine[] = [];
-  /** The last one of each text. Earlier ones are too old already. */
+  /**
+   * The latest line with each text. Facts are sorted by time, so earlier lines
+   * are too old to merge with.
+   */
   const latest = new Map<string, DraftLine>();
   for (const { witness, fact } of notes) {
     const name = factName(fact.kind);
@@ -172,7 +195,8 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
       latest.set(key, draft);
     }
     draft.lastMs = Math.min(draft.lastMs, lastAgoMs);
-    // Of a deed, only the number of witnesses would be counted.
+    // Every witness records the same act of another member, so a sum would only
+    // count witnesses.
     draft.count = isActOfOther ? 1 : draft.count + count;
     draft.actors.add(actor);
     draft.witnesses.add(witness);

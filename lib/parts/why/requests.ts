@@ -1,4 +1,4 @@
-/** What clients can ask about the health of members. */
+/** The requests behind `serf why` and `serf doctor`. */
 
 import { bool, lossyStr, map, slice, str, struct } from "../../wire/record.ts";
 import { document, json, only } from "../../control/records.ts";
@@ -19,7 +19,10 @@ export const doctor = request("doctor", {
   scope: "read",
 });
 
-/** What members say of their failing checks. It takes 2 s if one does not answer. */
+/**
+ * Asks members for the output of their failing checks. It takes 2 s if a member
+ * does not answer.
+ */
 export const failedChecks = request("failed-checks", {
   args: struct({ nodes: ["Nodes", slice(str)] }),
   answer: only("Members", map(lossyStr, json<readonly FailedCheck[]>())),

@@ -1,9 +1,11 @@
 /**
- * Finds members that advertise the same address: at most one of them can be reached there, so
- * they alternate between failed and alive. It is the most frequent mistake behind a NAT or in
- * containers, and nothing else in the log points to it.
+ * Finds members that advertise the same address. At most one of them can be
+ * reached there, so they alternate between failed and alive. This is the most
+ * frequent mistake behind a NAT or in containers, and nothing else in the log
+ * points to it.
  *
- * A node that was restarted under a new name looks the same until its old name fails.
+ * A node that was restarted under a new name looks the same until its old name
+ * fails.
  */
 
 import { formatEndpoint } from "../../kit/address.ts";
@@ -12,8 +14,9 @@ import { isMemberEvent, type SerfEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 
 /**
- * Most addresses reported while an agent runs. Without encryption anyone can cause
- * these lines, and this many are enough to notice the problem.
+ * The most addresses that are reported while an agent runs. Without encryption
+ * anyone can cause these log lines, and this many are enough to notice the
+ * problem.
  */
 const REPORTED_MAX = 32;
 
@@ -22,7 +25,12 @@ export class SharedAddresses {
   readonly #names = new Map<string, string>();
   readonly #reported = new Set<string>();
 
-  /** @returns lines for the log, if members share an address */
+  /**
+   * Follows the member events.
+   *
+   * @returns a warning for the log for each address that is newly found to be
+   *   shared
+   */
   see(event: SerfEvent): string[] {
     if (!isMemberEvent(event)) return [];
     const { type, members } = event;

@@ -1,19 +1,31 @@
 /**
- * What the trial of a member shows, and whose fault that is.
+ * Finds symptoms in a trial (a connectivity test of one member), and decides
+ * whose fault they are.
  *
- * A symptom is seen on the way between two members, so it alone blames neither. The trials of
- * other members at the same moment decide: the fault is where the ways with the symptom meet.
+ * A symptom appears on the path between two members, so by itself it blames
+ * neither. The trials of other members at the same moment decide: if all paths
+ * show the symptom, the fault is at the asker, and if only one path does, it is
+ * at that member.
  */
 
 import type { OperationResult } from "../../serf/output.ts";
 
-/** Which ways from the asker to a member work. */
+/**
+ * The result of testing a member with short pings, a long ping and a TCP
+ * connection.
+ */
 export type Trial = NonNullable<OperationResult["trial"]> & {
-  /** The asker's own system has refused to send to this address during the trial. */
+  /**
+   * Present if the asker's own system refused to send to this address during
+   * the trial.
+   */
   readonly sendError?: { readonly address: string; readonly text: string };
 };
 
-/** What can be wrong with a member that answers. The names are those of the causes. */
+/**
+ * What can be wrong with a member that answers. Each symptom is also the name
+ * of a `Cause`.
+ */
 export type Symptom =
   | "udpFiltered"
   | "tcpFiltered"
@@ -21,12 +33,12 @@ export type Symptom =
   | "mtu"
   | "lossy";
 
-/** Answers that take longer are late in any network, ms. */
+/** An answer that takes longer is late in any network. */
 const LATE_MS = 500;
-/** Fewer pings without an answer are chance. */
+/** Fewer unanswered pings can be chance. */
 const LOST_MIN = 3;
 
-/** Whether the member has answered in any way. */
+/** Whether the member answered over UDP or TCP. */
 export function isAnswered({ shortMs, longMs, stream }: Trial): boolean {
   return (shortMs ?? longMs) !== undefined || stream === "answered";
 }
@@ -35,12 +47,18 @@ function firstAnswerMs({ shortMs, longMs }: Trial): number {
   return Math.min(shortMs ?? Infinity, longMs ?? Infinity);
 }
 
-/** Whether a member, or at least its machine, answers as fast as a healthy one. */
+/**
+ * Whether the member answered a ping in time, or its machine refused the
+ * connection.
+ */
 export function isTimely(trial: Trial): boolean {
   return trial.stream === "refused" || firstAnswerMs(trial) <= LATE_MS;
 }
 
-/** Whether pings were answered, but none in time. No answer at all is not late. */
+/**
+ * Whether pings were answered, but none in time. A member that never answers is
+ * not late.
+ */
 export function isLate(trial: Trial): boolean {
   const ms = firstAnswerMs(trial);
   return ms > LATE_MS && ms < Infinity;
@@ -50,7 +68,10 @@ function unansweredPings({ pings }: Trial): number {
   return pings === undefined ? 0 : pings.sent - pings.answered;
 }
 
-/** Whether short pings were answered in time, and nearly all of them. */
+/**
+ * Whether the first ping was answered in time, and nearly all pings were
+ * answered.
+ */
 export function isSteady(trial: Trial): boolean {
   return firstAnswerMs(trial) <= LATE_MS && unansweredPings(trial) < LOST_MIN;
 }
@@ -65,11 +86,13 @@ export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
     case "udpFiltered":
       return false;
     case "lossy":
-      // Pings that are only missing at the end may wait at a member that stands still.
+      // If only the last pings are unanswered, they may be waiting at a stalled
+      // member instead of being lost.
       return unansweredPings(trial) >= LOST_MIN && (trial.pings?.lost ?? 0) > 0;
     case "refusal":
       return stream === "refused" || isTurnedAway;
-    // Where short pings are lost or late, connections and long pings fail by chance.
+    // The next two need a steady path: where short pings are lost or late,
+    // connections and long pings fail by chance.
     case "tcpFiltered":
       return isSteady(trial) && stream === "failed";
     case "mtu":
@@ -78,11 +101,14 @@ export function hasSymptom(trial: Trial, symptom: Symptom): boolean {
 }
 
 /**
- * Where the cause of a symptom lies. Members that do not answer at all are not compared.
+ * Decides where the cause of a symptom lies. Members that do not answer at all
+ * are not compared.
  *
- * @param trial of the member in question; `undefined` if that is the asker itself
+ * @param trial the trial of the subject; `undefined` if the subject is the
+ *   asker itself
  * @param companions the trials of other members
- * @returns "several" if some companions have it too, and "either" if there is none to compare
+ * @returns "several" if some companions have the symptom too, and "either" if
+ *   there is no companion to compare with
  */
 export function whoseSymptom(
   symptom: Symptom,
@@ -104,13 +130,19 @@ export function whoseSymptom(
   return others.some(has) || traces * 2 >= others.length ? "several" : "member";
 }
 
-/** Loss is a matter of chance, so a way that shares it may show only a little. */
+/**
+ * Whether a trial shows any packet loss. Loss is random, so a path that shares
+ * the fault may lose only a few pings.
+ */
 export function hasTraceOf(trial: Trial, symptom: Symptom): boolean {
   return symptom === "lossy" && trial.shortMs !== undefined &&
     unansweredPings(trial) > 0;
 }
 
-/** `9 of 24 pings got no answer in time`, summed over the members that answered any. */
+/**
+ * Sums up the members that answered any ping, as in `9 of 24 pings got no
+ * answer in time`.
+ */
 export function lossText(trials: readonly (Trial | undefined)[]): string {
   let [lost, sent] = [0, 0];
   for (const trial of trials) {

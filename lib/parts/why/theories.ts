@@ -1,25 +1,31 @@
 /**
- * The theories about what is wrong with a member.
+ * The theories about what is wrong with a member. `evidence.ts` explains the
+ * terms.
  *
- *     does it answer the asker now?
- *       no   -> the reason: left, crashed, hangs, cut off, other keys, ...
- *       half -> the way that is closed: UDP, TCP, long packets
- *       yes  -> it is well. What happened to it lately explains, and accuses nobody
+ * |    Does the member answer the asker now?
+ * |      no     -> find the reason: left, crashed, hangs, cut off, other keys, ...
+ * |      partly -> find what is blocked: UDP, TCP, long packets
+ * |      yes    -> it is healthy; recent events are explained, but blame nobody
  *
- * Each theory looks for the facts that its cause leaves behind, and says which others it
- * beats: those that leave some of the same facts. Where two hold and neither beats the other,
- * both have happened: the latest comes first, and all that go on are told.
+ * Each theory looks for the facts that its cause leaves behind. It also lists
+ * the theories that it beats: those that rest on some of the same facts, but
+ * explain less. If two theories hold and neither beats the other, both causes
+ * are real. The most recent is the verdict, and all that continue are reported
+ * with it.
  *
  * The rules for every theory:
  *
- * - The present trial overrules older facts. A member that refuses connections is not slow.
+ * - The present trial overrules older facts. A member that refuses connections
+ *   is not slow.
  * - One sample proves nothing. `symptoms.ts` says how many a symptom takes.
  * - If all members look alike, the asker suspects itself first.
- * - An error of the asker's own system is no silence of the other member.
- * - If another reading fits as well, the verdict gives it as its `doubt`.
+ * - If the asker's own system refuses to send, the other member does not count
+ *   as silent.
+ * - If another explanation fits as well, the verdict gives it as its `doubt`.
  *
- * A theory is certain only if no other cause leaves the same facts: silence alone never
- * is, because a dead machine, a cut cable and a lost route look alike from here.
+ * A theory is certain only if no other cause leaves the same facts. Silence
+ * alone is never certain, because a dead machine, a cut cable and a lost route
+ * look alike from here.
  */
 
 import { FactKind, type FactName } from "../../facts/kinds.ts";
@@ -38,29 +44,43 @@ import type { Cause, Verdict } from "./words.ts";
 import { explainTraffic, type WorkCause } from "../../views/traffic_text.ts";
 
 interface Theory {
-  /** Causes that leave some of the same facts, but explain less. */
+  /**
+   * The causes that are dropped if this theory holds, because they explain less
+   * of the same facts.
+   */
   readonly beats?: readonly Cause[];
-  /** What is known of the cause, if the evidence speaks for it. */
+  /**
+   * Returns the details of the cause, or `undefined` if the evidence does not
+   * support it.
+   */
   holds(evidence: Evidence): Finding | undefined;
 }
 
-/** The fields of a verdict that differ from the usual ones. */
+/** The fields of a verdict that differ from the defaults in `explain`. */
 type Finding = Partial<Omit<Verdict, "cause">>;
 
-/** Something that goes on leaves a fact at least this often, ms. */
+/** A problem that continues leaves a fact at least this often. */
 const ONGOING_MS = 30_000;
-/** Clocks, and the moments at which members notice the same thing, differ by this, ms. */
+/**
+ * The tolerance for the moments at which different members notice the same
+ * thing.
+ */
 const SLACK_MS = 5_000;
-/** A member that stood still for less has no trouble that others would notice, ms. */
+/** Other members do not notice a stall that is shorter than this. */
 const STANDSTILL_MS = 2_000;
-/** Nobody overlooks a member that does not answer for so long, ms. */
+/** Other members always notice a member that does not answer for this long. */
 const NOTICED_MS = 30_000;
 /** Fewer events of a kind are no pattern. */
 const PATTERN_COUNT_MIN = 3;
-/** Trouble that one in so many witnesses has is a trouble of the network. */
+/**
+ * If one in this many witnesses has a problem, it is a problem of the network.
+ */
 const WITNESS_SHARE_DIVISOR = 4;
 
-/** What a member that does not answer looks like in any case. */
+/**
+ * The causes that only describe how a member fails to answer. Any more specific
+ * cause beats them.
+ */
 const SILENCE: readonly Cause[] = [
   "hung",
   "turnsAway",
@@ -68,7 +88,10 @@ const SILENCE: readonly Cause[] = [
   "cut",
   "crashed",
 ];
-/** What is wrong with a member that answers, but not in every way. */
+/**
+ * The causes for a member that answers, but not over every transport or not
+ * reliably.
+ */
 const PARTIAL_FAILURES: readonly Cause[] = [
   "udpFiltered",
   "tcpFiltered",
@@ -76,7 +99,10 @@ const PARTIAL_FAILURES: readonly Cause[] = [
   "mtu",
   "lossy",
 ];
-/** Trouble of the whole network, and what has happened to a member that is well. */
+/**
+ * Problems of the whole network, and past events at a member that is healthy
+ * now.
+ */
 const BACKGROUND: readonly Cause[] = [
   "loss",
   "lateness",
@@ -118,7 +144,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   crashed: {
     holds(e) {
       if (e.answers || e.stream !== "refused") return undefined;
-      // A firewall between two members refuses too, but not one between all.
+      // A firewall between two members refuses connections too, so certainty
+      // needs a second witness, unless the cluster has only two members.
       const { witnesses } = e.seenByOthers("refused");
       const isCertain = e.trial !== undefined &&
         (witnesses.length > 1 || e.own.known === 2);
@@ -133,7 +160,7 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     },
   },
   turnsAway: {
-    // A process that hangs closes nothing.
+    // A process that hangs does not close connections.
     beats: ["hung"],
     holds: (e) =>
       !e.answers && e.trial?.isTurnedAway ? unlessAllAlike(e, {}) : undefined,
@@ -192,7 +219,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: ["moved", "restarted", "restartedBlank", ...SILENCE],
     holds(e) {
       const { newest, lastAgoMs } = e.seenByOthers("claimed");
-      // Afterwards, the members may have believed the other one.
+      // If the member joined or moved after the claim, the cluster may have
+      // accepted the other node.
       const isSettled =
         lastAgoMs + SLACK_MS > e.seenByOthers("joined", "moved").lastAgoMs;
       if (newest === undefined || lastAgoMs > ONGOING_MS || isSettled) {
@@ -246,19 +274,22 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     holds(e) {
       const finding = blameFor(e, "lossy");
       if (finding === undefined) return undefined;
-      // Unless it stands out, the testimonies about the whole network say more.
+      // Unless this member stands out, the theories about the whole network
+      // explain more.
       const isCommon = finding.blamed !== undefined &&
         (networkWideLoss(e) ?? networkWideFinding(e, "answeredLate")) !==
           undefined;
       if (isCommon) return undefined;
       const isOwn = finding.isOwn === true;
       const detail = lossText(isOwn ? e.trials : [e.trial]);
-      // One witness cannot tell the network from its own cable.
+      // One witness cannot tell a lossy network from its own bad cable, so
+      // nobody is blamed.
       return { ...finding, detail, ...(isOwn && { blamed: [] }) };
     },
   },
 
-  // --- It answers, but gets no work -----------------------------------------------
+  // --- It answers, but gets no traffic
+  // ----------------------------------------
 
   drained: trafficTheory("drained"),
   held: trafficTheory("held"),
@@ -266,7 +297,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   checkWarns: trafficTheory("checkWarns"),
   flaps: trafficTheory("flaps"),
   balancerDown: {
-    // These say that it gets work. The others explain why it gets none.
+    // `held` and `checkWarns` would claim that the member gets traffic. The
+    // other traffic causes stay, because they explain why it gets none.
     beats: ["held", "checkWarns", "slow", ...BACKGROUND],
     holds({ answers, balancers, check }) {
       const down = balancers.filter(({ level }) => level === "fail");
@@ -277,7 +309,8 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     },
   },
 
-  // --- It is well, and something has happened to it -------------------------------
+  // --- It is healthy, and something has happened to it
+  // ------------------------
 
   restarted: { holds: (e) => restartFinding(e, true) },
   restartedBlank: { holds: (e) => restartFinding(e, false) },
@@ -311,12 +344,15 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
     beats: ["loss"],
     holds: (e) => networkWideFinding(e, "answeredLate"),
   },
-  // They are rare.
+  // Broken connections are rare, so one member for each witness is enough.
   brokenStreams: { holds: (e) => networkWideFinding(e, "broken", 1) },
   duplicates: { holds: (e) => networkWideFinding(e, "repeated") },
 };
 
-/** The best verdict, followed by any others that hold now. */
+/**
+ * Applies all theories. Returns the best verdict, followed by any others that
+ * apply now.
+ */
 export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
   const evidence = new Evidence(given);
   const { subject, answers, trial } = evidence;
@@ -343,7 +379,11 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
   return [{ ...usual, cause, isCertain: answers && isFlawless, blamed: [] }];
 }
 
-/** @param beats causes that this one explains, besides the background */
+/**
+ * The theory that a path has this symptom.
+ *
+ * @param beats the causes that it beats, in addition to `BACKGROUND`
+ */
 function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Theory {
   return {
     beats: [...beats, ...BACKGROUND],
@@ -351,7 +391,10 @@ function blockedPath(symptom: Symptom, ...beats: readonly Cause[]): Theory {
   };
 }
 
-/** Who is at fault for a symptom of the present trials, if anybody has it. */
+/**
+ * Decides who is at fault for a symptom in the present trials; `undefined` if
+ * it does not appear.
+ */
 function blameFor(e: Evidence, symptom: Symptom): Finding | undefined {
   const { asker, trial, companions } = e;
   const detail = asker;
@@ -378,7 +421,10 @@ function uncomparedText(asker: string): string {
   return `no other member could be compared, so the cause may also be at ${asker}`;
 }
 
-/** Doubts a finding about a member that does not answer, if all others look the same. */
+/**
+ * Returns the finding about a member that does not answer, or a doubtful one if
+ * all companions fail in the same way.
+ */
 function unlessAllAlike(e: Evidence, finding: Finding): Finding {
   const { companions, stream, asker } = e;
   const isAlike = companions.size >= 2 &&
@@ -390,9 +436,13 @@ function unlessAllAlike(e: Evidence, finding: Finding): Finding {
   return isAlike ? { blamed: [], doubt } : finding;
 }
 
-/** The asker gets the answers of several members late, and none in time. */
+/**
+ * Finds that the asker itself is slow: several members answer it late, and none
+ * in time.
+ */
 function askerIsSlow(e: Evidence): Finding | undefined {
-  // A member that is cut off loses the others; a slow one hears of them in the end.
+  // A member that is cut off declares the others failed. A slow member still
+  // counts most of them as alive.
   const isConfirmed = e.isLagging && e.own.live * 2 > e.own.known &&
     Evidence.membersWith(e.own, "answeredLate") +
           e.trials.filter(isLate).length >= 2;
@@ -405,6 +455,10 @@ function askerIsSlow(e: Evidence): Finding | undefined {
   };
 }
 
+/**
+ * Finds that the subject is slow: it has answered late recently, and the trial
+ * does not contradict that.
+ */
 function subjectIsSlow(e: Evidence): Finding | undefined {
   const { trial, self, own } = e;
   if (trial === undefined) return undefined;
@@ -416,7 +470,8 @@ function subjectIsSlow(e: Evidence): Finding | undefined {
     detail: String(refuted),
   };
   if (isLate(trial)) return wasLate ? finding : undefined;
-  // Only silence can be an answer that is still on its way.
+  // A slow member may look silent, because its answer is still to come. Any
+  // timely reaction rules slowness out.
   const isContradicted = trial.shortMs !== undefined ||
     trial.longMs !== undefined || trial.stream === "refused" ||
     trial.isTurnedAway;
@@ -430,11 +485,15 @@ function subjectIsSlow(e: Evidence): Finding | undefined {
   };
 }
 
+/** A certain finding about something that is over, and so blames nobody. */
 function pastFinding(agoMs: number, detail = ""): Finding {
   return { isCertain: true, blamed: [], agoMs, detail };
 }
 
-/** Input that the asker could not read lately, while the other side was up. */
+/**
+ * The theory that the other side is running, but the asker cannot read its
+ * messages because of its key or label.
+ */
 function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
   return {
     beats: ["isolated", "left", ...SILENCE],
@@ -453,17 +512,22 @@ function unreadable(kind: "keyDiffers" | "labelDiffers"): Theory {
   };
 }
 
-/** Whether the member runs now, although the asker gets no answer from it. */
+/**
+ * Whether the subject is running now, although the asker gets no answer from
+ * it.
+ */
 function isReachedByOthers(e: Evidence): boolean {
   if (e.answers || e.stream === "connected") return false;
-  // It may have been started since the trial.
+  // The subject has answered the query. If it has only just started, it may
+  // have been down during the trial.
   if (e.self !== undefined) {
     return e.notedBySubject("started").lastAgoMs > 2 * SLACK_MS;
   }
   const around = e.seenByOthers("answeredAround").lastAgoMs;
   const isLast = around < 2 * ONGOING_MS &&
     around < e.seenByOthers("silent", "failed", "joined").lastAgoMs;
-  // A crash also ends in refusals, but then nobody reaches the member afterwards.
+  // A crash also causes refusals, but then no indirect ping succeeds
+  // afterwards.
   return isLast &&
     (e.stream === "failed" ||
       e.seenByOthers("refused").firstAgoMs > around + SLACK_MS &&
@@ -471,7 +535,10 @@ function isReachedByOthers(e: Evidence): boolean {
           e.seenByOthers("joined").lastAgoMs);
 }
 
-/** What its services and those who follow them say of a member that is reached. */
+/**
+ * The theory that a member answers, but its checks, a drain or a view affect
+ * its traffic.
+ */
 function trafficTheory(cause: WorkCause): Theory {
   return {
     beats: ["slow", ...BACKGROUND],
@@ -482,6 +549,12 @@ function trafficTheory(cause: WorkCause): Theory {
   };
 }
 
+/**
+ * Finds that the subject was restarted.
+ *
+ * @param remembers whether to look for a restart with a snapshot, or for one
+ *   without
+ */
 function restartFinding(
   e: Evidence,
   remembers: boolean,
@@ -489,7 +562,8 @@ function restartFinding(
   const started = e.notedBySubject("started");
   const stillMs = e.notedBySubject("late").newest?.value ?? 0;
   const agoMs = started.lastAgoMs + e.answerMs;
-  // The clock of a witness may have jumped since.
+  // Other members knew the subject before its start, so it has run before. The
+  // margin allows for a clock that has jumped since.
   const knew = e.others.filter(([, { facts }]) =>
     facts.some(({ firstAgoMs }) => firstAgoMs > agoMs + 1_000 + stillMs)
   );
@@ -513,7 +587,11 @@ function pauseFinding(e: Evidence): Finding | undefined {
   return pastFinding(lastAgoMs, String(newest.value));
 }
 
-/** Whether others missed the member while it stood still; `undefined` if nobody can tell. */
+/**
+ * Whether other members missed the subject during a gap in its clock. If they
+ * did, it was paused; if not, its clock jumped. Returns `undefined` if the
+ * evidence cannot decide.
+ */
 function wasMissed(e: Evidence): boolean | undefined {
   const { newest, lastAgoMs } = e.notedBySubject("late");
   if (newest === undefined || e.others.length === 0) return undefined;
@@ -524,15 +602,18 @@ function wasMissed(e: Evidence): boolean | undefined {
   return overlaps || (newest.value < NOTICED_MS ? undefined : false);
 }
 
-/** Loss that the witnesses remember is over if the present trials show none. */
+/**
+ * Finds packet loss in the whole network. Loss that witnesses remember is over
+ * if the present trials show none.
+ */
 function networkWideLoss(e: Evidence): Finding | undefined {
   const isNow = e.trials.some((each) => hasTraceOf(each, "lossy"));
   return isNow ? networkWideFinding(e, "answeredAround") : undefined;
 }
 
 /**
- * Whether several witnesses have had the same trouble with several members lately. One witness
- * alone cannot tell the network from its own cable.
+ * Finds that several witnesses recently had the same problem with several
+ * members. One witness alone cannot tell a bad network from its own bad cable.
  */
 function networkWideFinding(
   { own, others, self, answers }: Evidence,
@@ -542,7 +623,8 @@ function networkWideFinding(
   const all = others.map(([, testimony]) => testimony);
   if (self !== undefined && self !== own) all.push(self);
   const members = Evidence.membersWith;
-  // Members that are gone or stood still are trouble for all, but not of the network.
+  // Members that have failed or stalled cause these facts at every witness,
+  // although the network is fine.
   const paused = all.filter((each) => members(each, "late") > 0).length;
   const affected = all.filter((each) =>
     members(each, name) - members(each, "failed") - paused >= membersMin

@@ -1,6 +1,7 @@
 /**
- * What `serf why` can conclude about a member, and verdicts and facts in words. Names are
- * escaped by whoever prints them.
+ * The causes that `serf why` can find, and the sentences for verdicts and
+ * facts. Member names are not escaped here; the code that prints a sentence
+ * must do that.
  */
 
 import type { FactName } from "../../facts/kinds.ts";
@@ -9,31 +10,37 @@ import type { WorkCause } from "../../views/traffic_text.ts";
 export interface Verdict {
   readonly cause: Cause;
   /**
-   * Whether the facts allow no other cause. If not, it is the most likely one, and
-   * nobody should be blamed for it yet.
+   * Whether the facts allow no other cause. If false, the cause is only the
+   * most likely one.
    */
   readonly isCertain: boolean;
-  /** The members that it is about: usually the one in question. */
+  /** The members that the verdict is about, usually only the subject. */
   readonly blamed: readonly string[];
-  /** How long ago the last sign of it was seen, ms; 0 if it goes on. */
+  /** How long ago the last sign of the cause was seen; 0 if it continues. */
   readonly agoMs: number;
-  /** More for the sentence: an address, another member, or a number. */
+  /** A detail for the sentence: an address, another member or a number. */
   readonly detail: string;
-  /** Another reading that fits the same facts, as the end of the sentence. */
+  /**
+   * Another explanation that fits the same facts. It follows "But" in the
+   * sentence.
+   */
   readonly doubt?: string;
-  /** Whether all members look like this to the asker, so that the trouble is its own. */
+  /**
+   * Whether all members look like this to the asker, so that the fault is
+   * probably its own.
+   */
   readonly isOwn?: boolean;
   /** Replaces the usual advice for the cause. */
   readonly advice?: string;
 }
 
 interface Words {
-  /** What happened. `who` is the member in question. */
+  /** Says what happened. `who` is the name of the subject. */
   says(who: string, verdict: Verdict): string;
   readonly advice: string;
 }
 
-/** `3 other members`, or the names themselves if `detail` has names. */
+/** Formats the count in `detail`, as in `3 other members`. */
 function others(detail: string): string {
   return `${detail} other ${detail === "1" ? "member" : "members"}`;
 }
@@ -42,7 +49,7 @@ function seconds(ms: number): string {
   return `${(ms / 1_000).toFixed(1)} s`;
 }
 
-/** What has happened to a member, or why it is called failed. */
+/** What has happened to a member, or why it counts as failed. */
 export type Cause =
   // The member is gone.
   | "left"
@@ -67,7 +74,7 @@ export type Cause =
   | "tcpFiltered"
   | "lossy"
   | "cannotSend"
-  // It runs, but gets no work.
+  // It runs, but gets no traffic.
   | WorkCause
   | "balancerDown"
   // It runs, and something happened to it.
@@ -82,7 +89,7 @@ export type Cause =
   | "lateness"
   | "brokenStreams"
   | "duplicates"
-  // No cause.
+  // No cause was found.
   | "healthy"
   | "unknown";
 
@@ -220,7 +227,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice:
       "Look at the link, its error counters and queues, and the load there.",
   },
-  // It runs, but gets no work.
+  // It runs, but gets no traffic.
   checkFails: {
     says: (who, { detail }) => `${who} ${detail}`,
     advice:
@@ -304,7 +311,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: () => "The network delivers packets twice; this is harmless",
     advice: "Look for a loop or a mirrored port.",
   },
-  // No cause.
+  // No cause was found.
   healthy: {
     says: (who) => `${who} is well`,
     advice: "Nothing to do.",
@@ -315,10 +322,13 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
 };
 
-/** Something that ended longer ago is no longer a reason to act, ms. */
+/** A cause that ended longer ago is no longer a reason to act. */
 const STALE_MS = 120_000;
 
-/** What happened, with any other reading, and what to do. */
+/**
+ * The sentences for a verdict: what happened, with any other explanation, and
+ * what to do.
+ */
 export function verdictWords(
   who: string,
   verdict: Verdict,
@@ -335,15 +345,18 @@ export function verdictWords(
   };
 }
 
-/** Facts that tell of something that `other` did; everybody hears of it. */
+/**
+ * The facts that record what the member `other` did. Gossip brings them to
+ * every witness.
+ */
 export const ACTS_OF_OTHERS: ReadonlySet<FactName> = new Set([
   "accused",
   "failed",
 ]);
 
 /**
- * What a witness noted, as the end of a sentence that begins with its name, or with
- * `other` for a deed.
+ * Describes each kind of fact, as the end of a sentence. The sentence begins
+ * with the witness, or with `other` for `ACTS_OF_OTHERS`.
  */
 export const FACT_WORDS: Readonly<
   Record<FactName, (who: string, other: string, value: number) => string>
