@@ -50,7 +50,7 @@ function joinedFiles(): CodeSplittingGroup[] {
         ...["cmd/event", "cmd/info", "cmd/leave", "cmd/members", "cmd/query"],
         "lib/api/rpc_client",
         // They are loaded when asked for, and would otherwise bring the agent.
-        ...["lib/net/refusals", "lib/net/resolve"],
+        ...["lib/net/retry_refused", "lib/net/resolve"],
       ),
     },
     {
