@@ -25,6 +25,7 @@
  * **Lost members.** A crash is a SIGKILL. A silent machine is a stopped process whose packets are
  * dropped, so that its kernel does not answer either. It is out of traffic at an agent when the
  * log calls it unreachable or failed; our agents keep views for that, as those with readers do.
+ * All agents have been members for at least 5 s by then.
  *
  * **Traffic.** In a network namespace of the agents, nftables counts packets with their IP
  * headers. Elsewhere nothing is counted, and the kernel of a silent machine still accepts

@@ -139,6 +139,9 @@ export async function loseMember(bench: Bench, loss: Loss): Promise<void> {
   const { outRow } = loss;
   if (outRow !== undefined) {
     await Promise.all(cluster.present.map((agent) => agent.openViews()));
+    // The member that was lost before has only just started again. Until an agent has measured
+    // four round trips, it waits a whole probe timeout for each answer.
+    await pause(SETTLE_MS);
   }
   await pause(between(SPACING_MS));
   const agent = pick(cluster.present);
