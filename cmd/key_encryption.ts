@@ -5,12 +5,12 @@ import { oneLine, shortList } from "../lib/kit/visible.ts";
 import {
   encryptAll,
   type EncryptionStep,
-  lookAtStages,
   nextStep,
   obstacles,
-  type Survey,
+  type StageSurvey,
+  surveyStages,
 } from "../lib/operator/encryption.ts";
-import type { Stage } from "../lib/parts/keys/introduction.ts";
+import type { Stage } from "../lib/parts/keys/encryption_stages.ts";
 import { SETTLE_MS } from "../lib/parts/keys/rotation.ts";
 import { renderColumns } from "./format.ts";
 import type { KeysCall } from "./keys.ts";
@@ -41,7 +41,7 @@ export async function encryptCluster(call: KeysCall): Promise<number> {
 }
 
 async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
-  const before = await lookAtStages(client);
+  const before = await surveyStages(client);
   const problems = obstacles(before);
   if (problems.size > 0) {
     return stop(call, before, problems, "Nothing was changed");
@@ -77,7 +77,7 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
   });
 }
 
-function preview(call: KeysCall, survey: Survey): number {
+function preview(call: KeysCall, survey: StageSurvey): number {
   const step = nextStep(survey);
   const next = step === undefined
     ? "All members encrypt already"
@@ -91,7 +91,7 @@ function preview(call: KeysCall, survey: Survey): number {
 /** @param why by name of the member */
 function stop(
   call: KeysCall,
-  survey: Survey,
+  survey: StageSurvey,
   why: ReadonlyMap<string, string>,
   text: string,
 ): number {
@@ -106,14 +106,14 @@ function stepText({ stage, members }: EncryptionStep): string {
   return `${DOES[stage]} ${shortList(members)}`;
 }
 
-function tableOf({ members }: Survey): string {
+function tableOf({ members }: StageSurvey): string {
   const rows = [...members]
     .map(([name, { key, stage }]) => [name, key || "-", stage]);
   return renderColumns([["Member", "Key", "Stage"], ...rows]);
 }
 
 function surveyJson(
-  { members, failed, unreached }: Survey,
+  { members, failed, unreached }: StageSurvey,
   error: string | null,
 ) {
   const rows = [...members]

@@ -11,8 +11,8 @@ import { savedText } from "../lib/kit/saved_text.ts";
 import { shortList } from "../lib/kit/visible.ts";
 import { type KeyTask, planChange } from "../lib/operator/key_change.ts";
 import {
-  type KeyLook,
   KeyOperator,
+  type KeySurvey,
   type RotationEnd,
 } from "../lib/operator/keys.ts";
 import {
@@ -33,7 +33,7 @@ const ROUNDS = 12;
 /** What members without encryption answer, ours and HashiCorp's. */
 const NO_KEYS = "Keyring is empty";
 
-type Rings = ClusterKeys["rings"];
+type Rings = ClusterKeys["keyrings"];
 
 export async function rotateKeys(call: KeysCall): Promise<number> {
   const { resume, abort, new: given, "keep-old": keepOldMs } = call.values;
@@ -93,10 +93,10 @@ async function rotate(
   operator: KeyOperator,
   task: KeyTask,
 ): Promise<number> {
-  let keys = await operator.look();
+  let keys = await operator.survey();
   const mayShare = task.kind !== "new" && !call.values["dry-run"];
   if (keys.unknown.size > 0 && mayShare && await operator.shareKeys(keys)) {
-    keys = await operator.look();
+    keys = await operator.survey();
   }
   if (keys.unknown.size > 0) return failEarly(call, keys);
   const record = await planChange(operator, task, keys);
@@ -111,29 +111,29 @@ async function rotate(
     `==> Changing the key from ${
       record.from[0] ?? record.to
     } to ${record.to} ` +
-      `on ${countOf(keys.rings)}\n`,
+      `on ${countOf(keys.keyrings)}\n`,
   );
   const end = await operator.run(
     record,
     (step, now) => call.tell(`==> ${stepText(step, now)}\n`),
   );
-  return report(call, record, keys.rings, end);
+  return report(call, record, keys.keyrings, end);
 }
 
 function report(
   call: KeysCall,
   { to, from }: RotationRecord,
   before: Rings,
-  { keys: { rings, habits, unreached }, stuck, replacedBy }: RotationEnd,
+  { keys: { keyrings, habits, unreached }, stuck, replacedBy }: RotationEnd,
 ): number {
-  const withoutFile = [...rings.keys()].filter((name) =>
+  const withoutFile = [...keyrings.keys()].filter((name) =>
     !habits.get(name)?.file
   );
   const unsaved = withoutFile.filter((name) =>
     habits.get(name)?.savesKeys === false
   );
   const unseen = withoutFile.filter((name) => !unsaved.includes(name));
-  const table = ringsTable(before, rings);
+  const table = ringsTable(before, keyrings);
   const error = replacedBy
     ? replacedText(replacedBy)
     : stuck && stuckText(stuck);
@@ -144,7 +144,7 @@ function report(
     failed: Object.fromEntries(stuck?.why ?? []),
     ...{ unseen, unsaved, unreached },
     before: Object.fromEntries(before),
-    after: Object.fromEntries(rings),
+    after: Object.fromEntries(keyrings),
   };
   if (error !== undefined) {
     const failure = `${FAILURE}: ${error}`;
@@ -182,9 +182,9 @@ function preview(
   const text =
     `==> Nothing was changed. The key would change from ${from.join(", ")} ` +
     `to ${to}, with this as the next step:\n    ${stepText(step, keys)}\n\n` +
-    `${ringsTable(keys.rings, new Map())}\n` +
+    `${ringsTable(keys.keyrings, new Map())}\n` +
     noteOn(away, "The old key would stay for these members, which are away");
-  const members = Object.fromEntries(keys.rings);
+  const members = Object.fromEntries(keys.keyrings);
   const json = {
     next: step.kind,
     to,
@@ -196,7 +196,7 @@ function preview(
   return call.print({ text, json });
 }
 
-function failEarly(call: KeysCall, { unknown, record }: KeyLook): number {
+function failEarly(call: KeysCall, { unknown, record }: KeySurvey): number {
   if ([...unknown.values()].every((why) => why.startsWith(NO_KEYS))) {
     throw new Error(
       "the cluster does not encrypt. `serf keys -encrypt` turns it on",
@@ -218,8 +218,10 @@ function failedRows(why: ReadonlyMap<string, string>): string {
 }
 
 /** What a step does, and what was proven before it. */
-function stepText(step: RotationStep, { rings }: ClusterKeys): string {
-  const all = rings.size === 1 ? "All members" : `All ${rings.size} members`;
+function stepText(step: RotationStep, { keyrings }: ClusterKeys): string {
+  const all = keyrings.size === 1
+    ? "All members"
+    : `All ${keyrings.size} members`;
   const names = "members" in step ? sortedList(step.members) : "";
   switch (step.kind) {
     case "ask":

@@ -4,13 +4,13 @@
  */
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
-import { lookAtStages } from "../lib/operator/encryption.ts";
+import { surveyStages } from "../lib/operator/encryption.ts";
 import { NO_ANSWER } from "../lib/operator/keys.ts";
 import {
   type Progress,
   progressOf,
   type Stage,
-} from "../lib/parts/keys/introduction.ts";
+} from "../lib/parts/keys/encryption_stages.ts";
 import type { KeyHabits } from "../lib/serf/query/key_record.ts";
 import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
@@ -22,8 +22,8 @@ const GO_ON = "`serf keys -encrypt` takes it";
 /** Runs the command. @returns 0 if all members have one key and are at one stage */
 export async function showKeyStatus(call: AgentCall): Promise<number> {
   return await call.withClient("Error asking for keys", async (client) => {
-    const survey = await call.askMembers(client, () => lookAtStages(client));
-    const { rings, habits, unknown, failed, left, record } = survey;
+    const survey = await call.askMembers(client, () => surveyStages(client));
+    const { keyrings, habits, unknown, failed, left, record } = survey;
     // We know nothing about these, which is not the same as having no key.
     const silent = [...survey.members.keys()]
       .filter((name) => unknown.get(name) === NO_ANSWER && !habits.has(name));
@@ -34,7 +34,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     const members = followers.map(([name, { key, stage }]) => ({
       name,
       // They do not list their keys before all members encrypt.
-      keys: rings.get(name) ?? (stage === "plain" ? [] : [key]),
+      keys: keyrings.get(name) ?? (stage === "plain" ? [] : [key]),
       stage,
       kept: isKept(habits.get(name)),
       trouble: habits.get(name)?.file?.trouble ?? "",
@@ -45,7 +45,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     // A member that `-encrypt` has brought to this stage still sends plaintext to members without
     // the key. Unlike one that was configured so, it does not list its keys.
     const adapts = (name: string) =>
-      survey.members.get(name)?.stage === "sending" && !rings.has(name);
+      survey.members.get(name)?.stage === "sending" && !keyrings.has(name);
     const progress = {
       ...byStage,
       apart: byStage.apart.filter((name) => !adapts(name)),

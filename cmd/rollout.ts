@@ -6,7 +6,7 @@
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { pushedNameOf } from "../lib/parts/pushed_files/claim.ts";
+import { pushedNameOf } from "../lib/parts/pushed_files/file_reference.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
@@ -202,8 +202,10 @@ async function deploy(
   const able = pushedName === undefined
     ? undefined
     : await call.askMembers(client, async () => {
-      const { triers } = await import("../lib/operator/pushed_files.ts");
-      return await triers(client, pushedName);
+      const { membersWithTrials } = await import(
+        "../lib/operator/pushed_files.ts"
+      );
+      return await membersWithTrials(client, pushedName);
     });
   const { steering, error: reason } = await steer(
     call,

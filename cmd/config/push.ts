@@ -17,10 +17,10 @@ import {
   awaitReturn,
   awaitUse,
   isFine,
+  membersWithTrials,
   planWaves,
   type PushedUse,
   readVersion,
-  triers,
 } from "../../lib/operator/pushed_files.ts";
 import { ClientCluster } from "../../lib/operator/rollout_cluster.ts";
 import {
@@ -30,9 +30,9 @@ import {
 } from "../../lib/operator/rollout_state.ts";
 import { RpcErrorText } from "../../lib/control/protocol.ts";
 import {
-  decodeClaim,
+  decodeFileReference,
   pushedNameOf,
-} from "../../lib/parts/pushed_files/claim.ts";
+} from "../../lib/parts/pushed_files/file_reference.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { batchSize } from "../../lib/parts/rollout/waves.ts";
 import type { AgentCall } from "../command.ts";
@@ -91,11 +91,11 @@ export async function pushTried(
   { name: event, payload, timeoutMs }: RolloutPlan,
 ): Promise<PushEnd | undefined> {
   const name = pushedNameOf(event);
-  const claim = decodeClaim(utf8Bytes(payload));
-  if (name === undefined || claim === undefined) return undefined;
+  const reference = decodeFileReference(utf8Bytes(payload));
+  if (name === undefined || reference === undefined) return undefined;
   let content: Uint8Array;
   try {
-    content = await readVersion(client, name, claim);
+    content = await readVersion(client, name, reference);
   } catch (error) {
     throw new RolloutError(
       `Nothing was pushed, and the members go back: ${
@@ -176,7 +176,10 @@ async function pushInWaves(
   push: () => Promise<number>,
 ): Promise<number> {
   const { canary, batch, settle: settleMs, timeout: timeoutMs } = call.values;
-  const able = await call.askMembers(client, () => triers(client, name));
+  const able = await call.askMembers(
+    client,
+    () => membersWithTrials(client, name),
+  );
   if (canary !== "" && !able.has(canary)) {
     return call.fail(
       `${canary} cannot try it: no live member of this name takes configs, or it has an earlier release`,

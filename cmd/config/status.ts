@@ -4,13 +4,13 @@ import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
 import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
-  awayTakers,
+  awayFileReceivers,
+  fileReceivers,
   isAlive,
   isFine,
   type NodeStatus,
   type PushedOverview,
   statusOf,
-  takers,
   unknownText,
   versionsAt,
 } from "../../lib/operator/pushed_files.ts";
@@ -29,9 +29,13 @@ export async function showStatus(
   const [wanted] = call.positionals;
   const names = wanted === undefined ? [...known.keys()].sort() : [wanted];
   const all = await client.members();
-  const [members, away] = [all.filter(isAlive), awayTakers(all)];
+  const [members, away] = [all.filter(isAlive), awayFileReceivers(all)];
   const statusFor = async (name: string) =>
-    statusOf(name, members, await versionsAt(client, name, takers(members)));
+    statusOf(
+      name,
+      members,
+      await versionsAt(client, name, fileReceivers(members)),
+    );
   const configs = await call.askMembers(
     client,
     () => Promise.all(names.map(statusFor)),

@@ -11,7 +11,7 @@ export const HTTP_MISTAKES: readonly Mistake[] = [
   {
     effect: "any token can send any event",
     file: "lib/parts/http/app.ts",
-    right: "    this.#demand(caller, scopes, request);\n",
+    right: "    this.#requireRights(caller, scopes, request);\n",
     wrong: "",
     tests: ["test/access/who_may_test.ts"],
   },
@@ -52,7 +52,7 @@ export const HTTP_MISTAKES: readonly Mistake[] = [
     tests: ["test/http/routes"],
   },
   {
-    effect: "with ?passing, Consul's clients get members that want no work",
+    effect: "with ?passing, Consul's clients get members that get no traffic",
     file: "lib/parts/http/routes/consul_answers.ts",
     right: "const isHealthy = passing !== undefined &&",
     wrong: 'const isHealthy = passing === "true" &&',

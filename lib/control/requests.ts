@@ -229,7 +229,7 @@ function eventNameOf(
 
 /**
  * A part of a config that some members try before it is pushed to all. Answers with the
- * claim that they need (`lib/parts/pushed_files/claim.ts`); empty before the last part.
+ * claim that they need (`lib/parts/pushed_files/file_reference.ts`); empty before the last part.
  */
 export const keepConfig = request("keep-config", {
   args: struct({ name: ["Name", str], ...part }, displacement),

@@ -38,7 +38,7 @@ export async function ask<Asked, Answer>(
 ): Promise<Answers<Answer>> {
   const { name, tags, bytesMax = 0 } = question;
   const payload = question.encode(asked);
-  const room = NAMES_BYTES - Math.max(payload.length, bytesMax);
+  const nameBytesMax = NAMES_BYTES - Math.max(payload.length, bytesMax);
   const acks = new Set<string>();
   const answers = new Map<string, Answer>();
 
@@ -65,7 +65,7 @@ export async function ask<Asked, Answer>(
 
   let silent = of;
   for (let round = 0; round < rounds; round++) {
-    const groups = groupsOf(silent, room);
+    const groups = groupsOf(silent, nameBytesMax);
     const isForAll = toAll === "always" ||
       toAll === "ifMany" && groups.length > 1;
     await (isForAll

@@ -18,19 +18,19 @@ export interface Absences {
 
 /**
  * @param members the list of our own agent
- * @param told what the members have answered just now; earlier releases and HashiCorp's tell nothing
+ * @param reported what the members have answered just now; earlier releases and HashiCorp's tell nothing
  * @param before `left` of the previous call. If no member tells the time of a leave, it counts
  * from the call that saw it first.
  */
 export function findAbsences(
   members: readonly { readonly name: string; readonly status: string }[],
-  told: readonly AwayMembers[],
+  reported: readonly AwayMembers[],
   nowMs: number,
   before: Absences["left"] = new Map(),
 ): Absences {
-  const failed = new Set(told.flatMap((away) => away.failed));
+  const failed = new Set(reported.flatMap((away) => away.failed));
   const left = new Map<string, number>();
-  for (const { name, ageMs } of told.flatMap((away) => away.left)) {
+  for (const { name, ageMs } of reported.flatMap((away) => away.left)) {
     left.set(name, Math.max(nowMs - ageMs, left.get(name) ?? -Infinity));
   }
   const unreached = new Set([...failed, ...left.keys()]);
@@ -40,7 +40,7 @@ export function findAbsences(
       for (const names of [failed, left, unreached]) names.delete(name);
     } else if (status === "failed") failed.add(name);
     else if (status === "leaving") left.set(name, nowMs);
-    else if (told.length === 0) left.set(name, before.get(name) ?? nowMs);
+    else if (reported.length === 0) left.set(name, before.get(name) ?? nowMs);
   }
   for (const name of failed) left.delete(name);
   return { failed: [...failed].sort(), left, unreached: [...unreached].sort() };

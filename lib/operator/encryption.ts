@@ -1,7 +1,7 @@
 /**
  * Turns on encryption in a running cluster, with a proof for each step.
  *
- *     look ──▶ prepared ──▶ sending ──▶ encrypted         `lib/parts/keys/introduction.ts`
+ *     look ──▶ prepared ──▶ sending ──▶ encrypted         `lib/parts/keys/encryption_stages.ts`
  *                                └──somebody cannot follow yet: stop here
  *
  * Each step follows from what the members answer now, so it can be continued at any time and at
@@ -11,12 +11,16 @@
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import { pause, wallMs } from "../net/clock.ts";
-import { type Stage, stageOf, STAGES } from "../parts/keys/introduction.ts";
+import {
+  type Stage,
+  stageOf,
+  STAGES,
+} from "../parts/keys/encryption_stages.ts";
 import { KEEP_LEFT_MS, SETTLE_MS } from "../parts/keys/rotation.ts";
 import type { StepAnswer } from "../parts/keys/steps.ts";
 import { STEP } from "../parts/questions.ts";
 import { ask } from "./ask.ts";
-import { type KeyLook, KeyOperator } from "./keys.ts";
+import { KeyOperator, type KeySurvey } from "./keys.ts";
 
 /** How often members are asked to take a step. Answers may get lost. */
 const ATTEMPTS_MAX = 8;
@@ -26,20 +30,20 @@ const ROUNDS = 3;
 /** HashiCorp's agents have no such switches. */
 const HASHICORP_HABITS = { isEncrypting: true, acceptsPlaintext: false };
 
-const HASHICORP =
+const HASHICORP_REMEDY =
   "runs HashiCorp's agent: restart it with this key, -encrypt=KEY or -keyring-file=FILE";
-const EARLIER =
+const EARLIER_RELEASE_REMEDY =
   "has an earlier release: restart it with this one, and with the key";
 
 /** A live member. Its key is the one that it uses, or will use; empty for none. */
-export interface Follower extends StepAnswer {
+export interface MemberStage extends StepAnswer {
   /** What has to be done by hand; absent if it takes steps. */
   readonly remedy?: string;
 }
 
-export interface Survey extends KeyLook {
+export interface StageSurvey extends KeySurvey {
   /** By name, in its order. */
-  readonly members: ReadonlyMap<string, Follower>;
+  readonly members: ReadonlyMap<string, MemberStage>;
 }
 
 export interface EncryptionStep {
@@ -50,25 +54,28 @@ export interface EncryptionStep {
   readonly late: ReadonlyMap<string, string>;
 }
 
-export async function lookAtStages(client: RpcClient): Promise<Survey> {
-  const look = await new KeyOperator(client).look();
-  const { rings, unknown, habits } = look;
+export async function surveyStages(client: RpcClient): Promise<StageSurvey> {
+  const keys = await new KeyOperator(client).survey();
+  const { keyrings, unknown, habits } = keys;
   const able = [...habits].filter(([, { takesSteps }]) => takesSteps)
     .map(([name]) => name);
   const answers = await askForStep(client, "plain", able);
-  const followerOf = (name: string): Follower => {
+  const memberStageOf = (name: string): MemberStage => {
     const answer = answers.get(name);
     if (answer !== undefined) return answer;
-    const [key = ""] = rings.get(name) ?? [];
+    const [key = ""] = keyrings.get(name) ?? [];
     const habit = habits.get(name) ?? HASHICORP_HABITS;
     const hasKey = key !== "" || habits.get(name)?.acceptsPlaintext === false;
-    const follower = { key, stage: stageOf(habit, hasKey) };
-    if (able.includes(name)) return { ...follower, problem: "no answer" };
-    return { ...follower, remedy: habits.has(name) ? EARLIER : HASHICORP };
+    const member = { key, stage: stageOf(habit, hasKey) };
+    if (able.includes(name)) return { ...member, problem: "no answer" };
+    return {
+      ...member,
+      remedy: habits.has(name) ? EARLIER_RELEASE_REMEDY : HASHICORP_REMEDY,
+    };
   };
-  const names = [...rings.keys(), ...unknown.keys()].sort();
-  const members = new Map(names.map((name) => [name, followerOf(name)]));
-  return { ...look, members };
+  const names = [...keyrings.keys(), ...unknown.keys()].sort();
+  const members = new Map(names.map((name) => [name, memberStageOf(name)]));
+  return { ...keys, members };
 }
 
 async function askForStep(
@@ -82,7 +89,7 @@ async function askForStep(
 
 /** Why it cannot begin, by name of the member. */
 export function obstacles(
-  { members }: Pick<Survey, "members">,
+  { members }: Pick<StageSurvey, "members">,
 ): ReadonlyMap<string, string> {
   const [known = ""] = [...members.values()].flatMap(({ key }) => key || []);
   return new Map(
@@ -96,7 +103,7 @@ export function obstacles(
 
 /** @returns `undefined` when all members refuse plaintext */
 export function nextStep(
-  { members, failed, left }: Pick<Survey, "members" | "failed" | "left">,
+  { members, failed, left }: Pick<StageSurvey, "members" | "failed" | "left">,
   nowMs: number = wallMs(),
 ): EncryptionStep | undefined {
   const leftLately = [...left].filter(([, leftMs]) =>
@@ -114,14 +121,14 @@ export function nextStep(
           ? [[name, remedy] as const]
           : []
       ),
-      ...[...failed, ...leftLately].map((name) => [name, AWAY] as const),
+      ...[...failed, ...leftLately].map((name) => [name, AWAY_REMEDY] as const),
     ];
     return { stage, members: behind, late: new Map(late) };
   }
   return undefined;
 }
 
-const AWAY =
+const AWAY_REMEDY =
   "is away: wait until it is back, or remove it with `serf force-leave`";
 
 /**
@@ -132,10 +139,10 @@ const AWAY =
  */
 export async function encryptAll(
   client: RpcClient,
-  survey: Survey,
+  survey: StageSurvey,
   onStep: (step: EncryptionStep) => void,
 ): Promise<{
-  readonly members: Survey["members"];
+  readonly members: StageSurvey["members"];
   readonly stuck?: ReadonlyMap<string, string>;
   readonly isLate?: boolean;
 }> {

@@ -3,7 +3,7 @@
 import { shortList } from "../kit/visible.ts";
 import { wallMs } from "../net/clock.ts";
 import { OLD_KEYS_MAX, type RotationRecord } from "../serf/query/key_record.ts";
-import type { KeyLook, KeyOperator } from "./keys.ts";
+import type { KeyOperator, KeySurvey } from "./keys.ts";
 
 /** For AES-256. */
 const NEW_KEY_BYTES = 32;
@@ -25,21 +25,23 @@ export type KeyTask =
   };
 
 /**
- * @param look has the keys of all live members
+ * @param survey has the keys of all live members
  * @throws {Error} with the reason, for the user
  */
 export async function planChange(
   operator: KeyOperator,
   task: KeyTask,
-  look: KeyLook,
+  survey: KeySurvey,
 ): Promise<RotationRecord> {
-  const known = look.record;
+  const known = survey.record;
   const running = known?.isDone === false ? known : undefined;
   if (task.kind === "new") {
     // A change that only waits to remove old keys leaves them to the next one.
     const isFree = running === undefined ||
-      [...look.rings.values()].every(([primary]) => primary === running.to);
-    if (isFree) return newChange(operator, task, look);
+      [...survey.keyrings.values()].every(([primary]) =>
+        primary === running.to
+      );
+    if (isFree) return newChange(operator, task, survey);
     throw new Error(
       `a change to key ${running.to} is under way. Continue it with -rotate ` +
         "-resume, or undo it with -rotate -abort",
@@ -66,15 +68,15 @@ export async function planChange(
 function newChange(
   operator: KeyOperator,
   { key, waits }: Extract<KeyTask, { kind: "new" }>,
-  { rings, habits, record: known }: KeyLook,
+  { keyrings, habits, record: known }: KeySurvey,
 ): RotationRecord {
-  const forgetful = [...habits].filter(([, { savesKeys }]) => !savesKeys)
+  const withoutFile = [...habits].filter(([, { savesKeys }]) => !savesKeys)
     .map(([name]) => name);
-  if (key === undefined && forgetful.length > 0) {
+  if (key === undefined && withoutFile.length > 0) {
     throw new Error(
       "without -keyring-file, these members lose a new key when they " +
         `restart: ${
-          shortList(forgetful.sort())
+          shortList(withoutFile.sort())
         }. Give the key with -new, and ` +
         "write it into their configuration",
     );
@@ -82,7 +84,7 @@ function newChange(
   const to = operator.learn(
     key ?? crypto.getRandomValues(new Uint8Array(NEW_KEY_BYTES)).toBase64(),
   );
-  const from = oldKeys(rings, to);
+  const from = oldKeys(keyrings, to);
   if (from.length > OLD_KEYS_MAX) {
     throw new Error(
       `the members have ${from.length} keys, at most ${OLD_KEYS_MAX} can be ` +
@@ -101,9 +103,9 @@ function undone(record: RotationRecord): RotationRecord {
 }
 
 /** All keys but one, the most common primary first. */
-function oldKeys(rings: KeyLook["rings"], to: string): string[] {
+function oldKeys(keyrings: KeySurvey["keyrings"], to: string): string[] {
   const uses = new Map<string, number>();
-  for (const [primary, ...others] of rings.values()) {
+  for (const [primary, ...others] of keyrings.values()) {
     if (primary !== undefined) uses.set(primary, (uses.get(primary) ?? 0) + 1);
     for (const key of others) uses.set(key, uses.get(key) ?? 0);
   }

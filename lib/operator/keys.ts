@@ -12,9 +12,9 @@ import { pause, wallMs } from "../net/clock.ts";
 import { fingerprintOf } from "../parts/keys/fingerprint.ts";
 import {
   type ClusterKeys,
-  type KeyFileRing,
   nextStep,
   type RotationStep,
+  type SavedKeyring,
 } from "../parts/keys/rotation.ts";
 import {
   decodeHabits,
@@ -36,9 +36,9 @@ export type KeyClient = Pick<
   | "useKey"
 >;
 
-export interface KeyLook extends ClusterKeys, Absences {
+export interface KeySurvey extends ClusterKeys, Absences {
   readonly left: Absences["left"];
-  readonly files: ReadonlyMap<string, KeyFileRing>;
+  readonly files: ReadonlyMap<string, SavedKeyring>;
   /** By name of the member; HashiCorp's tell nothing. */
   readonly habits: ReadonlyMap<string, KeyHabits>;
   /** The newest record that one of them has. */
@@ -46,7 +46,7 @@ export interface KeyLook extends ClusterKeys, Absences {
 }
 
 export interface RotationEnd {
-  readonly keys: KeyLook;
+  readonly keys: KeySurvey;
   /** Why it has stopped before the end, and the members that it concerns. */
   readonly stuck?: {
     readonly step: RotationStep["kind"];
@@ -62,7 +62,7 @@ const RETRY_MS = 1_000;
 /** How often members that have not answered are asked in one look. */
 const QUESTIONS_MAX = 5;
 /** Time between looks at the members while they need time, ms. */
-const LOOK_EVERY_MS = 5_000;
+const POLL_INTERVAL_MS = 5_000;
 /** Why the keys of a member are unknown, if it has not said why itself. */
 export const NO_ANSWER = "no answer";
 /** Begins the complaint of a member that has a key only in memory. */
@@ -72,11 +72,11 @@ export class KeyOperator {
   /** Keys in base64 by fingerprint. */
   readonly #keys = new Map<string, string>();
   /** What members had against our last request; absent before the first one. */
-  #complaints: ReadonlyMap<string, string> | undefined;
+  #errors: ReadonlyMap<string, string> | undefined;
   /** Names of the members that tell what their files have. */
-  readonly #tellers = new Set<string>();
+  readonly #fileReporters = new Set<string>();
   /** Names of the members that tell their habits at all. */
-  readonly #ours = new Set<string>();
+  readonly #habitReporters = new Set<string>();
   /** What the previous look has found. */
   #left: Absences["left"] | undefined;
 
@@ -103,35 +103,35 @@ export class KeyOperator {
   }
 
   /** Asks all members for their keys, and what they do with them. */
-  async look(): Promise<KeyLook> {
-    const told = new Map<string, readonly string[]>();
-    const complaints = new Map<string, string>();
+  async survey(): Promise<KeySurvey> {
+    const reported = new Map<string, readonly string[]>();
+    const errors = new Map<string, string>();
     await this.#askAll(async () => {
-      const { rings, messages } = await this.client.keyRings();
-      for (const [name, keys] of rings) told.set(name, keys);
-      for (const [name, text] of messages) complaints.set(name, text);
-    }, (name) => told.has(name) || complaints.has(name));
+      const { rings: keyrings, messages } = await this.client.keyRings();
+      for (const [name, keys] of keyrings) reported.set(name, keys);
+      for (const [name, text] of messages) errors.set(name, text);
+    }, (name) => reported.has(name) || errors.has(name));
     const habits = new Map<string, KeyHabits>();
     // HashiCorp's never tell their habits, so nobody waits for those of a member that has
     // told none yet.
     const members = await this.#askAll(async () => {
       for (const [name, habit] of await this.#ask()) habits.set(name, habit);
-    }, (name) => habits.has(name) || !this.#ours.has(name));
+    }, (name) => habits.has(name) || !this.#habitReporters.has(name));
 
-    const rings = new Map<string, readonly string[]>();
-    const files = new Map<string, KeyFileRing>();
+    const keyrings = new Map<string, readonly string[]>();
+    const files = new Map<string, SavedKeyring>();
     const unknown = new Map<string, string>();
     for (const { name, status } of members) {
       if (status !== "alive") continue;
-      const keys = told.get(name);
+      const keys = reported.get(name);
       if (keys === undefined) {
-        unknown.set(name, complaints.get(name) ?? NO_ANSWER);
+        unknown.set(name, errors.get(name) ?? NO_ANSWER);
         continue;
       }
       try {
-        const ring = keys.map((key) => this.learn(key));
-        const file = this.#fileOf(name, ring, habits.get(name));
-        rings.set(name, ring);
+        const keyring = keys.map((key) => this.learn(key));
+        const file = this.#fileOf(name, keyring, habits.get(name));
+        keyrings.set(name, keyring);
         if (file !== undefined) files.set(name, file);
       } catch {
         unknown.set(name, "it has told keys that are not base64");
@@ -149,7 +149,7 @@ export class KeyOperator {
     for (const habit of habits.values()) {
       if (habit.record && isNewer(habit.record, record)) record = habit.record;
     }
-    return { rings, files, unknown, habits, record, ...absences };
+    return { keyrings, files, unknown, habits, record, ...absences };
   }
 
   /**
@@ -160,10 +160,10 @@ export class KeyOperator {
    *
    * @returns whether a key was missing
    */
-  async shareKeys({ rings }: ClusterKeys): Promise<boolean> {
-    const all = [...rings.values()];
+  async shareKeys({ keyrings }: ClusterKeys): Promise<boolean> {
+    const all = [...keyrings.values()];
     const missing = [...new Set(all.flatMap(([primary]) => primary ?? []))]
-      .filter((key) => all.some((ring) => !ring.includes(key)));
+      .filter((key) => all.some((keyring) => !keyring.includes(key)));
     for (const key of missing) await this.#request("install", key);
     return missing.length > 0;
   }
@@ -194,18 +194,20 @@ export class KeyOperator {
    */
   #fileOf(
     name: string,
-    ring: readonly string[],
+    keyring: readonly string[],
     habit: KeyHabits | undefined,
-  ): KeyFileRing | undefined {
+  ): SavedKeyring | undefined {
     const file = habit?.file;
     if (file !== undefined) {
-      const has = file.has.flatMap((at) => ring[at] ?? []);
-      return file.trouble === "" ? undefined : { ring: has, why: file.trouble };
+      const has = file.has.flatMap((at) => keyring[at] ?? []);
+      return file.trouble === ""
+        ? undefined
+        : { keyring: has, why: file.trouble };
     }
-    if (this.#tellers.has(name)) return { ring: [], why: NO_ANSWER };
-    const why = this.#complaints?.get(name) ?? "";
-    return this.#complaints === undefined || why.startsWith(NOT_SAVED)
-      ? { ring: [], why }
+    if (this.#fileReporters.has(name)) return { keyring: [], why: NO_ANSWER };
+    const why = this.#errors?.get(name) ?? "";
+    return this.#errors === undefined || why.startsWith(NOT_SAVED)
+      ? { keyring: [], why }
       : undefined;
   }
 
@@ -223,8 +225,8 @@ export class KeyOperator {
       const habit = decodeHabits(text);
       if (habit === undefined) continue;
       habits.set(name, habit);
-      this.#ours.add(name);
-      if (habit.file !== undefined) this.#tellers.add(name);
+      this.#habitReporters.add(name);
+      if (habit.file !== undefined) this.#fileReporters.add(name);
     }
     return habits;
   }
@@ -245,7 +247,7 @@ export class KeyOperator {
     let shown = "";
     let wasKept = false;
     while (true) {
-      const keys = await this.look();
+      const keys = await this.survey();
       if (keys.record !== undefined && isNewer(keys.record, record)) {
         if (keys.record.to !== record.to) {
           return { keys, replacedBy: keys.record };
@@ -253,7 +255,7 @@ export class KeyOperator {
         record = keys.record;
       }
       const nowMs = this.clock.nowMs();
-      const isUsed = [...keys.rings.values()]
+      const isUsed = [...keys.keyrings.values()]
         .every(([key]) => key === record.to);
       usedSinceMs = isUsed ? usedSinceMs ?? nowMs : undefined;
       const step = nextStep(record, keys, nowMs, usedSinceMs);
@@ -275,7 +277,9 @@ export class KeyOperator {
         return { keys };
       }
       if (step.kind === "settle" || step.kind === "keep") {
-        await this.clock.pause(Math.min(LOOK_EVERY_MS, step.untilMs - nowMs));
+        await this.clock.pause(
+          Math.min(POLL_INTERVAL_MS, step.untilMs - nowMs),
+        );
         continue;
       }
       const state = JSON.stringify(step);
@@ -283,7 +287,7 @@ export class KeyOperator {
       progress = state;
       if (attempts >= ATTEMPTS_MAX) {
         const whyOf = (name: string) =>
-          keys.unknown.get(name) ?? this.#complaints?.get(name) ??
+          keys.unknown.get(name) ?? this.#errors?.get(name) ??
             keys.files.get(name)?.why ?? NO_ANSWER;
         const why = new Map(step.members.map((name) => [name, whyOf(name)]));
         return { keys, stuck: { step: step.kind, why } };
@@ -306,10 +310,10 @@ export class KeyOperator {
     if (key === undefined) throw new Error(`No member has key ${fingerprint}`);
     try {
       await this.client[`${kind}Key`](key);
-      this.#complaints = new Map();
+      this.#errors = new Map();
     } catch (error) {
       if (!(error instanceof KeyError)) throw error;
-      this.#complaints = error.report.messages;
+      this.#errors = error.report.messages;
     }
   }
 }

@@ -3,26 +3,26 @@
 import { monotonicMs, pause } from "../net/clock.ts";
 
 /** First and longest pause between two looks, ms. */
-const PAUSE_MS_MIN = 200;
-export const PAUSE_MS_MAX = 2_000;
+const POLL_MS_MIN = 200;
+export const POLL_MS_MAX = 2_000;
 
 /**
  * Looks again and again until nothing is left, or the time is over. @returns what is left
  */
-export async function awaitNone<Left>(
+export async function pollUntilClear<Obstacle>(
   limitMs: number,
-  look: () => Promise<Left | undefined>,
+  poll: () => Promise<Obstacle | undefined>,
   clock: {
     now(): number;
     pause(ms: number): Promise<unknown>;
   } = { now: monotonicMs, pause },
-): Promise<Left | undefined> {
+): Promise<Obstacle | undefined> {
   const endMs = clock.now() + limitMs;
-  let pauseMs = PAUSE_MS_MIN;
+  let pauseMs = POLL_MS_MIN;
   while (true) {
-    const left = await look();
-    if (left === undefined || clock.now() >= endMs) return left;
+    const obstacle = await poll();
+    if (obstacle === undefined || clock.now() >= endMs) return obstacle;
     await clock.pause(pauseMs);
-    pauseMs = Math.min(pauseMs * 1.5, PAUSE_MS_MAX);
+    pauseMs = Math.min(pauseMs * 1.5, POLL_MS_MAX);
   }
 }

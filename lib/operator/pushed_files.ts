@@ -17,7 +17,7 @@ import {
   configVersions,
   keepConfig,
 } from "../control/requests.ts";
-import { pushEventName } from "../parts/pushed_files/claim.ts";
+import { pushEventName } from "../parts/pushed_files/file_reference.ts";
 import {
   FILES_TAG,
   type PushedStatus,
@@ -26,7 +26,7 @@ import { PUSHED } from "../parts/questions.ts";
 import type { RolloutPlan } from "../parts/rollout/messages.ts";
 import { ask } from "./ask.ts";
 import { unlistedMembers } from "./members.ts";
-import { awaitNone } from "./polling.ts";
+import { pollUntilClear } from "./polling.ts";
 
 /** How long a member of an earlier release may take to refuse a version, ms. */
 const EARLIER_MS = 5_000;
@@ -48,7 +48,9 @@ export interface PushedOverview {
 }
 
 /** Names of the members that take files. */
-export function takers(members: readonly RpcMember[]): readonly string[] {
+export function fileReceivers(
+  members: readonly RpcMember[],
+): readonly string[] {
   return members.filter(({ tags }) => tags?.has(FILES_TAG))
     .map(({ name }) => name);
 }
@@ -57,8 +59,10 @@ export function takers(members: readonly RpcMember[]): readonly string[] {
  * Names of the members that take files, but cannot be asked now. Those that have left count,
  * because an agent also leaves when its service restarts.
  */
-export function awayTakers(members: readonly RpcMember[]): readonly string[] {
-  return takers(members.filter((member) => !isAlive(member)));
+export function awayFileReceivers(
+  members: readonly RpcMember[],
+): readonly string[] {
+  return fileReceivers(members.filter((member) => !isAlive(member)));
 }
 
 export function isAlive({ status }: RpcMember): boolean {
@@ -76,11 +80,11 @@ export async function versionsAt(
 }
 
 /** Members of releases that can try a version before it is pushed to all. */
-export async function triers(
+export async function membersWithTrials(
   client: RpcClient,
   name: string,
 ): Promise<ReadonlySet<string>> {
-  const nodes = takers(await client.members({ status: "alive" }));
+  const nodes = fileReceivers(await client.members({ status: "alive" }));
   // An answer may get lost, and the member would get the file untried.
   const answers = await versionsAt(client, name, nodes, 3);
   return new Set(
@@ -123,15 +127,15 @@ export async function awaitReturn(
   nodes: readonly string[],
   limitMs: number,
 ): Promise<readonly string[]> {
-  let left = nodes;
-  const late = await awaitNone(limitMs, async () => {
-    const answers = await versionsAt(client, name, left);
-    left = left.filter((node) => {
+  let pending = nodes;
+  const late = await pollUntilClear(limitMs, async () => {
+    const answers = await versionsAt(client, name, pending);
+    pending = pending.filter((node) => {
       const { isTrial = true, hasPlugin = false } = answers.get(node) ?? {};
       // With `hasPlugin`, a plug-in has not written the version before yet.
       return isTrial || hasPlugin;
     });
-    return left.length === 0 ? undefined : left;
+    return pending.length === 0 ? undefined : pending;
   });
   return late ?? [];
 }
@@ -184,15 +188,15 @@ export async function awaitUse(
   const members = all.filter(isAlive);
   const answers = new Map<string, PushedStatus>();
   const startMs = monotonicMs();
-  let left = takers(members);
+  let pending = fileReceivers(members);
   let nodes: readonly NodeStatus[] = [];
   const successorOf = () =>
     nodes.find((each) =>
       each.sha256 !== sha256 && !each.isTrial && pushedMs > 0 &&
       (each.pushedMs ?? 0) > pushedMs
     );
-  const late = await awaitNone(timeoutMs, async () => {
-    for (const [node, answer] of await versionsAt(client, name, left)) {
+  const late = await pollUntilClear(timeoutMs, async () => {
+    for (const [node, answer] of await versionsAt(client, name, pending)) {
       answers.set(node, answer);
     }
     const waitedMs = monotonicMs() - startMs;
@@ -202,10 +206,10 @@ export async function awaitUse(
       isNewest: each.sha256 === sha256 && !each.isTrial &&
         (each.pushedMs ?? 0) >= pushedMs,
     }));
-    left = nodes.filter((each) =>
-      left.includes(each.node) && !hasDecided(each, waitedMs)
+    pending = nodes.filter((each) =>
+      pending.includes(each.node) && !hasDecided(each, waitedMs)
     ).map(({ node }) => node);
-    return successorOf() || left.length === 0 ? undefined : left;
+    return successorOf() || pending.length === 0 ? undefined : pending;
   });
   const problem = `not in use after ${formatDuration(timeoutMs)}`;
   return {
@@ -215,7 +219,7 @@ export async function awaitUse(
         : each
     ),
     away: [
-      ...awayTakers(all),
+      ...awayFileReceivers(all),
       ...unlisted.filter((name) => !all.some((each) => each.name === name)),
     ],
     successor: successorOf()?.sha256,

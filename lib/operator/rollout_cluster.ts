@@ -29,7 +29,7 @@ export class ClientCluster {
   #answerMs = ANSWER_MS_MIN;
   /** Members that have left, and are not expected back. */
   readonly #longGone = new Set<string>();
-  #tellsLeaves = true;
+  #agentReportsLeaves = true;
   readonly now = monotonicMs;
   readonly pause: (ms: number, signal?: AbortSignal) => Promise<unknown> =
     pause;
@@ -75,7 +75,7 @@ export class ClientCluster {
     if (unknown.length === 0) return [];
     const own = (await this.client.stats()).get("agent")?.get("name") ?? "";
     for (const nodes of groupsOf(unknown, NAMES_BYTES)) {
-      if (!this.#tellsLeaves) break;
+      if (!this.#agentReportsLeaves) break;
       const away = await this.ask(
         { do: "check", nodes, isDraining: false, asks: "away" },
         { of: [own] },
@@ -84,7 +84,7 @@ export class ClientCluster {
         // A token may only allow to look at a rollout.
         () => undefined,
       );
-      this.#tellsLeaves = away !== undefined;
+      this.#agentReportsLeaves = away !== undefined;
       for (const name of nodes) {
         if (away?.includes(name) === false) this.#longGone.add(name);
       }
@@ -116,7 +116,7 @@ export class ClientCluster {
   }
 
   /** Sends a request to all that has no answer. */
-  async tell(request: RolloutRequest): Promise<void> {
+  async broadcast(request: RolloutRequest): Promise<void> {
     const payload = ROLLOUT.encode(this.#named(request));
     (await this.client.query(ROLLOUT.name, { payload })).end();
   }

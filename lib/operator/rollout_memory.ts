@@ -68,8 +68,8 @@ export async function readRollout(
 ): Promise<Rollout> {
   const { id, plan, answers } = await findRollout(cluster, name);
   const selected = [...await cluster.alive(plan.where)].sort();
-  const foreign = selected.filter((node) => !answers.has(node));
-  const notes = await recallStates(cluster, id, foreign, [...answers.keys()]);
+  const hashicorp = selected.filter((node) => !answers.has(node));
+  const notes = await recallStates(cluster, id, hashicorp, [...answers.keys()]);
   const reportOf = (node: string): MemberReport => {
     const answer = answers.get(node);
     if (answer === undefined) return notedReport(notes.get(node) ?? "waiting");
@@ -116,26 +116,28 @@ export async function askEverybody(
 }
 
 /** Members in groups whose states fit into one message. */
-export function* tens(nodes: readonly string[]): Generator<readonly string[]> {
+export function* groupsOfTen(
+  nodes: readonly string[],
+): Generator<readonly string[]> {
   for (let at = 0; at < nodes.length; at += 10) yield nodes.slice(at, at + 10);
 }
 
 /**
  * What members have noted about HashiCorp's.
  *
- * @param keepers the members that remember rollouts
+ * @param recorders the members that remember rollouts
  */
 export async function recallStates(
   cluster: RolloutCluster,
   id: string,
   nodes: readonly string[],
-  keepers: readonly string[],
+  recorders: readonly string[],
 ): Promise<ReadonlyMap<string, MemberState>> {
   const known = new Map<string, MemberState>();
-  for (const some of tens(nodes)) {
+  for (const some of groupsOfTen(nodes)) {
     const { answers } = await cluster.ask(
       { do: "recall", id, nodes: some },
-      { of: keepers, toAll: "always" },
+      { of: recorders, toAll: "always" },
     );
     for (const { notes = {} } of answers.values()) {
       for (const [node, state] of Object.entries(notes)) {
@@ -169,11 +171,11 @@ export async function abortRollouts(
   const alive = [...await cluster.alive()].sort();
   const request = { do: "abort", by: newRunId(), name } as const;
   const answers = await askEverybody(cluster, request, alive);
-  const looks = await askEverybody(cluster, { do: "look", name }, []);
+  const latest = await askEverybody(cluster, { do: "look", name }, []);
   const reports = new Map<string, MemberReport>();
   for (const node of alive) {
     const answer = answers.get(node);
-    const state = looks.get(node)?.state;
+    const state = latest.get(node)?.state;
     if (answer !== undefined) {
       if (answer.id !== "") reports.set(node, answer);
     } else if (state === "draining" || state === "running") {
@@ -185,7 +187,7 @@ export async function abortRollouts(
   const waiting = [...answers.values()].find(({ id, state }) =>
     id !== "" && state === "waiting"
   );
-  const plan = [...looks.values()].find(({ id }) => id === waiting?.id)?.plan;
+  const plan = [...latest.values()].find(({ id }) => id === waiting?.id)?.plan;
   const selected = await cluster.alive(plan?.where);
   for (const [node, { state }] of reports) {
     if (state === "waiting" && !selected.includes(node)) reports.delete(node);

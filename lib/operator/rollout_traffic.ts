@@ -16,12 +16,12 @@
 
 import { formatDuration } from "../kit/duration.ts";
 import { shortList } from "../kit/visible.ts";
-import { pushedNameOf } from "../parts/pushed_files/claim.ts";
+import { pushedNameOf } from "../parts/pushed_files/file_reference.ts";
 import type { RolloutAnswer } from "../parts/rollout/messages.ts";
 import { batchSize } from "../parts/rollout/waves.ts";
 import { healthOf, type ViewMember } from "../views/member.ts";
-import { Balancers, type NeededServer } from "./plugin_check.ts";
-import { awaitNone } from "./polling.ts";
+import { Balancers, type NeededServer } from "./balancers.ts";
+import { pollUntilClear } from "./polling.ts";
 import { awayOthers, missedMembers, takeCensus } from "./rollout_away.ts";
 import type { RolloutCluster } from "./rollout_cluster.ts";
 import {
@@ -75,7 +75,7 @@ export class RolloutTraffic {
       this.warn(`away, and not deployed: ${statusList(this.missedAtFirst)}`);
     }
     if (!this.#drains) return;
-    this.#noteAway();
+    this.#warnOfAwayBalancers();
     await this.awaitReturn([]);
   }
 
@@ -87,7 +87,7 @@ export class RolloutTraffic {
       !members.has(name)
     );
     return new Map([
-      ...missedMembers(await this.#look(), members),
+      ...missedMembers(await this.#refreshCensus(), members),
       ...unlisted.map((name) => [name, "unknown"] as const),
     ]);
   }
@@ -107,8 +107,8 @@ export class RolloutTraffic {
     const size = batchSize(batch, all);
     const candidates = waiting.includes(canary) ? [canary] : waiting;
     let nodes: readonly string[] = [];
-    const obstacle = await awaitNone(OTHER_SERVER_MS, async () => {
-      const roles = new Roles(await this.#look());
+    const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
+      const roles = new Roles(await this.#refreshCensus());
       const lists = new Map<string, string>();
       const wave = await this.#choose(roles, candidates, size, all, lists);
       const [first] = wave.deferred;
@@ -125,7 +125,7 @@ export class RolloutTraffic {
     }
     const drained = this.#census.members.filter(isDrained);
     this.#drainedBefore = new Set(drained.map(({ name }) => name));
-    if (this.#drains) this.#noteAway();
+    if (this.#drains) this.#warnOfAwayBalancers();
     return nodes;
   }
 
@@ -138,8 +138,8 @@ export class RolloutTraffic {
   async requireOthers(drained: readonly string[]): Promise<void> {
     const ours = drained.filter((node) => !this.wasDrained(node));
     if (ours.length === 0 || this.isForced) return;
-    const roles = new Roles(await this.#look());
-    this.#noteAway();
+    const roles = new Roles(await this.#refreshCensus());
+    this.#warnOfAwayBalancers();
     const stop = (node: string, list: string) =>
       new LastServerError(
         `Stopped, because no other server${list} gets traffic any more, ` +
@@ -178,7 +178,7 @@ export class RolloutTraffic {
   async awaitBalancers(
     lateText: () => Promise<string | undefined>,
   ): Promise<void> {
-    const text = await awaitNone(BALANCERS_MS, lateText, this.cluster);
+    const text = await pollUntilClear(BALANCERS_MS, lateText, this.cluster);
     if (text === undefined) return;
     const limit = formatDuration(BALANCERS_MS);
     throw new RolloutError(`Stopped after ${limit}, because ${text}`);
@@ -193,16 +193,16 @@ export class RolloutTraffic {
   async unhealthy(
     nodes: readonly string[],
   ): Promise<ReadonlyMap<string, string>> {
-    let left = nodes;
-    return await awaitNone(CRITICAL_MS, async () => {
-      const critical = (await this.#alive(left)).filter((member) =>
+    let pending = nodes;
+    return await pollUntilClear(CRITICAL_MS, async () => {
+      const critical = (await this.#alive(pending)).filter((member) =>
         !isDrained(member) && healthOf(member).state === "critical"
       );
       // Others still go by a check that passes again, if it has failed often.
       const answers = await this.#askAbout(critical);
       const failing = critical
         .filter(({ name }) => answers.get(name)?.isHealthy !== true);
-      left = failing.map(({ name }) => name);
+      pending = failing.map(({ name }) => name);
       if (failing.length === 0) return undefined;
       return new Map(failing.map((member) => {
         const checks = healthOf(member).checks.join(", ");
@@ -220,15 +220,20 @@ export class RolloutTraffic {
     lists: Map<string, string>,
   ): Promise<Wave> {
     const isAtOnce = !this.#drains && size === total;
-    const takesLast = this.isForced || this.#isConfig || isAtOnce;
+    const mayTakeLast = this.isForced || this.#isConfig || isAtOnce;
     const { down } = this.#balancers;
     while (true) {
       const kept = new Set(lists.keys());
-      const wave = roles.nextWave(candidates, { size, takesLast, kept, down });
+      const wave = roles.nextWave(candidates, {
+        size,
+        mayTakeLast,
+        kept,
+        down,
+      });
       if (!this.#drains && wave.nodes.length === 0) {
-        return roles.nextWave(candidates, { size, takesLast: true });
+        return roles.nextWave(candidates, { size, mayTakeLast: true });
       }
-      if (!this.#drains || takesLast) return wave;
+      if (!this.#drains || mayTakeLast) return wave;
       // A plug-in may follow a part of a role, such as that in one data centre.
       const needed = await this.#balancers
         .neededServer(
@@ -251,7 +256,7 @@ export class RolloutTraffic {
     );
   }
 
-  #noteAway(): void {
+  #warnOfAwayBalancers(): void {
     const fresh = new Map(
       [...awayOthers(this.#census)].filter(([name]) =>
         !this.unconfirmed.has(name) && !this.#balancers.hasNoLists(name)
@@ -265,7 +270,7 @@ export class RolloutTraffic {
     );
   }
 
-  async #look(): Promise<Census> {
+  async #refreshCensus(): Promise<Census> {
     const { where } = this.rollout.plan;
     return this.#census = await takeCensus(this.cluster, where);
   }

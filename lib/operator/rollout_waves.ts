@@ -22,7 +22,7 @@ export interface WaveRules {
   /** Most members in the wave. */
   readonly size: number;
   /** Whether a wave may leave a role without a server. */
-  readonly takesLast: boolean;
+  readonly mayTakeLast: boolean;
   /** Servers that must stay for another reason. */
   readonly kept?: ReadonlySet<string>;
   /** Members that a load balancer has down by its own checks. They go first, too. */
@@ -76,14 +76,14 @@ export class Roles {
 
   nextWave(
     waiting: readonly string[],
-    { size, takesLast, kept, down }: WaveRules,
+    { size, mayTakeLast, kept, down }: WaveRules,
   ): Wave {
     /** The servers of each role that the wave has left so far. */
-    const left = new Map<readonly ViewMember[], Set<string>>();
+    const remaining = new Map<readonly ViewMember[], Set<string>>();
     const serversLeft = (node: string) => {
       const peers = this.#peersOf(node);
-      const servers = left.get(peers) ?? new Set(serversOf(peers));
-      left.set(peers, servers);
+      const servers = remaining.get(peers) ?? new Set(serversOf(peers));
+      remaining.set(peers, servers);
       return servers;
     };
     const { idle = [], busy = [], away = [] } = Object.groupBy(
@@ -108,13 +108,13 @@ export class Roles {
         ? serversOf(peers, new Set(nodes).add(node))
         : undefined;
       const isLast = successors?.length === 0;
-      if (kept?.has(node) || isLast && !takesLast && !this.isSingle(node)) {
+      if (kept?.has(node) || isLast && !mayTakeLast && !this.isSingle(node)) {
         deferred.push(node);
         continue;
       }
       nodes.add(node);
       servers.delete(node);
-      if (successors !== undefined) left.set(peers, new Set(successors));
+      if (successors !== undefined) remaining.set(peers, new Set(successors));
       if (isLast) last.push(node);
     }
     return { nodes: [...nodes].sort(), deferred, last };

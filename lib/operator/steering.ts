@@ -31,15 +31,15 @@ import type {
   RolloutAnswer,
   RolloutPlan,
 } from "../parts/rollout/messages.ts";
-import { awaitNone, PAUSE_MS_MAX } from "./polling.ts";
+import { POLL_MS_MAX, pollUntilClear } from "./polling.ts";
 import type { RolloutCluster } from "./rollout_cluster.ts";
 import {
   askEverybody,
   findRollout,
   goneCount,
+  groupsOfTen,
   notedReport,
   recallStates,
-  tens,
 } from "./rollout_memory.ts";
 import {
   failedCount,
@@ -84,12 +84,12 @@ export class Steering {
   readonly #by = newRunId();
   readonly #members = new Map<string, MemberReport>();
   /** Members whose wait for a check has been shown. */
-  readonly #remarked = new Set<string>();
+  readonly #waitShown = new Set<string>();
   /** Members that remember rollouts, live ones outside of this one included. */
-  #keepers: readonly string[] = [];
+  #recorders: readonly string[] = [];
   #id = "";
   /** Aborted when this command has stopped steering. */
-  readonly #over = new AbortController();
+  readonly #ended = new AbortController();
   /** Absent until it has begun. */
   rollout: Rollout | undefined;
   /** Members whose handlers still run after their time. */
@@ -120,7 +120,7 @@ export class Steering {
     const traffic = new RolloutTraffic(this.cluster, rollout, isForced, warn);
     this.unconfirmed = traffic.unconfirmed;
     try {
-      this.#hold().catch(reportError);
+      this.#renewLease().catch(reportError);
       this.screen?.begun(rollout);
       await this.#runWaves(rollout, traffic);
       await conclude?.(rollout.plan);
@@ -136,9 +136,9 @@ export class Steering {
 
   /** Lets other commands begin or resume. */
   async end(isCancelled = false): Promise<void> {
-    if (this.#over.signal.aborted || this.#id === "") return;
-    this.#over.abort();
-    const { answers } = await this.#askKeepers({
+    if (this.#ended.signal.aborted || this.#id === "") return;
+    this.#ended.abort();
+    const { answers } = await this.#askRecorders({
       do: "end",
       ...this.#sender,
       ...(isCancelled && { isCancelled }),
@@ -178,11 +178,11 @@ export class Steering {
     } as const;
     let answers: ReadonlyMap<string, RolloutAnswer> = new Map();
     // Members at which a killed command still holds its lease refuse at first.
-    const refusal = await awaitNone(
-      isResumed ? LEASE_MS + PAUSE_MS_MAX : 0,
+    const refusal = await pollUntilClear(
+      isResumed ? LEASE_MS + POLL_MS_MAX : 0,
       async () => {
         answers = await askEverybody(this.cluster, request, selected);
-        this.#keepers = [...answers.keys()];
+        this.#recorders = [...answers.keys()];
         return [...answers].find(([, { refused }]) => refused);
       },
       this.cluster,
@@ -214,12 +214,12 @@ export class Steering {
     const doubtful = selected.filter((node) =>
       hasNotes && (answers.get(node)?.state ?? "waiting") === "waiting"
     );
-    const keepers = this.#keepers;
+    const recorders = this.#recorders;
     const notes = await recallStates(
       this.cluster,
       this.#id,
       doubtful,
-      keepers,
+      recorders,
     );
     for (const node of [...selected].sort()) {
       const noted = notes.get(node);
@@ -275,13 +275,13 @@ export class Steering {
     wave: readonly string[],
   ): Promise<void> {
     this.screen?.waveBegun(wave);
-    const { ours = [], foreign = [] } = Object.groupBy(
+    const { ours = [], hashicorp = [] } = Object.groupBy(
       wave,
-      (node) => this.#keepers.includes(node) ? "ours" : "foreign",
+      (node) => this.#recorders.includes(node) ? "ours" : "hashicorp",
     );
     await Promise.all([
       this.#runOurs(rollout.plan, traffic, ours),
-      this.#runForeign(rollout.plan, foreign),
+      this.#runHashiCorp(rollout.plan, hashicorp),
     ]);
     await this.#endWave(rollout, traffic, wave);
   }
@@ -324,20 +324,22 @@ export class Steering {
     nodes: readonly string[],
   ): Promise<readonly string[]> {
     const check = traffic.drainCheck();
-    let left = nodes;
+    let pending = nodes;
     await traffic.awaitBalancers(async () => {
-      left = await this.#askWave("drain", left);
-      const [undrained] = this.#inState(left, "waiting");
-      const drained = this.#inState(left, "draining");
+      pending = await this.#askWave("drain", pending);
+      const [undrained] = this.#inState(pending, "waiting");
+      const drained = this.#inState(pending, "draining");
       const lateText = undrained !== undefined
         ? `${undrained} is not drained`
         : drained.length === 0
         ? undefined
         : await check(drained);
-      await traffic.requireOthers(this.#inState(left, "waiting", "draining"));
+      await traffic.requireOthers(
+        this.#inState(pending, "waiting", "draining"),
+      );
       return lateText;
     });
-    return left;
+    return pending;
   }
 
   async #runOurs(
@@ -345,13 +347,13 @@ export class Steering {
     traffic: RolloutTraffic,
     nodes: readonly string[],
   ): Promise<void> {
-    let left = drainMs === undefined
+    let pending = drainMs === undefined
       ? nodes
       : await this.#drain(traffic, nodes);
-    const late = await awaitNone((drainMs ?? 0) + timeoutMs, async () => {
-      left = await this.#askWave("run", left);
-      await traffic.requireOthers(this.#inState(left, "draining"));
-      return left.length === 0 ? undefined : left;
+    const late = await pollUntilClear((drainMs ?? 0) + timeoutMs, async () => {
+      pending = await this.#askWave("run", pending);
+      await traffic.requireOthers(this.#inState(pending, "draining"));
+      return pending.length === 0 ? undefined : pending;
     }, this.cluster);
     for (const node of this.#inState(nodes, "ok")) {
       const { isDrained } = this.#members.get(node) ?? {};
@@ -391,25 +393,25 @@ export class Steering {
         throw new RolloutError(`${node}: ${answer.refused}`);
       }
       this.#change(node, answer);
-      if (answer.waitsFor !== undefined && !this.#remarked.has(node)) {
-        this.#remarked.add(node);
+      if (answer.waitsFor !== undefined && !this.#waitShown.has(node)) {
+        this.#waitShown.add(node);
         this.screen?.remark(node, `is not healthy yet: ${answer.waitsFor}`);
       }
     }
-    const left = nodes.filter((node) => {
+    const pending = nodes.filter((node) => {
       const report = this.#members.get(node);
       return report !== undefined && !hasEnded(report);
     });
-    if (left.length === 0) return left;
+    if (pending.length === 0) return pending;
     const alive = new Set(await this.cluster.alive());
-    for (const node of left) {
+    for (const node of pending) {
       if (alive.has(node)) continue;
       this.#change(node, { state: "unknown", text: "the member is gone" });
     }
-    return left.filter((node) => alive.has(node));
+    return pending.filter((node) => alive.has(node));
   }
 
-  async #runForeign(
+  async #runHashiCorp(
     { name, payload, timeoutMs }: RolloutPlan,
     nodes: readonly string[],
   ): Promise<void> {
@@ -440,10 +442,10 @@ export class Steering {
   /** @returns whether a member has taken the note */
   async #note(nodes: readonly string[], state: MemberState): Promise<boolean> {
     let isTaken = true;
-    for (const some of tens(nodes)) {
+    for (const some of groupsOfTen(nodes)) {
       const notes = Object.fromEntries(some.map((node) => [node, state]));
       const request = { do: "note", ...this.#sender, notes } as const;
-      const { answers } = await this.#askKeepers(request);
+      const { answers } = await this.#askRecorders(request);
       isTaken &&= [...answers.values()].some(({ refused }) => !refused);
     }
     return isTaken;
@@ -474,17 +476,20 @@ export class Steering {
     this.screen?.changed(node, report);
   }
 
-  async #askKeepers(request: Parameters<RolloutCluster["ask"]>[0], rounds = 1) {
-    const options = { of: this.#keepers, toAll: "always", rounds } as const;
+  async #askRecorders(
+    request: Parameters<RolloutCluster["ask"]>[0],
+    rounds = 1,
+  ) {
+    const options = { of: this.#recorders, toAll: "always", rounds } as const;
     return await this.cluster.ask(request, options);
   }
 
   /** Renews the lease until the end. */
-  async #hold(): Promise<void> {
-    const { signal } = this.#over;
+  async #renewLease(): Promise<void> {
+    const { signal } = this.#ended;
     while (!signal.aborted) {
       try {
-        await this.cluster.tell({ do: "hold", ...this.#sender });
+        await this.cluster.broadcast({ do: "hold", ...this.#sender });
       } catch {
         // The connection has ended, which also ends the rollout.
         return;
@@ -509,10 +514,10 @@ function refuseUnable(
     const inability = answers.get(node)?.inability;
     return inability === undefined ? [] : [`${node}: ${inability}`];
   });
-  const foreign = selected.filter((node) => !answers.has(node));
+  const hashicorp = selected.filter((node) => !answers.has(node));
   if (drainMs !== undefined) {
     problems.push(
-      ...foreign.map((node) =>
+      ...hashicorp.map((node) =>
         `${node}: it runs HashiCorp's agent, which a rollout cannot drain`
       ),
     );

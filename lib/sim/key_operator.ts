@@ -45,17 +45,17 @@ export function rotateKeys(
     const { nowMs } = driver;
     if (nowMs >= options.untilMs) return;
     const running = nodes.filter(({ isUp }) => isUp);
-    const rings = new Map(running.map(({ name, keyring }) => [
+    const keyrings = new Map(running.map(({ name, keyring }) => [
       name,
       keyring?.keys().map((key) => key.toBase64()) ?? [],
     ]));
-    const isUsed = [...rings.values()].every(([key]) => key === to);
+    const isUsed = [...keyrings.values()].every(([key]) => key === to);
     usedSinceMs = isUsed ? usedSinceMs ?? nowMs : undefined;
-    const keys = { rings, unknown: new Map(), failed: [] };
+    const keys = { keyrings, unknown: new Map(), failed: [] };
     const step = nextStep(record, keys, nowMs, usedSinceMs);
     if (asked !== undefined && step.kind !== asked && step.kind !== "ask") {
-      const ring = running[0]?.keyring?.keys() ?? [];
-      for (const node of nodes) if (!node.isUp) node.savedKeys = ring;
+      const keyring = running[0]?.keyring?.keys() ?? [];
+      for (const node of nodes) if (!node.isUp) node.savedKeys = keyring;
       options.onStep();
       asked = undefined;
     }

@@ -33,11 +33,11 @@ function bench(kept: readonly PushedVersion[] = []) {
       if (there.has(sha256) && !refusals.has(sha256)) here.add(sha256);
       const problem = refusals.get(sha256);
       return Promise.resolve({
-        isHere: here.has(sha256),
+        isStored: here.has(sha256),
         ...(problem && { problem }),
       });
     },
-    tableOfAnother: () => Promise.resolve(undefined),
+    fetchPeerTable: () => Promise.resolve(undefined),
     log: (level, text) => log.push(`${level} ${text}`),
   });
   return { keeper, there, here, refusals, tables, log };
@@ -193,15 +193,15 @@ for (
     const last = other(count);
     const refusal = /no room for 'c\d+': .* add -displace=app$/;
     // An agent that has just joined goes by the tables of others.
-    assert.throws(() => keeper.checkRoom(last, [], fitting), refusal);
+    assert.throws(() => keeper.checkCapacity(last, [], fitting), refusal);
     for (const each of fitting) {
-      keeper.checkRoom(each, []);
+      keeper.checkCapacity(each, []);
       await keeper.learn(each, ["a"]);
     }
-    assert.throws(() => keeper.checkRoom(last, ["c1"]), refusal);
-    keeper.checkRoom(last, ["app"]);
+    assert.throws(() => keeper.checkCapacity(last, ["c1"]), refusal);
+    keeper.checkCapacity(last, ["app"]);
     // A new version takes the room of the old one.
-    keeper.checkRoom({ ...other(1), pushedMs: 1_000 }, []);
+    keeper.checkCapacity({ ...other(1), pushedMs: 1_000 }, []);
 
     let calls = 0;
     keeper.subscribe("app", () => calls++);

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { ROLLOUT } from "../../lib/parts/questions.ts";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
-import { encodeClaim } from "../../lib/parts/pushed_files/claim.ts";
+import { encodeFileReference } from "../../lib/parts/pushed_files/file_reference.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 import {
   decodeAnswer,
@@ -61,10 +61,12 @@ Deno.test("a token for rollouts replaces no config", async () => {
   await until("the newest version", () => hasContent(file, NEW));
 
   const from = { id: "1a2b3c4d", by: "5e6f7a8b" };
-  const claim = { sha256: sha256Of(OLD), size: OLD.length, holders: ["a"] };
+  const reference = { sha256: sha256Of(OLD), size: OLD.length, holders: ["a"] };
   const plan = {
     name: "config:app",
-    payload: utf8Text(encodeClaim({ ...claim, pushedMs: Date.now() })),
+    payload: utf8Text(
+      encodeFileReference({ ...reference, pushedMs: Date.now() }),
+    ),
     where: {},
     batch: "1",
     canary: "",

@@ -8,7 +8,7 @@
 
 import assert from "node:assert/strict";
 import { isProven, proofOf } from "../../lib/parts/keys/encryption.ts";
-import { type Stage, STAGES } from "../../lib/parts/keys/introduction.ts";
+import { type Stage, STAGES } from "../../lib/parts/keys/encryption_stages.ts";
 import {
   decodeStepAnswer,
   encodeStep,

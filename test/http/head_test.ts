@@ -20,7 +20,7 @@ Deno.test("parseHead() reads a request", () => {
   );
   assert.equal(head.target, "/v1/members?a=b");
   assert.equal(head.bodyLength, 0);
-  assert.equal(head.isKept, true);
+  assert.equal(head.isKeepAlive, true);
   assert.deepEqual([...head.headers], [["host", "x:1"], ["accept", "a, b"]]);
 });
 
@@ -48,16 +48,18 @@ Deno.test("parseHead() takes targets without a path", () => {
 });
 
 Deno.test("parseHead() knows when a connection is kept", () => {
-  const isKept = (version: string, header = "x: y") =>
-    (read(`GET / HTTP/${version}`, "Host: x", header) as { isKept: boolean })
-      .isKept;
-  assert.equal(isKept("1.1"), true);
-  assert.equal(isKept("1.1", "Connection: Close"), false);
-  assert.equal(isKept("1.0"), false);
-  assert.equal(isKept("1.0", "Connection: keep-alive"), true);
+  const isKeepAlive = (version: string, header = "x: y") =>
+    (read(`GET / HTTP/${version}`, "Host: x", header) as {
+      isKeepAlive: boolean;
+    })
+      .isKeepAlive;
+  assert.equal(isKeepAlive("1.1"), true);
+  assert.equal(isKeepAlive("1.1", "Connection: Close"), false);
+  assert.equal(isKeepAlive("1.0"), false);
+  assert.equal(isKeepAlive("1.0", "Connection: keep-alive"), true);
   const chunked = "Connection: keep-alive\r\nTransfer-Encoding: chunked";
-  assert.equal(isKept("1.1", chunked), true);
-  assert.equal(isKept("1.0", chunked), false);
+  assert.equal(isKeepAlive("1.1", chunked), true);
+  assert.equal(isKeepAlive("1.0", chunked), false);
 });
 
 Deno.test("parseHead() refuses what servers could understand differently", () => {

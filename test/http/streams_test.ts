@@ -25,7 +25,7 @@ function callOf(admission: Admission): LastingCall {
   };
   return {
     request,
-    enter: (end) => admission.enter(request.peer, caller, end),
+    reserveStream: (end) => admission.reserveStream(request.peer, caller, end),
   };
 }
 

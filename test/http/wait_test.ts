@@ -1,23 +1,23 @@
 import assert from "node:assert/strict";
 import type { LastingCall } from "../../lib/parts/http/endpoint.ts";
-import { waitForNews } from "../../lib/parts/http/wait.ts";
+import { waitForChange } from "../../lib/parts/http/wait.ts";
 import { HeldClock } from "../net/held_clock.ts";
 
 const CALL = {
   request: { peer: { source: "" }, onGone: () => {} },
-  enter: () => () => {},
+  reserveStream: () => () => {},
 } as unknown as LastingCall;
 
 Deno.test("a client gets a long list that changes all the time only now and then", async () => {
   using clock = new HeldClock();
   let tell = () => {};
-  const follow = (members: number, hasNews: boolean) =>
-    waitForNews(CALL, {
+  const follow = (members: number, hasChanged: boolean) =>
+    waitForChange(CALL, {
       limitMs: 60_000,
       members,
-      hasNews,
-      subscribe(onNews) {
-        tell = onNews;
+      hasChanged,
+      subscribe(onChange) {
+        tell = onChange;
         return () => {};
       },
     });

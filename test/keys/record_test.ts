@@ -5,7 +5,7 @@ import {
   progressOf,
   type Stage,
   stageOf,
-} from "../../lib/parts/keys/introduction.ts";
+} from "../../lib/parts/keys/encryption_stages.ts";
 import {
   decodeHabits,
   decodeRecord,

@@ -25,11 +25,11 @@ const RECORD: RotationRecord = {
 };
 
 function keys(
-  rings: Record<string, readonly string[]>,
+  keyrings: Record<string, readonly string[]>,
   rest: Partial<ClusterKeys> = {},
 ): ClusterKeys {
   return {
-    rings: new Map(Object.entries(rings)),
+    keyrings: new Map(Object.entries(keyrings)),
     unknown: new Map(),
     failed: [],
     ...rest,
@@ -37,8 +37,8 @@ function keys(
 }
 
 Deno.test("nextStep() goes on only when all members have taken the step before", () => {
-  const stepFor = (rings: Record<string, readonly string[]>) =>
-    nextStep(RECORD, keys(rings), SETTLE_MS, 0);
+  const stepFor = (keyrings: Record<string, readonly string[]>) =>
+    nextStep(RECORD, keys(keyrings), SETTLE_MS, 0);
   assert.deepEqual(
     stepFor({ a: [OLD], b: [OLD, NEW], c: [OLD] }),
     { kind: "install", members: ["a", "c"] },
@@ -65,9 +65,9 @@ Deno.test("nextStep() never removes the old key while one member lacks the new o
 });
 
 Deno.test("nextStep() counts a step when it is also in the files", () => {
-  const stepFor = (ring: readonly string[], file: readonly string[]) => {
-    const files = new Map([["b", { ring: file, why: "disk full" }]]);
-    const found = keys({ a: ring, b: ring }, { files });
+  const stepFor = (keyring: readonly string[], file: readonly string[]) => {
+    const files = new Map([["b", { keyring: file, why: "disk full" }]]);
+    const found = keys({ a: keyring, b: keyring }, { files });
     return nextStep(RECORD, found, SETTLE_MS, 0);
   };
   const install = { kind: "install", members: ["b"] };
@@ -83,7 +83,7 @@ Deno.test("nextStep() counts a step when it is also in the files", () => {
   );
   // The way back needs nothing that the file lacks.
   const back = { ...RECORD, to: OLD, from: [NEW] };
-  const files = new Map([["b", { ring: [OLD], why: "disk full" }]]);
+  const files = new Map([["b", { keyring: [OLD], why: "disk full" }]]);
   const found = keys({ a: [OLD, NEW], b: [OLD, NEW] }, { files });
   assert.equal(nextStep(back, found, SETTLE_MS, 0).kind, "remove");
 });
@@ -96,18 +96,18 @@ Deno.test("nextStep() waits for every live member to answer", () => {
 });
 
 Deno.test("nextStep() lets the new key settle, and keeps the old one for failed members", () => {
-  const rings = { a: [NEW, OLD], b: [NEW, OLD] };
+  const keyrings = { a: [NEW, OLD], b: [NEW, OLD] };
   const failed = ["c"];
   assert.deepEqual(
-    nextStep(RECORD, keys(rings, { failed }), 5_000, 1_000),
+    nextStep(RECORD, keys(keyrings, { failed }), 5_000, 1_000),
     { kind: "settle", untilMs: 1_000 + SETTLE_MS },
   );
   assert.deepEqual(
-    nextStep(RECORD, keys(rings, { failed }), 99_999, 1_000),
+    nextStep(RECORD, keys(keyrings, { failed }), 99_999, 1_000),
     { kind: "keep", members: failed, untilMs: 100_000 },
   );
   assert.equal(
-    nextStep(RECORD, keys(rings, { failed }), 100_000, 1_000).kind,
+    nextStep(RECORD, keys(keyrings, { failed }), 100_000, 1_000).kind,
     "remove",
   );
 });
@@ -142,8 +142,8 @@ Deno.test("nextStep() is not done while a member has a key that the record does 
 
 Deno.test("nextStep() changes back with the same rules", () => {
   const back = { ...RECORD, to: OLD, from: [NEW, OTHER] };
-  const kindFor = (rings: Record<string, readonly string[]>) =>
-    nextStep(back, keys(rings), SETTLE_MS, 0).kind;
+  const kindFor = (keyrings: Record<string, readonly string[]>) =>
+    nextStep(back, keys(keyrings), SETTLE_MS, 0).kind;
   assert.equal(kindFor({ a: [OLD, NEW], b: [OLD] }), "remove");
   assert.equal(kindFor({ a: [NEW, OLD], b: [OLD, NEW] }), "use");
   assert.equal(kindFor({ a: [NEW], b: [OLD, NEW] }), "install");

@@ -10,7 +10,7 @@ import {
   type StepAnswer,
 } from "../../lib/parts/keys/steps.ts";
 import { proofOf } from "../../lib/parts/keys/encryption.ts";
-import { STAGES } from "../../lib/parts/keys/introduction.ts";
+import { STAGES } from "../../lib/parts/keys/encryption_stages.ts";
 import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 
 const KEY = "0123456789abcdef";

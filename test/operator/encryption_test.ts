@@ -2,22 +2,22 @@
 
 import assert from "node:assert/strict";
 import {
-  type Follower,
+  type MemberStage,
   nextStep,
   obstacles,
 } from "../../lib/operator/encryption.ts";
-import type { Stage } from "../../lib/parts/keys/introduction.ts";
+import type { Stage } from "../../lib/parts/keys/encryption_stages.ts";
 import { KEEP_LEFT_MS } from "../../lib/parts/keys/rotation.ts";
 
 function survey(
-  members: Readonly<Record<string, Follower>>,
+  members: Readonly<Record<string, MemberStage>>,
   failed: readonly string[] = [],
   left: ReadonlyMap<string, number> = new Map(),
 ): Parameters<typeof nextStep>[0] {
   return { members: new Map(Object.entries(members)), failed, left };
 }
 
-const at = (stage: Stage, rest: Partial<Follower> = {}): Follower => ({
+const at = (stage: Stage, rest: Partial<MemberStage> = {}): MemberStage => ({
   stage,
   key: "k1",
   ...rest,

@@ -192,7 +192,7 @@ export class FakeCluster {
       leftLately: (names) =>
         alive(Promise.resolve(names.filter((name) => !this.retired.has(name)))),
       ask: (request, options) => alive(this.#ask(request, options)),
-      tell: (request) =>
+      broadcast: (request) =>
         alive(
           this.#ask(request, { of: [], toAll: "always" }).then(() => {}),
         ),
@@ -278,7 +278,7 @@ export class FakeCluster {
   async #drain(name: string, ledger: RolloutLedger, rollout: MemberRollout) {
     this.#setDrain(name, true);
     while (this.members.get(name)?.ledger === ledger) {
-      const leftMs = rollout.patienceMs(this.clock.nowMs);
+      const leftMs = rollout.drainTimeLeftMs(this.clock.nowMs);
       if (leftMs === undefined) return;
       if (leftMs === 0) {
         rollout.giveUp();

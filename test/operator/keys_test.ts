@@ -6,7 +6,7 @@ import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 
 const KEY = new Uint8Array(16).fill(1).toBase64();
 
-Deno.test("look() names a member whose keys cannot be read", async () => {
+Deno.test("survey() names a member whose keys cannot be read", async () => {
   const members = ["good", "odd"].map((name) => ({
     name,
     addr: new Uint8Array(4),
@@ -23,8 +23,8 @@ Deno.test("look() names a member whose keys cannot be read", async () => {
       }),
     keyHabits: () => Promise.resolve(new Map()),
   } as unknown as KeyClient;
-  const { rings, unknown } = await new KeyOperator(client).look();
-  assert.deepEqual([...rings.keys()], ["good"]);
+  const { keyrings, unknown } = await new KeyOperator(client).survey();
+  assert.deepEqual([...keyrings.keys()], ["good"]);
   assert.deepEqual([...unknown], [[
     "odd",
     "it has told keys that are not base64",

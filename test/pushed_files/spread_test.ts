@@ -2,11 +2,11 @@
 
 import assert from "node:assert/strict";
 import {
+  backoffMs,
   chooseHolder,
-  COPIES_AHEAD,
   copiesMax,
-  pauseMs,
-  Supply,
+  FIRST_REPLICAS,
+  SendLimiter,
 } from "../../lib/parts/pushed_files/spread.ts";
 import { Deadlines } from "../../lib/kit/deadlines.ts";
 import { Random } from "../../lib/kit/random.ts";
@@ -36,8 +36,8 @@ function spread(
 ): Spread {
   const random = new Random(seed);
   const names = Array.from({ length: members }, (_, i) => `n${i}`);
-  const holders = names.slice(0, 1 + COPIES_AHEAD);
-  const supplies = new Map(names.map((name) => [name, new Supply()]));
+  const holders = names.slice(0, 1 + FIRST_REPLICAS);
+  const supplies = new Map(names.map((name) => [name, new SendLimiter()]));
   const sent = new Map(names.map((name) => [name, 0]));
   const have = new Set(holders);
   const times = new Deadlines<() => void>();
@@ -46,7 +46,7 @@ function spread(
   const isDead = (name: string) => name === "n0" && nowMs >= originDiesMs;
   for (const _ of holders.slice(1)) supplies.get("n0")?.begin("x", members, 0);
   holders.slice(1).forEach(() => supplies.get("n0")?.end());
-  sent.set("n0", COPIES_AHEAD);
+  sent.set("n0", FIRST_REPLICAS);
   const ask = (name: string, asked: number) => {
     questions++;
     const from = chooseHolder({
@@ -57,16 +57,16 @@ function spread(
     }, random) as string;
     const again = () =>
       times.add(
-        nowMs + 1 + pauseMs(asked + 1, random),
+        nowMs + 1 + backoffMs(asked + 1, random),
         () => ask(name, asked + 1),
       );
-    const supply = supplies.get(from) as Supply;
+    const limiter = supplies.get(from) as SendLimiter;
     if (
-      isDead(from) || !have.has(from) || !supply.begin("x", members, nowMs)
+      isDead(from) || !have.has(from) || !limiter.begin("x", members, nowMs)
     ) return void again();
     sent.set(from, (sent.get(from) ?? 0) + 1);
-    times.add(nowMs + 1 + copyMs * supply.sending, () => {
-      supply.end();
+    times.add(nowMs + 1 + copyMs * limiter.sending, () => {
+      limiter.end();
       if (isDead(from)) again();
       else have.add(name);
     });

@@ -235,8 +235,8 @@ class Folder implements AsyncDisposable {
     const keeper = new PushedFileKeeper({
       store,
       random: new Random(1),
-      fetch: ({ sha256 }) => Promise.resolve({ isHere: store.has(sha256) }),
-      tableOfAnother: () => Promise.resolve(undefined),
+      fetch: ({ sha256 }) => Promise.resolve({ isStored: store.has(sha256) }),
+      fetchPeerTable: () => Promise.resolve(undefined),
       log: () => {},
     });
     await keeper.load((text) => this.said.push(text));

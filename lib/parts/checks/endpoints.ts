@@ -20,7 +20,7 @@ import {
 import {
   CLIENT_QUERY,
   consulPaths,
-  refuseOtherPlaces,
+  requireOurDatacenter,
 } from "../http/routes/consul.ts";
 
 /** The paths of Consul, and what they say. */
@@ -29,20 +29,20 @@ const REPORTS = { pass: "passing", warn: "warning", fail: "critical" } as const;
 export function addEndpoints(app: App): void {
   app.add("GET", "/v1/checks", {
     about: "Tell how the checks of this agent are",
-    passes: requests.checks,
+    forwards: requests.checks,
     answer: object({ checks: list(CHECK, "In the configured order") }),
   }, async (_, ask) => json({ checks: await ask() }));
 
   app.add("POST", "/v1/checks/{name}/run", {
     about: "Run a check now, and tell its result",
-    passes: requests.runChecks,
+    forwards: requests.runChecks,
     answer: CHECK,
     args: ({ path }) => path,
   }, async (_, ask) => json((await found(ask))[0]));
 
   app.add("PUT", "/v1/checks/{name}", {
     about: 'Report how an application is, for its check with "ttl"',
-    passes: requests.reportCheck,
+    forwards: requests.reportCheck,
     body: object({
       state: oneOf(LEVELS, "How it is"),
       output: optional(text("Why, for people")),
@@ -59,7 +59,7 @@ export function addEndpoints(app: App): void {
   for (const [verb, state] of Object.entries(REPORTS)) {
     app.add("PUT", consulPaths(`/agent/check/${verb}/{id}`), {
       about: `Report that an application is ${state}, as Consul does`,
-      passes: requests.reportCheck,
+      forwards: requests.reportCheck,
       query: { ...CLIENT_QUERY, note: optional(text("Why, for people")) },
       args: ({ path: { id = "" }, query: { note = "" } }) => ({
         name: nameOf(id),
@@ -70,7 +70,7 @@ export function addEndpoints(app: App): void {
   }
   app.add("PUT", consulPaths("/agent/check/update/{id}"), {
     about: "Report how an application is, as Consul does",
-    passes: requests.reportCheck,
+    forwards: requests.reportCheck,
     query: CLIENT_QUERY,
     isLenient: true,
     body: object({
@@ -85,10 +85,10 @@ export function addEndpoints(app: App): void {
   }, takeReport);
   app.add("GET", consulPaths("/agent/checks"), {
     about: "Tell how the checks of this agent are, as Consul does",
-    passes: requests.checks,
+    forwards: requests.checks,
     query: CLIENT_QUERY,
   }, async ({ query }, ask) => {
-    refuseOtherPlaces(query);
+    requireOurDatacenter(query);
     return json(Object.fromEntries(
       (await ask()).map((
         check,
@@ -101,7 +101,7 @@ async function takeReport(
   { query }: { readonly query: FieldValues<typeof CLIENT_QUERY> },
   report: () => Promise<void>,
 ): Promise<HttpAnswer> {
-  refuseOtherPlaces(query);
+  requireOurDatacenter(query);
   await found(report);
   return { body: "" };
 }

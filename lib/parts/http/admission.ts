@@ -41,7 +41,7 @@ export interface Client {
 }
 
 export class Admission {
-  readonly #places: ClientSlots<Client>;
+  readonly #slots: ClientSlots<Client>;
   readonly #fit: Fit;
   /** Streams and waiting requests, by a function that ends each; the value is its source. */
   readonly #streams = new Map<(reason: string) => void, string>();
@@ -59,7 +59,7 @@ export class Admission {
   constructor(readonly limits: HttpLimits, readonly metrics: HttpMetrics) {
     const { connectionsMax, connectionsPerSourceMax } = limits;
     this.#fit = CONNECTIONS.claim("http", connectionsMax);
-    this.#places = new ClientSlots({
+    this.#slots = new ClientSlots({
       clientsMax: connectionsMax,
       strangersMax: connectionsMax,
       strangersPerSourceMax: connectionsPerSourceMax,
@@ -69,21 +69,21 @@ export class Admission {
 
   /** @returns whether the connection has got a place, perhaps that of another one */
   admit(connection: Client, source: string): boolean {
-    const place = this.#places.allocate(connection, source);
-    const isPlaced = place.kind === "placed";
-    const loser = isPlaced ? place.evicted : connection;
+    const outcome = this.#slots.allocate(connection, source);
+    const isPlaced = outcome.kind === "placed";
+    const loser = isPlaced ? outcome.evicted : connection;
     if (loser !== undefined) {
       this.metrics.refusals.add();
       loser.drop();
     }
-    this.metrics.connections.set(this.#places.size);
+    this.metrics.connections.set(this.#slots.size);
     return isPlaced;
   }
 
   /** The agent has work to do for the client, or only waits for it. */
   setBusy(connection: Client, isBusy: boolean): void {
-    if (isBusy) this.#places.hold(connection);
-    else this.#places.release(connection);
+    if (isBusy) this.#slots.hold(connection);
+    else this.#slots.release(connection);
   }
 
   /** @param pieces the answer that is being sent, unless it is a stream; none after its end */
@@ -115,16 +115,16 @@ export class Admission {
   /** The connection has ended. */
   remove(connection: Client): void {
     this.setAnswer(connection, []);
-    this.#places.remove(connection);
-    this.metrics.connections.set(this.#places.size);
-    if (this.#places.size === 0) this.#onEmpty();
+    this.#slots.remove(connection);
+    this.metrics.connections.set(this.#slots.size);
+    if (this.#slots.size === 0) this.#onEmpty();
   }
 
   #sweep(): void {
     const nowMs = monotonicMs();
     const lateMs = Math.max(0, nowMs - this.#sweptMs - SWEEP_INTERVAL_MS);
     this.#sweptMs = nowMs;
-    for (const connection of this.#places.all()) {
+    for (const connection of this.#slots.all()) {
       // The time in which this process did not run is not that of its clients.
       connection.deadlineMs += lateMs;
       if (nowMs <= connection.deadlineMs) continue;
@@ -134,16 +134,16 @@ export class Admission {
   }
 
   /** See `Call.enter`. */
-  enter(
+  reserveStream(
     { source }: HttpPeer,
     { isLocal }: Caller,
     end: (reason: string) => void,
   ): () => void {
     const { connectionsMax, streamsMax: wanted } = this.limits;
     // Streams keep their places, so a smaller table still needs room for other requests.
-    const places = this.#fit(connectionsMax);
-    const streamsMax = places < connectionsMax
-      ? Math.min(wanted, Math.floor(places * STREAMS_SHARE))
+    const slots = this.#fit(connectionsMax);
+    const streamsMax = slots < connectionsMax
+      ? Math.min(wanted, Math.floor(slots * STREAMS_SHARE))
       : wanted;
     const ofSource = isLocal
       ? 0
@@ -173,11 +173,11 @@ export class Admission {
     for (const end of [...this.#streams.keys()]) end("This port closes");
     const { promise, resolve } = Promise.withResolvers<void>();
     this.#onEmpty = resolve;
-    for (const connection of this.#places.all()) connection.end();
-    if (this.#places.size === 0) return;
+    for (const connection of this.#slots.all()) connection.end();
+    if (this.#slots.size === 0) return;
     const cancelLimit = setPeerTimeout(CLOSE_LIMIT_MS, resolve);
     await promise;
     cancelLimit();
-    for (const connection of this.#places.all()) connection.drop();
+    for (const connection of this.#slots.all()) connection.drop();
   }
 }

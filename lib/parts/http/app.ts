@@ -89,7 +89,7 @@ export class App {
     handle: (call: Call<P, Q, B>, ask: Ask<R>) => Handled = async (_, ask) =>
       void await ask(),
   ): void {
-    const { passes } = spec;
+    const { forwards } = spec;
     const argsOf = (call: Call<P, Q, B>) => spec.args?.(call) as ArgsOf<R>;
     for (const path of [paths].flat()) {
       this.endpoints.push({
@@ -98,12 +98,12 @@ export class App {
         pattern: patternOf(path),
         spec,
         querySchema: object(spec.query ?? {}).json,
-        scope: passes?.scope ?? spec.scope,
+        scope: forwards?.scope ?? spec.scope,
         argsOf,
         changeOf: (call) =>
-          passes ? passes.change?.(argsOf(call)) : spec.change?.(call),
+          forwards ? forwards.change?.(argsOf(call)) : spec.change?.(call),
         handle: (call) =>
-          handle(call, (more) => call.ask(passes as R, argsOf(call), more)),
+          handle(call, (more) => call.ask(forwards as R, argsOf(call), more)),
       });
     }
   }
@@ -154,7 +154,9 @@ export class App {
     const parameter = hasToken ? parameters.get("token") : undefined;
     const caller = await this.#identify(request, tokenOf(request, parameter));
     // Before the body, so that strangers cannot make us read one.
-    if (typeof scope !== "function") this.#demand(caller, scope, request);
+    if (typeof scope !== "function") {
+      this.#requireRights(caller, scope, request);
+    }
     const call: AnyCall = {
       request,
       path: partsOf(endpoint, path),
@@ -170,15 +172,16 @@ export class App {
             ...more,
           })
         ) as Promise<never>,
-      enter: (end) => this.admission.enter(request.peer, caller, end),
+      reserveStream: (end) =>
+        this.admission.reserveStream(request.peer, caller, end),
     };
     const scopes = typeof scope === "function" ? scope(argsOf(call)) : scope;
-    this.#demand(caller, scopes, request);
+    this.#requireRights(caller, scopes, request);
     const answer = await this.#carryOut(endpoint, call);
     const { body } = answer;
     try {
       // The request may have waited for minutes, and the token may have ended meanwhile.
-      if (body !== "") this.#demand(caller, scopes, request);
+      if (body !== "") this.#requireRights(caller, scopes, request);
     } catch (error) {
       if (isByteStream(body)) body.close();
       throw error;
@@ -239,7 +242,7 @@ export class App {
   }
 
   /** @throws {Problem} unless the caller has all of the rights */
-  #demand(
+  #requireRights(
     caller: Caller,
     scopes: Scope | readonly Scope[],
     request: HttpRequest,
@@ -449,14 +452,17 @@ async function readBody(
   } catch (error) {
     throw new Problem(400, `The body is no JSON: ${(error as Error).message}`);
   }
-  if (isLenient) value = inUsualCase(value, schema);
+  if (isLenient) value = withSchemaCase(value, schema);
   const mistake = mistakeIn(schema, value);
   if (mistake !== undefined) throw new Problem(400, mistake);
   return value;
 }
 
 /** The same object with the keys as the schema writes them. */
-function inUsualCase(value: unknown, { properties = {} }: JsonSchema): unknown {
+function withSchemaCase(
+  value: unknown,
+  { properties = {} }: JsonSchema,
+): unknown {
   if (typeof value !== "object" || value === null) return value;
   const names = Object.keys(properties);
   const usual = (key: string) =>

@@ -20,7 +20,7 @@ import { monotonicMs } from "../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
 import { takeTurn, yieldToSockets } from "../../net/turns.ts";
 import type { Admission, Client } from "./admission.ts";
-import { Derived } from "./derived.ts";
+import { WeakMemo } from "./weak_memo.ts";
 import { parseHead, type RequestHead } from "./head.ts";
 import { ClientGone, RequestInput, tooLong } from "./input.ts";
 import {
@@ -74,7 +74,7 @@ export class HttpConnection implements Client {
     readonly options: HttpConnectionOptions,
   ) {
     this.#input = new RequestInput((into) => conn.read(into));
-    this.#limit("requestMs");
+    this.#setDeadline("requestMs");
     disableDelay(conn);
   }
 
@@ -109,25 +109,28 @@ export class HttpConnection implements Client {
     try {
       if (this.#input.waitingBytes === 0) {
         if (!await this.#input.fill()) return false;
-        this.#limit("requestMs");
+        this.#setDeadline("requestMs");
       }
       head = parseHead(await this.#input.head(admission.limits.headBytesMax));
     } catch (error) {
       if (!(error instanceof Problem)) throw error;
-      await this.#send(error.toAnswer(), { isKept: false, isNewer: true });
+      await this.#send(error.toAnswer(), {
+        isKeepAlive: false,
+        isHttp11: true,
+      });
       return false;
     }
     this.#isAnswering = true;
     this.deadlineMs = Infinity;
     admission.setBusy(this, true);
     await takeTurn(peer.source);
-    const isKept = await this.#answer(head);
+    const isKeepAlive = await this.#answer(head);
     this.#isAnswering = false;
     this.#onGone = [];
     // A stream has promised to keep the connection before `end` was called.
-    if (!isKept || this.#isEnding || this.#isClosed) return false;
+    if (!isKeepAlive || this.#isEnding || this.#isClosed) return false;
     admission.setBusy(this, false);
-    this.#limit("idleMs");
+    this.#setDeadline("idleMs");
     return true;
   }
 
@@ -144,26 +147,26 @@ export class HttpConnection implements Client {
       },
       onGone: (listener) => {
         this.#onGone.push(listener);
-        this.#watch().catch(() => this.drop());
+        this.#watchForDisconnect().catch(() => this.drop());
       },
     });
     // The rest of a body would be taken for the next request.
-    const isKept = head.isKept && !hasBody && !this.#isEnding;
-    return await this.#send(answer, { ...head, isKept });
+    const isKeepAlive = head.isKeepAlive && !hasBody && !this.#isEnding;
+    return await this.#send(answer, { ...head, isKeepAlive });
   }
 
   async #readBody(
-    { headers, isNewer, bodyLength }: RequestHead,
+    { headers, isHttp11, bodyLength }: RequestHead,
   ): Promise<Uint8Array> {
     const { admission } = this.options;
     const { bodyBytesMax } = admission.limits;
     if (bodyLength !== undefined && bodyLength > bodyBytesMax) {
       throw tooLong(bodyBytesMax);
     }
-    if (isNewer && headers.get("expect")?.toLowerCase() === "100-continue") {
+    if (isHttp11 && headers.get("expect")?.toLowerCase() === "100-continue") {
       await this.#write(CONTINUE);
     }
-    this.#limit("requestMs");
+    this.#setDeadline("requestMs");
     // Anyone can announce a body and not send it.
     admission.setBusy(this, false);
     const body = bodyLength === undefined
@@ -183,45 +186,45 @@ export class HttpConnection implements Client {
     const pieces = typeof body === "string"
       ? [utf8Bytes(body)]
       : piecesOf(body);
-    const hasNone = status === 204 || status === 304;
-    const length = hasNone ? "" : `Content-Length: ${lengthOf(pieces)}\r\n`;
+    const isBodyless = status === 204 || status === 304;
+    const length = isBodyless ? "" : `Content-Length: ${lengthOf(pieces)}\r\n`;
     const head = headOf(answer, request, length);
-    const isCut = hasNone || request.method === "HEAD";
-    const all = joined(isCut ? [head] : [head, ...pieces]);
+    const isHeadOnly = isBodyless || request.method === "HEAD";
+    const all = joined(isHeadOnly ? [head] : [head, ...pieces]);
     // Nothing would tell the end.
     if (this.#isClosed) throw new ClientGone();
     this.options.admission.setAnswer(this, all);
     await this.#writeAll(all);
     this.options.admission.setAnswer(this, []);
-    return request.isKept;
+    return request.isKeepAlive;
   }
 
   /** @returns whether the connection can be used again */
   async #sendStream(
     answer: HttpAnswer,
     stream: ByteStream,
-    { isKept, isNewer, method }: AnsweredRequest,
+    { isKeepAlive, isHttp11, method }: AnsweredRequest,
   ): Promise<boolean> {
     // Without chunks, the end of the connection is the end of the stream.
-    const isReusable = isKept && isNewer;
-    const coding = isNewer ? "Transfer-Encoding: chunked\r\n" : "";
+    const isReusable = isKeepAlive && isHttp11;
+    const coding = isHttp11 ? "Transfer-Encoding: chunked\r\n" : "";
     try {
       await this.#write(
-        headOf(answer, { isKept: isReusable, isNewer }, coding),
+        headOf(answer, { isKeepAlive: isReusable, isHttp11 }, coding),
       );
       if (method === "HEAD") return isReusable;
       this.#onGone.push(() => stream.close());
-      this.#watch().catch(() => this.drop());
+      this.#watchForDisconnect().catch(() => this.drop());
       while (true) {
         const read = await stream.read();
         if (read === undefined) break;
         // A change wakes all readers of a stream.
         await takeTurn(this.options.peer.source);
         await this.#writeAll(
-          isNewer ? chunks.of(read, () => chunkOf(read)) : piecesOf(read),
+          isHttp11 ? chunks.of(read, () => chunkOf(read)) : piecesOf(read),
         );
       }
-      if (isNewer) await this.#write(LAST_CHUNK);
+      if (isHttp11) await this.#write(LAST_CHUNK);
       return isReusable;
     } finally {
       stream.close();
@@ -239,16 +242,16 @@ export class HttpConnection implements Client {
   async #write(bytes: Uint8Array): Promise<void> {
     if (this.#isClosed) throw new ClientGone();
     await writeAll({
-      write: (rest) => {
-        this.#limit("stalledMs");
-        return this.conn.write(rest);
+      write: (unwritten) => {
+        this.#setDeadline("stalledMs");
+        return this.conn.write(unwritten);
       },
     }, bytes);
     this.deadlineMs = Infinity;
   }
 
   /** Reads on during an answer, to notice that the client disconnects. */
-  async #watch(): Promise<void> {
+  async #watchForDisconnect(): Promise<void> {
     if (this.#isWatching) return;
     this.#isWatching = true;
     const { headBytesMax } = this.options.admission.limits;
@@ -268,7 +271,7 @@ export class HttpConnection implements Client {
   }
 
   /** Begins a phase that has this limit. */
-  #limit(name: "requestMs" | "idleMs" | "stalledMs"): void {
+  #setDeadline(name: "requestMs" | "idleMs" | "stalledMs"): void {
     const { limits } = this.options.admission;
     this.deadlineMs = monotonicMs() + limits[name];
   }
@@ -290,16 +293,16 @@ export class HttpConnection implements Client {
 
 /** What the form of an answer depends on. */
 type AnsweredRequest =
-  & Pick<RequestHead, "isKept" | "isNewer">
+  & Pick<RequestHead, "isKeepAlive" | "isHttp11">
   & Partial<Pick<RequestHead, "method">>;
 
 function headOf(
   { status = 200, headers = {} }: HttpAnswer,
-  { isKept, isNewer }: AnsweredRequest,
+  { isKeepAlive, isHttp11 }: AnsweredRequest,
   length: string,
 ): Uint8Array {
   // Clients of HTTP/1.0 would wait for the end. Source: RFC 9112, appendix C.2.2.
-  const connection = !isKept ? "close" : isNewer ? "" : "keep-alive";
+  const connection = !isKeepAlive ? "close" : isHttp11 ? "" : "keep-alive";
   let text = `HTTP/1.1 ${status} ${STATUS_TEXTS[status] ?? ""}\r\n` +
     `Date: ${httpDate()}\r\n${length}` +
     (connection === "" ? "" : `Connection: ${connection}\r\n`);
@@ -337,7 +340,7 @@ function joined(pieces: Pieces): Pieces {
 }
 
 /** Streams that are woken together mostly send the same bytes. */
-const chunks = new Derived<Uint8Array | Pieces, Pieces>();
+const chunks = new WeakMemo<Uint8Array | Pieces, Pieces>();
 
 /** A chunk with its frame. */
 function chunkOf(read: Uint8Array | Pieces): Pieces {

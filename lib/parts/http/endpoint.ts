@@ -62,7 +62,7 @@ export interface Call<P extends string, Q extends Fields, B> {
    * @returns frees the place
    * @throws {Problem} if there is none
    */
-  enter(end: (reason: string) => void): () => void;
+  reserveStream(end: (reason: string) => void): () => void;
   /**
    * Asks the agent to carry out a request of its control port, with the rights of the caller.
    *
@@ -79,7 +79,7 @@ export interface Call<P extends string, Q extends Fields, B> {
 /** The parts of a call that matter while it lasts. */
 export type LastingCall = Pick<
   Call<string, Fields, unknown>,
-  "request" | "enter"
+  "request" | "reserveStream"
 >;
 
 /** Passes a request on to the agent, with the arguments that the endpoint names. */
@@ -95,7 +95,7 @@ export interface EndpointSpec<
   /** What it does: an imperative without a period. */
   readonly about: string;
   /** The request that it passes on to the agent; `scope` and `change` follow from that. */
-  readonly passes?: R;
+  readonly forwards?: R;
   /** The arguments of that request, if it has some. */
   args?(call: Call<P, Q, B>): ArgsOf<R>;
   /** What that request needs, for people, if it depends on the arguments: `event:NAME`. */

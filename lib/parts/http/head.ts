@@ -13,11 +13,11 @@ export interface RequestHead {
   readonly target: string;
   readonly headers: ReadonlyMap<string, string>;
   /** Whether the client speaks HTTP/1.1, and so understands chunks. */
-  readonly isNewer: boolean;
+  readonly isHttp11: boolean;
   /** Length of the body, bytes; `undefined` if it comes in chunks. */
   readonly bodyLength: number | undefined;
   /** Whether the client keeps the connection for further requests. */
-  readonly isKept: boolean;
+  readonly isKeepAlive: boolean;
 }
 
 const REQUEST_LINE = /^([A-Z]{1,32}) ([^\s\p{Cc}]+) HTTP\/(\d)\.(\d)$/u;
@@ -45,7 +45,7 @@ export function parseHead(text: string): RequestHead {
     throw new Problem(505, "Only HTTP/1.1 and HTTP/1.0 are spoken here");
   }
   const headers = readHeaders(lines);
-  const isNewer = minor !== "0";
+  const isHttp11 = minor !== "0";
   const absolute = ABSOLUTE.exec(sentTarget);
   const path = sentTarget.slice(absolute?.[0].length ?? 0);
   // A proxy may leave the path out. Source: RFC 9112, section 3.2.2.
@@ -55,7 +55,7 @@ export function parseHead(text: string): RequestHead {
   if (!target.startsWith("/") && !isForAll) {
     throw new Problem(400, "The path of a request must begin with '/'");
   }
-  if (isNewer && !headers.has("host")) {
+  if (isHttp11 && !headers.has("host")) {
     throw new Problem(400, "The header Host is missing");
   }
   const connection = headers.get("connection")?.toLowerCase() ?? "";
@@ -63,9 +63,9 @@ export function parseHead(text: string): RequestHead {
     method,
     target,
     headers,
-    isNewer,
+    isHttp11,
     bodyLength: bodyLengthOf(headers),
-    isKept: isNewer
+    isKeepAlive: isHttp11
       ? !connection.includes("close")
       // Such a client should not know chunks. Source: RFC 9112, section 6.1.
       : connection.includes("keep-alive") && !headers.has("transfer-encoding"),

@@ -44,7 +44,7 @@ export class RequestInput {
   }
 
   async #fill(): Promise<boolean> {
-    this.#makeRoom();
+    this.#ensureCapacity();
     try {
       const count = await this.read(this.#buffer.subarray(this.#end));
       this.#end += count ?? 0;
@@ -57,16 +57,16 @@ export class RequestInput {
     }
   }
 
-  #makeRoom(): void {
+  #ensureCapacity(): void {
     const waiting = this.#buffer.subarray(this.#start, this.#end);
     if (waiting.length === 0) this.#start = this.#end = 0;
     if (this.#end < this.#buffer.length) return;
     const isHalfFree = waiting.length <= this.#buffer.length / 2;
-    const room = isHalfFree
+    const next = isHalfFree
       ? this.#buffer
       : new Uint8Array(2 * this.#buffer.length);
-    room.set(waiting);
-    this.#buffer = room;
+    next.set(waiting);
+    this.#buffer = next;
     this.#start = 0;
     this.#end = waiting.length;
   }

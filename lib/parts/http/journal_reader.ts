@@ -8,7 +8,7 @@
 
 import type { JournalPage, JournalRecord } from "../journal/journal.ts";
 import { type EventFilter, isEventWanted } from "../../control/event_filter.ts";
-import { Derived } from "./derived.ts";
+import { WeakMemo } from "./weak_memo.ts";
 import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpTarget } from "./endpoint.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
@@ -27,7 +27,7 @@ export function shownRecord({ json }: JournalRecord): StreamRecord | undefined {
 }
 
 /** Events as all readers of `/v1/events` get them. */
-const shownEvents = new Derived<JournalRecord, StreamRecord>();
+const shownEvents = new WeakMemo<JournalRecord, StreamRecord>();
 
 function shownEvent({ json }: JournalRecord): StreamRecord {
   // It may have thousands of members, which would take long to parse.

@@ -4,7 +4,7 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 import { acceptsTraffic, type ViewMember } from "../../views/member.ts";
 import { heldJson, memberJson } from "../../views/member_json.ts";
 import type { LiveView, Published } from "../../views/published.ts";
-import { Derived } from "./derived.ts";
+import { WeakMemo } from "./weak_memo.ts";
 import { MemberLists } from "./member_lists.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
@@ -64,8 +64,8 @@ const lists = new MemberLists((member) => memberText(member));
  * if each step held both, one slow reader would keep all lists since its own in memory.
  */
 const steps = {
-  members: new Derived<Published, readonly StreamRecord[], string>(),
-  current: new Derived<Published, readonly StreamRecord[], string>(),
+  members: new WeakMemo<Published, readonly StreamRecord[], string>(),
+  current: new WeakMemo<Published, readonly StreamRecord[], string>(),
 };
 
 /**

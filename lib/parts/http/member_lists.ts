@@ -13,7 +13,7 @@
 import { yieldToSockets } from "../../net/turns.ts";
 import { hashOfText, utf8Bytes } from "../../kit/bytes.ts";
 import type { ViewMember } from "../../views/member.ts";
-import { Derived } from "./derived.ts";
+import { WeakMemo } from "./weak_memo.ts";
 import type { Pieces } from "./message.ts";
 
 /** Members of a piece, on average and at most. */
@@ -30,7 +30,7 @@ interface Piece {
 
 /** @typeParam Key what the records depend on besides the member; lists for the last one are kept */
 export class MemberLists<Key = void> {
-  readonly #lists = new Derived<
+  readonly #lists = new WeakMemo<
     readonly ViewMember[],
     Promise<Pieces>,
     Key
@@ -80,8 +80,8 @@ export class MemberLists<Key = void> {
 
 function endOfPiece(members: readonly ViewMember[], from: number): number {
   const last = Math.min(members.length, from + PIECE_MEMBERS_MAX);
-  const placeOf = (index: number) => hashOfText(members[index]?.name ?? "");
+  const hashAt = (index: number) => hashOfText(members[index]?.name ?? "");
   let to = from + 1;
-  while (to < last && placeOf(to) >= 2 ** 32 / PIECE_MEMBERS) to++;
+  while (to < last && hashAt(to) >= 2 ** 32 / PIECE_MEMBERS) to++;
   return to;
 }

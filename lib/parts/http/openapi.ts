@@ -105,16 +105,16 @@ function parameterOf(
   schema: JsonSchema,
   isRequired: boolean,
 ): unknown {
-  const { description, ...rest } = schema;
+  const { description, ...valueSchema } = schema;
   const about = { name, in: "query", required: isRequired, description };
-  if (schema.type !== "object") return { ...about, schema: rest };
+  if (schema.type !== "object") return { ...about, schema: valueSchema };
   // Clients send each property as a parameter of its own.
   const propertyNames = { pattern: `^${name}\\.` };
   return {
     ...about,
     style: "form",
     explode: true,
-    schema: { ...rest, propertyNames },
+    schema: { ...valueSchema, propertyNames },
   };
 }
 

@@ -42,7 +42,7 @@ export const NDJSON = "application/x-ndjson";
 export const STREAM_TYPES = [SSE, NDJSON];
 
 /** What endpoints say whose streams can be continued. */
-export const CONTINUED = {
+export const RESUMABLE = {
   headers: {
     "Last-Event-ID":
       "The id of the last record that you have, to continue after it",
@@ -64,22 +64,27 @@ export function streamOf(
   source: RecordSource,
   onEnd: () => void = () => {},
 ): HttpAnswer {
-  const isLines = call.request.headers.get("accept")?.includes(NDJSON) ?? false;
-  let leave: () => void;
+  const isNdjson = call.request.headers.get("accept")?.includes(NDJSON) ??
+    false;
+  let release: () => void;
   try {
-    leave = call.enter((reason) => stream.end(reason));
+    release = call.reserveStream((reason) => stream.end(reason));
   } catch (error) {
     onEnd();
     throw error;
   }
   // Without a place, there must be no stream: nothing would end it.
-  const stream = new RecordStream(source, isLines ? line : sse, () => {
-    leave();
-    onEnd();
-  });
+  const stream = new RecordStream(
+    source,
+    isNdjson ? ndjsonFrame : sseFrame,
+    () => {
+      release();
+      onEnd();
+    },
+  );
   return {
     headers: {
-      "Content-Type": isLines ? NDJSON : SSE,
+      "Content-Type": isNdjson ? NDJSON : SSE,
       // nginx would collect the records otherwise.
       "X-Accel-Buffering": "no",
     },
@@ -180,12 +185,12 @@ type FrameOf = (
   record: StreamRecord,
 ) => readonly [before: string, after: string];
 
-function sse({ event, id }: StreamRecord): [string, string] {
+function sseFrame({ event, id }: StreamRecord): [string, string] {
   const idLine = id === undefined ? "" : `id: ${id}\n`;
   return [`event: ${event}\n${idLine}data: `, "\n\n"];
 }
 
-function line({ event, id }: StreamRecord): [string, string] {
+function ndjsonFrame({ event, id }: StreamRecord): [string, string] {
   const idField = id === undefined ? "" : `"id":"${id}",`;
   return [`{"event":"${event}",${idField}"data":`, "}\n"];
 }

@@ -29,37 +29,37 @@ const MEMBERS_PER_MS = 5;
  *
  * @throws {Problem} if too many requests wait
  */
-export async function waitForNews(
-  { request, enter }: LastingCall,
+export async function waitForChange(
+  { request, reserveStream }: LastingCall,
   options: {
     readonly limitMs: number;
     /** How many members the answer lists. */
     readonly members: number;
     /** Whether the client already lacks something. */
-    readonly hasNews: boolean;
+    readonly hasChanged: boolean;
     /** @returns ends the subscription */
-    subscribe(onNews: () => void): () => void;
+    subscribe(onChange: () => void): () => void;
   },
 ): Promise<void> {
-  const { limitMs, members, hasNews } = options;
+  const { limitMs, members, hasChanged } = options;
   const { promise, resolve } = Promise.withResolvers<void>();
   const beganMs = monotonicMs();
   const earliestMs = Math.min(limitMs, Math.floor(members / MEMBERS_PER_MS));
-  const leave = enter(() => resolve());
+  const release = reserveStream(() => resolve());
   let timer = setTimeout(resolve, limitMs);
-  const onNews = () => {
+  const onChange = () => {
     const leftMs = beganMs + earliestMs - monotonicMs();
     if (leftMs <= 0) return resolve();
     clearTimeout(timer);
     timer = setTimeout(resolve, leftMs);
   };
-  const unsubscribe = options.subscribe(onNews);
-  if (hasNews) onNews();
+  const unsubscribe = options.subscribe(onChange);
+  if (hasChanged) onChange();
   request.onGone(resolve);
   await promise;
   clearTimeout(timer);
   unsubscribe();
-  leave();
+  release();
   // One change can end many waits.
   await takeTurn(request.peer.source);
 }

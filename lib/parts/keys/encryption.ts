@@ -1,7 +1,7 @@
 /**
  * This member's part when a running cluster turns on encryption (`serf keys -encrypt`).
  *
- *     plain ──▶ prepared ──▶ sending ──▶ encrypted        `lib/parts/keys/introduction.ts`
+ *     plain ──▶ prepared ──▶ sending ──▶ encrypted        `lib/parts/keys/encryption_stages.ts`
  *
  * The command names the next stage when all members have reached the one before. The key
  * comes from the configuration, which is read again for it. So somebody who can send queries
@@ -17,7 +17,7 @@
 
 import { createHmac, timingSafeEqual } from "node:crypto";
 import { quoteText } from "../../kit/quote.ts";
-import { type Stage, stageOf, STAGES } from "./introduction.ts";
+import { type Stage, stageOf, STAGES } from "./encryption_stages.ts";
 import {
   decodeStep,
   encodeStep,
@@ -48,7 +48,7 @@ export interface KeyedAgent extends Pick<PartAgent, "answer" | "log" | "node"> {
 }
 
 /** The configuration as some queries found it. */
-interface Reading {
+interface ConfigReading {
   settings?: KeySettings;
   /** The keys in force, or else those that the configuration names. */
   keyring?: Keyring | undefined;
@@ -63,7 +63,7 @@ export const part = {
 export class Encryption implements OpenPart {
   readonly #agent: KeyedAgent;
   #rules: EncryptionRules | undefined;
-  #last: Reading = {};
+  #lastReading: ConfigReading = {};
 
   constructor(agent: KeyedAgent) {
     this.#agent = agent;
@@ -79,7 +79,7 @@ export class Encryption implements OpenPart {
 
   /** Reads the configuration, for all queries that wait. @returns answers one of them */
   async answerer(): Promise<Answerer> {
-    const reading = this.#last = await this.#read();
+    const reading = this.#lastReading = await this.#read();
     return (query) => this.#answer(query, reading);
   }
 
@@ -89,14 +89,14 @@ export class Encryption implements OpenPart {
    */
   prove(payload: Uint8Array, ltime: bigint): Uint8Array {
     const step = decodeStep(payload);
-    const key = this.#last.keyring?.primary;
+    const key = this.#lastReading.keyring?.primary;
     if (step === undefined || key === undefined) return payload;
     const { stage } = step;
     return encodeStep({ stage, proof: proofOf(stage, ltime, key) });
   }
 
-  async #read(): Promise<Reading> {
-    const reading: Reading = {};
+  async #read(): Promise<ConfigReading> {
+    const reading: ConfigReading = {};
     try {
       const settings = reading.settings = await this.#agent.readSettings();
       reading.keyring = this.#keyring ??
@@ -110,12 +110,12 @@ export class Encryption implements OpenPart {
   }
 
   /** Takes the step that a query asks for, and says where this member is then. */
-  #answer(query: QueryEvent, reading: Reading): void {
+  #answer(query: QueryEvent, reading: ConfigReading): void {
     const { settings, keyring } = reading;
     const step = decodeStep(query.payload);
     if (step === undefined) return;
     const problem = settings && keyring
-      ? this.#take(step, query, settings, keyring)
+      ? this.#takeStep(step, query, settings, keyring)
       : reading.problem;
     const answer = encodeStepAnswer({
       stage: this.#stage,
@@ -142,7 +142,7 @@ export class Encryption implements OpenPart {
   }
 
   /** Takes a step if it is the next one. @returns why it cannot */
-  #take(
+  #takeStep(
     step: Step,
     query: QueryEvent,
     settings: KeySettings,

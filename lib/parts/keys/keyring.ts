@@ -36,8 +36,8 @@ import {
 } from "../../net/start_error.ts";
 
 /** How long the owner of a shared file may take to save the same change, ms. */
-const OWNER_MS = 1_000;
-const LOOK_EVERY_MS = 20;
+const OWNER_SAVE_MS_MAX = 1_000;
+const POLL_INTERVAL_MS = 20;
 
 /** The settings that say where the keys are, and who must have them. */
 export interface KeySettings {
@@ -148,14 +148,14 @@ async function awaitOwner(
   keys: readonly Uint8Array[],
   refusal: string,
 ): Promise<void> {
-  const endMs = monotonicMs() + OWNER_MS;
+  const endMs = monotonicMs() + OWNER_SAVE_MS_MAX;
   while (await keyringFileChange(keyringFile, keys) !== undefined) {
     if (monotonicMs() >= endMs) {
       throw new KeyringFileError(
         `${refusal}, which has other keys. Give each agent its own file`,
       );
     }
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 

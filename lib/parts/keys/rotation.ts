@@ -36,20 +36,20 @@ export const SETTLE_MS = 10_000;
 export const KEEP_LEFT_MS = 3_600_000;
 
 /** What a keyring file has, by fingerprint, the primary first. */
-export interface KeyFileRing {
-  readonly ring: readonly string[];
+export interface SavedKeyring {
+  readonly keyring: readonly string[];
   readonly why: string;
 }
 
 /** The keys of the cluster, by fingerprint. */
 export interface ClusterKeys {
   /** By name of each live member that has answered: its keys, the primary first. */
-  readonly rings: ReadonlyMap<string, readonly string[]>;
+  readonly keyrings: ReadonlyMap<string, readonly string[]>;
   /**
    * By name of those whose keyring files have other keys: what they would have after a
    * restart, and why. Absent if nobody has looked.
    */
-  readonly files?: ReadonlyMap<string, KeyFileRing>;
+  readonly files?: ReadonlyMap<string, SavedKeyring>;
   /** By name of each other live member, why its keys are unknown. */
   readonly unknown: ReadonlyMap<string, string>;
   /** Names of the members that are failed and may come back. */
@@ -88,22 +88,22 @@ export function nextStep(
   usedSinceMs = nowMs,
 ): RotationStep {
   const { to, from } = record;
-  const { rings, files, unknown } = keys;
-  if (unknown.size > 0 || rings.size === 0) {
+  const { keyrings, files, unknown } = keys;
+  if (unknown.size > 0 || keyrings.size === 0) {
     return { kind: "ask", members: [...unknown.keys()] };
   }
-  const those = (test: (ring: readonly string[]) => boolean) =>
-    [...rings].filter(([name, ring]) =>
-      test(ring) || test(files?.get(name)?.ring ?? ring)
+  const membersWhere = (test: (keyring: readonly string[]) => boolean) =>
+    [...keyrings].filter(([name, keyring]) =>
+      test(keyring) || test(files?.get(name)?.keyring ?? keyring)
     ).map(([name]) => name);
-  const lacking = those((ring) => !ring.includes(to));
+  const lacking = membersWhere((keyring) => !keyring.includes(to));
   if (lacking.length > 0) return { kind: "install", members: lacking };
-  const others = those((ring) => ring[0] !== to);
+  const others = membersWhere((keyring) => keyring[0] !== to);
   if (others.length > 0) return { kind: "use", members: others };
-  const oldKeys = new Set([...from, ...[...rings.values()].flat()]);
+  const oldKeys = new Set([...from, ...[...keyrings.values()].flat()]);
   oldKeys.delete(to);
   for (const key of oldKeys) {
-    const members = those((ring) => ring.includes(key));
+    const members = membersWhere((keyring) => keyring.includes(key));
     if (members.length === 0) continue;
     if (nowMs < usedSinceMs + SETTLE_MS) {
       return { kind: "settle", untilMs: usedSinceMs + SETTLE_MS };

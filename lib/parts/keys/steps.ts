@@ -20,7 +20,7 @@ import {
   type ValueOf,
 } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
-import { STAGES } from "./introduction.ts";
+import { STAGES } from "./encryption_stages.ts";
 
 /** Longest step with its proof, which the agent adds to what the command has sent, bytes. */
 export const STEP_BYTES_MAX = 60;

@@ -13,17 +13,17 @@
  */
 
 import {
-  type Claim,
-  decodeClaim,
-  encodeClaim,
+  decodeFileReference,
+  encodeFileReference,
+  type FileReference,
   isFileSize,
   isPushedName,
   pushedNameOf,
   pushEventName,
-} from "./claim.ts";
+} from "./file_reference.ts";
 import { FILE_METRICS, type FileMetrics } from "./metrics.ts";
 import { isNewer, type PushedVersion } from "./pushed_table.ts";
-import { COPIES_AHEAD } from "./spread.ts";
+import { FIRST_REPLICAS } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { utf8Text } from "../../kit/bytes.ts";
 import { errorDetails } from "../../kit/error_details.ts";
@@ -165,13 +165,18 @@ export class FileExchange implements OpenPart {
       ...tools,
       configs: () => this.pushedFiles.table,
       take: async ({ sha256, size, from }) =>
-        await this.#has({ sha256, size, holders: [from], isInvited: true }),
+        await this.#ensureStored({
+          sha256,
+          size,
+          holders: [from],
+          isInvited: true,
+        }),
     });
     this.#fetcher = new FileFetcher(tools);
     this.pushedFiles = new PushedFileKeeper({
       ...tools,
       fetch: (wanted) => this.#fetcher.fetch(wanted),
-      tableOfAnother: async () => {
+      fetchPeerTable: async () => {
         const peers = [...this.#peers()];
         const [from = "", at] = peers[tools.random.below(peers.length)] ?? [];
         const versions = at &&
@@ -183,8 +188,8 @@ export class FileExchange implements OpenPart {
   }
 
   /** Fetches a file if it is not here. @returns whether it is then */
-  async #has(wanted: WantedFile): Promise<boolean> {
-    return (await this.#fetcher.fetch(wanted)).isHere;
+  async #ensureStored(wanted: WantedFile): Promise<boolean> {
+    return (await this.#fetcher.fetch(wanted)).isStored;
   }
 
   /** The tags by which other members find our port. */
@@ -223,9 +228,9 @@ export class FileExchange implements OpenPart {
 
   /** @returns whether the event has a file; handler scripts get it later, or never */
   takes(event: SerfEvent): boolean {
-    const claim = claimOf(event);
-    if (claim === undefined) return false;
-    this.#fetchFor(event as UserEvent, claim).catch((error) =>
+    const reference = referenceOf(event);
+    if (reference === undefined) return false;
+    this.#fetchFor(event as UserEvent, reference).catch((error) =>
       this.#log(
         "ERR",
         `Cannot fetch the payload of an event: ${errorDetails(error)}`,
@@ -244,29 +249,31 @@ export class FileExchange implements OpenPart {
     event: ScriptEvent,
     isLogged: boolean,
   ): Promise<Uint8Array | undefined> {
-    const claim = claimOf(event);
-    if (claim === undefined) return handlerInput(event);
-    if (isLogged) await this.#fetcher.fetch(claim);
-    const bytes = await this.#tools.store.read(claim.sha256);
-    if (bytes === undefined) this.#lose((event as UserEvent).name, claim);
+    const reference = referenceOf(event);
+    if (reference === undefined) return handlerInput(event);
+    if (isLogged) await this.#fetcher.fetch(reference);
+    const bytes = await this.#tools.store.read(reference.sha256);
+    if (bytes === undefined) {
+      this.#reportLost((event as UserEvent).name, reference);
+    }
     return bytes;
   }
 
-  async #fetchFor(event: UserEvent, claim: Claim): Promise<void> {
-    const { sha256, size, holders, pushedMs } = claim;
+  async #fetchFor(event: UserEvent, reference: FileReference): Promise<void> {
+    const { sha256, size, holders, pushedMs } = reference;
     const config = pushedNameOf(event.name);
     let outcome: Awaited<ReturnType<PushedFileKeeper["learn"]>>;
     if (config !== undefined && pushedMs !== undefined) {
       const version = { name: config, sha256, size, pushedMs };
       outcome = await this.pushedFiles.learn(version, holders);
     } else {
-      outcome = await this.#has(claim) ? "here" : "lost";
+      outcome = await this.#ensureStored(reference) ? "here" : "lost";
     }
     if (outcome === "here") this.#host?.handlers.handle(event);
-    if (outcome === "lost") this.#lose(event.name, claim);
+    if (outcome === "lost") this.#reportLost(event.name, reference);
   }
 
-  #lose(event: string, { sha256 }: Claim): void {
+  #reportLost(event: string, { sha256 }: FileReference): void {
     this.#tools.metrics.lost.add();
     this.#log(
       "ERR",
@@ -298,15 +305,15 @@ export class FileExchange implements OpenPart {
     if (host === undefined) throw new Error("The agent has not started yet");
     if (isConfig) this.#checkConfig(part);
     if (!await this.#uploads.add(part)) return 0;
-    const copies = await this.#copyAhead(sha256, size);
-    const claim = { sha256, size, holders: [host.name, ...copies] };
+    const copies = await this.#replicate(sha256, size);
+    const reference = { sha256, size, holders: [host.name, ...copies] };
     if (isConfig) {
       this.#checkConfig(part, (await this.#tablesOf(copies)).flat());
       const pushedMs = this.pushedFiles.pushTime(name);
-      const payload = encodeClaim({ ...claim, pushedMs });
+      const payload = encodeFileReference({ ...reference, pushedMs });
       host.userEvent(pushEventName(name), payload, false);
       const version = { name, sha256, size, pushedMs };
-      if (!await this.#isTaken(version, copies)) {
+      if (!await this.#waitUntilAccepted(version, copies)) {
         this.pushedFiles.withdraw(version);
         throw new Error(
           `No other member takes it. Is the clock of the agent right? It says ${
@@ -315,7 +322,7 @@ export class FileExchange implements OpenPart {
         );
       }
     } else {
-      host.userEvent(name, encodeClaim(claim), coalesce);
+      host.userEvent(name, encodeFileReference(reference), coalesce);
     }
     return copies.length;
   }
@@ -331,7 +338,7 @@ export class FileExchange implements OpenPart {
     if (!await this.#uploads.add(part)) return "";
     const holders = this.#host === undefined ? [] : [this.#host.name];
     const pushedMs = this.pushedFiles.pushTime(name);
-    return utf8Text(encodeClaim({ sha256, size, holders, pushedMs }));
+    return utf8Text(encodeFileReference({ sha256, size, holders, pushedMs }));
   }
 
   /** A part of the content of a config, from this byte on, also if it is not here yet. */
@@ -340,9 +347,9 @@ export class FileExchange implements OpenPart {
   ): Promise<Uint8Array> {
     const version = this.pushedFiles.readableVersion(name, sha256);
     // An invitation is given up soon enough for somebody who waits.
-    const isHere = version !== undefined &&
-      await this.#has({ ...version, holders: [], isInvited: true });
-    const content = isHere
+    const isStored = version !== undefined &&
+      await this.#ensureStored({ ...version, holders: [], isInvited: true });
+    const content = isStored
       ? await this.#tools.store.readPart(sha256, offset, CONTENT_PART_BYTES)
       : undefined;
     if (content !== undefined) return content;
@@ -356,7 +363,7 @@ export class FileExchange implements OpenPart {
    *
    * @returns false if none of them takes it, because of its time
    */
-  async #isTaken(
+  async #waitUntilAccepted(
     version: PushedVersion,
     members: readonly string[],
   ): Promise<boolean> {
@@ -397,11 +404,11 @@ export class FileExchange implements OpenPart {
     if (!isFileSize(size)) return;
     const pushedMs = this.pushedFiles.pushTime(name);
     const version = { name, sha256, size, pushedMs };
-    this.pushedFiles.checkRoom(version, displace, theirs);
+    this.pushedFiles.checkCapacity(version, displace, theirs);
   }
 
   /** Lets some members fetch a file from us. @returns their names */
-  async #copyAhead(sha256: string, size: number): Promise<string[]> {
+  async #replicate(sha256: string, size: number): Promise<string[]> {
     const peers = [...this.#peers()];
     this.#tools.random.shuffle(peers);
     const file = { sha256, size, from: this.#host?.name ?? "" };
@@ -420,7 +427,7 @@ export class FileExchange implements OpenPart {
         refusals++;
       }
     };
-    await Promise.all(Array.from({ length: COPIES_AHEAD }, findTaker));
+    await Promise.all(Array.from({ length: FIRST_REPLICAS }, findTaker));
     return takers;
   }
 
@@ -451,6 +458,6 @@ function checkName(config: string): void {
   );
 }
 
-function claimOf(event: ScriptEvent): Claim | undefined {
-  return event.type === "user" ? decodeClaim(event.payload) : undefined;
+function referenceOf(event: ScriptEvent): FileReference | undefined {
+  return event.type === "user" ? decodeFileReference(event.payload) : undefined;
 }

@@ -15,9 +15,9 @@ import type { FrameSealer } from "./frames.ts";
 import { FETCHES_MAX, FETCHES_WAITING_MAX, INVITATIONS_MAX } from "./limits.ts";
 import type { FileMetrics } from "./metrics.ts";
 import {
+  backoffMs,
   chooseHolder,
   INVITED_MS_MAX,
-  pauseMs,
   SEARCH_MS_MAX,
 } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
@@ -47,8 +47,8 @@ export interface FileTools {
   peers(): ReadonlyMap<string, HostPort>;
 }
 
-export interface Found {
-  readonly isHere: boolean;
+export interface FetchResult {
+  readonly isStored: boolean;
   /** Why the disk has not taken the file, if that is the reason. */
   readonly problem?: string;
 }
@@ -59,7 +59,7 @@ export class FileFetcher {
   /** Running searches by digest. */
   readonly #searches = new Map<
     string,
-    { readonly end: Promise<Found>; readonly isInvited: boolean }
+    { readonly end: Promise<FetchResult>; readonly isInvited: boolean }
   >();
   readonly #closing = new AbortController();
   #transfers = 0;
@@ -70,30 +70,30 @@ export class FileFetcher {
   }
 
   /** Makes sure that a file is here. Several calls for one file share a search. */
-  async fetch(wanted: WantedFile): Promise<Found> {
+  async fetch(wanted: WantedFile): Promise<FetchResult> {
     const { store, metrics, troubles } = this.#tools;
     const { sha256, isInvited = false } = wanted;
-    if (store.has(sha256)) return { isHere: true };
+    if (store.has(sha256)) return { isStored: true };
     const running = this.#searches.get(sha256);
     if (running !== undefined) {
       const found = await running.end;
       // An invitation ends soon, and an event goes on searching.
-      const isOver = found.isHere || isInvited || !running.isInvited;
+      const isOver = found.isStored || isInvited || !running.isInvited;
       return isOver ? found : await this.fetch(wanted);
     }
     const searches = [...this.#searches.values()];
     const invitations = searches.filter((search) => search.isInvited);
-    const hasRoom = searches.length < FETCHES_WAITING_MAX &&
+    const hasCapacity = searches.length < FETCHES_WAITING_MAX &&
       (!isInvited || invitations.length < INVITATIONS_MAX);
-    if (!hasRoom) return { isHere: false };
-    const end = this.#search(wanted).then((isHere) => {
-      if (isHere) metrics.fetched.add();
-      return { isHere };
+    if (!hasCapacity) return { isStored: false };
+    const end = this.#search(wanted).then((isStored) => {
+      if (isStored) metrics.fetched.add();
+      return { isStored };
     }, (error) => {
       const problem = systemErrorText(error);
       const text = `Cannot keep body ${shortDigest(sha256)}: ${problem}`;
       troubles.log("receive", text);
-      return { isHere: false, problem };
+      return { isStored: false, problem };
     }).finally(() => this.#searches.delete(sha256));
     this.#searches.set(sha256, { end, isInvited });
     return await end;
@@ -152,7 +152,7 @@ export class FileFetcher {
         // There is only one empty file, and it has another digest.
         if (size === 0) break;
       }
-      const waitMs = pauseMs(asked + 1, random);
+      const waitMs = backoffMs(asked + 1, random);
       if (monotonicMs() + waitMs > endMs) break;
       await pause(waitMs, this.#closing.signal);
     }

@@ -42,7 +42,7 @@ export class FrameConn implements Disposable {
    * @throws {Error} the system's
    */
   read(limitMs: number = FRAME_MS_MAX): Promise<Uint8Array> {
-    return this.#within(limitMs, async () => {
+    return this.#withTimeout(limitMs, async () => {
       const length = frameLength(await this.#readExactly(LENGTH_BYTES));
       return this.#codec.open(await this.#readExactly(length));
     });
@@ -51,16 +51,16 @@ export class FrameConn implements Disposable {
   /** @throws {Error} the system's, also if the peer takes too long */
   write(content: Uint8Array): Promise<void> {
     const frame = this.#codec.pack(content);
-    return this.#within(FRAME_MS_MAX, () => writeAll(this.#conn, frame));
+    return this.#withTimeout(FRAME_MS_MAX, () => writeAll(this.#conn, frame));
   }
 
   /** Fulfilled when the peer has closed the connection, or after a moment. */
   async waitForEnd(): Promise<void> {
     try {
-      await this.#within(FRAME_MS_MAX, async () => {
+      await this.#withTimeout(FRAME_MS_MAX, async () => {
         await this.#conn.closeWrite();
-        const rest = new Uint8Array(LENGTH_BYTES);
-        while (await this.#conn.read(rest) !== null);
+        const discarded = new Uint8Array(LENGTH_BYTES);
+        while (await this.#conn.read(discarded) !== null);
       });
     } catch {
       // It is gone.
@@ -78,7 +78,7 @@ export class FrameConn implements Disposable {
   }
 
   /** Closes the connection if something takes longer. */
-  async #within<T>(ms: number, work: () => Promise<T>): Promise<T> {
+  async #withTimeout<T>(ms: number, work: () => Promise<T>): Promise<T> {
     this.#timer = setTimeout(() => closeQuietly(this.#conn), ms);
     try {
       return await work();

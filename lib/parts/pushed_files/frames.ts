@@ -86,8 +86,8 @@ export function decodeRequest(
 ): FileRequest & { readonly session: Uint8Array } {
   const kind = REQUEST_KINDS[bytes[0] ?? REQUEST_KINDS.length];
   if (kind === undefined) throw new WireError("badType", "no such request");
-  const rest = bytes.length - REQUEST_BYTES;
-  if (rest < 0 || rest > (kind === "take" ? NAME_BYTES_MAX : 0)) {
+  const nameBytes = bytes.length - REQUEST_BYTES;
+  if (nameBytes < 0 || nameBytes > (kind === "take" ? NAME_BYTES_MAX : 0)) {
     throw new WireError("badValue", `a request of ${bytes.length} bytes`);
   }
   const session = bytes.slice(1, 1 + SESSION_BYTES);
@@ -146,7 +146,7 @@ export class FrameCodec {
   readonly #sealer: FrameSealer;
   /** That of the request; empty for the request itself. */
   session: Uint8Array = EMPTY_BYTES;
-  #place = 0;
+  #frameNumber = 0;
 
   constructor(sealer: FrameSealer) {
     this.#sealer = sealer;
@@ -155,7 +155,7 @@ export class FrameCodec {
   /** @returns the length and the content, to be written */
   pack(content: Uint8Array): Uint8Array {
     const { keyring, nextNonce } = this.#sealer;
-    const associated = this.#nextPlace();
+    const associated = this.#nextAssociatedData();
     const packed = keyring?.size
       ? keyring.seal(content, { version: 1, nonce: nextNonce(), associated })
       : content;
@@ -165,12 +165,12 @@ export class FrameCodec {
   /** @throws {WireError} if none of our keys opens it, or not at this place */
   open(packed: Uint8Array): Uint8Array {
     const { keyring } = this.#sealer;
-    const associated = this.#nextPlace();
+    const associated = this.#nextAssociatedData();
     return keyring?.size ? keyring.open(packed, associated) : packed;
   }
 
-  #nextPlace(): Uint8Array {
-    return concatBytes([PURPOSE, this.session, bigEndian(this.#place++)]);
+  #nextAssociatedData(): Uint8Array {
+    return concatBytes([PURPOSE, this.session, bigEndian(this.#frameNumber++)]);
   }
 }
 

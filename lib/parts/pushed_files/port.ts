@@ -19,7 +19,7 @@ import {
   REQUESTS_PER_SOURCE,
   SOURCES_MAX,
 } from "./limits.ts";
-import { Supply } from "./spread.ts";
+import { SendLimiter } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
 import { SourceBudgets } from "../../kit/budget.ts";
 import { errorDetails } from "../../kit/error_details.ts";
@@ -45,7 +45,7 @@ export interface FilePortOptions extends FileTools {
 export class FilePort {
   readonly #options: FilePortOptions;
   #listener: Deno.TcpListener;
-  readonly #supply = new Supply();
+  readonly #sendLimiter = new SendLimiter();
   readonly #requests = new SourceBudgets(REQUESTS_PER_SOURCE, {
     sourcesMax: SOURCES_MAX,
   });
@@ -53,8 +53,8 @@ export class FilePort {
     sourcesMax: SOURCES_MAX,
   });
   /** Open connections, and the source of each. */
-  readonly #peers = new Map<FrameConn, string>();
-  readonly #fit = CONNECTIONS.claim("files", PEERS_MAX);
+  readonly #connections = new Map<FrameConn, string>();
+  readonly #fitToFileLimit = CONNECTIONS.claim("files", PEERS_MAX);
   #isClosed = false;
 
   /** @throws {Error} the system's if it cannot listen there */
@@ -106,19 +106,19 @@ export class FilePort {
   close(): void {
     this.#isClosed = true;
     closeQuietly(this.#listener);
-    for (const conn of this.#peers.keys()) conn.close();
+    for (const conn of this.#connections.keys()) conn.close();
   }
 
   async #admit(tcp: Deno.TcpConn): Promise<void> {
     const from = endpointOf(tcp.remoteAddr as Deno.NetAddr);
     const source = sourceOfIp(ipOfEndpoint(from));
-    if (this.#isClosed || !this.#hasRoomFor(source)) {
+    if (this.#isClosed || !this.#mayAdmit(source)) {
       closeQuietly(tcp);
       if (!this.#isClosed) this.#refuse(from, "too many requests");
       return;
     }
     using conn = new FrameConn(tcp, this.#options.sealer);
-    this.#peers.set(conn, source);
+    this.#connections.set(conn, source);
     try {
       await this.#serve(conn, source);
     } catch (error) {
@@ -127,14 +127,16 @@ export class FilePort {
         this.#refuse(from, error.detail);
       }
     } finally {
-      this.#peers.delete(conn);
+      this.#connections.delete(conn);
     }
   }
 
-  #hasRoomFor(source: string): boolean {
-    const own = [...this.#peers.values()].filter((each) => each === source);
-    return this.#peers.size < this.#fit(PEERS_MAX) &&
-      own.length < this.#fit(PEERS_PER_SOURCE_MAX) &&
+  #mayAdmit(source: string): boolean {
+    const own = [...this.#connections.values()].filter((each) =>
+      each === source
+    );
+    return this.#connections.size < this.#fitToFileLimit(PEERS_MAX) &&
+      own.length < this.#fitToFileLimit(PEERS_PER_SOURCE_MAX) &&
       this.#requests.take(source, 1, monotonicMs());
   }
 
@@ -178,7 +180,7 @@ export class FilePort {
     if (size === undefined || offset > size) return false;
     const nowMs = monotonicMs();
     if (!this.#bytes.has(source, size - offset, nowMs)) return false;
-    if (!this.#supply.begin(sha256, peers().size + 1, nowMs)) return false;
+    if (!this.#sendLimiter.begin(sha256, peers().size + 1, nowMs)) return false;
     try {
       using file = await store.openFile(sha256);
       if (file === undefined) return false;
@@ -191,7 +193,7 @@ export class FilePort {
       metrics.sent.add();
       return true;
     } finally {
-      this.#supply.end();
+      this.#sendLimiter.end();
     }
   }
 }

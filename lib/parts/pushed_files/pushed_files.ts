@@ -27,7 +27,7 @@ import {
 } from "./pushed_table.ts";
 import type { Random } from "../../kit/random.ts";
 import type { FileStore } from "./store.ts";
-import type { Found, WantedFile } from "./fetcher.ts";
+import type { FetchResult, WantedFile } from "./fetcher.ts";
 import { FORMAT_FIELDS } from "../../net/disk/stored_format.ts";
 import { pause, wallMs } from "../../net/clock.ts";
 import { systemErrorText } from "../../net/system_error.ts";
@@ -65,9 +65,9 @@ type Learned = "here" | "lost" | "older";
 export interface PushedFileKeeperOptions {
   readonly store: FileStore;
   readonly random: Random;
-  fetch(wanted: WantedFile): Promise<Found>;
+  fetch(wanted: WantedFile): Promise<FetchResult>;
   /** The table of some other member, and its name; `undefined` without an answer. */
-  tableOfAnother(): Promise<
+  fetchPeerTable(): Promise<
     | { readonly from: string; readonly versions: readonly PushedVersion[] }
     | undefined
   >;
@@ -79,7 +79,7 @@ export class PushedFileKeeper implements PushedFiles {
   /** The newest versions that we have heard of. */
   readonly #known = new PushedTable();
   /** The newest versions whose content is here. */
-  readonly #here = new PushedTable();
+  readonly #stored = new PushedTable();
   /** Versions that only this member uses, by name. */
   readonly #trials = new Map<string, PushedVersion>();
   /**
@@ -89,13 +89,13 @@ export class PushedFileKeeper implements PushedFiles {
   #lastTrial: PushedVersion | undefined;
   readonly #subscribers = new Subscribers();
   /** For configs that a plug-in used and that had to go: the config that took their room. */
-  readonly #displacers = new Map<string, string>();
-  readonly #missing = new Map<string, string>();
+  readonly #displacedBy = new Map<string, string>();
+  readonly #fetchErrors = new Map<string, string>();
   readonly #closing = new AbortController();
   /** Fulfilled when the table was written, or could not be. */
   #saved: Promise<void> = Promise.resolve();
   /** Whether the table on disk is older than ours. */
-  #owesSave = false;
+  #isSavePending = false;
 
   constructor(options: PushedFileKeeperOptions) {
     this.#options = options;
@@ -106,7 +106,7 @@ export class PushedFileKeeper implements PushedFiles {
     const { store } = this.#options;
     for (const version of await store.readPushedTable(warn)) {
       this.#known.put(version);
-      if (store.has(version.sha256)) this.#here.put(version);
+      if (store.has(version.sha256)) this.#stored.put(version);
     }
   }
 
@@ -130,14 +130,14 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   needsFile(sha256: string): boolean {
-    return this.#here.hasFile(sha256) || this.#known.hasFile(sha256) ||
+    return this.#stored.hasFile(sha256) || this.#known.hasFile(sha256) ||
       this.#lastTrial?.sha256 === sha256 ||
       [...this.#trials.values()].some((trial) => trial.sha256 === sha256);
   }
 
   /** The versions of a config that are remembered, the newest first. */
   versionsOf(name: string): readonly Push[] {
-    const newest = this.#here.get(name);
+    const newest = this.#stored.get(name);
     return newest === undefined ? [] : pushesOf(newest);
   }
 
@@ -150,37 +150,41 @@ export class PushedFileKeeper implements PushedFiles {
 
   /** What is here, as other members get it. */
   get table(): string {
-    return encodePushedTable(this.#here.all());
+    return encodePushedTable(this.#stored.all());
   }
 
   /** The digests of the versions that are here, by name. */
   digests(): ReadonlyMap<string, string> {
-    return new Map(this.#here.all().map(({ name, sha256 }) => [name, sha256]));
+    return new Map(
+      this.#stored.all().map(({ name, sha256 }) => [name, sha256]),
+    );
   }
 
   pushTime(name: string): number {
-    this.#giveWay(name);
+    this.#dropIfFromFuture(name);
     return this.#known.pushTime(name, wallMs());
   }
 
   /**
    * Refuses a push for which the members would forget another config.
    *
-   * @param mayGo the configs that the operator gives up
+   * @param mayDisplace the configs that the operator gives up
    * @param theirs what other members have; we may have joined only just now
    * @throws {Error} with the text for the user
    */
-  checkRoom(
+  checkCapacity(
     version: PushedVersion,
-    mayGo: readonly string[],
+    mayDisplace: readonly string[],
     theirs: readonly PushedVersion[] = [],
   ): void {
     const table = new PushedTable();
-    for (const each of [...this.#here.all(), ...this.#known.all(), ...theirs]) {
+    for (
+      const each of [...this.#stored.all(), ...this.#known.all(), ...theirs]
+    ) {
       if (!isFromFuture(each)) table.put(each);
     }
     const displaced = table.displacedBy(version).sort();
-    if (displaced.every((name) => mayGo.includes(name))) return;
+    if (displaced.every((name) => mayDisplace.includes(name))) return;
     const limits = `${PUSHED_FILES_MAX} configs with ${
       PUSHED_BYTES_MAX / 1_048_576
     } MiB together`;
@@ -196,7 +200,7 @@ export class PushedFileKeeper implements PushedFiles {
   /** Forgets a push that no other member takes. The next comparison brings theirs. */
   withdraw(version: PushedVersion): void {
     this.#known.remove(version);
-    this.#here.remove(version);
+    this.#stored.remove(version);
     this.#save();
   }
 
@@ -211,24 +215,24 @@ export class PushedFileKeeper implements PushedFiles {
       log("DEBUG", `agent: ${text}`);
       return "older";
     }
-    this.#giveWay(name);
+    this.#dropIfFromFuture(name);
     this.#known.put(version);
     const isNewest = () => this.#known.get(name)?.sha256 === sha256;
     if (!isNewest()) return "older";
-    const { isHere, problem } = await fetch({ ...version, holders });
-    if (!isHere) {
-      if (isNewest() && problem) this.#missing.set(name, problem);
+    const { isStored, problem } = await fetch({ ...version, holders });
+    if (!isStored) {
+      if (isNewest() && problem) this.#fetchErrors.set(name, problem);
       // Makes room for older versions.
       this.#known.remove(version);
-      const here = this.#here.get(name);
+      const here = this.#stored.get(name);
       if (here !== undefined) this.#known.put(here);
       return "lost";
     }
     if (!isNewest()) return "older";
-    this.#missing.delete(name);
-    const displaced = this.#here.displacedBy(version);
-    if (!this.#here.put(version)) return "here";
-    this.#displacers.delete(name);
+    this.#fetchErrors.delete(name);
+    const displaced = this.#stored.displacedBy(version);
+    if (!this.#stored.put(version)) return "here";
+    this.#displacedBy.delete(name);
     for (const gone of displaced) this.#onDisplaced(gone, name);
     log("INFO", `agent: Config ${name} is now ${sha256.slice(0, 12)}`);
     this.#save();
@@ -252,7 +256,9 @@ export class PushedFileKeeper implements PushedFiles {
   ): Promise<string | undefined> {
     const { name, sha256 } = version;
     const found = await this.#options.fetch({ ...version, holders });
-    if (!found.isHere) return found.problem ?? "no member could send the file";
+    if (!found.isStored) {
+      return found.problem ?? "no member could send the file";
+    }
     const newest = this.#known.get(name);
     if (newest !== undefined && isNewer(newest, version)) {
       return `${newest.sha256.slice(0, 12)} was pushed later`;
@@ -290,28 +296,28 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   async read(name: string): Promise<PushedFile | undefined> {
-    const version = this.#trials.get(name) ?? this.#here.get(name);
+    const version = this.#trials.get(name) ?? this.#stored.get(name);
     if (version === undefined) return undefined;
     const { sha256 } = version;
     const { store } = this.#options;
     const content = await store.read(sha256);
     if (content !== undefined) return { sha256, content };
     // If it is gone from the disk, the next comparison brings it again.
-    if (!store.has(sha256)) this.#here.remove(version);
+    if (!store.has(sha256)) this.#stored.remove(version);
     return undefined;
   }
 
   absenceText(name: string): string {
-    if (this.#trials.has(name) || this.#here.get(name) !== undefined) {
+    if (this.#trials.has(name) || this.#stored.get(name) !== undefined) {
       return `Cannot read the agent's copy of '${name}'`;
     }
-    const problem = this.#missing.get(name);
+    const problem = this.#fetchErrors.get(name);
     if (problem !== undefined) return `Cannot fetch '${name}': ${problem}`;
     if (this.#known.get(name) !== undefined) {
       return `Waits for another member to send '${name}'`;
     }
-    const displacer = this.#displacers.get(name);
-    const names = this.#here.all().map((each) => each.name);
+    const displacer = this.#displacedBy.get(name);
+    const names = this.#stored.all().map((each) => each.name);
     const awaited = displacer === undefined
       ? `Waits for a first version of '${name}'`
       : `Waits for a new push of '${name}', which was forgotten to make room for ` +
@@ -327,12 +333,12 @@ export class PushedFileKeeper implements PushedFiles {
 
   /** As `statusOf`, after a look whether the file is still on the disk. */
   async statusOnDisk(name: string): Promise<PushedStatus> {
-    const here = this.#here.get(name);
+    const here = this.#stored.get(name);
     if (here !== undefined) {
       const { store } = this.#options;
       (await store.openFile(here.sha256))?.close();
       // The next comparison brings it again.
-      if (!store.has(here.sha256)) this.#here.remove(here);
+      if (!store.has(here.sha256)) this.#stored.remove(here);
     }
     return this.statusOf(name);
   }
@@ -340,12 +346,12 @@ export class PushedFileKeeper implements PushedFiles {
   statusOf(name: string): PushedStatus {
     const known = this.#known.get(name);
     const trial = this.#trials.get(name);
-    const here = trial ?? this.#here.get(name);
+    const here = trial ?? this.#stored.get(name);
     const version = {
       ...(here && { sha256: here.sha256, pushedMs: here.pushedMs }),
       isTrial: trial !== undefined,
     };
-    const missing = this.#missing.get(name);
+    const missing = this.#fetchErrors.get(name);
     const isBehind = known !== undefined && known.sha256 !== here?.sha256;
     if (trial === undefined && (isBehind || missing !== undefined)) {
       const problem = missing === undefined ? {} : { problem: missing };
@@ -367,13 +373,13 @@ export class PushedFileKeeper implements PushedFiles {
   #onDisplaced(name: string, by: string): void {
     const text = `Config ${name} is forgotten to make room for ${by}`;
     this.#options.log("WARN", `agent: ${text}`);
-    if (this.hasPlugin(name)) this.#displacers.set(name, by);
+    if (this.hasPlugin(name)) this.#displacedBy.set(name, by);
     this.#subscribers.wake(name);
   }
 
   /** Forgets the version that we have, if it does not count. */
-  #giveWay(name: string): void {
-    for (const table of [this.#known, this.#here]) {
+  #dropIfFromFuture(name: string): void {
+    for (const table of [this.#known, this.#stored]) {
       const version = table.get(name);
       if (version !== undefined && isFromFuture(version)) table.remove(version);
     }
@@ -383,10 +389,10 @@ export class PushedFileKeeper implements PushedFiles {
   #save(): void {
     const { store, log } = this.#options;
     const save = async () => {
-      this.#owesSave = true;
-      const table = encodeKeptTable(this.#here.all(), FORMAT_FIELDS);
+      this.#isSavePending = true;
+      const table = encodeKeptTable(this.#stored.all(), FORMAT_FIELDS);
       await store.writePushedTable(table);
-      this.#owesSave = false;
+      this.#isSavePending = false;
     };
     this.#saved = this.#saved.then(save).catch(
       (error) =>
@@ -396,15 +402,15 @@ export class PushedFileKeeper implements PushedFiles {
 
   /** @returns whether another member has answered */
   async #compare(): Promise<boolean> {
-    if (this.#owesSave) this.#save();
-    const table = await this.#options.tableOfAnother();
+    if (this.#isSavePending) this.#save();
+    const table = await this.#options.fetchPeerTable();
     for (const version of table?.versions ?? []) {
-      const here = this.#here.get(version.name);
+      const here = this.#stored.get(version.name);
       const isKept = here !== undefined && !isFromFuture(here);
       if (isKept && !isNewer(version, here)) {
-        this.#missing.delete(version.name);
+        this.#fetchErrors.delete(version.name);
         // It may know earlier versions that we do not.
-        this.#here.put(version);
+        this.#stored.put(version);
       } else {
         this.learn(version, [table?.from ?? ""]).catch((error) =>
           this.#options.log(

@@ -5,7 +5,7 @@
  * `bodies` get it, so HashiCorp's agents and their scripts do not.
  */
 
-import { isPushTime, isSha256 } from "./claim.ts";
+import { isPushTime, isSha256 } from "./file_reference.ts";
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { parseJson } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";

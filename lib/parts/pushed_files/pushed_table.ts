@@ -10,7 +10,12 @@
  * effect.
  */
 
-import { isFileSize, isPushedName, isPushTime, isSha256 } from "./claim.ts";
+import {
+  isFileSize,
+  isPushedName,
+  isPushTime,
+  isSha256,
+} from "./file_reference.ts";
 import {
   PUSHED_BYTES_MAX,
   PUSHED_FILES_MAX,
@@ -88,14 +93,16 @@ export class PushedTable {
     ]);
     this.#versions.set(name, { ...newest, before });
     if (!isNewest) return false;
-    for (const gone of withoutRoom(this.all())) this.#versions.delete(gone);
+    for (const gone of namesBeyondLimits(this.all())) {
+      this.#versions.delete(gone);
+    }
     return this.#versions.has(name);
   }
 
   /** The names of the other configs that `put` would forget to make room for a version. */
   displacedBy(version: PushedVersion): string[] {
     const others = this.all().filter(({ name }) => name !== version.name);
-    return withoutRoom([...others, version])
+    return namesBeyondLimits([...others, version])
       .filter((name) => name !== version.name);
   }
 
@@ -113,7 +120,7 @@ export class PushedTable {
 }
 
 /** The names of the configs that are beyond the limits. All releases must agree on this. */
-function withoutRoom(versions: readonly PushedVersion[]): string[] {
+function namesBeyondLimits(versions: readonly PushedVersion[]): string[] {
   let bytes = 0;
   return versions.toSorted((a, b) => isNewer(a, b) ? -1 : 1)
     .filter(({ size }, index) => {

@@ -19,7 +19,7 @@ import type { Random } from "../../kit/random.ts";
 import { SENDS_MAX } from "./limits.ts";
 
 /** Copies that the origin makes before it sends the event. */
-export const COPIES_AHEAD = 2;
+export const FIRST_REPLICAS = 2;
 /** How many members ask each known holder first, on average. */
 const ASKERS_PER_HOLDER = 4;
 /** Time in which a member sends one file about log2(N) times, s. */
@@ -27,9 +27,9 @@ const COPIES_PERIOD_S = 10;
 /** Files whose copies are counted; the one sent longest ago is forgotten first. */
 const COUNTED_MAX = 256;
 /** Pause before the second question, ms; it grows by a quarter each time. */
-const PAUSE_MIN_MS = 50;
-const PAUSE_MAX_MS = 2_000;
-const PAUSE_GROWTH = 1.25;
+const BACKOFF_MIN_MS = 50;
+const BACKOFF_MAX_MS = 2_000;
+const BACKOFF_GROWTH = 1.25;
 
 /** Time after which a member gives up a file that it finds nowhere, ms. */
 export const SEARCH_MS_MAX = 600_000;
@@ -65,8 +65,11 @@ export function chooseHolder(
 }
 
 /** Pause before the next question, ms. @param asked how many were asked, at least 1 */
-export function pauseMs(asked: number, random: Random): number {
-  const longest = Math.min(PAUSE_MAX_MS, PAUSE_MIN_MS * PAUSE_GROWTH ** asked);
+export function backoffMs(asked: number, random: Random): number {
+  const longest = Math.min(
+    BACKOFF_MAX_MS,
+    BACKOFF_MIN_MS * BACKOFF_GROWTH ** asked,
+  );
   return longest * (0.5 + random.fraction() / 2);
 }
 
@@ -76,7 +79,7 @@ export function copiesMax(members: number): number {
 }
 
 /** Decides which requests for files a member fulfils. */
-export class Supply {
+export class SendLimiter {
   /** Least recently sent first. */
   readonly #budgets = new Map<string, Budget>();
   #sending = 0;

@@ -31,12 +31,12 @@ type PartialKind = "part" | "new";
 
 export class FileStore {
   readonly #folder: string;
-  readonly #shelf: Shelf;
+  readonly #lru: FileLru;
   readonly #metrics: FileMetrics;
 
-  private constructor(folder: string, shelf: Shelf, metrics: FileMetrics) {
+  private constructor(folder: string, lru: FileLru, metrics: FileMetrics) {
     this.#folder = folder;
-    this.#shelf = shelf;
+    this.#lru = lru;
     this.#metrics = metrics;
   }
 
@@ -51,7 +51,7 @@ export class FileStore {
     isPinned: (sha256: string) => boolean,
     metrics: FileMetrics,
   ): Promise<FileStore> {
-    const store = new FileStore(folder, new Shelf(isPinned), metrics);
+    const store = new FileStore(folder, new FileLru(isPinned), metrics);
     await usingFile("open", folder, async () => {
       await Deno.mkdir(folder, { recursive: true, mode: FOLDER_MODE });
       await store.#readFolder();
@@ -60,11 +60,11 @@ export class FileStore {
   }
 
   has(sha256: string): boolean {
-    return this.#shelf.sizeOf(sha256) !== undefined;
+    return this.#lru.sizeOf(sha256) !== undefined;
   }
 
   sizeOf(sha256: string): number | undefined {
-    return this.#shelf.sizeOf(sha256);
+    return this.#lru.sizeOf(sha256);
   }
 
   /**
@@ -93,7 +93,7 @@ export class FileStore {
     open: (path: string) => Promise<T>,
   ): Promise<T | undefined> {
     if (!this.has(sha256)) return undefined;
-    this.#shelf.use(sha256);
+    this.#lru.use(sha256);
     try {
       return await open(this.#pathOf(sha256));
     } catch (error) {
@@ -139,10 +139,10 @@ export class FileStore {
         return false;
       }
       await Deno.rename(path, this.#pathOf(sha256));
-      for (const gone of this.#shelf.add(sha256, size)) {
+      for (const gone of this.#lru.add(sha256, size)) {
         await this.#remove(gone);
       }
-      this.#metrics.kept.set(this.#shelf.bytes);
+      this.#metrics.kept.set(this.#lru.bytes);
       return true;
     });
     if (offset > size) await partial.restart();
@@ -178,9 +178,9 @@ export class FileStore {
     files.sort((a, b) => a.changedMs - b.changedMs);
     for (const { name, size } of files) {
       if (!WHOLE_FILE.test(name)) continue;
-      for (const gone of this.#shelf.add(name, size)) await this.#remove(gone);
+      for (const gone of this.#lru.add(name, size)) await this.#remove(gone);
     }
-    this.#metrics.kept.set(this.#shelf.bytes);
+    this.#metrics.kept.set(this.#lru.bytes);
     const parts = files.filter(({ name }) => name.endsWith(".part"));
     const abandoned = [
       ...parts.slice(0, -FETCHES_MAX),
@@ -190,8 +190,8 @@ export class FileStore {
   }
 
   async #remove(sha256: string): Promise<void> {
-    this.#shelf.remove(sha256);
-    this.#metrics.kept.set(this.#shelf.bytes);
+    this.#lru.remove(sha256);
+    this.#metrics.kept.set(this.#lru.bytes);
     await this.#removeFile(sha256);
   }
 
@@ -212,7 +212,7 @@ export class FileStore {
  * Which files are kept. When a new one needs room, those that were not used for longest go,
  * but never those that are pinned, such as configs.
  */
-export class Shelf {
+export class FileLru {
   readonly #isPinned: (sha256: string) => boolean;
   readonly #bytesMax: number;
   /** Sizes by digest, the one not used for longest first. */

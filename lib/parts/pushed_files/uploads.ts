@@ -5,7 +5,7 @@
  * same time, all but the last one to begin are told to begin again.
  */
 
-import { isFileSize, isSha256 } from "./claim.ts";
+import { isFileSize, isSha256 } from "./file_reference.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 import type { FileStore } from "./store.ts";
 import type { RpcEventPart } from "../../control/requests.ts";
@@ -22,7 +22,7 @@ export class Uploads {
   readonly #store: FileStore;
   /** Digests, the one begun first at the front. */
   readonly #unfinished = new Set<string>();
-  #turn: Promise<unknown> = Promise.resolve();
+  #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(store: FileStore) {
     this.#store = store;
@@ -45,8 +45,8 @@ export class Uploads {
     if (offset + payload.length > size) {
       throw new RangeError("The payload is longer than announced");
     }
-    const written = this.#turn.then(() => this.#write(part));
-    this.#turn = written.catch(() => {});
+    const written = this.#lastWrite.then(() => this.#write(part));
+    this.#lastWrite = written.catch(() => {});
     return await written;
   }
 

@@ -4,14 +4,17 @@ import { utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
 import { reportError } from "../../platform/mod.ts";
 import type { HandlerResult } from "../handlers/event_handlers.ts";
-import { decodeClaim, pushedNameOf } from "../pushed_files/claim.ts";
+import {
+  decodeFileReference,
+  pushedNameOf,
+} from "../pushed_files/file_reference.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
 import type { PushedVersion } from "../pushed_files/pushed_table.ts";
 import type { MemberRollout } from "./ledger.ts";
 import type { RolloutPlan } from "./messages.ts";
 
 /** Time between two looks whether the command still lives, ms. */
-const LOOK_EVERY_MS = 500;
+const POLL_INTERVAL_MS = 500;
 
 /** A version that a rollout brings. */
 export interface Trial {
@@ -23,9 +26,11 @@ export interface Trial {
 /** @returns `undefined` for a rollout that runs the handlers of a query */
 export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
   const config = pushedNameOf(name);
-  const claim = decodeClaim(utf8Bytes(payload));
-  if (config === undefined || claim?.pushedMs === undefined) return undefined;
-  const { holders, sha256, size, pushedMs } = claim;
+  const reference = decodeFileReference(utf8Bytes(payload));
+  if (config === undefined || reference?.pushedMs === undefined) {
+    return undefined;
+  }
+  const { holders, sha256, size, pushedMs } = reference;
   return { version: { name: config, sha256, size, pushedMs }, holders };
 }
 
@@ -38,8 +43,8 @@ export async function tryConfig(
 ): Promise<HandlerResult> {
   /** Goes back when the command has ended, unless it has pushed the version to all. */
   const followCommand = async () => {
-    while (rollout.isSteered(monotonicMs())) {
-      if (!await pause(LOOK_EVERY_MS, files.closeSignal)) return;
+    while (rollout.hasLease(monotonicMs())) {
+      if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
     if (files.endTrial(version)) {
       rollout.text = "went back, because it was not pushed";

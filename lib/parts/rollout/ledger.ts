@@ -47,7 +47,7 @@ export const LEASE_MS = 15_000;
  * Time without a message after which a drained member takes work again, ms. Longer than
  * the lease, so that another command can go on with members that are drained already.
  */
-const PATIENCE_MS = 2 * LEASE_MS;
+const DRAIN_TIMEOUT_MS = 2 * LEASE_MS;
 /**
  * Time from the end of a drain until the next one, ms. Without it, a load balancer that
  * has heard of neither would take the old drain for the new one.
@@ -91,7 +91,7 @@ export class MemberRollout {
       : "";
   }
 
-  get isAtWork(): boolean {
+  get isBusy(): boolean {
     return this.state === "draining" || this.state === "running";
   }
 
@@ -105,7 +105,7 @@ export class MemberRollout {
   }
 
   /** Whether a command steers it that lives, or died a moment ago. */
-  isSteered(nowMs: number): boolean {
+  hasLease(nowMs: number): boolean {
     return (this.lease?.untilMs ?? -Infinity) > nowMs;
   }
 
@@ -113,10 +113,10 @@ export class MemberRollout {
    * How long a drained member still waits for its command, ms; `undefined` if it does not
    * wait for one. After that time, call `giveUp`.
    */
-  patienceMs(nowMs: number): number | undefined {
+  drainTimeLeftMs(nowMs: number): number | undefined {
     if (this.state !== "draining" || this.isReleased) return undefined;
     const heardMs = (this.lease?.untilMs ?? -Infinity) - LEASE_MS;
-    return Math.max(0, heardMs + PATIENCE_MS - nowMs);
+    return Math.max(0, heardMs + DRAIN_TIMEOUT_MS - nowMs);
   }
 
   /** The command is dead. The drain must end, and the member can be deployed later. */
@@ -169,7 +169,7 @@ export class RolloutLedger {
     nowMs: number,
     wallMs: number,
   ): Decision {
-    const refused = this.#foreignText(request);
+    const refused = this.#wrongNameText(request);
     if (refused !== undefined) {
       return { answer: { id: "", state: "unknown", refused } };
     }
@@ -195,7 +195,7 @@ export class RolloutLedger {
         return { answer: { ...this.#answerOf(request.id), notes } };
       }
       default:
-        return this.#steer(request, nowMs);
+        return this.#handleLeased(request, nowMs);
     }
   }
 
@@ -210,7 +210,7 @@ export class RolloutLedger {
   }
 
   /** Refuses a request whose sender may not have the right for this rollout. */
-  #foreignText(request: RolloutRequest): string | undefined {
+  #wrongNameText(request: RolloutRequest): string | undefined {
     const name = rolloutNameOf(request);
     const rollout = "id" in request
       ? this.#rollouts.get(request.id)
@@ -261,7 +261,7 @@ export class RolloutLedger {
   /** Why another command is in the way. */
   #busyText(id: string, by: string, nowMs: number): string | undefined {
     const other = [...this.#rollouts.values()].find((each) =>
-      each.isSteered(nowMs) && (each.id !== id || each.lease?.by !== by)
+      each.hasLease(nowMs) && (each.id !== id || each.lease?.by !== by)
     );
     if (other?.lease === undefined) return undefined;
     const { name } = other.plan;
@@ -274,7 +274,7 @@ export class RolloutLedger {
   /** Why this member cannot be deployed. It can still remember the rollout. */
   #inability({ id, plan }: MemberRollout): string | undefined {
     const other = [...this.#rollouts.values()]
-      .find((each) => each.id !== id && each.isAtWork);
+      .find((each) => each.id !== id && each.isBusy);
     return other === undefined
       ? this.#abilities.inability(plan)
       : `it is still at work on rollout ${other.id} of ${other.plan.name}; ` +
@@ -288,14 +288,14 @@ export class RolloutLedger {
     let aborted: MemberRollout | undefined;
     let task: MemberTask | undefined;
     for (const rollout of this.#rollouts.values()) {
-      const { plan, isAtWork, abortedBy } = rollout;
+      const { plan, isBusy, abortedBy } = rollout;
       // A repeated request gets the same answer.
       const isOurs = plan.name === name &&
-        (isAtWork || rollout.isSteered(nowMs) || abortedBy === by);
+        (isBusy || rollout.hasLease(nowMs) || abortedBy === by);
       if (!isOurs) continue;
       rollout.abortedBy = by;
       rollout.lease = undefined;
-      if (isAtWork) {
+      if (isBusy) {
         const isDraining = rollout.state === "draining";
         if (isDraining) rollout.state = "waiting";
         task = { do: isDraining ? "endDrain" : "kill", rollout };
@@ -307,7 +307,7 @@ export class RolloutLedger {
     return { answer: this.#answerOf(aborted?.id ?? ""), ...(task && { task }) };
   }
 
-  #steer(
+  #handleLeased(
     request: Extract<
       RolloutRequest,
       { do: "hold" | "drain" | "run" | "note" | "end" }
@@ -349,14 +349,14 @@ export class RolloutLedger {
     nowMs: number,
   ): MemberTask["do"] | undefined {
     const { plan, state, isReleased } = rollout;
-    const isHeldBack = state === "draining" && !isReleased;
+    const awaitsRelease = state === "draining" && !isReleased;
     const givesBack = request.do === "end" &&
-      (isHeldBack || state === "draining" && request.givesBack === true);
+      (awaitsRelease || state === "draining" && request.givesBack === true);
     if (givesBack) {
       rollout.state = "waiting";
       return "endDrain";
     }
-    if (request.do === "run" && isHeldBack) {
+    if (request.do === "run" && awaitsRelease) {
       rollout.isReleased = true;
       return "run";
     }

@@ -116,7 +116,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   /** Rings when the command has been silent for too long. */
   #timer: ReturnType<typeof setTimeout> | undefined;
   /** The handlers that run, or wait for the end of open work. */
-  #work:
+  #running:
     | {
       readonly rollout: MemberRollout;
       readonly stop: AbortController;
@@ -177,7 +177,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const { answer, task } = decide();
     if (task !== undefined) this.#perform(task, query, request);
     if (task?.do === "kill") {
-      this.#work?.end.then(() =>
+      this.#running?.end.then(() =>
         this.#agent.answer(query, encodeAnswer(decide().answer))
       ).catch((error) =>
         this.#agent.log(
@@ -189,19 +189,19 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
     // The command expects no answer to this one, which everybody gets all the time.
     if (request.do === "hold") return;
-    const present = this.#presentState(request.do);
+    const present = this.#serviceState(request.do);
     this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
   }
 
   /** What the command needs to know of this member besides its state in the rollout. */
-  #presentState(request: RolloutRequest["do"]): Partial<RolloutAnswer> {
+  #serviceState(request: RolloutRequest["do"]): Partial<RolloutAnswer> {
     if (request !== "run" && request !== "recall") return {};
     const { node, parts } = this.#agent;
     const isDrained = isDraining(node.engine.localMember().tags);
     if (request === "recall") {
       return { isDrained, isHealthy: !parts.health?.failing().length };
     }
-    const waitsFor = this.#work?.rollout.waitsFor;
+    const waitsFor = this.#running?.rollout.waitsFor;
     return { isDrained, ...(waitsFor !== undefined && { waitsFor }) };
   }
 
@@ -221,19 +221,19 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         this.#drain(rollout).catch(reportError);
         break;
       case "endDrain":
-        this.#work?.stop.abort();
-        this.#giveBack(rollout, `${from} has stopped ${name}`);
+        this.#running?.stop.abort();
+        this.#undrain(rollout, `${from} has stopped ${name}`);
         break;
       case "kill":
         this.#agent.log("WARN", `agent: ${from} aborts ${name}`);
-        this.#work?.stop.abort();
+        this.#running?.stop.abort();
         break;
       case "run": {
         log("deploys this member");
         const stop = new AbortController();
         const isForced = request.do === "run" && request.isForced === true;
         const order = { query, isForced, stopSignal: stop.signal };
-        this.#work = { rollout, stop, end: this.#run(rollout, order) };
+        this.#running = { rollout, stop, end: this.#run(rollout, order) };
         break;
       }
       default:
@@ -262,7 +262,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       ...(late !== undefined && { text: cutText(late, TEXT_MAX) }),
       ...(down !== undefined && { down: [...down] }),
       hasLists: plugins.lists().length > 0,
-      ...(asks === "needed" && this.#neededOf(new Set(nodes), isDraining)),
+      ...(asks === "needed" &&
+        this.#neededServerAmong(new Set(nodes), isDraining)),
       ...(asks === "away" && { away: this.#leftLately(new Set(nodes)) }),
     };
     this.#agent.answer(query, encodeAnswer(answer));
@@ -272,7 +273,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
    * One of these members that the list of a plug-in needs, unless it is alone in it. Members
    * that the load balancer has down by its own checks are no servers.
    */
-  #neededOf(
+  #neededServerAmong(
     nodes: ReadonlySet<string>,
     areDrained: boolean,
   ): Pick<RolloutAnswer, "needed"> {
@@ -336,7 +337,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   async #drain(rollout: MemberRollout): Promise<void> {
-    this.#awaitCommand(rollout);
+    this.#setDrainTimer(rollout);
     try {
       await this.#agent.tags.stepRollout("drain", rollout.plan.name);
     } catch (error) {
@@ -345,21 +346,21 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /** Ends the drain if the command dies before it releases this member. */
-  #awaitCommand(rollout: MemberRollout): void {
-    const leftMs = rollout.patienceMs(monotonicMs());
+  #setDrainTimer(rollout: MemberRollout): void {
+    const leftMs = rollout.drainTimeLeftMs(monotonicMs());
     if (leftMs === undefined) return;
     if (leftMs > 0) {
-      this.#timer = setTimeout(() => this.#awaitCommand(rollout), leftMs);
+      this.#timer = setTimeout(() => this.#setDrainTimer(rollout), leftMs);
       // An agent that ends does not wait for it.
       Deno.unrefTimer(this.#timer);
       return;
     }
     rollout.giveUp();
-    this.#giveBack(rollout, `The command of rollout ${rollout.id} is gone`);
+    this.#undrain(rollout, `The command of rollout ${rollout.id} is gone`);
   }
 
   /** Ends the drain of a rollout whose handlers have not begun. Other drains stay. */
-  #giveBack({ plan }: MemberRollout, reason: string): void {
+  #undrain({ plan }: MemberRollout, reason: string): void {
     this.#agent.log("INFO", `agent: ${reason}, so its drain ends here`);
     this.#ledger.drainEnded(monotonicMs());
     this.#agent.tags.stepRollout("giveBack", plan.name).catch((error) =>
@@ -425,7 +426,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
     // A config goes back by itself, and a deploy that could not begin has changed nothing.
     if (drainReportOf(this.#agent.tags.drainReport).rollout !== undefined) {
-      this.#giveBack(rollout, `Rollout ${id} is over`);
+      this.#undrain(rollout, `Rollout ${id} is over`);
     }
     const { output, failure } = result;
     const isOk = failure === undefined;

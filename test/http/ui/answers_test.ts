@@ -10,8 +10,8 @@ Deno.test("the dashboard says if a member gets work against its status", () => {
         ...viewMember(...member),
         ...(getsWork !== undefined && { getsWork }),
       };
-      const { kind, work } = memberOf(JSON.parse(memberText(view)));
-      return `${kind}: ${work}`;
+      const { kind, traffic } = memberOf(JSON.parse(memberText(view)));
+      return `${kind}: ${traffic}`;
     };
   const critical = shown("web1", { check: "critical:http" });
   assert.equal(critical(), "critical: ");

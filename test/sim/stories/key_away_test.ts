@@ -34,7 +34,7 @@ class AwayStory extends Story {
     onKeep: () => void = () => assert.fail(`it waits for ${this.keptFor}`),
   ): Promise<RotationEnd> {
     const operator = this.operatorAt(index);
-    const planned = await planChange(operator, task, await operator.look());
+    const planned = await planChange(operator, task, await operator.survey());
     const record = { ...planned, startedMs: 0 };
     assert.ok(await operator.note(record));
     return await operator.run(record, (step) => {
@@ -81,7 +81,7 @@ Deno.test("a member that has left comes back during the change, and gets the new
   const end = await story.rotate(0, changeTo(2), () => story.start(5, 1));
   assert.deepEqual(story.keptFor, ["n05"]);
   assert.deepEqual([end.stuck, end.keys.unreached], [undefined, []]);
-  assert.deepEqual(story.rings(), { "2": 12 });
+  assert.deepEqual(story.keyrings(), { "2": 12 });
   assert.equal(story.views.falseFailureCount, 0);
 });
 
@@ -128,7 +128,7 @@ Deno.test("members that were all restarted remember from their snapshots who is 
   for (const index of [3, 5]) forceOut(index);
   story.pass(2_000);
   await story.rotate(1, RESUME);
-  assert.deepEqual(story.rings(), { "2": 3, "1": 3 });
+  assert.deepEqual(story.keyrings(), { "2": 3, "1": 3 });
 });
 
 Deno.test("a member that is away during two changes gets the last key", async () => {
@@ -136,7 +136,7 @@ Deno.test("a member that is away during two changes gets the last key", async ()
   story.stop(3);
   await story.interrupt(0, changeTo(2));
   await story.rotate(1, changeTo(3), () => story.start(3, 0));
-  assert.deepEqual(story.rings(), { "3": 4 });
+  assert.deepEqual(story.keyrings(), { "3": 4 });
 });
 
 Deno.test("members that were forced to leave are named, and not waited for", async () => {
@@ -164,7 +164,7 @@ Deno.test("members that were forced to leave are named, and not waited for", asy
   await story.interrupt(0, changeTo(3));
   assert.deepEqual(story.keptFor, ["n3"]);
   await story.rotate(0, { kind: "resume", waits: { keepOldMs: 0 } });
-  assert.deepEqual(story.rings(), { "3": 3, "2": 1, "1": 1 });
+  assert.deepEqual(story.keyrings(), { "3": 3, "2": 1, "1": 1 });
 });
 
 for (const [kind, key] of [["resume", /^[23]$/], ["abort", /^1$/]] as const) {
@@ -174,7 +174,7 @@ for (const [kind, key] of [["resume", /^[23]$/], ["abort", /^1$/]] as const) {
     story.pass(90_000);
     await story.interrupt(0, changeTo(2));
     await story.interrupt(8, changeTo(3));
-    assert.deepEqual(story.rings(), { "2,1": 5, "3,1": 4 });
+    assert.deepEqual(story.keyrings(), { "2,1": 5, "3,1": 4 });
     story.cluster.heal();
     story.becomeWhole(120_000);
     const failures = story.views.falseFailureCount;
@@ -183,7 +183,7 @@ for (const [kind, key] of [["resume", /^[23]$/], ["abort", /^1$/]] as const) {
 
     const end = await story.rotate(4, { ...RESUME, kind });
     assert.equal(end.stuck, undefined);
-    assert.match(Object.keys(story.rings()).join(" "), key);
+    assert.match(Object.keys(story.keyrings()).join(" "), key);
   });
 }
 
@@ -197,5 +197,5 @@ Deno.test("of two commands that wait on two sides of a cut, one gives way", asyn
   assert.equal(end.replacedBy?.revision, 2);
   story.becomeWhole(120_000);
   await story.rotate(3, RESUME);
-  assert.deepEqual(story.rings(), { "4": 4 });
+  assert.deepEqual(story.keyrings(), { "4": 4 });
 });

@@ -44,7 +44,7 @@ Deno.test("60 nodes that lose 5 % of all packets change their key, though each s
     } catch (error) {
       if (!(error instanceof Killed)) throw error;
       operator = story.operatorAt((i + 1) * 14);
-      const known = (await operator.look()).record;
+      const known = (await operator.survey()).record;
       assert.equal(known?.to, record.to, "others know of the change");
     }
   }
@@ -52,25 +52,25 @@ Deno.test("60 nodes that lose 5 % of all packets change their key, though each s
     steps.join(" "),
     "install use use settle settle remove settle remove done",
   );
-  assert.deepEqual(story.rings(), { "2": nodes });
-  assert.equal((await operator.look()).record?.isDone, true);
+  assert.deepEqual(story.keyrings(), { "2": nodes });
+  assert.equal((await operator.survey()).record?.isDone, true);
   assert.equal(story.views.falseFailureCount, 0);
   assert.ok(story.cluster.faults.loss > 1_000);
 });
 
 Deno.test("the old key is not removed while one node lacks the new one", async () => {
   const story = new Story(6, 0);
-  const ring = story.cluster.node(3).keyring;
-  assert.ok(ring !== undefined);
-  ring.add = () => {
+  const keyring = story.cluster.node(3).keyring;
+  assert.ok(keyring !== undefined);
+  keyring.add = () => {
     throw new RangeError("no room for another key");
   };
   const operator = story.operatorAt(0);
   const { keys, stuck } = await operator.run(begin(operator), () => {});
   assert.equal(stuck?.step, "install");
   assert.deepEqual([...stuck?.why ?? []], [["n3", "no room for another key"]]);
-  assert.equal(keys.rings.size, 6);
-  assert.deepEqual(story.rings(), { "1,2": 5, "1": 1 });
+  assert.equal(keys.keyrings.size, 6);
+  assert.deepEqual(story.keyrings(), { "1,2": 5, "1": 1 });
 });
 
 Deno.test("no key is used that one node could not save, and the way back is open", async () => {
@@ -89,11 +89,11 @@ Deno.test("no key is used that one node could not save, and the way back is open
   assert.equal(stuck?.step, "install");
   const why = "Failed to write keyring file: no space left on device";
   assert.deepEqual([...stuck?.why ?? []], [["n3", why]]);
-  assert.deepEqual(story.rings(), { "1,2": 6 });
+  assert.deepEqual(story.keyrings(), { "1,2": 6 });
 
   const [to = ""] = record.from;
   const back = { ...record, revision: 2, to, from: [record.to] };
   const end = await story.operatorAt(1).run(back, () => {});
   assert.equal(end.stuck, undefined);
-  assert.deepEqual(story.rings(), { "1": 6 });
+  assert.deepEqual(story.keyrings(), { "1": 6 });
 });

@@ -82,11 +82,11 @@ export class Story {
   }
 
   /** The first byte of each key, by how many nodes have them in this order. */
-  rings(): Record<string, number> {
+  keyrings(): Record<string, number> {
     const counts: Record<string, number> = {};
     for (const { keyring } of this.cluster.nodes) {
-      const ring = (keyring?.keys() ?? []).map((key) => key[0]).join();
-      counts[ring] = (counts[ring] ?? 0) + 1;
+      const keys = (keyring?.keys() ?? []).map((key) => key[0]).join();
+      counts[keys] = (counts[keys] ?? 0) + 1;
     }
     return counts;
   }

@@ -36,7 +36,7 @@ function ownTags(stats: RpcStats): HttpAnswer {
 export function addAgent(app: App): void {
   app.add("GET", "/v1/agent", {
     about: "Describe this agent",
-    passes: requests.stats,
+    forwards: requests.stats,
     answer: AGENT,
   }, async (_, ask) => {
     const stats = [...await ask()].map(([section, figures]) =>
@@ -51,13 +51,13 @@ export function addAgent(app: App): void {
 
   app.add("GET", "/v1/tags", {
     about: "List the tags of this agent",
-    passes: requests.stats,
+    forwards: requests.stats,
     answer: TAGS,
   }, async (_, ask) => ownTags(await ask()));
 
   app.add("PATCH", "/v1/tags", {
     about: "Set tags of this agent, or delete those that are null",
-    passes: requests.tags,
+    forwards: requests.tags,
     needs: "tags:NAME",
     body: record(nullable(text("The value")), "Values by name"),
     answer: TAGS,
@@ -92,7 +92,7 @@ export function addAgent(app: App): void {
 
   app.add("POST", "/v1/join", {
     about: "Join the clusters of members at some addresses",
-    passes: requests.join,
+    forwards: requests.join,
     body: object({
       addresses: list(text("HOST or HOST:PORT"), "Addresses of members"),
       replay: optional(flag("Whether to receive old user events")),
@@ -103,6 +103,6 @@ export function addAgent(app: App): void {
 
   app.add("POST", "/v1/leave", {
     about: "Leave the cluster and end this agent",
-    passes: requests.leave,
+    forwards: requests.leave,
   });
 }

@@ -105,7 +105,7 @@ export function addConsul(app: App): void {
     query: QUERY,
     types: ["application/json"],
   }, ({ query }) => {
-    refuseOtherPlaces(query);
+    requireOurDatacenter(query);
     const self = { Datacenter: DATACENTER, NodeName: app.agent.name };
     return json({ Config: { ...self, Server: false, Version: VERSION } });
   });
@@ -121,7 +121,7 @@ export function addConsul(app: App): void {
       query,
       types: ["application/json"],
     }, async (call) => {
-      refuseOtherPlaces(call.query);
+      requireOurDatacenter(call.query);
       answers ??= load();
       return await (await answers).answer(path as ConsulPath, call);
     });
@@ -136,7 +136,7 @@ export function consulPaths<const P extends string>(
 }
 
 /** @throws {Problem} for a datacenter, namespace or partition that is not here */
-export function refuseOtherPlaces(
+export function requireOurDatacenter(
   { dc = "", ns = "", partition = "" }: FieldValues<typeof QUERY>,
 ): void {
   if (dc !== "" && dc !== DATACENTER) {

@@ -4,13 +4,13 @@ import * as requests from "../../why/requests.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { type LiveView, withForgotten } from "../../../views/published.ts";
-import { Derived } from "../derived.ts";
+import { WeakMemo } from "../weak_memo.ts";
 import type { AnyCall, HttpTarget, LastingCall } from "../endpoint.ts";
 import { MemberLists } from "../member_lists.ts";
 import type { HttpAnswer, Pieces } from "../message.ts";
 import { Problem } from "../problem.ts";
 import { rttMs } from "./coordinates.ts";
-import { readDuration, waitForNews } from "../wait.ts";
+import { readDuration, waitForChange } from "../wait.ts";
 import {
   ASKED_AGENT,
   type ConsulPath,
@@ -35,7 +35,7 @@ const WAIT_MAX_MS = 600_000;
  * Longest wait of a client whose index is higher than ours, ms. It is of another agent, behind a
  * balancer, or from before our clock was set back, so that the client may have missed a change.
  */
-const FOREIGN_WAIT_MAX_MS = 10_000;
+const UNKNOWN_INDEX_WAIT_MAX_MS = 10_000;
 
 interface ConsulCall extends LastingCall, Pick<AnyCall, "ask"> {
   readonly path: Readonly<Record<string, string>>;
@@ -82,8 +82,8 @@ export class ConsulAnswers {
     ]),
   );
   /** Many clients wait for the same members, and for the same services. */
-  readonly #selected = new Derived<Members, Members, string>();
-  readonly #services = new Derived<ConsulCatalog, string, number>();
+  readonly #selected = new WeakMemo<Members, Members, string>();
+  readonly #services = new WeakMemo<ConsulCatalog, string, number>();
 
   constructor(readonly target: HttpTarget) {
     this.#view = target.views.open({});
@@ -103,13 +103,15 @@ export class ConsulAnswers {
     };
     const { index, members = 0 } = read();
     if (known > 0) {
-      await waitForNews(call, {
-        limitMs: known > index ? Math.min(waitMs, FOREIGN_WAIT_MAX_MS) : waitMs,
+      await waitForChange(call, {
+        limitMs: known > index
+          ? Math.min(waitMs, UNKNOWN_INDEX_WAIT_MAX_MS)
+          : waitMs,
         members,
-        hasNews: known < index,
-        subscribe: (onNews) =>
+        hasChanged: known < index,
+        subscribe: (onChange) =>
           view.subscribe(() => {
-            if (read().index !== index) onNews();
+            if (read().index !== index) onChange();
           }),
       });
     }

@@ -8,7 +8,7 @@
 import type { FailedCheck } from "../../../views/failed_check.ts";
 import { waitAtMost } from "../../../net/clock.ts";
 import type { ViewMember } from "../../../views/member.ts";
-import { Derived } from "../derived.ts";
+import { WeakMemo } from "../weak_memo.ts";
 
 /** Longest wait of an answer, ms. Members in one network need a few. */
 const WAIT_MS = 100;
@@ -31,9 +31,9 @@ export class CheckOutputs {
   readonly #asked = new WeakMap<ViewMember, Promise<void>>();
   readonly #explained = new WeakMap<ViewMember, ExplainedMember>();
   /** Those of each list whose checks fail. Many clients wait for the same list. */
-  readonly #failing = new Derived<Members, Members>();
+  readonly #failing = new WeakMemo<Members, Members>();
   /** The last form of each list, by the number of texts that were known then. */
-  readonly #lists = new Derived<Members, Explained, number>();
+  readonly #lists = new WeakMemo<Members, Explained, number>();
   #known = 0;
 
   /** @returns the same list if no check fails */

@@ -12,7 +12,7 @@ import { readEvents, readJournal, shownRecord } from "../journal_reader.ts";
 import { PAYLOAD, payloadOf } from "../payload.ts";
 import { Problem } from "../problem.ts";
 import { flag, integer, object, optional, text } from "../../../kit/schema.ts";
-import { CONTINUED, streamOf } from "../streams.ts";
+import { RESUMABLE, streamOf } from "../streams.ts";
 
 const EVENT = object({
   name: text("Name of the event", { minLength: 1 }),
@@ -41,7 +41,7 @@ export function addEvents(app: App): void {
         }),
       ),
     },
-    ...CONTINUED,
+    ...RESUMABLE,
   }, (call) => {
     const { types = "", recent = 0 } = call.query;
     const filters = parseEventFilters(types);
@@ -81,7 +81,7 @@ export function addEvents(app: App): void {
         text("The last id, or a duration such as 1h; default all records"),
       ),
     },
-    ...CONTINUED,
+    ...RESUMABLE,
   }, async (call) => {
     const { journal } = app.agent;
     const since = call.request.headers.get("last-event-id") ??
@@ -97,7 +97,7 @@ export function addEvents(app: App): void {
   });
   app.add("POST", "/v1/events", {
     about: "Send a user event to all members",
-    passes: requests.event,
+    forwards: requests.event,
     needs: "event:NAME",
     body: EVENT,
     args: ({ body }) => ({

@@ -35,7 +35,7 @@ const CHANGES = {
 export function addKeys(app: App): void {
   app.add("GET", "/v1/keys", {
     about: "List the encryption keys of all members",
-    passes: requests.listKeys,
+    forwards: requests.listKeys,
     answer: REPORT,
   }, (_, ask) => answerWith(ask, true));
 

@@ -14,9 +14,9 @@ import { Problem } from "../problem.ts";
 import { rttMs } from "./coordinates.ts";
 import { flag, list, object, optional, text } from "../../../kit/schema.ts";
 import { openView, SELECTION } from "../selection.ts";
-import { CONTINUED, streamOf } from "../streams.ts";
+import { RESUMABLE, streamOf } from "../streams.ts";
 import type { HttpTarget } from "../endpoint.ts";
-import { readDuration, waitForNews } from "../wait.ts";
+import { readDuration, waitForChange } from "../wait.ts";
 
 const MEMBERS = object({
   index: text("Changes with this list; for the parameter index"),
@@ -66,11 +66,11 @@ export function addMembers(app: App): void {
       const isFollowing = index !== undefined ||
         waitMs !== undefined && call.request.headers.has("if-none-match");
       if (isFollowing) {
-        await waitForNews(call, {
+        await waitForChange(call, {
           limitMs: waitMs ?? WAIT_DEFAULT_MS,
           members: view.published.members.length,
-          hasNews: !isKnown(),
-          subscribe: (onNews) => view.subscribe(onNews),
+          hasChanged: !isKnown(),
+          subscribe: (onChange) => view.subscribe(onChange),
         });
       }
       const { published } = view;
@@ -93,7 +93,7 @@ export function addMembers(app: App): void {
         ),
       ),
     },
-    ...CONTINUED,
+    ...RESUMABLE,
   }, async (call) => {
     const view = await openView(app.agent.views, call.query);
     const list = call.query.current ? "current" : "members";
@@ -116,7 +116,7 @@ export function addMembers(app: App): void {
 
   app.add("POST", "/v1/members/{name}/force-leave", {
     about: "Mark a failed member as one that has left",
-    passes: requests.forceLeave,
+    forwards: requests.forceLeave,
     query: { prune: optional(flag("Whether to forget it entirely")) },
     args: ({ path, query }) => ({
       node: path.name,

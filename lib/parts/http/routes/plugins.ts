@@ -53,13 +53,13 @@ const PLUGIN = object({
 export function addPlugins(app: App): void {
   app.add("GET", "/v1/plugins", {
     about: "Tell how the plug-ins of this agent are doing",
-    passes: requests.plugins,
+    forwards: requests.plugins,
     answer: object({ plugins: list(PLUGIN, "In the configured order") }),
   }, async (_, ask) => json({ plugins: (await ask()).plugins }));
 
   app.add("POST", "/v1/plugins/{name}/release", {
     about: "Let a plug-in use a list as it is, although it was held",
-    passes: requests.releasePlugin,
+    forwards: requests.releasePlugin,
     args: ({ path }) => path,
   }, async (_, ask) => {
     await found(ask);

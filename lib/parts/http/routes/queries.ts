@@ -28,7 +28,7 @@ import {
   text,
   type ValueOf,
 } from "../../../kit/schema.ts";
-import { CONTINUED, STREAM_TYPES, streamOf } from "../streams.ts";
+import { RESUMABLE, STREAM_TYPES, streamOf } from "../streams.ts";
 import type { HttpTarget } from "../endpoint.ts";
 import { readDuration } from "../wait.ts";
 
@@ -77,7 +77,7 @@ const RESULTS = object({
 export function addQueries(app: App): void {
   app.add("POST", "/v1/queries", {
     about: "Ask the members, and stream who confirms and who answers",
-    passes: requests.query,
+    forwards: requests.query,
     needs: "query:NAME",
     body: QUERY,
     types: STREAM_TYPES,
@@ -91,15 +91,15 @@ export function addQueries(app: App): void {
 
   app.add("POST", "/v1/queries/results", {
     about: "Ask the members, and get one result for each of them",
-    passes: requests.queryResults,
+    forwards: requests.queryResults,
     needs: "query:NAME",
     body: QUERY,
     answer: RESULTS,
     args: ({ body }) => queryOf(body),
-  }, async ({ enter, request }, ask) => {
+  }, async ({ reserveStream, request }, ask) => {
     const list = new ResultList();
     const { promise: ended, resolve: end } = Promise.withResolvers<void>();
-    const leave = enter(() => end());
+    const release = reserveStream(() => end());
     request.onGone(end);
     let giveUp = () => {};
     try {
@@ -111,7 +111,7 @@ export function addQueries(app: App): void {
       await ended;
     } finally {
       giveUp();
-      leave();
+      release();
     }
     const results = list.sorted();
     return json({
@@ -124,7 +124,7 @@ export function addQueries(app: App): void {
     about: "Stream the queries of members, to answer them",
     scope: "stream",
     query: { name: optional(text("Only queries of this name")) },
-    ...CONTINUED,
+    ...RESUMABLE,
   }, (call) => {
     const { name = "" } = call.query;
     const reader = readEvents(app.agent, {

@@ -85,7 +85,7 @@ export function addWhy(app: App): void {
 
   app.add("GET", "/v1/why/{name}", {
     about: "Find out why a member is as it is",
-    passes: requests.why,
+    forwards: requests.why,
     query: {
       all: optional(flag("Whether to ask all members, not only this")),
     },

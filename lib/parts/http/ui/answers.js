@@ -24,11 +24,11 @@ export function memberOf(
     ? "draining"
     : service.health ?? status;
   // Programs follow lists that may be held.
-  const isWell = kind === "alive" || kind === "warning";
+  const isHealthy = kind === "alive" || kind === "warning";
   const difference = getsWork ? "still gets work" : "gets no work";
-  const work = getsWork === isWell ? "" : difference;
+  const traffic = getsWork === isHealthy ? "" : difference;
   const sinceMs = Date.parse(since);
-  return { name, addr, port, status, kind, work, tags, sinceMs };
+  return { name, addr, port, status, kind, traffic, tags, sinceMs };
 }
 
 /**

@@ -18,10 +18,10 @@ import { SendDialog } from "./send.js";
 import { INITIAL } from "./state.js";
 import {
   ask,
+  failureOf,
   follow,
   keepToken,
   retry,
-  troubleOf,
   userToken,
 } from "./stream.js";
 import { chartEnd, ENTRIES_MAX, Timeline } from "./timeline.js";
@@ -44,15 +44,15 @@ class App extends Component {
     follow(
       "v1/watch/members?current=true",
       (message) => this.#onMembers(message),
-      (trouble) => {
-        this.setState({ trouble });
-        if (trouble === undefined) this.#poll();
+      (failure) => {
+        this.setState({ failure });
+        if (failure === undefined) this.#poll();
       },
     );
     follow(
       `v1/events?recent=${ENTRIES_MAX}`,
       (message) => this.#onEvent(message),
-      (trouble) => this.setState({ eventsTrouble: trouble?.text }),
+      (failure) => this.setState({ eventsError: failure?.text }),
     );
     setInterval(() => this.setState({ nowMs: Date.now() }), 1_000);
     setInterval(() => this.#poll(), POLL_INTERVAL_MS);
@@ -62,7 +62,7 @@ class App extends Component {
 
   componentDidUpdate() {
     const failed = this.#count("failed");
-    const mark = this.state.trouble !== undefined
+    const mark = this.state.failure !== undefined
       ? "… "
       : failed > 0
       ? `(${failed}) `
@@ -126,9 +126,9 @@ class App extends Component {
       );
       const data = { ...list, members: list.current ?? list.members };
       this.#onMembers({ event: "snapshot", id: undefined, data });
-      this.setState({ self: agent.name, trouble: undefined });
+      this.setState({ self: agent.name, failure: undefined });
     } catch (error) {
-      this.setState({ trouble: troubleOf(error) });
+      this.setState({ failure: failureOf(error) });
     }
   }
 
@@ -164,28 +164,28 @@ class App extends Component {
 
   render() {
     const { state } = this;
-    const { trouble, held, self, tab, isSending, nowMs } = state;
+    const { failure, held, self, tab, isSending, nowMs } = state;
     const { members, coordinates, selected, checks, facts } = state;
-    const { entries, eventsTrouble } = state;
+    const { entries, eventsError } = state;
     const change = this.#change;
     const map = { coordinates, members, self, selected, change };
-    const events = { entries, eventsTrouble, end: chartEnd(nowMs) };
+    const events = { entries, eventsError, end: chartEnd(nowMs) };
     return html`
-      <div class=${trouble === undefined ? "app" : "app stale"} data-tab=${tab}>
+      <div class=${failure === undefined ? "app" : "app stale"} data-tab=${tab}>
         <header class="bar">
           <h1>serf <span><bdi>${self}</bdi></span></h1>
           <p role="status" class="summary">${this.#summary()}</p>
-          <p role="status" class=${trouble === undefined
+          <p role="status" class=${failure === undefined
             ? "link"
             : "link lost"}>
-            ${trouble === undefined ? "Live" : "Disconnected"}
+            ${failure === undefined ? "Live" : "Disconnected"}
           </p>
           <button
             type="button" aria-keyshortcuts="s"
             onClick=${() => this.setState({ isSending: true })}
           >Send…</button>
         </header>
-        ${trouble !== undefined && html`<${Lost} ...${trouble} />`}
+        ${failure !== undefined && html`<${Lost} ...${failure} />`}
         ${held !== undefined && html`
           <p class="notice held" role="status">${heldText(held)}</p>
         `}
@@ -249,7 +249,7 @@ function heldText({ isCold, text, untilMs }) {
 /**
  * Says why the page is disconnected, and takes a token if that would help.
  *
- * @param {import("./stream.js").Trouble} props
+ * @param {import("./stream.js").Failure} props
  */
 function Lost({ text, needsToken }) {
   if (!needsToken) {

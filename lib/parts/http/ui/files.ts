@@ -12,7 +12,7 @@ import marks from "./marks.js" with { type: "text" };
 import members from "./members.js" with { type: "text" };
 import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
-import places from "./places.js" with { type: "text" };
+import layout from "./layout.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
 import send from "./send.js" with { type: "text" };
 import state from "./state.js" with { type: "text" };
@@ -32,7 +32,7 @@ const SCRIPTS = {
   "map.js": map,
   "marks.js": marks,
   "members.js": members,
-  "places.js": places,
+  "layout.js": layout,
   "preact.js": preact,
   "send.js": send,
   "state.js": state,

@@ -4,11 +4,11 @@ import { moveFocus, tabIndexOf } from "./arrows.js";
 import { rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Shape } from "./marks.js";
-import { placesAround, rttMsOf } from "./places.js";
+import { layoutAround, rttMsOf } from "./layout.js";
 
 /**
- * @typedef {import("./places.js").Coordinate} Coordinate
- * @typedef {import("./places.js").Place} Place
+ * @typedef {import("./layout.js").Coordinate} Coordinate
+ * @typedef {import("./layout.js").Position} Position
  * @typedef {import("./state.js").State} State
  */
 
@@ -18,7 +18,7 @@ const HEIGHT = 312;
 const RADIUS = 145;
 const CHARACTER_WIDTH = 6.2;
 /** Most members on the map: the nearest ones. */
-const PLACES_MAX = 300;
+const MEMBERS_MAX = 300;
 
 /**
  * @typedef {Pick<State, "coordinates" | "members" | "self" | "selected"> & {
@@ -64,16 +64,20 @@ function Drawing({ coordinates, members, middle, change }) {
   const nearest = [...coordinates]
     .filter(([name]) => (members.get(name)?.status ?? "left") !== "left")
     .sort(([, a], [, b]) => rttMsOf(centre, a) - rttMsOf(centre, b))
-    .slice(0, PLACES_MAX);
+    .slice(0, MEMBERS_MAX);
   const known = new Map(nearest).set(middle, centre);
-  const { places, rings, radiusOf } = placesAround(known, middle);
-  const taken = places.map(({ x, y }) => boxAround(x * RADIUS, y * RADIUS, 6));
-  const ringLabels = rings.map((ms) => ringLabel(radiusOf(ms) * RADIUS, taken));
+  const { positions, circles, radiusOf } = layoutAround(known, middle);
+  const taken = positions.map(({ x, y }) =>
+    boxAround(x * RADIUS, y * RADIUS, 6)
+  );
+  const circleLabels = circles.map((ms) =>
+    circleLabel(radiusOf(ms) * RADIUS, taken)
+  );
   // Names that matter more get their place first.
-  const isQuiet = (/** @type {Place} */ { name }) =>
+  const isQuiet = (/** @type {Position} */ { name }) =>
     name !== middle && members.get(name)?.status === "alive";
   const labels = labelsOf(
-    [...places].sort((a, b) => Number(isQuiet(a)) - Number(isQuiet(b))),
+    [...positions].sort((a, b) => Number(isQuiet(a)) - Number(isQuiet(b))),
     taken,
   );
   return html`
@@ -82,20 +86,21 @@ function Drawing({ coordinates, members, middle, change }) {
       aria-label="Members by distance"
       viewBox=${`${-WIDTH / 2} ${-HEIGHT / 2} ${WIDTH} ${HEIGHT}`}
     >
-      ${rings.map((ms, i) =>
+      ${circles.map((ms, i) =>
         html`
           <g key=${ms} class="ring">
             <circle r=${radiusOf(ms) * RADIUS} />
-            <text x=${ringLabels[i]?.x} y=${ringLabels[i]?.y}>${ms} ms</text>
+            <text x=${circleLabels[i]?.x} y=${circleLabels[i]
+              ?.y}>${ms} ms</text>
           </g>
         `
       )}
-      ${places.map((place, index) => {
-        const { name } = place;
+      ${positions.map((position, index) => {
+        const { name } = position;
         const kind = members.get(name)?.kind ?? "alive";
         const label = labels.get(name);
         const isMiddle = name === middle;
-        const spot = { place, index, kind, label, isMiddle, change };
+        const spot = { position, index, kind, label, isMiddle, change };
         return html`<${Spot} key=${name} ...${spot} />`;
       })}
     </svg>
@@ -106,13 +111,13 @@ function Drawing({ coordinates, members, middle, change }) {
  * A member on the map.
  *
  * @param {{
- *   place: Place, index: number, kind: string, isMiddle: boolean,
+ *   position: Position, index: number, kind: string, isMiddle: boolean,
  *   label: { text: string } & typeof RIGHT | undefined,
  *   change: (changes: Partial<State>) => void,
  * }} props
  */
-function Spot({ place, index, kind, label, isMiddle, change }) {
-  const { name, rttMs, x, y } = place;
+function Spot({ position, index, kind, label, isMiddle, change }) {
+  const { name, rttMs, x, y } = position;
   const distance = isMiddle ? "" : `, ${rttText(rttMs)}`;
   const choose = () => change({ selected: name });
   return html`
@@ -172,9 +177,9 @@ function isFree(box, taken) {
  * Finds a free place on a ring for its label, from the lower right on.
  *
  * @param {number} radius
- * @param {Box[]} taken gets the place
+ * @param {Box[]} taken gets the position
  */
-function ringLabel(radius, taken) {
+function circleLabel(radius, taken) {
   const spots = Array.from({ length: 16 }, (_, i) => {
     const angle = (i + 2) * Math.PI / 8;
     return { x: radius * Math.cos(angle), y: radius * Math.sin(angle) };
@@ -189,13 +194,13 @@ function ringLabel(radius, taken) {
  * Finds places for labels that cover nothing else. Members without one have their
  * name in the tooltip.
  *
- * @param {readonly Place[]} places
- * @param {Box[]} taken gets the places
+ * @param {readonly Position[]} positions
+ * @param {Box[]} taken gets the positions
  */
-function labelsOf(places, taken) {
+function labelsOf(positions, taken) {
   /** @type {Map<string, { text: string } & typeof RIGHT>} */
   const labels = new Map();
-  for (const { name, x, y } of places) {
+  for (const { name, x, y } of positions) {
     const letters = [...name];
     const text = letters.length > 18
       ? `${letters.slice(0, 17).join("")}…`

@@ -4,7 +4,7 @@ import { moveFocus, tabIndexOf } from "./arrows.js";
 import { ageText, countText, rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
-import { rttMsOf } from "./places.js";
+import { rttMsOf } from "./layout.js";
 import { Why } from "./why.js";
 
 /**
@@ -43,9 +43,9 @@ function visibleMembers({ members, filter, hidden }) {
 }
 
 /** @param {Member} member */
-function searchText({ name, addr, port, status, kind, work, tags }) {
+function searchText({ name, addr, port, status, kind, traffic, tags }) {
   const pairs = Object.entries(tags).map(([key, value]) => `${key}=${value}`);
-  return [name, `${addr}:${port}`, status, kind, work, ...pairs].join("\n")
+  return [name, `${addr}:${port}`, status, kind, traffic, ...pairs].join("\n")
     .toLowerCase();
 }
 
@@ -121,7 +121,7 @@ function Table({ state, visible, change }) {
             isSelected: name === selected,
             change,
           };
-          const status = `${member.kind} ${member.work}`;
+          const status = `${member.kind} ${member.traffic}`;
           return html`
             <${Row} key=${name} ...${props} />
             ${name === selected && html`
@@ -186,7 +186,7 @@ function emptyText({ members, isLoaded }) {
 
 const Row = pure((/** @type {RowProps} */ props) => {
   const { index, member, age, distance, isSelf, isSelected, change } = props;
-  const { name, addr, port, kind, work, tags, sinceMs } = member;
+  const { name, addr, port, kind, traffic, tags, sinceMs } = member;
   const address = addr.includes(":") ? `[${addr}]:${port}` : `${addr}:${port}`;
   const since = `since ${new Date(sinceMs).toLocaleString()}`;
   const select = () => change({ selected: isSelected ? undefined : name });
@@ -203,7 +203,7 @@ const Row = pure((/** @type {RowProps} */ props) => {
       <td class="status">
         <${Mark} kind=${kind} />${kind}
         <span class="age" title=${since}>${age}</span>
-        ${work !== "" && html`<span class="work">${work}</span>`}
+        ${traffic !== "" && html`<span class="traffic">${traffic}</span>`}
       </td>
       <td class="address">${address}</td>
       <td class="number">${distance}</td>

@@ -4,7 +4,7 @@ import { Component } from "preact";
 import { payloadText } from "./answers.js";
 import { countText } from "./format.js";
 import { html } from "./html.js";
-import { ask, keepToken, messagesOf, troubleOf, userToken } from "./stream.js";
+import { ask, failureOf, keepToken, messagesOf, userToken } from "./stream.js";
 
 /**
  * @typedef {object} Props
@@ -57,7 +57,7 @@ export class SendDialog extends Component {
       if (isEvent) this.setState({ result: `Sent ${name}` });
       else await this.#follow(answer, `${name}`);
     } catch (error) {
-      this.setState({ result: troubleOf(error).text, hasFailed: true });
+      this.setState({ result: failureOf(error).text, hasFailed: true });
     }
     this.setState({ isSending: false });
   };

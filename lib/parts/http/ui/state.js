@@ -7,7 +7,7 @@
  * @property {number} port
  * @property {string} status
  * @property {string} kind the status, or why an alive member gets no work or warns
- * @property {string} work whether it gets work, if `kind` says the opposite; or else empty
+ * @property {string} traffic whether it gets work, if `kind` says the opposite; or else empty
  * @property {Readonly<Record<string, string>>} tags
  * @property {number} sinceMs when it got its status
  *
@@ -32,12 +32,12 @@
  * @property {ReadonlyMap<string, Member>} members
  * @property {boolean} isLoaded whether the members have arrived
  * @property {Held | undefined} held
- * @property {import("./stream.js").Trouble | undefined} trouble why the page is
+ * @property {import("./stream.js").Failure | undefined} failure why the page is
  * disconnected
- * @property {string | undefined} eventsTrouble why events are missing
+ * @property {string | undefined} eventsError why events are missing
  * @property {string} self the name of the agent
  * @property {readonly Entry[]} entries newest first
- * @property {ReadonlyMap<string, import("./places.js").Coordinate>} coordinates
+ * @property {ReadonlyMap<string, import("./layout.js").Coordinate>} coordinates
  * @property {readonly Check[]} checks
  * @property {readonly (readonly [string, string])[]} facts about the agent
  * @property {string} filter
@@ -53,8 +53,8 @@ export const INITIAL = {
   members: new Map(),
   isLoaded: false,
   held: undefined,
-  trouble: undefined,
-  eventsTrouble: undefined,
+  failure: undefined,
+  eventsError: undefined,
   self: "",
   entries: [],
   coordinates: new Map(),

@@ -13,21 +13,21 @@
  * cannot send a token, and gives up after some errors.
  */
 
-const PAUSE_FIRST_MS = 1_000;
-const PAUSE_MAX_MS = 10_000;
+const BACKOFF_FIRST_MS = 1_000;
+const BACKOFF_MAX_MS = 10_000;
 /** The agent sends something every 15 s. */
 const SILENCE_MAX_MS = 40_000;
 
 /** The browser forgets the token with the page. */
 const TOKEN_KEY = "serf-token";
 
-const SEEN_OR_HIDDEN = "visibilitychange";
+const VISIBILITY_CHANGE = "visibilitychange";
 const RETRY = "serf-retry";
 /** Why a connection was ended. */
 const HIDDEN = "hidden";
 
 /**
- * @typedef {object} Trouble why there is no connection
+ * @typedef {object} Failure why there is no connection
  * @property {string} text for people
  * @property {boolean} needsToken
  *
@@ -76,16 +76,16 @@ export async function ask(path, { headers, ...options } = {}, otherStatus) {
  *
  * @param {string} path
  * @param {(message: Message) => void} onMessage
- * @param {(trouble: Trouble | undefined) => void} onState `undefined`: connected
+ * @param {(failure: Failure | undefined) => void} onState `undefined`: connected
  */
 export async function follow(path, onMessage, onState) {
   let lastId = "";
-  let pauseMs = PAUSE_FIRST_MS;
+  let backoffMs = BACKOFF_FIRST_MS;
   while (true) {
     const ending = new AbortController();
     const { signal } = ending;
-    if (document.hidden) await next([SEEN_OR_HIDDEN], signal);
-    next([SEEN_OR_HIDDEN], signal).then(() => ending.abort(HIDDEN));
+    if (document.hidden) await next([VISIBILITY_CHANGE], signal);
+    next([VISIBILITY_CHANGE], signal).then(() => ending.abort(HIDDEN));
     let silence = setTimeout(() => ending.abort(), SILENCE_MAX_MS);
     const restart = () => {
       clearTimeout(silence);
@@ -106,7 +106,7 @@ export async function follow(path, onMessage, onState) {
       for await (const message of messagesOf(answer, restart)) {
         lastId = message.id ?? lastId;
         onMessage(message);
-        pauseMs = PAUSE_FIRST_MS;
+        backoffMs = BACKOFF_FIRST_MS;
       }
     } catch (reason) {
       error = reason;
@@ -114,11 +114,11 @@ export async function follow(path, onMessage, onState) {
     clearTimeout(silence);
     if (signal.reason === HIDDEN) continue;
     ending.abort();
-    onState(troubleOf(error));
+    onState(failureOf(error));
     // Not longer than until the user looks at the page again.
-    const wakers = [SEEN_OR_HIDDEN, "online", RETRY];
-    await next(wakers, AbortSignal.timeout(pauseMs));
-    pauseMs = Math.min(2 * pauseMs, PAUSE_MAX_MS);
+    const wakers = [VISIBILITY_CHANGE, "online", RETRY];
+    await next(wakers, AbortSignal.timeout(backoffMs));
+    backoffMs = Math.min(2 * backoffMs, BACKOFF_MAX_MS);
   }
 }
 
@@ -141,9 +141,9 @@ export class RefusedError extends Error {
 
 /**
  * @param {unknown} error
- * @returns {Trouble}
+ * @returns {Failure}
  */
-export function troubleOf(error) {
+export function failureOf(error) {
   return error instanceof RefusedError
     ? {
       text: error.message,

@@ -23,19 +23,19 @@ export function chartEnd(nowMs) {
 }
 
 /**
- * @typedef {Pick<State, "entries" | "eventsTrouble"> & { end: number }} Props
+ * @typedef {Pick<State, "entries" | "eventsError"> & { end: number }} Props
  * `end` is that of the chart
  */
 
 export const Timeline = pure((/** @type {Props} */ props) => {
-  const { entries, eventsTrouble, end } = props;
+  const { entries, eventsError, end } = props;
   return html`
     <section id="events" class="panel" aria-labelledby="events-title">
       <header><h2 id="events-title">Events</h2></header>
       <${Chart} entries=${entries} end=${end} />
-      ${(entries.length === 0 || eventsTrouble !== undefined) && html`
+      ${(entries.length === 0 || eventsError !== undefined) && html`
         <p class="empty">
-          ${eventsTrouble ?? "Nothing has happened since the agent started"}.
+          ${eventsError ?? "Nothing has happened since the agent started"}.
         </p>
       `}
       <ol>
@@ -82,10 +82,10 @@ function Chart({ entries, end }) {
       <svg viewBox=${`0 0 ${BUCKETS} ${EVENTS_FULL}`} preserveAspectRatio="none">
         ${[...buckets].flatMap(([at, all]) =>
           all.slice(0, EVENTS_FULL).map(({ id, kind }, i) => {
-            const place = { x: at + 0.1, y: EVENTS_FULL - i - 0.9 };
+            const position = { x: at + 0.1, y: EVENTS_FULL - i - 0.9 };
             const size = { width: 0.8, height: 0.8 };
             return html`
-              <rect key=${id} class=${`tick ${kind}`} ...${place} ...${size} />
+              <rect key=${id} class=${`tick ${kind}`} ...${position} ...${size} />
             `;
           })
         )}

@@ -3,7 +3,7 @@
 import { Component } from "preact";
 import { ageText, listText } from "./format.js";
 import { html } from "./html.js";
-import { ask, troubleOf } from "./stream.js";
+import { ask, failureOf } from "./stream.js";
 
 /** Lines of the history that are shown. */
 const LINES_MAX = 8;
@@ -21,7 +21,7 @@ const LINES_MAX = 8;
  * @typedef {object} Answer
  * @property {string} text
  * @property {string} advice
- * @property {string} work what the text does not say of its work
+ * @property {string} traffic what the text does not say of its work
  * @property {readonly string[]} witnesses
  * @property {readonly Line[]} lines
  */
@@ -57,13 +57,13 @@ export class Why extends Component {
           ...(report.also ?? []).map(alsoText),
           report.examined ?? "",
         ].join(" "),
-        work: report.work?.text ? `${report.work.text}.` : "",
+        traffic: report.work?.text ? `${report.work.text}.` : "",
         witnesses: report.witnesses,
         lines: report.timeline.slice(-LINES_MAX),
       };
     } catch (error) {
-      const { text } = troubleOf(error);
-      answer = { text, advice: "", work: "", witnesses: [], lines: [] };
+      const { text } = failureOf(error);
+      answer = { text, advice: "", traffic: "", witnesses: [], lines: [] };
     }
     if (this.props.name === name) this.setState({ answer });
   }
@@ -77,11 +77,11 @@ export class Why extends Component {
         </tr>
       `;
     }
-    const { text, advice, work, witnesses, lines } = answer;
+    const { text, advice, traffic, witnesses, lines } = answer;
     return html`
       <tr class="why">
         <td colspan="5">
-          <p role="status"><b>${text}</b> ${advice} ${work}</p>
+          <p role="status"><b>${text}</b> ${advice} ${traffic}</p>
           <ol>
             ${lines.map((line) =>
               html`<li key=${line.text}>

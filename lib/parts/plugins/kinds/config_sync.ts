@@ -26,7 +26,7 @@ import {
   pathOption,
   textOption,
 } from "../../../kit/options.ts";
-import { isPushedName } from "../../pushed_files/claim.ts";
+import { isPushedName } from "../../pushed_files/file_reference.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";
 
 /** Permission bits in octal digits. */

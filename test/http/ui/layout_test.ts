@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { distanceNs } from "../../../lib/coordinate/coordinate.ts";
-import { placesAround, rttMsOf } from "../../../lib/parts/http/ui/places.js";
+import { layoutAround, rttMsOf } from "../../../lib/parts/http/ui/layout.js";
 
 function at(x: number, y: number) {
   return { vec: [x, y, 0], height: 0.0001, adjustment: 0, error: 0.1 };
@@ -23,23 +23,23 @@ Deno.test("rttMsOf() estimates as the agent does", () => {
   assert.ok(Math.abs(rttMsOf(a, odd) - distanceNs(a, odd) / 1e6) < 1e-5);
 });
 
-Deno.test("placesAround() shows true distances from the middle", () => {
-  const { places, radiusOf, rings } = placesAround(COORDINATES, "a");
-  assert.deepEqual(places.map(({ name }) => name), [...COORDINATES.keys()]);
-  for (const { x, y, rttMs } of places) {
+Deno.test("layoutAround() shows true distances from the middle", () => {
+  const { positions, radiusOf, circles } = layoutAround(COORDINATES, "a");
+  assert.deepEqual(positions.map(({ name }) => name), [...COORDINATES.keys()]);
+  for (const { x, y, rttMs } of positions) {
     assert.ok(Math.abs(Math.hypot(x, y) - radiusOf(rttMs)) < 1e-9);
     assert.ok(Math.hypot(x, y) < 1 + 1e-9);
   }
-  assert.ok(rings.length > 1);
-  assert.ok(rings.every((ms) => radiusOf(ms) < 1.1));
+  assert.ok(circles.length > 1);
+  assert.ok(circles.every((ms) => radiusOf(ms) < 1.1));
 });
 
-Deno.test("placesAround() puts members near each other in one direction, side by side", () => {
-  const { places } = placesAround(COORDINATES, "a");
+Deno.test("layoutAround() puts members near each other in one direction, side by side", () => {
+  const { positions } = layoutAround(COORDINATES, "a");
   const [far1, far2, west] = ["far1", "far2", "west"].map((wanted) => {
-    const place = places.find(({ name }) => name === wanted);
-    assert.ok(place !== undefined);
-    return place;
+    const position = positions.find(({ name }) => name === wanted);
+    assert.ok(position !== undefined);
+    return position;
   });
   assert.ok(far1 && far2 && west);
   const apart = Math.hypot(far1.x - far2.x, far1.y - far2.y);
@@ -47,8 +47,8 @@ Deno.test("placesAround() puts members near each other in one direction, side by
   assert.ok(Math.hypot(far1.x - west.x, far1.y - west.y) > 1);
 });
 
-Deno.test("placesAround() bears members at the same point", () => {
+Deno.test("layoutAround() bears members at the same point", () => {
   const same = new Map(["a", "b", "c"].map((name) => [name, at(0, 0)]));
-  const { places } = placesAround(same, "b");
-  for (const { x, y } of places) assert.ok(Number.isFinite(x + y));
+  const { positions } = layoutAround(same, "b");
+  for (const { x, y } of positions) assert.ok(Number.isFinite(x + y));
 });

@@ -2,7 +2,7 @@
  * Keeps what was made of an object for as long as the object. Many clients follow the same
  * members and events, and what each of their answers needs is made for the first one only.
  */
-export class Derived<From extends object, To, Key = void> {
+export class WeakMemo<From extends object, To, Key = void> {
   readonly #made = new WeakMap<
     From,
     { readonly key: Key; readonly value: To }

@@ -16,7 +16,7 @@ import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { parseJson } from "../../kit/schema.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
-export interface Claim {
+export interface FileReference {
   /** 64 hexadecimal digits in lower case, as `sha256sum` prints them. */
   readonly sha256: string;
   /** Bytes, at most `FILE_BYTES_MAX`. */
@@ -29,7 +29,7 @@ export interface Claim {
 
 const PUSH_PREFIX = "config:";
 /** Longest claim. Gossip allows 9 KiB at most. */
-const CLAIM_BYTES_MAX = 9_216;
+const REFERENCE_BYTES_MAX = 9_216;
 const HOLDERS_MAX = 16;
 /** Source: ECMAScript, "Time Values and Time Range". */
 const TIME_MS_MAX = 8.64e15;
@@ -68,8 +68,8 @@ export function pushedNameOf(event: string): string | undefined {
   return event.startsWith(PUSH_PREFIX) && isPushedName(name) ? name : undefined;
 }
 
-export function encodeClaim(
-  { sha256, size, holders, pushedMs }: Claim,
+export function encodeFileReference(
+  { sha256, size, holders, pushedMs }: FileReference,
 ): Uint8Array {
   return utf8Bytes(JSON.stringify({
     claim: 1,
@@ -81,8 +81,10 @@ export function encodeClaim(
 }
 
 /** The claim in the payload of an event; `undefined` for all other payloads. */
-export function decodeClaim(payload: Uint8Array): Claim | undefined {
-  if (payload.length > CLAIM_BYTES_MAX) return undefined;
+export function decodeFileReference(
+  payload: Uint8Array,
+): FileReference | undefined {
+  if (payload.length > REFERENCE_BYTES_MAX) return undefined;
   if (!START.every((byte, i) => payload[i] === byte)) return undefined;
   let fields: Record<string, unknown>;
   try {
@@ -91,9 +93,9 @@ export function decodeClaim(payload: Uint8Array): Claim | undefined {
     return undefined;
   }
   const { sha256, size, from, at } = fields;
-  const isClaim = isSha256(sha256) && isFileSize(size) && isHolders(from) &&
+  const isValid = isSha256(sha256) && isFileSize(size) && isHolders(from) &&
     (at === undefined || isPushTime(at));
-  if (!isClaim) return undefined;
+  if (!isValid) return undefined;
   return {
     sha256,
     size,

@@ -2,12 +2,12 @@
 
 import assert from "node:assert/strict";
 import {
-  type Claim,
-  decodeClaim,
-  encodeClaim,
+  decodeFileReference,
+  encodeFileReference,
+  type FileReference,
   pushedNameOf,
   pushEventName,
-} from "../../lib/parts/pushed_files/claim.ts";
+} from "../../lib/parts/pushed_files/file_reference.ts";
 import {
   decodePushedTable,
   encodePushedTable,
@@ -23,24 +23,28 @@ import { utf8Bytes, utf8Text } from "../../lib/kit/bytes.ts";
 
 const SHA256 =
   "9f86d081884c7d659a2feaa0c55ad015a3bf4f1b2b0b822cd15d6c15b0f00a08";
-const CLAIM: Claim = { sha256: SHA256, size: 4, holders: ["web-1"] };
+const CLAIM: FileReference = { sha256: SHA256, size: 4, holders: ["web-1"] };
 
 Deno.test("a claim is a text that people can read, and fits into an event", () => {
   assert.equal(
-    utf8Text(encodeClaim(CLAIM)),
+    utf8Text(encodeFileReference(CLAIM)),
     `{"claim":1,"sha256":"${SHA256}","size":4,"from":["web-1"]}`,
   );
   const config = { ...CLAIM, pushedMs: 1_800_000_000_000 };
   for (const claim of [CLAIM, config]) {
-    assert.deepEqual(decodeClaim(encodeClaim(claim)), claim);
+    assert.deepEqual(decodeFileReference(encodeFileReference(claim)), claim);
   }
   const holders = Array.from({ length: 3 }, () => "n".repeat(64));
-  const longest = encodeClaim({ ...config, size: FILE_BYTES_MAX, holders });
+  const longest = encodeFileReference({
+    ...config,
+    size: FILE_BYTES_MAX,
+    holders,
+  });
   assert.ok(pushEventName("c".repeat(64)).length + longest.length < 512);
 });
 
-Deno.test("decodeClaim() takes nothing that is not quite a claim", () => {
-  const text = utf8Text(encodeClaim(CLAIM));
+Deno.test("decodeFileReference() takes nothing that is not quite a claim", () => {
+  const text = utf8Text(encodeFileReference(CLAIM));
   const others = [
     "",
     "deploy",
@@ -58,7 +62,7 @@ Deno.test("decodeClaim() takes nothing that is not quite a claim", () => {
     text.replace("}", ',"at":1.5}'),
   ];
   for (const other of others) {
-    assert.equal(decodeClaim(utf8Bytes(other)), undefined, other);
+    assert.equal(decodeFileReference(utf8Bytes(other)), undefined, other);
   }
 });
 

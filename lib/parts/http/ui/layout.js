@@ -16,7 +16,7 @@
  */
 
 /**
- * @typedef {object} Place
+ * @typedef {object} Position
  * @property {string} name
  * @property {number} rttMs from the member in the middle
  * @property {number} x from -1 to 1
@@ -41,10 +41,10 @@ export function rttMsOf(a, b) {
  *
  * @param {ReadonlyMap<string, Coordinate>} coordinates
  * @param {string} middle its name; must have a coordinate
- * @returns {{ places: Place[], radiusOf: (rttMs: number) => number, rings: number[] }}
+ * @returns {{ positions: Position[], radiusOf: (rttMs: number) => number, circles: number[] }}
  * the rings are round trip times, ms, for orientation
  */
-export function placesAround(coordinates, middle) {
+export function layoutAround(coordinates, middle) {
   const centre = /** @type {Coordinate} */ (coordinates.get(middle));
   const others = [...coordinates].filter(([name]) => name !== middle)
     .map(([name, each]) => ({ name, each, rttMs: rttMsOf(centre, each) }));
@@ -60,16 +60,16 @@ export function placesAround(coordinates, middle) {
     return { name, rttMs, angle, radius: radiusOf(rttMs) };
   });
   spread(placed);
-  const places = placed.map(({ name, rttMs, angle, radius }) => ({
+  const positions = placed.map(({ name, rttMs, angle, radius }) => ({
     name,
     rttMs,
     x: radius * Math.cos(angle),
     y: radius * Math.sin(angle),
   }));
   return {
-    places: [{ name: middle, rttMs: 0, x: 0, y: 0 }, ...places],
+    positions: [{ name: middle, rttMs: 0, x: 0, y: 0 }, ...positions],
     radiusOf,
-    rings: ringsOf(others.map(({ rttMs }) => rttMs), radiusOf),
+    circles: circlesOf(others.map(({ rttMs }) => rttMs), radiusOf),
   };
 }
 
@@ -96,20 +96,20 @@ function scaleOf(rtts) {
  * @param {readonly number[]} rtts ms
  * @param {(rttMs: number) => number} radiusOf
  */
-function ringsOf(rtts, radiusOf) {
+function circlesOf(rtts, radiusOf) {
   const farthest = Math.max(...rtts, 0.01);
   /** @type {number[]} */
-  const rings = [];
+  const circles = [];
   for (let power = -2; power <= 4; power++) {
     for (const digit of [1, 2, 5]) {
       const ms = digit * 10 ** power;
-      if (ms > farthest * 1.05) return rings;
-      const last = rings.at(-1);
+      if (ms > farthest * 1.05) return circles;
+      const last = circles.at(-1);
       const inner = last === undefined ? 0 : radiusOf(last);
-      if (radiusOf(ms) - inner > 0.2) rings.push(ms);
+      if (radiusOf(ms) - inner > 0.2) circles.push(ms);
     }
   }
-  return rings;
+  return circles;
 }
 
 /**
@@ -155,12 +155,12 @@ function mainDirections(points) {
     (_, i) =>
       points.reduce((sum, vec) => sum + (vec[i] ?? 0), 0) / points.length,
   );
-  let rest = points.map((vec) => vec.map((x, i) => x - (mean[i] ?? 0)));
+  let residuals = points.map((vec) => vec.map((x, i) => x - (mean[i] ?? 0)));
   const directions = [0, 1].map((which) => {
     let direction = Array.from({ length: size }, (_, i) => 1 / (i + 1 + which));
     for (let round = 0; round < 50; round++) {
       const next = direction.map(() => 0);
-      for (const vec of rest) {
+      for (const vec of residuals) {
         const weight = dot(vec, direction);
         for (const [i, x] of vec.entries()) {
           next[i] = (next[i] ?? 0) + weight * x;
@@ -170,7 +170,7 @@ function mainDirections(points) {
       if (length === 0) return next;
       direction = next.map((x) => x / length);
     }
-    rest = rest.map((vec) => {
+    residuals = residuals.map((vec) => {
       const along = dot(vec, direction);
       return vec.map((x, i) => x - along * (direction[i] ?? 0));
     });
