@@ -264,7 +264,7 @@ export interface Comparison {
 }
 
 /** @param wanted the beginning of the titles of the wanted measures */
-export async function compareControlPorts(
+async function compareControlPorts(
   rounds: number,
   wanted = "",
 ): Promise<Comparison[]> {

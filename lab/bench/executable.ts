@@ -2,7 +2,7 @@
  * Measures the size of the executable, its response time, and the memory of its
  * agents, compared with HashiCorp's and with our program from source.
  *
- *     deno task compile && deno run -A lab/bench/executable.ts [EXECUTABLE]
+ *     deno task compile && deno run -A lab/bench/executable.ts [--no-memory] [EXECUTABLE]
  *
  * The programs take turns, so that a noisy machine affects all of them alike.
  * Times are medians. A first start has an empty cache directory
@@ -13,6 +13,7 @@
  */
 
 import { join } from "node:path";
+import { parseArgs } from "node:util";
 import {
   freePort,
   hasSerf,
@@ -170,7 +171,12 @@ async function measureStarts(sides: readonly Side[]): Promise<void> {
 }
 
 if (import.meta.main) {
-  const executable = Deno.realPathSync(Deno.args[0] ?? join(ROOT, "dist/serf"));
+  const { values, positionals: [path = join(ROOT, "dist/serf")] } = parseArgs({
+    args: Deno.args,
+    options: { "no-memory": { type: "boolean" } },
+    allowPositionals: true,
+  });
+  const executable = Deno.realPathSync(path);
   const sides: Side[] = [
     { name: "executable", command: [executable] },
     {
@@ -186,5 +192,5 @@ if (import.meta.main) {
     [`${size.toFixed(1)} MB`, `${firstMs.toFixed(0)} ms`],
   ]);
   await measureStarts(sides);
-  await measureMemory(sides);
+  if (!values["no-memory"]) await measureMemory(sides);
 }

@@ -1,30 +1,32 @@
 /**
  * The command `deno task record`: measures everything that docs/benchmarks.md shows, and
- * writes it there.
+ * writes the figures there and into the README.
  *
  *     deno task record                    all parts that are missing at this commit
- *     deno task record -only=news,why
+ *     deno task record -only=scale,kinds
  *     deno task record -list              the parts, and how long they take
- *     deno task record -quick             whether all of it works, in a few minutes
+ *     deno task record -quick             tries all parts at their smallest size
  *
- * COMMIT is the last one that changed agents. Results are in `dist/record/COMMIT/`, a file for each
- * part; delete one to measure it again, for example after a change of its command or of the
- * simulator. After an interrupt, the next call continues. A program that changes meanwhile ends the
- * record, so give it a worktree of its own.
+ * Results are stored in `dist/record/COMMIT/`, where COMMIT is the last commit that changed the
+ * program. Each part has a file there; delete it to measure the part again. After an interrupt,
+ * the next call continues with the missing parts. The record ends if the program changes while
+ * it runs, so give it a worktree of its own.
  */
 
-import { join } from "node:path";
+import { dirname, join } from "node:path";
+import { tableText } from "../../build/markdown.ts";
 import { taskFlags } from "../../build/task_flags.ts";
 import { booleanFlag, textFlag } from "../../cmd/flags.ts";
 import { Executable } from "../../test/tools/executable.ts";
 import { machine } from "../bench/machine.ts";
+import { fill } from "./fill.ts";
 import { PARTS } from "./parts.ts";
-import { fill, measure, type Parts } from "./record.ts";
-import { tableText } from "../../build/markdown.ts";
+import { measure, type Parts } from "./record.ts";
+import { SUMMARIES } from "./summaries.ts";
 
-const PAGE = "docs/benchmarks.md";
+const PAGES = ["docs/benchmarks.md", "README.md"];
 const FOLDER = "dist/record";
-/** What agents are made of. */
+/** The sources of the executable, as arguments for git. */
 const PROGRAM = [
   "--",
   "lib",
@@ -36,11 +38,11 @@ const PROGRAM = [
 ];
 
 const FLAGS = {
-  "only": textFlag("Only these parts, such as news,why."),
+  "only": textFlag("Only these parts, such as scale,kinds."),
   "list": booleanFlag("Shows the parts, and how long they take."),
   "quick": booleanFlag(`
     Tries everything with small clusters, and fills
-    a copy of the page, in ${FOLDER}/quick.`),
+    copies of the pages, in ${FOLDER}/quick.`),
 };
 
 /** @throws {Error} when there is no such part */
@@ -77,11 +79,26 @@ async function git(...args: readonly string[]): Promise<string> {
   return new TextDecoder().decode(stdout).trim();
 }
 
-/** @throws {Error} when files were changed since, which no commit has */
+/** @throws {Error} if the program has changes that are not committed */
 async function commitOfProgram(): Promise<string> {
   const changes = await git("status", "--porcelain", ...PROGRAM);
   if (changes === "") return await git("log", "-1", "--format=%h", ...PROGRAM);
   throw new Error(`A record belongs to a commit. First commit:\n${changes}`);
+}
+
+/**
+ * Empties the folder, and copies the pages into it.
+ *
+ * @returns the paths of the copies
+ */
+async function copyPages(folder: string): Promise<string[]> {
+  await Deno.remove(folder, { recursive: true }).catch(() => {});
+  return PAGES.map((page) => {
+    const copy = join(folder, page);
+    Deno.mkdirSync(dirname(copy), { recursive: true });
+    Deno.copyFileSync(page, copy);
+    return copy;
+  });
 }
 
 /** @returns the exit code */
@@ -106,20 +123,23 @@ async function main(): Promise<number> {
   for (const signal of ["SIGINT", "SIGTERM"] as const) {
     Deno.addSignalListener(signal, () => stop.abort());
   }
-  let page = PAGE;
-  if (isQuick) {
-    await Deno.remove(folder, { recursive: true }).catch(() => {});
-    await Deno.mkdir(join(folder, "docs"), { recursive: true });
-    page = join(folder, PAGE);
-    Deno.copyFileSync(PAGE, page);
-  }
+  const pages = isQuick ? await copyPages(folder) : PAGES;
   using executable = await Executable.prepare();
   const failed = await measure({
-    ...{ parts, folder, commit, isQuick, env: executable.env },
-    ...{ check, machine: machine(), signal: stop.signal },
-    tell: console.error,
+    parts,
+    folder,
+    commit,
+    isQuick,
+    // All parts measure the same file, although tests may prefer its unpacked form.
+    env: { ...executable.env, SERF_UNDER_TEST: "dist/serf" },
+    check,
+    machine: machine(),
+    signal: stop.signal,
+    report: console.error,
   });
-  await fill(page, { parts: PARTS, folder });
+  for (const page of pages) {
+    await fill(page, { parts: PARTS, summaries: SUMMARIES, folder });
+  }
   if (stop.signal.aborted) {
     console.error("Stopped. The next call continues.");
     return 130;

@@ -1,40 +1,39 @@
 /**
- * The marked places of a page, which `deno task record` fills:
+ * The slots of a page, which `deno task record` fills. A comment marks where a slot begins:
  *
  *     The last line of a paragraph: <!--record:NAME-->
  *
  *     `deno task sim`
  *
- *     | tables | pictures |
+ *     | a | table |
  *
- * A place ends before the first paragraph that is neither a command, a commit, a picture nor a
- * table.
+ * A slot ends before the first paragraph that is not a command, a commit or a table.
  */
 
-const PLACE =
-  /(?<=<!--record:([\w-]+)-->\n)(?:\n|(?:`deno |`env |Commit `|!\[|\|).*\n(?:.+\n)*)*/gm;
+const SLOT =
+  /(?<=<!--record:([\w-]+)-->\n)(?:\n|(?:`deno |Commit `|\|).*\n(?:.+\n)*)*/gm;
 
-/** The names of all places, in order. */
-export function placesOf(page: string): string[] {
-  return [...page.matchAll(PLACE)].map(([, name = ""]) => name);
+/** The names of all slots, in order. */
+export function slotsOf(page: string): string[] {
+  return [...page.matchAll(SLOT)].map(([, name = ""]) => name);
 }
 
-/** What is in a place; empty if there is none of this name. */
+/** The text in a slot; empty if the page has no slot of this name. */
 export function textIn(page: string, wanted: string): string {
-  const place = [...page.matchAll(PLACE)].find(([, name]) => name === wanted);
-  return place?.[0].trim() ?? "";
+  const slot = [...page.matchAll(SLOT)].find(([, name]) => name === wanted);
+  return slot?.[0].trim() ?? "";
 }
 
 /**
- * Replaces what is in the marked places.
+ * Replaces the text in the slots.
  *
- * @param textOf for a name; without a text, the place stays as it is
+ * @param textOf returns the new text of a slot, or `undefined` to leave the slot as it is
  */
 export function filled(
   page: string,
   textOf: (name: string) => string | undefined,
 ): string {
-  return page.replace(PLACE, (old, name: string) => {
+  return page.replace(SLOT, (old, name: string) => {
     const text = textOf(name);
     return text === undefined ? old : `\n${text.trim()}\n\n`;
   });

@@ -1,25 +1,15 @@
-/** The chain from a command to a page, with tiny parts; and the places of the real ones. */
+/** The chain from a command to a page, with tiny parts; and the slots of the real ones. */
 
 import assert from "node:assert/strict";
+import { tablesOf } from "../../build/markdown.ts";
 import { poll } from "../../test/tools/e2e/harness.ts";
-import { filled, placesOf } from "./pages.ts";
+import { ROWS } from "../bench/cluster/results.ts";
+import { CIRCUMSTANCES, fill } from "./fill.ts";
+import { filled, slotsOf, textIn } from "./pages.ts";
 import { type Part, PARTS } from "./parts.ts";
-import {
-  CIRCUMSTANCES,
-  fill,
-  measure,
-  type RecordOptions,
-  resultOf,
-} from "./record.ts";
-import { type Table, tablesOf } from "../../build/markdown.ts";
-import {
-  columns,
-  groupsOf,
-  lasts,
-  rowsWith,
-  sorted,
-  turned,
-} from "./tables.ts";
+import { measure, resultOf } from "./record.ts";
+import { SUMMARIES, type Summary } from "./summaries.ts";
+import { columns, rows, rowsWith, turned } from "./tables.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 /** So long that the formatter breaks the line with it. */
@@ -31,6 +21,11 @@ const PAGE = `# A page
 <!--record:circumstances-->
 
 Commit \`old\`, 1 core.
+
+<!--record:first-->
+
+| stale |
+| ----- |
 
 <!--record:small-->
 
@@ -51,10 +46,10 @@ The end.
 /** A part that prints the text of a file. */
 function printing(path: string): Part {
   const commands = [`deno run -A ${path}`];
-  return { commands, quick: commands, minutes: 1 };
+  return { commands, minutes: 1 };
 }
 
-Deno.test("a record runs what is missing, and fills its places in the page", async () => {
+Deno.test("a record runs what is missing, and fills its slots in the page", async () => {
   const folder = Deno.makeTempDirSync({ prefix: "serf_record_" });
   try {
     const script = (name: string, text: string): string => {
@@ -65,14 +60,18 @@ Deno.test("a record runs what is missing, and fills its places in the page", asy
     const page = `${folder}/page.md`;
     Deno.writeTextFileSync(page, PAGE);
     const table =
-      'console.log("3 nodes\\n| dist/serf | serf |\\n| - | - |\\n| 1 ms | 2 ms |")';
+      'console.log("3 nodes\\n| ours | HashiCorp\'s |\\n| - | - |\\n| 1 ms | 2 ms |")';
     const small = printing(script("small", table));
     const broken = printing(script("broken", `${table}; Deno.exit(1);`));
-    const told: string[] = [];
-    const options: RecordOptions = {
+    const lines: string[] = [];
+    const first: Summary = (
+      shown,
+    ) => [["summary"], [shown("small")[0]?.[1]?.[0] ?? ""]];
+    const options = {
       ...RUN,
+      summaries: { first },
       folder: `${folder}/results`,
-      tell: (text) => told.push(text),
+      report: (text: string) => lines.push(text),
       parts: { small, broken },
     };
     assert.deepEqual(await measure(options), ["broken"]);
@@ -87,9 +86,11 @@ Deno.test("a record runs what is missing, and fills its places in the page", asy
     assert.match(text, /\| ours \| HashiCorp's \|\n.*\n\| 1 ms \| 2 ms {8}\|/);
     assert.doesNotMatch(text, /older|3 nodes/);
     assert.match(text, /^Commit `old`, 1 core\.$/m);
-    // What has failed keeps its place as it was, and runs again.
+    // A summary waits until all parts have a result.
+    assert.match(text, /stale/);
+    // A part that has failed keeps its slot as it was, and runs again.
     assert.ok(text.endsWith(PAGE.slice(PAGE.indexOf("In between"))));
-    told.length = 0;
+    lines.length = 0;
     script("small", "Deno.exit(1);");
     script("broken", table);
     const check = () => Promise.reject(new Error("changed"));
@@ -97,12 +98,13 @@ Deno.test("a record runs what is missing, and fills its places in the page", asy
       message: "changed",
     });
     assert.deepEqual(await measure(options), []);
-    assert.ok(told.every((text) => !text.startsWith("small: done")));
+    assert.ok(lines.every((text) => !text.startsWith("small: done")));
     await fill(page, options);
     // All tables belong to this commit, which the page says once.
     const whole = Deno.readTextFileSync(page);
     assert.doesNotMatch(whole, /\| old \||`old`/);
     assert.equal(whole.match(/Commit `abc123`/g)?.length, 1);
+    assert.match(whole, /\| summary \|\n.*\n\| 1 ms /);
     // That stays so if only a part is measured again.
     await fill(page, { ...options, parts: { small, missing: broken } });
     assert.equal(Deno.readTextFileSync(page), whole);
@@ -127,8 +129,11 @@ Deno.test("a part that is stopped has no result, even if it ends well", async ()
     );
     const stop = new AbortController();
     const ended = measure({
-      ...{ ...RUN, folder, tell() {} },
-      ...{ parts: { stopped: printing(path) }, signal: stop.signal },
+      ...RUN,
+      folder,
+      report() {},
+      parts: { stopped: printing(path) },
+      signal: stop.signal,
     });
     await poll(() => {
       try {
@@ -150,11 +155,11 @@ Deno.test("parts run beside each other, but not beside those that need a calm ma
   try {
     const path = `${folder}/part.ts`;
     Deno.writeTextFileSync(path, 'console.log("| a |\\n| - |\\n| 1 |");');
-    const told: string[] = [];
+    const lines: string[] = [];
     const failed = await measure({
       ...RUN,
       folder,
-      tell: (text) => told.push(text.replace(/ in .*/, "")),
+      report: (text) => lines.push(text.replace(/ in .*/, "")),
       parts: {
         calm: { ...printing(path), isTimed: true },
         one: printing(path),
@@ -162,9 +167,9 @@ Deno.test("parts run beside each other, but not beside those that need a calm ma
       },
     });
     assert.deepEqual(failed, []);
-    assert.deepEqual(told.slice(-2), ["calm: begins", "calm: done"]);
+    assert.deepEqual(lines.slice(-2), ["calm: begins", "calm: done"]);
     assert.deepEqual(
-      told.slice(0, -2).toSorted(),
+      lines.slice(0, -2).toSorted(),
       ["one: begins", "one: done", "two: begins", "two: done"],
     );
   } finally {
@@ -172,48 +177,37 @@ Deno.test("parts run beside each other, but not beside those that need a calm ma
   }
 });
 
-Deno.test("a picture of the tables is beside the page", async () => {
-  const folder = Deno.makeTempDirSync({ prefix: "serf_record_" });
-  try {
-    const script = `${folder}/part.ts`;
-    const table = "| nodes | ms |\\n| - | - |\\n| 10 | 5 |\\n| 100 | 9 |";
-    Deno.writeTextFileSync(script, `console.log("${table}");`);
-    const page = `${folder}/page.md`;
-    Deno.writeTextFileSync(page, "<!--record:part-->\n");
-    const parts = {
-      part: {
-        ...printing(script),
-        chart: ([table = []]: readonly Table[]) => ({
-          ...{ path: "growth.svg", title: "Growth", table },
-          isLogarithmic: true,
-        }),
-      },
-    };
-    const options: RecordOptions = {
-      ...RUN,
-      ...{ parts, folder: `${folder}/results`, tell() {} },
-    };
-    await measure(options);
-    await fill(page, options);
-    assert.match(
-      Deno.readTextFileSync(page),
-      /^!\[Growth\]\(growth\.svg\)\n\n\| nodes \| ms \|$/m,
-    );
-    // From the largest value at the top of its line to 5/9 of it.
-    const picture = Deno.readTextFileSync(`${folder}/growth.svg`);
-    assert.match(picture, /<path d="M310 73\.8L840 56"/);
-  } finally {
-    Deno.removeSync(folder, { recursive: true });
+Deno.test("each part and each summary has one slot in the pages", () => {
+  const slots = ["docs/benchmarks.md", "README.md"]
+    .flatMap((page) => slotsOf(Deno.readTextFileSync(ROOT + page)));
+  const names = [CIRCUMSTANCES, ...Object.keys({ ...PARTS, ...SUMMARIES })];
+  assert.deepEqual(slots.toSorted(), names.toSorted());
+});
+
+Deno.test("the summaries in the pages agree with the tables of the parts", () => {
+  const page = Deno.readTextFileSync(`${ROOT}docs/benchmarks.md`);
+  const pages = page + Deno.readTextFileSync(`${ROOT}README.md`);
+  const shown = (slot: string) => tablesOf(textIn(pages, slot));
+  for (const [name, summary] of Object.entries(SUMMARIES)) {
+    assert.deepEqual(shown(name), [summary(shown)], name);
   }
 });
 
-Deno.test("each part has one place in the page, and each place its part", () => {
-  const places = placesOf(Deno.readTextFileSync(`${ROOT}docs/benchmarks.md`));
-  const names = [CIRCUMSTANCES, ...Object.keys(PARTS)];
-  assert.deepEqual(places.toSorted(), names.toSorted());
+Deno.test("the part of clusters shows only rows that its benchmark has", () => {
+  const titles = Object.values(ROWS).map(({ title }) => title);
+  const printed = [
+    ["3 agents, medians", "dist/serf", "serf", "ratio"],
+    ...[...titles, "live agents called failed"]
+      .map((title) => [title, "1 s", "2 s", "0.5"]),
+  ];
+  const [times] = PARTS.cluster?.show?.([printed]) ?? [];
+  assert.deepEqual(times?.slice(0, 2), [
+    ["3 agents, medians", "Ours", "HashiCorp's"],
+    ["An event has reached all members", "1 s", "2 s"],
+  ]);
 });
 
-Deno.test("filled() changes only the places with a text", () => {
+Deno.test("filled() changes only the slots with a text", () => {
   assert.equal(filled(PAGE, () => undefined), PAGE);
   const text = filled(PAGE, (name) => name === "small" ? "New: $1" : undefined);
   assert.equal(text, PAGE.replace("| older |\n| ----- |", () => "New: $1"));
@@ -236,7 +230,7 @@ Deno.test("columns() picks and renames, turned() swaps rows and columns", () => 
     "1",
   ]]);
   assert.throws(() => columns(table, { d: "D" }), {
-    message: 'There is no column "d"',
+    message: 'No row or column is called "d"',
   });
   assert.deepEqual(turned(table), [["a", "1"], ["b", "2"], ["c", "3"]]);
 });
@@ -246,14 +240,10 @@ Deno.test("rowsWith() leaves out the other rows", () => {
   assert.deepEqual(rowsWith(table, "b", "on"), [["a", "b"], ["1", "on"]]);
 });
 
-Deno.test("sorted() counts, lasts() leaves one value in each cell", () => {
-  const table = [["n", "s"], ["10", "1 / 2"], ["9", "3"]];
-  assert.deepEqual(sorted(table), [["n", "s"], ["9", "3"], ["10", "1 / 2"]]);
-  assert.deepEqual(lasts(table), [["n", "s"], ["10", "2"], ["9", "3"]]);
-});
-
-Deno.test("groupsOf() takes rows in order, and the rest", () => {
-  assert.deepEqual(groupsOf([["1"], ["2"], ["3"]], 2), [[["1"], ["2"]], [[
-    "3",
-  ]]]);
+Deno.test("rows() picks and renames, and keeps the header", () => {
+  const table = [["", "ms"], ["a", "1"], ["b", "2"]];
+  assert.deepEqual(rows(table, { b: "B" }), [["", "ms"], ["B", "2"]]);
+  assert.throws(() => rows(table, { c: "C" }), {
+    message: 'No row or column is called "c"',
+  });
 });

@@ -2,64 +2,67 @@
 
 import type { Table } from "../../build/markdown.ts";
 
+/** @throws {Error} if the table has no column with this title */
+function indexOf(table: Table, title: string): number {
+  const index = table[0]?.indexOf(title) ?? -1;
+  if (index < 0) throw new Error(`No row or column is called "${title}"`);
+  return index;
+}
+
 /**
- * Some columns, with other titles.
+ * The cells of a column, without its title.
  *
- * @param titles the new ones, by the old ones
- * @throws {Error} when the table lacks one of them
+ * @throws {Error} if the table has no such column
+ */
+export function column(table: Table, title: string): string[] {
+  const index = indexOf(table, title);
+  return table.slice(1).map((row) => row[index] ?? "");
+}
+
+/**
+ * Selects columns, and renames them.
+ *
+ * @param titles the new titles by the old ones, in the order of the result
+ * @throws {Error} if the table lacks one of the columns
  */
 export function columns(
   table: Table,
   titles: Readonly<Record<string, string>>,
 ): Table {
-  const places = Object.keys(titles).map((title) => {
-    const place = table[0]?.indexOf(title) ?? -1;
-    if (place < 0) throw new Error(`There is no column "${title}"`);
-    return place;
-  });
-  return [
-    Object.values(titles),
-    ...table.slice(1).map((row) => places.map((place) => row[place] ?? "")),
-  ];
+  return turned(
+    Object.entries(titles).map((
+      [old, title],
+    ) => [title, ...column(table, old)]),
+  );
 }
 
-/** The rows that have this in the column with that title. */
-export function rowsWith(
-  [header = [], ...rows]: Table,
-  title: string,
-  cell: string,
+/**
+ * Selects rows by their first cell, and renames them. The header stays.
+ *
+ * @param titles the new titles by the old ones, in the order of the result
+ * @throws {Error} if the table lacks one of the rows
+ */
+export function rows(
+  table: Table,
+  titles: Readonly<Record<string, string>>,
 ): Table {
-  const place = header.indexOf(title);
-  return [header, ...rows.filter((row) => row[place] === cell)];
+  const [header = []] = table;
+  return [header, ...turned(columns(turned(table), titles))];
 }
 
-/** Columns become rows. */
+/**
+ * Selects the rows that have this cell in the column with this title. The header stays.
+ *
+ * @throws {Error} if the table has no such column
+ */
+export function rowsWith(table: Table, title: string, cell: string): Table {
+  const index = indexOf(table, title);
+  return table.filter((row, i) => i === 0 || row[index] === cell);
+}
+
+/** Swaps rows and columns. */
 export function turned(table: Table): Table {
-  return (table[0] ?? []).map((_, column) =>
-    table.map((row) => row[column] ?? "")
-  );
-}
-
-/** Each group has that many rows, in order. */
-export function groupsOf(
-  rows: readonly (readonly string[])[],
-  size: number,
-): Table[] {
-  return Array.from(
-    { length: Math.ceil(rows.length / size) },
-    (_, i) => rows.slice(i * size, (i + 1) * size),
-  );
-}
-
-/** By the number in the first column. */
-export function sorted([header = [], ...rows]: Table): Table {
-  const numberOf = ([cell]: readonly string[]) => Number(cell);
-  return [header, ...rows.toSorted((a, b) => numberOf(a) - numberOf(b))];
-}
-
-/** Of cells with several values, "1 s / 2 s", only the last one. */
-export function lasts(table: Table): Table {
-  return table.map((row, i) =>
-    i === 0 ? row : row.map((cell) => cell.split(" / ").at(-1) ?? "")
+  return (table[0] ?? []).map((_, index) =>
+    table.map((row) => row[index] ?? "")
   );
 }
