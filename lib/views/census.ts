@@ -4,7 +4,7 @@
  * A member is lost if it does less work than before and has not said so: it has failed, it is
  * unreachable, or a check of it has failed. Members that leave or drain are no loss.
  *
- * One that is lost too often flaps, and views keep it out until it has been well for a while:
+ * One that is lost too often flaps, and views keep it out until it has been healthy for a while:
  *
  *     lost   lost   lost ─── well for 1 min ──▶ back   lost ─── well for 2 min ──▶ back
  *     └── within 10 min ──┘                        └─ within 10 min ─┘
@@ -44,9 +44,9 @@ interface Flaps {
     /** Whether the member was alive, and only a check has failed. */
     readonly isByCheck: boolean;
   }[];
-  /** How long it must be well before it counts as steady, ms; 0 if it does not flap. */
+  /** How long it must be healthy before it counts as steady, ms; 0 if it does not flap. */
   readonly waitMs: number;
-  /** Since when it is well, ms; `Infinity` while it is lost. */
+  /** Since when it is healthy, ms; `Infinity` while it is lost. */
   readonly healthySinceMs: number;
   /** As it was when it was lost last: views show this while they keep it out. */
   readonly lost: ViewMember;
@@ -249,7 +249,7 @@ function lostView(
   const reason = isFirst
     ? `${what} ${viewFlapFailures} times within ${spanText(viewFlapWindowMs)}`
     : `${what} again`;
-  const flapping = `${reason}, and stays out until it has been well for ${
+  const flapping = `${reason}, and stays out until it has been healthy for ${
     spanText(waitMs)
   }`;
   return { ...view, flapping };

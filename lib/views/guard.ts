@@ -16,7 +16,7 @@
  *
  * Checks of services that depend on each other fail within seconds, not at once, and the
  * members are alive. So if too many checks fail, the members that were published as lost in
- * the window come back, too: a few servers must not get the work of all.
+ * the window come back, too: a few servers must not get the traffic of all.
  *
  * One guard looks at the whole view, and another one at each role: the view of a name server has
  * members of many roles, and each role is a list for somebody. The guard of a role holds failed

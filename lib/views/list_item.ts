@@ -2,8 +2,8 @@
  * A member in a view: as it is, as readers see it, and whether they give it work.
  *
  * A member says for itself whether it wants work (`acceptsTraffic`), but programs go by a stable
- * list. So one whose check fails may keep its work, because too many others fail with it, and
- * one that is well may have to wait, because it flapped (`census.ts`).
+ * list. So one whose check fails may keep its traffic, because too many others fail with it, and
+ * one that is healthy may have to wait, because it flapped (`census.ts`).
  */
 
 import type { MemberStatus } from "../serf/member/member.ts";
@@ -95,7 +95,7 @@ function staysOut({ entry: { view, loss, flaps }, shown }: ListItem): boolean {
 }
 
 /**
- * Whether a member gets work, together with the reasons that only its view knows.
+ * Whether a member gets traffic, together with the reasons that only its view knows.
  *
  * @param item the member in the list
  * @param traffic the decision about the member as the list shows it

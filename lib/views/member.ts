@@ -31,7 +31,7 @@ export interface ViewMember extends Member {
   readonly isHeld?: true;
   /**
    * Why it is shown as it was when it was lost, and not as it is, for people: "failed 3 times
-   * within 10 min, and stays out until it has been well for 1 min".
+   * within 10 min, and stays out until it has been healthy for 1 min".
    */
   readonly flapping?: string;
 }
@@ -66,7 +66,7 @@ export interface Health {
 export const ROLE_TAG = "role";
 export const DRAIN_TAG = "drain";
 /**
- * The tag that tells of failing checks, such as `critical:web+db`; absent while all is well.
+ * The tag that tells of failing checks, such as `critical:web+db`; absent while all is healthy.
  * With a dot and the name of a `port.NAME` behind it, it is about that service only.
  */
 export const CHECK_TAG = "check";
@@ -216,7 +216,7 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
 
 /**
  * Whether a member takes new work: it is alive and reachable, does not drain, and no check of it is
- * critical. Views use this to tell losses. Whether the member gets work is decided in `traffic.ts`.
+ * critical. Views use this to tell losses. Whether the member gets traffic is decided in `traffic.ts`.
  *
  * @param name of a `port.NAME`, for the work of that service; "" for that of the member
  */

@@ -23,7 +23,7 @@ export interface HttpService {
   readonly backup: boolean;
   /** Whether the member has the tag `drain=yes`, and wants no new work. */
   readonly drain: boolean;
-  /** What the member says of its checks; absent if all are well. `critical`: no work, please. */
+  /** What the member says of its checks; absent if all are healthy. `critical`: no work, please. */
   readonly health?: "warning" | "critical";
   /** The checks that say so; the last one is `more` if there are others. */
   readonly checks?: readonly string[];

@@ -87,9 +87,9 @@ export interface TrafficStatus {
   readonly obstacle?: Obstacle | "flapping" | "standby";
   /** Whether this agent has never seen it work, so that others may still hold their lists. */
   readonly isUnseen?: true;
-  /** Why it gets work in spite of that. */
+  /** Why it gets traffic in spite of that. */
   readonly held?: Held;
-  /** Whether it gets work only because the list would have no server otherwise. */
+  /** Whether it gets traffic only because the list would have no server otherwise. */
   readonly isLastServer?: true;
   /** Why it stays out for longer than its trouble lasts, such as `failed 3 times within 10 min`. */
   readonly flapping?: string;
@@ -106,7 +106,7 @@ export interface LiveView {
    */
   subscribe(listener: (published: Published) => void): () => void;
   /**
-   * Whether a member gets work; `undefined` if it is not selected.
+   * Whether a member gets traffic; `undefined` if it is not selected.
    *
    * @param reader without one, each role counts as a list of its own
    */

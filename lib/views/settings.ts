@@ -60,7 +60,7 @@ export const VIEW_SETTINGS = {
     key: "views.flap_failures",
     takes: "a whole number, such as 3",
     effect:
-      "A member that fails so often within `views.flap_window` stays out of views until it has been well for a while; 0 for none",
+      "A member that fails so often within `views.flap_window` stays out of views until it has been healthy for a while; 0 for none",
     isReloaded: true,
   },
   viewFlapWindowMs: time(
@@ -71,7 +71,7 @@ export const VIEW_SETTINGS = {
   viewFlapWaitMinMs: time(
     "views.flap_wait_min",
     60_000,
-    "For how long it must be well; twice as long each further time",
+    "For how long it must be healthy; twice as long each further time",
   ),
   viewFlapWaitMaxMs: time("views.flap_wait_max", 600_000, "Longest such time"),
 } satisfies Readonly<Record<string, SettingRow>>;

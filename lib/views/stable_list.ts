@@ -33,7 +33,7 @@
  * | is lost: fails, is unreachable or critical  | immediately, unless held back     |
  * | joins, returns, has new tags or address     | after a quiet moment, `wait_min`, |
  * |                                             | but after `wait_max` at most      |
- * | returns, but flaps (`census.ts`)            | when it has been well for a while |
+ * | returns, but flaps (`census.ts`)            | when it has been healthy for a while |
  *
  * Too many members are lost if a share is exceeded. Members that leave or drain count
  * nowhere.
@@ -55,7 +55,7 @@
  *    would be left. This may break rule 1. The members that are left are then the new whole.
  *
  * So in a cut, an agent on the larger side publishes the failures of the others, and one on the
- * smaller side the first half at most. `traffic.ts` decides who of them gets work.
+ * smaller side the first half at most. `traffic.ts` decides who of them gets traffic.
  */
 
 import { defined } from "../kit/assert.ts";

@@ -1,5 +1,5 @@
 /**
- * Explains why a member gets work, or gets none, although it is reached.
+ * Explains why a member gets traffic, or gets none, although it is reached.
  *
  * `traffic.ts` has the decision. Here it becomes a sentence, together with what the
  * member says of its checks. That is certain, unless the agent was started after the failure.
@@ -12,7 +12,7 @@ import { quoteText } from "../kit/quote.ts";
 import type { ViewMember } from "./member.ts";
 import type { Published, TrafficStatus } from "./published.ts";
 
-/** Why a member gets no work, or does so in spite of something. */
+/** Why a member gets no traffic, or does so in spite of something. */
 export type WorkCause =
   | "drained"
   | "held"
@@ -41,10 +41,10 @@ export interface FailingCheck {
   readonly heldUntil?: string;
 }
 
-/** Whether a member gets work from those who follow the cluster, with texts for people. */
+/** Whether a member gets traffic from those who follow the cluster, with texts for people. */
 export interface DescribedTraffic
   extends Omit<TrafficStatus, "held" | "returnsMs"> {
-  /** Why it gets work in spite of that, such as `5 of 5 members failed their checks`. */
+  /** Why it gets traffic in spite of that, such as `5 of 5 members failed their checks`. */
   readonly held?: string | undefined;
   /** When that ends, or when it comes back, such as `14:02 UTC`; absent while it is unknown. */
   readonly until?: string | undefined;
@@ -68,12 +68,12 @@ export interface WorkReport {
 const OUTPUT_CHARS = 120;
 /** Most members that a sentence names. */
 const NAMES_MAX = 5;
-/** Why a member that is well gets no work. Operators mostly intend that, so it is no verdict. */
+/** Why a member that is healthy gets no traffic. Operators mostly intend that, so it is no verdict. */
 const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
   {
     port: "it has no port in its tags, unlike the others",
     weight: "it has the weight 0",
-    standby: "it is a backup, and others get the work",
+    standby: "it is a backup, and others get the traffic",
   };
 const MAYBE_HELD = "agents that have seen it work may still hold their lists";
 
@@ -90,7 +90,7 @@ export function explainTraffic({ check, traffic }: {
   if (traffic?.obstacle === "drain") {
     const { drainsSince, drainReason } = traffic;
     const text = drainsSince === undefined
-      ? "it drains"
+      ? "it is draining"
       : `it has been draining since ${drainsSince}`;
     const why = drainReason === undefined
       ? ""
@@ -104,7 +104,7 @@ export function explainTraffic({ check, traffic }: {
       return verdict("held", `${text}: ${heldText(traffic)}`);
     }
     const what = check.service ? ` for ${check.service}` : "";
-    const detail = `gets no work${what}: ${text}`;
+    const detail = `gets no traffic${what}: ${text}`;
     if (flapping !== undefined) {
       return verdict("checkFails", `${detail}; it ${flapping}`);
     }
@@ -121,14 +121,14 @@ export function explainTraffic({ check, traffic }: {
 /** Whether others give a member work, as the end of a sentence about its trouble. */
 export function trafficText(traffic: DescribedTraffic): string {
   const unused = unusedText(traffic);
-  if (unused !== undefined) return `it gets no work: ${unused}`;
+  if (unused !== undefined) return `it gets no traffic: ${unused}`;
   if (!traffic.getsTraffic && traffic.obstacle === "unreachable") {
-    return "it gets no work: its machine answers nobody";
+    return "it gets no traffic: its machine answers nobody";
   }
-  if (!traffic.getsTraffic) return "others give it no work";
+  if (!traffic.getsTraffic) return "others give it no traffic";
   return traffic.held === undefined && !traffic.isLastServer
-    ? "it gets work"
-    : `it still gets work: ${heldText(traffic)}`;
+    ? "it gets traffic"
+    : `it still gets traffic: ${heldText(traffic)}`;
 }
 
 export function trafficReport(

@@ -60,7 +60,7 @@ Deno.test("other members see which checks fail, and can ask why", async () => {
   assert.equal(cause, "checkFails");
   assert.match(
     verdict,
-    /^a gets no work: its check web has failed since [-\d ]*\d\d:\d\d UTC, with "503 Service Unavailable"/,
+    /^a gets no traffic: its check web has failed since [-\d ]*\d\d:\d\d UTC, with "503 Service Unavailable"/,
   );
 });
 
@@ -117,14 +117,14 @@ Deno.test("serf why says what agents can know of members whose checks all fail",
   const known = await whyAt(a);
   assert.match(
     known.verdict,
-    /^b still gets work, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500": 2 of 2 members with role=web failed their checks.*, so the list is held until [-\d ]*\d\d:\d\d UTC$/,
+    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500": 2 of 2 members with role=web failed their checks.*, so the list is held until [-\d ]*\d\d:\d\d UTC$/,
   );
   assert.equal(known.cause, "held");
   // It has not seen them work.
   const { verdict, certain } = await whyAt(late);
   assert.match(
     verdict,
-    /^b gets no work: its check web has failed since .*; agents that have seen it work may still hold their lists$/,
+    /^b gets no traffic: its check web has failed since .*; agents that have seen it work may still hold their lists$/,
   );
   assert.equal(certain, false);
 });
@@ -137,7 +137,7 @@ Deno.test("serf why does not call a check failed that is only kept back", async 
   await using _b = b.test;
   await b.test.agent.join([a.gossipAddress], false);
   await a.hasJoined(2);
-  // Each further time, the others hear later that it is well: the last time after minutes.
+  // Each further time, the others hear later that it is healthy: the last time after minutes.
   for (let i = 0; i < 7; i++) {
     await b.report("critical");
     await b.report("passing");
@@ -149,7 +149,7 @@ Deno.test("serf why does not call a check failed that is only kept back", async 
   );
   assert.match(
     verdict,
-    /^b gets no work: its check web, which passes now, counts as failed until [-\d ]*\d\d:\d\d UTC, because it kept failing$/,
+    /^b gets no traffic: its check web, which passes now, counts as failed until [-\d ]*\d\d:\d\d UTC, because it kept failing$/,
   );
 });
 
@@ -165,7 +165,7 @@ Deno.test("the tags of checks stay apart from those of the user", async () => {
   await report("critical");
   const critical = { check: "critical:jobs" };
   assert.deepEqual(tagsOf(a, "a"), critical);
-  // The user may have a tag of this name; it returns when all is well.
+  // The user may have a tag of this name; it returns when all is healthy.
   const set = new Map([["role", "web"], ["check", "yes"]]);
   await a.agent.tags.change({ set, delete: [] }).catch(() => {});
   assert.deepEqual(tagsOf(a, "a"), { role: "web", ...critical });

@@ -171,7 +171,7 @@ Deno.test("a member that flaps is logged, and stays out until it is released", a
   }
   assert.equal(shown(view), `b:failed ${others}`);
   assert.deepEqual(lines, [
-    'agent: "b" failed 3 times within 10 min, and stays out until it has been well for 1 min',
+    'agent: "b" failed 3 times within 10 min, and stays out until it has been healthy for 1 min',
   ]);
   view.release();
   assert.equal(shown(view), `b:alive ${others}`);

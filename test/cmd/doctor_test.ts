@@ -34,7 +34,7 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
   const levelOf = (name: string) => checks.get(name)?.level;
   // They remember for minutes if the machine has stopped them.
   const others =
-    /^2 members say nothing|(a|b_b) (is well; it|lost packets|is overloaded)/;
+    /^2 members do not report stalls|(a|b_b) (is healthy; it|lost packets|is overloaded)/;
   // A busy machine may stop this process while it waits for the answers.
   await until("b answers in all ways", async () => {
     checks = await checksOf(a);
@@ -47,7 +47,7 @@ Deno.test("serf doctor finds what is wrong, and says of failed members what serf
     checks.get("seeds")?.text ?? "",
     /\/no\/such\/seeds: no such file/,
   );
-  assert.equal(checks.get("names")?.text, "Not fit for DNS: b_b");
+  assert.equal(checks.get("names")?.text, "Not valid in DNS: b_b");
   await until("no failure", async () => (await doctor(a)).code === 1);
 
   await b.agent.shutdown();

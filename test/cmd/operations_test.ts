@@ -94,7 +94,7 @@ const INCIDENTS: Readonly<
   claimed: ["Two members with one name", { detail: "10.0.0.9:7946" }],
   slow: ["An overloaded member", { detail: "0" }],
   checkFails: ["A service is down", {
-    detail: "gets no work: its check web has failed",
+    detail: "gets no traffic: its check web has failed",
   }],
   held: ["All services are down", {
     detail:
@@ -109,7 +109,7 @@ const INCIDENTS: Readonly<
   }],
   left: ["A member left"],
   forced: ["A member was forced out", { detail: "web2" }],
-  paused: ["A process stood still", { detail: "40000" }],
+  paused: ["A process stalled", { detail: "40000" }],
   restarted: ["A process was restarted"],
 };
 

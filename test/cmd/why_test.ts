@@ -8,7 +8,7 @@ import { until } from "../tools/until.ts";
 const why = (agent: TestAgent, ...args: string[]) =>
   serf(["why", ...args], { agent });
 
-Deno.test("serf why tells a member that is well from one that has left or crashed", async () => {
+Deno.test("serf why tells a member that is healthy from one that has left or crashed", async () => {
   await using a = await TestAgent.start("a");
   await using b = await TestAgent.start("b");
   await using c = await TestAgent.start("c");
@@ -21,12 +21,12 @@ Deno.test("serf why tells a member that is well from one that has left or crashe
     "\n",
   );
   // On a busy machine, this process may have stood still, which is then the truth.
-  if (!/stood still|jumped ahead|delays|loses packets/.test(verdict)) {
-    assert.deepEqual([verdict, advice], ["b is well.", "Nothing to do."]);
+  if (!/stalled|jumped ahead|delays|loses packets/.test(verdict)) {
+    assert.deepEqual([verdict, advice], ["b is healthy.", "Nothing to do."]);
   }
   assert.match(
     examined,
-    /^Looked at: the ways from a \(\d+ of \d+ pings .* Not at: /,
+    /^Checked: the network paths from a \(\d+ of \d+ pings .* Not checked: /,
   );
   assert.equal(witnesses, "Seen by a, b, c:");
   assert.match(well.stdout, / ago {2}(a and c|c and a) saw b join/);

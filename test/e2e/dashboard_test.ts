@@ -111,7 +111,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await why.getByRole("status").waitFor();
       const text = await why.innerText();
       await choose();
-      return /^\s*n3 is well; it was restarted/.test(text) &&
+      return /^\s*n3 is healthy; it was restarted/.test(text) &&
           text.includes("Seen by n1, n2 and n3") || text;
     });
   });

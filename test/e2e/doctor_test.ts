@@ -65,7 +65,7 @@ testCluster(
     // The agent itself counts them about once a second.
     await cluster.eventually("the agent says so, too", async () => {
       const { text } = await checkOf(agent, "others");
-      return /a (is well; it|lost packets)/.test(text) || text;
+      return /a (is healthy; it|lost packets)/.test(text) || text;
     });
   },
   { ignore: Deno.build.os !== "linux", needs: ["prlimit"] },

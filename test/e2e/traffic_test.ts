@@ -196,7 +196,7 @@ testCluster(
         await allHave("a b");
         assert.match(
           await lb.succeed("ours", "why", ["idle"]),
-          /gets no work: it has the weight 0/,
+          /gets no traffic: it has the weight 0/,
         );
       },
     );

@@ -317,7 +317,7 @@ export class FakeTarget implements RpcTarget, HttpTarget {
       node,
       cause: "healthy",
       certain: true,
-      verdict: `${node} is well`,
+      verdict: `${node} is healthy`,
       advice: "Nothing to do.",
       blamed: [],
       witnesses: ["a"],

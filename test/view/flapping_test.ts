@@ -1,4 +1,4 @@
-/** Members that flap stay out of views until they have been well for a while. */
+/** Members that flap stay out of views until they have been healthy for a while. */
 
 import assert from "node:assert/strict";
 import {
@@ -8,7 +8,7 @@ import {
   shown,
 } from "../tools/view/cluster.ts";
 
-/** Members fail for 20 s, and are well for 20 s. */
+/** Members fail for 20 s, and are healthy for 20 s. */
 function flap(cluster: FakeCluster, names: string, times = 1): void {
   for (let i = 0; i < times; i++) {
     cluster.set("failed", names);
@@ -18,7 +18,7 @@ function flap(cluster: FakeCluster, names: string, times = 1): void {
   }
 }
 
-Deno.test("a member stays out after its third failure until it is well for a minute", () => {
+Deno.test("a member stays out after its third failure until it is healthy for a minute", () => {
   const cluster = formed("a b c d e");
   const list = cluster.open();
   flap(cluster, "a", 2);
@@ -28,7 +28,7 @@ Deno.test("a member stays out after its third failure until it is well for a min
   assert.equal(current(list), "a b c d e");
   assert.equal(
     list.published.members[0]?.flapping,
-    "failed 3 times within 10 min, and stays out until it has been well for 1 min",
+    "failed 3 times within 10 min, and stays out until it has been healthy for 1 min",
   );
   const { members } = list.published;
   flap(cluster, "a", 8);
@@ -40,7 +40,7 @@ Deno.test("a member stays out after its third failure until it is well for a min
   assert.equal(list.published.current, list.published.members);
 });
 
-Deno.test("a member that fails again must be well for twice as long, up to a maximum", () => {
+Deno.test("a member that fails again must be healthy for twice as long, up to a maximum", () => {
   const cluster = formed("a b c d e");
   const list = cluster.open();
   flap(cluster, "a", 2);

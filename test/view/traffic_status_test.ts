@@ -1,4 +1,4 @@
-/** Whether a member gets work: checks, drains, flapping and held lists together. */
+/** Whether a member gets traffic: checks, drains, flapping and held lists together. */
 
 import assert from "node:assert/strict";
 import { current, type FakeCluster, formed } from "../tools/view/cluster.ts";
@@ -17,14 +17,14 @@ function webServers(): FakeCluster {
   return cluster;
 }
 
-/** Who gets work according to the JSON of the members as they are. */
+/** Who gets traffic according to the JSON of the members as they are. */
 function working({ published }: StableList): string {
   return published.current
     .filter((member) => JSON.parse(memberText(member)).gets_work)
     .map(({ name }) => name).join(" ");
 }
 
-Deno.test("a member whose check fails gets no work, unless most fail with it", () => {
+Deno.test("a member whose check fails gets no traffic, unless most fail with it", () => {
   const cluster = webServers();
   const list = cluster.open({ tags: new Map([["role", "web"]]) });
   const trafficStatusOf = (name: string) =>
@@ -93,7 +93,7 @@ Deno.test("members without a role are called so", () => {
   );
 });
 
-Deno.test("a member that drains or has failed gets no work", () => {
+Deno.test("a member that drains or has failed gets no traffic", () => {
   const cluster = webServers();
   const list = cluster.open();
   const trafficStatusOf = (name: string) =>
@@ -115,7 +115,7 @@ Deno.test("a member that drains or has failed gets no work", () => {
   });
 });
 
-Deno.test("a member that is well, but flapped, has a time at which it comes back", () => {
+Deno.test("a member that is healthy, but flapped, has a time at which it comes back", () => {
   const cluster = webServers();
   const list = cluster.open();
   for (let i = 0; i < 3; i++) {
@@ -125,7 +125,7 @@ Deno.test("a member that is well, but flapped, has a time at which it comes back
     cluster.advance(5_000);
   }
   const flapping = "failed its checks 3 times within 10 min, " +
-    "and stays out until it has been well for 1 min";
+    "and stays out until it has been healthy for 1 min";
   assert.deepEqual(list.trafficStatusOf("a", cluster.nowMs), {
     getsTraffic: false,
     obstacle: "flapping",

@@ -1,4 +1,4 @@
-/** What `serf why` says of a member that is reached: whether it gets work, and why not. */
+/** What `serf why` says of a member that is reached: whether it gets traffic, and why not. */
 
 import assert from "node:assert/strict";
 import type { Testimony } from "../../lib/facts/testimony.ts";
@@ -35,7 +35,7 @@ const DISK: FailingCheck = {
   since: "14:02 UTC",
 };
 const FLAPPING =
-  "failed its checks 3 times within 10 min, and stays out until it has been well for 1 min";
+  "failed its checks 3 times within 10 min, and stays out until it has been healthy for 1 min";
 
 function verdictOf(
   traffic?: DescribedTraffic,
@@ -52,34 +52,37 @@ function verdictOf(
   return `${certain ? "" : "maybe "}${cause}: ${verdict}`;
 }
 
-Deno.test("serf why says whether a member whose check fails gets work", () => {
+Deno.test("serf why says whether a member whose check fails gets traffic", () => {
   const failed = 'its check web has failed since 08:46 UTC, with "HTTP 500"';
   const check = { ...IDLE, obstacle: "check" } as const;
-  assert.equal(verdictOf(check, WEB), `checkFails: x gets no work: ${failed}`);
+  assert.equal(
+    verdictOf(check, WEB),
+    `checkFails: x gets no traffic: ${failed}`,
+  );
   assert.equal(
     verdictOf({ ...check, flapping: FLAPPING }, WEB),
-    `checkFails: x gets no work: ${failed}; it ${FLAPPING}`,
+    `checkFails: x gets no traffic: ${failed}; it ${FLAPPING}`,
   );
   assert.equal(
     verdictOf({ ...check, isUnseen: true }, WEB),
-    `maybe checkFails: x gets no work: ${failed}; agents that have seen it work may still hold their lists`,
+    `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it work may still hold their lists`,
   );
   const held = "5 of 5 members failed their checks";
   assert.equal(
     verdictOf({ ...check, getsTraffic: true, held, until: "08:56 UTC" }, WEB),
-    `held: x still gets work, although ${failed}: ${held}, so the list is held until 08:56 UTC`,
+    `held: x still gets traffic, although ${failed}: ${held}, so the list is held until 08:56 UTC`,
   );
   assert.equal(
     verdictOf(WORKS, { ...WEB, name: "login", service: "admin", output: "" }),
-    "checkFails: x gets no work for admin: its check login has failed since 08:46 UTC",
+    "checkFails: x gets no traffic for admin: its check login has failed since 08:46 UTC",
   );
 });
 
-Deno.test("serf why does not say that a check has failed which is well again", () => {
+Deno.test("serf why does not say that a check has failed which is healthy again", () => {
   const check = { ...IDLE, obstacle: "check" } as const;
   assert.equal(
     verdictOf(check, { ...WEB, heldUntil: "09:00 UTC" }),
-    "checkFails: x gets no work: its check web, which passes now, " +
+    "checkFails: x gets no traffic: its check web, which passes now, " +
       "counts as failed until 09:00 UTC, because it kept failing",
   );
 });
@@ -87,30 +90,30 @@ Deno.test("serf why does not say that a check has failed which is well again", (
 Deno.test("serf why tells drains, flapping and warnings apart", () => {
   assert.equal(
     verdictOf({ ...IDLE, obstacle: "drain", drainsSince: "08:40 UTC" }, WEB),
-    "drained: x gets no work: it has been draining since 08:40 UTC",
+    "drained: x gets no traffic: it has been draining since 08:40 UTC",
   );
   const flaps = { ...IDLE, obstacle: "flapping", flapping: FLAPPING } as const;
   assert.equal(
     verdictOf({ ...flaps, until: "08:51 UTC" }, DISK),
-    `flaps: x is well again, but it ${FLAPPING} (08:51 UTC)`,
+    `flaps: x is healthy again, but it ${FLAPPING} (08:51 UTC)`,
   );
   assert.equal(
     verdictOf(WORKS, DISK),
-    'checkWarns: x is well, but its check disk has warned since 14:02 UTC, with "95% full"',
+    'checkWarns: x is up, but its check disk has warned since 14:02 UTC, with "95% full"',
   );
-  assert.equal(verdictOf(WORKS), "healthy: x is well");
-  assert.equal(verdictOf(), "healthy: x is well");
+  assert.equal(verdictOf(WORKS), "healthy: x is healthy");
+  assert.equal(verdictOf(), "healthy: x is healthy");
 });
 
 Deno.test("trafficText() ends a sentence about the trouble of a member", () => {
   const held = "5 of 5 members failed their checks";
   const check = { ...IDLE, obstacle: "check" } as const;
-  assert.equal(trafficText(check), "others give it no work");
+  assert.equal(trafficText(check), "others give it no traffic");
   assert.equal(
     trafficText({ ...check, getsTraffic: true, held, until: "08:56 UTC" }),
-    `it still gets work: ${held}, so the list is held until 08:56 UTC`,
+    `it still gets traffic: ${held}, so the list is held until 08:56 UTC`,
   );
-  assert.equal(trafficText(WORKS), "it gets work");
+  assert.equal(trafficText(WORKS), "it gets traffic");
 });
 
 Deno.test("the report has what the verdict does not say", () => {
@@ -125,7 +128,7 @@ Deno.test("the report has what the verdict does not say", () => {
     gets_work: true,
     lists: [],
     text:
-      "It still gets work: 3 of 5 members failed, so the list is held until 08:56 UTC",
+      "It still gets traffic: 3 of 5 members failed, so the list is held until 08:56 UTC",
   });
   const one = trafficReport({ ...WORKS, lists: ["haproxy"] }, "healthy");
   assert.equal(one.text, "Plug-in haproxy has it in its list");

@@ -54,7 +54,7 @@ Deno.test("a member that a balancer has down is not well", () => {
   assert.equal(reportWith({ balancers: [UP] }).cause, "healthy");
 });
 
-Deno.test("it still gets work if another program has it", () => {
+Deno.test("it still gets traffic if another program has it", () => {
   const { cause, work } = reportWith({ balancers: [DOWN, UP] });
   assert.deepEqual([cause, work?.gets_work], ["balancerDown", true]);
   assert.match(work?.text ?? "", /HAProxy has x UP \(plug-in web at lb2\)$/);
@@ -65,7 +65,7 @@ Deno.test("it still gets work if another program has it", () => {
   );
 });
 
-Deno.test("a held list gives no work to a server that is down", () => {
+Deno.test("a held list gives no traffic to a server that is down", () => {
   const { verdict, work } = reportWith({
     balancers: [DOWN],
     checks: [{ name: "http", isCritical: true, output: "", since: "" }],
@@ -77,7 +77,7 @@ Deno.test("a held list gives no work to a server that is down", () => {
     },
   });
   assert.match(verdict, /DOWN .*; its check http fails too$/);
-  assert.doesNotMatch(`${verdict} ${work?.text}`, /still gets work/);
+  assert.doesNotMatch(`${verdict} ${work?.text}`, /still gets traffic/);
 });
 
 Deno.test("a crash explains more than the verdict of a balancer", () => {

@@ -48,7 +48,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     {
       trials: reached(1, 1, "refused"),
     },
-    "tcp: b takes no connections",
+    "tcp: b accepts no connections",
     "fail",
   ],
   [
@@ -90,7 +90,7 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
   ],
   [
     { keys: { nodes: 2, counts: [1], silent: 1 } },
-    "keys: 1 member has not told",
+    "keys: 1 member has not reported",
     "warn",
   ],
   [
@@ -212,7 +212,7 @@ Deno.test("what an agent cannot know is no problem", () => {
   ]);
 });
 
-Deno.test("the first agent of a cluster is well, also with its own address as a seed", () => {
+Deno.test("the first agent of a cluster is healthy, also with its own address as a seed", () => {
   const alone = {
     ...HEALTHY,
     members: HEALTHY.members.slice(0, 1),
@@ -272,11 +272,11 @@ Deno.test("the log and the configuration give notes, for those who may read the 
   };
   assert.deepEqual(notesOf(false), [
     "The agent has logged errors in the last ten minutes:\n[ERR] a\n[WARN] c",
-    "The agent has warned of its configuration:\nOdd",
+    "The agent has warnings about its configuration:\nOdd",
   ]);
   assert.deepEqual(notesOf(true), [
     "The agent has logged errors in the last ten minutes",
-    "The agent has warned of its configuration",
+    "The agent has warnings about its configuration",
   ]);
 });
 

@@ -1,6 +1,6 @@
 import type { Observations } from "../../lib/parts/why/observations.ts";
 
-/** What the doctor sees of an agent that is well, in a cluster of two. */
+/** What the doctor sees of an agent that is healthy, in a cluster of two. */
 export const HEALTHY: Observations = {
   node: "a",
   members: ["a", "b"].map((name) => ({
@@ -28,7 +28,7 @@ export const HEALTHY: Observations = {
   files: [{ path: "/k" }],
   logged: { errors: [], warnings: ["[WARN] c"], isSecret: false },
   services: [{ name: "web", level: "passing", output: "200 OK" }],
-  traffic: "it gets work",
+  traffic: "it gets traffic",
   plugins: [{ name: "haproxy" }],
   otherPlugins: [],
   otherDisks: new Map(),

@@ -214,14 +214,14 @@ Deno.test("two readings, and two faults, are both given", () => {
   ]]);
 });
 
-Deno.test("is well says what was looked at", () => {
+Deno.test("is healthy says what was looked at", () => {
   assert.match(
     ask({ x: GOOD }).examined ?? "",
-    /^Looked at: the ways from a \(20 of 20 pings answered, .*Not at: .*what the other members saw/,
+    /^Checked: the network paths from a \(20 of 20 pings answered, .*Not checked: .*what the other members saw/,
   );
   assert.match(
     ask({ b: GOOD }, {}, { subject: "a" }).examined ?? "",
-    /Not at: the ways from other members to it/,
+    /Not checked: the network paths from other members to it/,
   );
   assert.equal(ask({ x: { ...GOOD, stream: "connected" } }).certain, false);
   assert.equal(ask({ x: REFUSED }).examined, undefined);
@@ -236,7 +236,7 @@ Deno.test("a planned or an old restart needs no action", () => {
   assert.equal(adviceAfter("failed", 10), "Its log says why it had ended.");
   assert.equal(
     adviceAfter("left", 10),
-    "Nothing to do: it had left in good order.",
+    "Nothing to do: it had left gracefully.",
   );
   assert.equal(
     adviceAfter("failed", 300),
@@ -244,7 +244,7 @@ Deno.test("a planned or an old restart needs no action", () => {
   );
 });
 
-Deno.test("a dead member gets no work from a list that nobody has", () => {
+Deno.test("a dead member gets no traffic from a list that nobody has", () => {
   const textWith = (lists: readonly string[]) =>
     ask({ x: REFUSED }, {}, {
       traffic: { getsTraffic: true, isLastServer: true, lists },
@@ -253,5 +253,5 @@ Deno.test("a dead member gets no work from a list that nobody has", () => {
     textWith([]),
     /^No plug-in at a has it in a list\. A list of its role would keep it/,
   );
-  assert.match(textWith(["web"]), /^It still gets work/);
+  assert.match(textWith(["web"]), /^It still gets traffic/);
 });

@@ -177,9 +177,9 @@ function pathChecks(seen: Observations): Check[] {
     ),
     check(
       "tcp",
-      ifTried(`${membersWho(size, "takes", "take")} connections`),
+      ifTried(`${membersWho(size, "accepts", "accept")} connections`),
       problemOfMembers(
-        "takes no connections",
+        "accepts no connections",
         "fail",
         (trial) =>
           hasSymptom(trial, "refusal") || hasSymptom(trial, "tcpFiltered"),
@@ -203,7 +203,7 @@ function reachedByOthers(seen: Observations): Check {
     "reachable",
     ifFactsAreKept(
       seen,
-      "No other member had doubts about this one; connections to it were not tried",
+      "No other member kept suspecting this one; connections to it were not tried",
     ),
     [
       advertisesWrongAddress(seen),
@@ -245,7 +245,7 @@ function membersCheck(seen: Observations): Check {
       alive < expect,
       "fail",
       `${live} alive, ${expect} are expected`,
-      "`serf why` tells more about a missing member.",
+      "`serf why` shows more about a missing member.",
     ],
     [
       alive === 1 && !isFirst,
@@ -301,8 +301,8 @@ function keysOf(seen: Observations): Check {
     [
       silent > 0,
       "warn",
-      `${membersWho(silent, "has", "have")} not told any keys`,
-      "Try again; `serf why` tells more about each.",
+      `${membersWho(silent, "has", "have")} not reported any keys`,
+      "Try again; `serf why` shows more about each.",
     ],
   );
 }
@@ -340,8 +340,8 @@ function healthOfOthers(seen: Observations): Check {
   const okText = testimonies.size === 0
     ? "Other members were not asked; use -all"
     : `${
-      membersWho(testimonies.size, "says", "say")
-    } nothing of standstills, dropped packets or a full disk; \`serf doctor\` there looks at more`;
+      membersWho(testimonies.size, "does", "do")
+    } not report stalls, dropped packets or a full disk; \`serf doctor\` there checks more`;
   const disks = [...seen.otherDisks].map(([name, text]) =>
     `${name} has logged "${text}" in the last ten minutes`
   );
@@ -367,7 +367,7 @@ function ownTimeliness(seen: Observations): Check {
     trials.values().some(({ shortMs }) => shortMs === undefined);
   return check(
     "work",
-    "This agent works on time",
+    "This agent runs on time",
     [
       loopDelayMs > LOOP_DELAY_MS,
       "warn",
@@ -415,7 +415,7 @@ function descriptorsOf({ descriptors }: Observations): Check {
 function bufferOf({ receiveBuffer }: Observations): Check {
   const name = "buffer";
   if (receiveBuffer === undefined) {
-    return check(name, "Does not apply: this system does not tell");
+    return check(name, "Does not apply: this system does not report it");
   }
   const { bytes, dropped } = receiveBuffer;
   const size = `${Math.round(bytes / 1_024)} KiB`;
@@ -462,11 +462,11 @@ function logOf({ logged }: Observations): Check {
  * accepted the same configuration and it still works.
  */
 function configOf({ doubts, logged: { isSecret } }: Observations): Check {
-  const text = "The agent has warned of its configuration";
+  const text = "The agent has warnings about its configuration";
   const lines = doubts.slice(0, NAMES_SHOWN);
   const more = doubts.length - lines.length;
   if (more > 0) lines.push(`and ${more} more`);
-  return check("config", "The agent has no doubts about its configuration", [
+  return check("config", "The agent has no warnings about its configuration", [
     doubts.length > 0,
     "ok",
     isSecret ? text : [`${text}:`, ...lines].join("\n"),
@@ -498,7 +498,7 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
   const okText = plugins.length === 0
     ? "No plug-ins are configured"
     : "All plug-ins are in step";
-  const advice = "`serf plugin status` tells more.";
+  const advice = "`serf plugin status` shows more.";
   const bad = faults(plugins.map(({ name, error }) => [name, error]));
   const odd = faults(plugins.map(({ name, warning }) => [name, warning]));
   const elsewhere = (wanted: Level) =>
@@ -507,7 +507,7 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
   const adviceFor = (level: Level) =>
     elsewhere(level).length === 0
       ? advice
-      : "`serf plugin status` at that member tells more.";
+      : "`serf plugin status` at that member shows more.";
   return check(
     "plugins",
     okText,
@@ -519,12 +519,16 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
 /** Checks the Lamport clocks, which have nothing to do with the time of day. */
 function clocksOf({ clocks }: Observations): Check {
   const far = clocks.find((time) => time > CLOCK_MAX);
-  return check("clocks", "The Lamport times, which order events, are sane", [
-    far !== undefined,
-    "warn",
-    `A Lamport time is ${far}, far beyond what a cluster reaches`,
-    "Someone sent a forged message. Encrypt the cluster; see SECURITY.md.",
-  ]);
+  return check(
+    "clocks",
+    "The Lamport times, which order events, are plausible",
+    [
+      far !== undefined,
+      "warn",
+      `A Lamport time is ${far}, far beyond what a cluster reaches`,
+      "Someone sent a forged message. Encrypt the cluster; see SECURITY.md.",
+    ],
+  );
 }
 
 function wallClocksOf({ aheadMs }: Observations): Check {
@@ -546,8 +550,8 @@ function namesOf({ members }: Observations): Check {
   const odd = members.filter(({ isFitForDns }) => !isFitForDns)
     .map(({ name }) => name);
   const advice = "If DNS is to show them, use letters, digits, '-' and '.'.";
-  const problem = anyOf(odd, "warn", advice, "Not fit for DNS: ");
-  return check("names", "All names are fit for DNS", problem);
+  const problem = anyOf(odd, "warn", advice, "Not valid in DNS: ");
+  return check("names", "All names are valid in DNS", problem);
 }
 
 function tagsOf({ members }: Observations): Check {

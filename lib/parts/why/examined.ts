@@ -13,24 +13,26 @@ export function examinedText(given: Case): string {
   const seen: string[] = [];
   const unseen: string[] = [];
   if (trial !== undefined) {
-    seen.push(`the ways from ${asker} (${pathText(trial)})`);
-    unseen.push("the ways from other members");
+    seen.push(`the network paths from ${asker} (${pathText(trial)})`);
+    unseen.push("the network paths from other members");
   } else {
     if (subject === asker && trials.size > 0) {
       const answered = [...trials.values()].filter(isAnswered).length;
-      seen.push(`its ways to others (${answered} of ${trials.size} answer)`);
+      seen.push(
+        `its network paths to others (${answered} of ${trials.size} answer)`,
+      );
     }
-    unseen.push("the ways from other members to it");
+    unseen.push("the network paths from other members to it");
   }
   seen.push("the results of its checks, if it has any");
-  (testimonies.has(subject) ? seen : unseen).push("what it noted itself");
+  (testimonies.has(subject) ? seen : unseen).push("what it recorded itself");
   const hasWitnesses = testimonies.keys().some((name) =>
     name !== subject && name !== asker
   );
   (hasWitnesses ? seen : unseen).push("what the other members saw");
-  (balancers.length > 0 ? seen : unseen).push("what balancers make of it");
+  (balancers.length > 0 ? seen : unseen).push("what load balancers report");
   unseen.push("its disk and log");
-  return `Looked at: ${seen.join("; ")}. Not at: ${unseen.join("; ")}.`;
+  return `Checked: ${seen.join("; ")}. Not checked: ${unseen.join("; ")}.`;
 }
 
 function pathText(trial: Trial): string {
@@ -40,7 +42,7 @@ function pathText(trial: Trial): string {
     : `${pings.answered} of ${pings.sent} `;
   return [
     `${count}pings answered${isLate(trial) ? " late" : ""}`,
-    longMs === undefined ? "no long one" : "a long one too",
+    longMs === undefined ? "no long ping" : "a long ping too",
     stream === "answered" ? "TCP works" : "no answer over TCP",
   ].join(", ");
 }

@@ -577,7 +577,7 @@ function restartFinding(
     e.seenByOthers("left").lastAgoMs < e.seenByOthers("failed").lastAgoMs;
   return {
     ...pastFinding(started.lastAgoMs, others === 0 ? "" : String(others)),
-    ...(isPlanned && { advice: "Nothing to do: it had left in good order." }),
+    ...(isPlanned && { advice: "Nothing to do: it had left gracefully." }),
   };
 }
 

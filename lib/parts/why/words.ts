@@ -151,7 +151,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   moved: {
     says: (who, { detail }) =>
-      `${who} is well; it came back at another address, ${detail}`,
+      `${who} is healthy; it came back at another address, ${detail}`,
     advice: "Nothing to do, if the move was intended.",
   },
   misaddressed: {
@@ -195,7 +195,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       isOwn
         ? `All connections of ${detail} are refused, although pings are answered: suspect the firewall of ${detail} first`
         : `${who} answers pings, but refuses connections of ${detail}`,
-    advice: "Let its firewall take TCP to the gossip port, as UDP.",
+    advice: "Let its firewall accept TCP to the gossip port, as it does UDP.",
   },
   mtu: {
     says: (who, { detail, isOwn }) =>
@@ -230,25 +230,25 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   // It runs, but gets no traffic.
   checkFails: {
     says: (who, { detail }) => `${who} ${detail}`,
-    advice:
-      "Look at that service and its log; the agent of the member is well.",
+    advice: "Look at that service and its log; the member's agent answers.",
   },
   checkWarns: {
-    says: (who, { detail }) => `${who} is well, but ${detail}`,
-    advice: "It keeps its work. Look at that service before the check fails.",
+    says: (who, { detail }) => `${who} is up, but ${detail}`,
+    advice:
+      "It keeps its traffic. Look at that service before the check fails.",
   },
   flaps: {
-    says: (who, { detail }) => `${who} is well again, but it ${detail}`,
+    says: (who, { detail }) => `${who} is healthy again, but it ${detail}`,
     advice:
       "Find out what fails again and again; `serf timeline` shows when. `serf plugin release NAME` lets it in now.",
   },
   drained: {
-    says: (who, { detail }) => `${who} gets no work: ${detail}`,
+    says: (who, { detail }) => `${who} gets no traffic: ${detail}`,
     advice:
       "If no rollout is under way, `serf drain -undo NODE` ends that. `serf timeline` there says who asked for it.",
   },
   held: {
-    says: (who, { detail }) => `${who} still gets work, although ${detail}`,
+    says: (who, { detail }) => `${who} still gets traffic, although ${detail}`,
     advice:
       "Repair the service, or what all of them need, such as a database. Until then, `serf drain NODE` takes one out.",
   },
@@ -260,25 +260,25 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   // It runs, and something happened to it.
   restarted: {
     says: (who, { detail }) =>
-      `${who} is well; it was restarted` +
+      `${who} is healthy; it was restarted` +
       (detail === "" ? "" : `, like ${others(detail)} lately`),
     advice: "Its log says why it had ended.",
   },
   restartedBlank: {
     says: (who) =>
-      `${who} is well; it was restarted and had forgotten the cluster`,
+      `${who} is healthy; it was restarted and had forgotten the cluster`,
     advice:
       "Its log says why it had ended. With -snapshot it would remember the cluster.",
   },
   paused: {
     says: (who, { detail }) =>
-      `${who} is well; it stood still for ${seconds(+detail)}`,
+      `${who} is healthy; it stalled for ${seconds(+detail)}`,
     advice:
       "Look for a suspended machine, a stopped process, swapping or CPU limits.",
   },
   clockJumped: {
     says: (who, { detail }) =>
-      `${who} is well; its clock jumped ahead by ${seconds(+detail)}`,
+      `${who} is healthy; its clock jumped ahead by ${seconds(+detail)}`,
     advice: "Look at the time service of its host; the cluster took no harm.",
   },
   slow: {
@@ -286,12 +286,12 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       `${blamed} is overloaded, or its network is slow: it answers late` +
       (detail === "0"
         ? ""
-        : `, and had to prove ${detail} times that it lives`),
+        : `, and had to prove ${detail} times that it is alive`),
     advice: "Look at its load, memory and CPU limits, and at its link.",
   },
   keysChanged: {
     says: (who, { detail }) =>
-      `${who} is well; ${detail} changed its encryption keys`,
+      `${who} is healthy; ${detail} changed its encryption keys`,
     advice: "`serf keys -list` shows whether all members have the same keys.",
   },
   // The network as a whole.
@@ -313,7 +313,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   // No cause was found.
   healthy: {
-    says: (who) => `${who} is well`,
+    says: (who) => `${who} is healthy`,
     advice: "Nothing to do.",
   },
   unknown: {
@@ -363,8 +363,7 @@ export const FACT_WORDS: Readonly<
 > = {
   started: (_, __, value) =>
     value === 1 ? "started, and remembers the cluster" : "started",
-  late: (_, __, value) =>
-    `stood still, or its clock jumped, by ${seconds(value)}`,
+  late: (_, __, value) => `stalled, or its clock jumped, by ${seconds(value)}`,
   unanswered: (who) => `got no answer in time from ${who}`,
   answeredLate: (who, _, value) => `got a late answer from ${who}, ${value} ms`,
   answeredAround: (who) => `reached ${who} only through other members`,
@@ -376,9 +375,11 @@ export const FACT_WORDS: Readonly<
   broken: (who) => `lost a connection to ${who}`,
   accused: (who) => `suspected ${who}`,
   refuted: (who, other) =>
-    other === "" ? `heard ${who} prove that it lives` : "proved that it lives",
-  failed: (who) => `called ${who} failed`,
-  left: (who) => `heard ${who} say goodbye`,
+    other === ""
+      ? `heard ${who} prove that it is alive`
+      : "proved that it is alive",
+  failed: (who) => `declared ${who} failed`,
+  left: (who) => `heard ${who} announce that it leaves`,
   joined: (who) => `saw ${who} join`,
   moved: (who, other) => `saw ${who} move to ${other}`,
   claimed: (who, other) => `heard ${other} claim the name ${who}`,
