@@ -9,8 +9,8 @@
  * times a second. Each such failure uses up a connection, so the loop cannot spin.
  * With the third kind it could: a broken listener fails every time.
  *
- * While connections wait, the runtime accepts one after another and reads nothing.
- * So the loop yields after a few.
+ * While connections wait, the runtime accepts one after another and reads nothing. So the loop
+ * yields to the event loop after a few accepts.
  *
  * Source: accept(2), "Error handling". Go silently retries aborted connections
  * (`internal/poll`, `FD.Accept`); memberlist pauses only after other errors
@@ -28,16 +28,17 @@ import { RateLimitedLog } from "./rate_limited_log.ts";
 /** First and longest pause during a shortage, ms; it doubles in between. */
 const SHORTAGE_PAUSE_MIN_MS = 5;
 const SHORTAGE_PAUSE_MAX_MS = 1_000;
-/** How many unknown failures need no pause; about one percent of a processor. */
+/** Unknown failures up to this rate need no pause. They cost about 1 % of a processor. */
 const UNKNOWN_RATE: BudgetRate = { perSecond: 1_000, burst: 1_000 };
+/** Pause after each unknown failure beyond that rate, ms. */
 const UNKNOWN_PAUSE_MS = 10;
 
 /**
- * After how many accepts, failed or not, the loop yields to the runtime. It yields sooner if the
- * tables are small: a newcomer must be read before later ones evict it, and an evicted connection
- * keeps its descriptor until the runtime has ended its read.
+ * After how many accepts, failed or not, the loop yields to the runtime. It yields sooner if
+ * the connection tables are small: a new connection must be read before later connections evict
+ * it, and an evicted connection keeps its descriptor until the runtime has ended its read.
  */
-const ACCEPTS_IN_A_ROW = 32;
+const ACCEPTS_PER_YIELD = 32;
 
 /** Errors of accept(2) about a connection that is already gone. */
 const CONNECTION_CODES = [
@@ -63,21 +64,25 @@ interface AcceptLoopOptions<Conn> {
   isClosed(): boolean;
   /** Receives each connection, even one accepted while the listener closes. */
   onConnection(conn: Conn): void;
+  /** Called when a connection ended before it was accepted. */
   onAborted(error: unknown): void;
+  /** Called for every other failure. */
   onFailed(error: unknown): void;
   readonly pause?: (ms: number) => Promise<unknown>;
 }
 
+/** Accepts connections until the listener is closed. A failed accept never ends the loop. */
 export async function acceptAll<Conn>(
   options: AcceptLoopOptions<Conn>,
 ): Promise<void> {
   const { pause = sleep } = options;
   const unknown = new Budget(UNKNOWN_RATE);
-  const inARow = CONNECTIONS.fitGossip(ACCEPTS_IN_A_ROW);
+  const acceptsPerYield = CONNECTIONS.fitGossip(ACCEPTS_PER_YIELD);
   let shortagePauseMs = SHORTAGE_PAUSE_MIN_MS;
   for (let accepts = 0; !options.isClosed(); accepts++) {
-    if (accepts % inARow === inARow - 1) {
-      // Twice: a timer that is due may come before what has arrived.
+    if (accepts % acceptsPerYield === acceptsPerYield - 1) {
+      // Yield twice, because the first timer may fire before the runtime has polled the
+      // sockets.
       await pause(0);
       await pause(0);
       // It may have been closed meanwhile.
@@ -113,12 +118,12 @@ export async function acceptClients<Conn extends { close(): void }>(
     admit(conn: Conn): void;
     /** Called for each client that left before it was accepted. */
     onAborted?(): void;
-    /** Gets lines without a component, few of each kind. */
+    /** Receives log lines without a component prefix. Each kind of line is rate-limited. */
     log(level: LogLevel, text: string): void;
   },
 ): Promise<void> {
   const { accept, isClosed, admit, onAborted, log } = options;
-  const troubles = new RateLimitedLog((text, kind) =>
+  const errorLog = new RateLimitedLog((text, kind) =>
     log(kind === "abort" ? "DEBUG" : "ERR", text)
   );
   await acceptAll({
@@ -129,11 +134,11 @@ export async function acceptClients<Conn extends { close(): void }>(
     onAborted: (error) => {
       onAborted?.();
       const reason = systemErrorText(error);
-      troubles.log("abort", `Client left before it was accepted: ${reason}`);
+      errorLog.log("abort", `Client left before it was accepted: ${reason}`);
     },
     onFailed: (error) => {
       const reason = systemErrorText(error);
-      troubles.log("accept", `Failed to accept client: ${reason}`);
+      errorLog.log("accept", `Failed to accept client: ${reason}`);
     },
   });
 }

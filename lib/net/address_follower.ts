@@ -1,6 +1,9 @@
 /**
- * Carries out the steps of an `AddressWatch` on the real network: trials, new sockets for a node
- * that is bound to an interface, and the move itself.
+ * Keeps a node reachable when the addresses of its machine change.
+ *
+ * `AddressWatch` decides what to do, without I/O. This file performs its steps on the real
+ * network: it tests whether members reach a candidate address, binds new sockets if the node is
+ * bound to one interface, and announces the new address.
  */
 
 import { type HostPort, parseIp } from "../kit/address.ts";
@@ -21,7 +24,7 @@ export interface FollowedNode {
   readonly engine: SerfView;
   readonly sockets: NodeSockets;
   advertised(): HostPort;
-  /** Tells the cluster of our new address. */
+  /** Announces our new address to the cluster. */
   moveTo(host: string): void;
   operation(
     use: (engine: SerfEngine, nowMs: number) => OperationId,
@@ -40,17 +43,19 @@ export class AddressFollower {
     this.#watch = new AddressWatch(addressSourceOf(options));
   }
 
-  /** When to call `look` at the latest. */
+  /** The latest time at which `check` must be called again, on the monotonic clock. */
   get nextMs(): number {
     return this.#isAlive ? this.#watch.nextMs : Infinity;
   }
 
-  look(nowMs: number): void {
+  /** Asks the watch for its next step, if one is due, and starts that step. */
+  check(nowMs: number): void {
     if (!this.#isAlive) return;
     const { engine } = this.#node;
     const current = this.#current;
-    // With a given address only our sockets move, and members have nothing to try.
-    const hasMembers = !this.#isGiven && engine.hasOthers;
+    // If the advertised address is configured, only our sockets move, so members have no new
+    // address to test.
+    const hasMembers = !this.#hasConfiguredAddress && engine.hasOthers;
     const { isAnswered } = engine.swim;
     const step = this.#watch.look({ current, isAnswered, hasMembers }, nowMs);
     if (step === undefined) return;
@@ -77,22 +82,24 @@ export class AddressFollower {
     return this.#node.engine.state === "alive";
   }
 
-  get #isGiven(): boolean {
+  get #hasConfiguredAddress(): boolean {
     return this.#options.advertise !== undefined;
   }
 
-  get #hearsEveryAddress(): boolean {
+  get #isBoundToWildcard(): boolean {
     return isWildcard(this.#node.sockets.at.host);
   }
 
+  /** The IP address that is watched: the bound one, or the advertised one for a wildcard. */
   get #current(): string {
     const node = this.#node;
-    return (this.#hearsEveryAddress ? node.advertised() : node.sockets.at).host;
+    return (this.#isBoundToWildcard ? node.advertised() : node.sockets.at).host;
   }
 
+  /** Tests at which of these addresses members reach us, and moves if the watch then says so. */
   async #try(hosts: readonly string[]): Promise<void> {
     const { sockets } = this.#node;
-    if (!this.#hearsEveryAddress) await sockets.openExtra(hosts);
+    if (!this.#isBoundToWildcard) await sockets.openExtra(hosts);
     const addrs = hosts.map((host) => parseIp(host) as Uint8Array);
     const { isReached = [] } = this.#isAlive
       ? await this.#node.operation((engine, nowMs) =>
@@ -110,11 +117,13 @@ export class AddressFollower {
     const why = reasonText(move, this.#current);
     const announce = (): void => {
       this.#watch.moved(move);
-      if (this.#isGiven) return this.#node.warn(`${why}, bound to ${host} now`);
+      if (this.#hasConfiguredAddress) {
+        return this.#node.warn(`${why}, bound to ${host} now`);
+      }
       this.#node.warn(`${why}, moving to ${host}`);
       this.#node.moveTo(host);
     };
-    if (this.#hearsEveryAddress) return announce();
+    if (this.#isBoundToWildcard) return announce();
     this.#node.sockets.rebind(host, () => {
       announce();
       this.#options.onRebound?.(host);

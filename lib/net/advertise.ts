@@ -23,9 +23,11 @@ import type {
 import type { DriverOptions } from "./driver_options.ts";
 
 /**
- * @param given port 0 means the bound port
+ * Returns the address that other members should use to reach this node.
+ *
+ * @param given the configured address, if any; port 0 means the bound port
  * @throws {RangeError} when the address is a host name
- * @throws {BindError} when this machine has only local addresses, or does not tell them
+ * @throws {BindError} when this machine has only local addresses, or refuses to list them
  */
 export function advertisedAddress(
   given: HostPort | undefined,
@@ -39,7 +41,7 @@ export function advertisedAddress(
   return { host: isWildcard(host) ? machineIp(bound) : host, port: bound.port };
 }
 
-/** The addresses that a node has, and those that it may move to. */
+/** Tells an `AddressWatch` which addresses the machine has, and to which the node may move. */
 export function addressSourceOf(
   { sockets, advertise, interfaceChoices }: DriverOptions,
 ): AddressSource {
@@ -52,21 +54,26 @@ export function addressSourceOf(
     : { addresses: routableAddresses, choices: interfaceChoices };
 }
 
-/** Without link-local addresses, which come and go with each container. */
+/** Returns the machine's addresses except link-local ones, which come and go with containers. */
 function routableAddresses(): LocalAddress[] {
   return localAddresses().filter(({ address }) => !isLinkLocal(address));
 }
 
+/** Returns the addresses that a socket bound to this wildcard serves, the best first. */
 function choicesOf(wildcard: string): AddressChoice[] {
   const choices = rankAddresses(wildcard, localAddresses(), interfaceFacts());
   const isVersion4 = ({ address }: AddressChoice) => !address.includes(":");
-  // `0.0.0.0` also hears IPv6 on most systems.
-  const hearsAll = wildcard === "::" || choices.every(isVersion4) ||
+  // On most systems we bind `0.0.0.0` as a dual-stack socket, which also receives IPv6.
+  const servesAll = wildcard === "::" || choices.every(isVersion4) ||
     hasDualStack();
-  return hearsAll ? choices : choices.filter(isVersion4);
+  return servesAll ? choices : choices.filter(isVersion4);
 }
 
-/** @throws {BindError} if there is none, or the system refuses to list its addresses */
+/**
+ * Returns the best IP address to announce for a socket that is bound to a wildcard.
+ *
+ * @throws {BindError} if there is none, or the system refuses to list its addresses
+ */
 function machineIp({ host, port }: HostPort): string {
   try {
     const ip = choicesOf(host)[0]?.address;

@@ -1,8 +1,9 @@
 /**
- * Gives up the rights of root for those of another user, with all its groups.
+ * Drops root privileges, and continues as another user with that user's groups.
  *
- * The system itself then says what that user may do, with folders, groups and access lists.
- * Deno can only change the effective user, which a shell would undo.
+ * The kernel then decides what the process may do, by its usual permissions and access lists.
+ * We call the C library, because Deno can change only the effective user, which a shell would
+ * undo.
  */
 
 import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -15,7 +16,11 @@ const SYMBOLS = {
   setuid: { parameters: ["u32"], result: "i32" },
 } as const;
 
-/** @throws {Error} if there is no such user, or if we are neither root nor that user */
+/**
+ * Switches this process to the named user for good. Does nothing if it is that user already.
+ *
+ * @throws {Error} if there is no such user, or if we are neither root nor that user
+ */
 export async function becomeUser(name: string): Promise<void> {
   if (Deno.build.os === "windows") {
     throw new Error("Windows cannot run a program as another user");
@@ -34,17 +39,21 @@ export async function becomeUser(name: string): Promise<void> {
 
 export interface Account {
   readonly uid: number;
-  /** Of its main group. */
+  /** The id of the user's primary group. */
   readonly gid: number;
 }
 
-/** @throws {Error} if there is no such user */
+/**
+ * Looks up the numeric ids of a user.
+ *
+ * @throws {Error} if there is no such user
+ */
 export async function accountOf(name: string): Promise<Account> {
   const [uid, gid] = await Promise.all([askId("-u", name), askId("-g", name)]);
   return { uid, gid };
 }
 
-/** Asks `id`, which also knows the users of directory services. */
+/** Runs the program `id`, which also knows the users of directory services such as LDAP. */
 async function askId(...args: readonly string[]): Promise<number> {
   const { end, output, errorOutput = EMPTY_BYTES } = await runProgram(
     { path: "id", args },

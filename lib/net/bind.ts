@@ -19,19 +19,22 @@ const DYNAMIC_ATTEMPTS_MAX = 10;
 export interface SocketPair {
   readonly listener: TcpListener;
   readonly udp: UdpConn;
-  /** As it was given, with the port that the system chose. */
+  /** The requested host, with the port that is actually bound. */
   readonly at: HostPort;
+  /** Whether the system chose the port. */
   readonly isDynamic: boolean;
 }
 
 /** A socket could not be bound. The agent adds only its own prefix to the message. */
 export class BindError extends Error {
   override name = "BindError";
-  /** The system's, such as `EADDRINUSE`; `SerfNode.start` sets it. */
+  /** The system's error code, such as `EADDRINUSE`. `SerfNode.start` sets it. */
   declare readonly code?: string;
 }
 
 /**
+ * Binds the gossip port for both TCP and UDP.
+ *
  * @param at an IP address and a port, 0 to let the system choose. `0.0.0.0` and
  * `::` mean every interface and, where the system allows it, both families
  * @throws {BindError} when one cannot be bound; neither is bound then
@@ -62,6 +65,7 @@ export async function bindSockets(
   }
 }
 
+/** Builds the error for a socket that cannot be bound, with memberlist's text. */
 export function bindError(
   network: "tcp" | "udp",
   at: HostPort,

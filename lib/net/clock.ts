@@ -1,6 +1,6 @@
-/** The two clocks of a real node. Engines use the monotonic one, and log lines the other. */
+/** Clocks and timers of a real node. Engines use the monotonic clock, log lines the wall clock. */
 
-/** Longest delay of a timer, ms; with a longer one it fires immediately. */
+/** Longest delay of `setTimeout`, ms. With a longer delay, the timer fires immediately. */
 export const TIMER_MS_MAX = 0x7fff_ffff;
 
 /** Milliseconds since an arbitrary instant; never goes back. */
@@ -13,31 +13,35 @@ export function wallMs(): number {
   return Date.now();
 }
 
-/** A timer that fires later than this was held up by us, not by peers, ms. */
+/** If a timer fires later than this, our own process was stalled, ms. */
 const LATE_MS = 50;
 
 /**
- * Calls back when peers have had their time, ms. If this process did not run meanwhile, they
- * get it once more: what they have sent is still to be read.
+ * Sets a timeout for a peer or a child process. If the timer fires late because our own process
+ * was stalled, the timeout starts once more, since the answer may be waiting unread.
  *
- * @returns cancels the call
+ * @returns a function that cancels the timeout
  */
 export function setPeerTimeout(
   limitMs: number,
-  onOver: () => void,
+  onTimeout: () => void,
 ): () => void {
   const dueMs = monotonicMs() + limitMs;
   let timer = setTimeout(() => {
-    if (monotonicMs() - dueMs < LATE_MS) onOver();
-    else timer = setTimeout(onOver, limitMs);
+    if (monotonicMs() - dueMs < LATE_MS) onTimeout();
+    else timer = setTimeout(onTimeout, limitMs);
   }, limitMs);
   return () => clearTimeout(timer);
 }
 
-/** @returns whether the whole time has passed; false after an abort */
+/**
+ * Sleeps for a time, or until the signal is aborted.
+ *
+ * @returns whether the whole time has passed; false after an abort
+ */
 export type Pause = (ms: number, signal: AbortSignal) => Promise<boolean>;
 
-/** A `Pause` of any length, which need not have a signal. */
+/** Implements `Pause`. The signal is optional, and the time may exceed `TIMER_MS_MAX`. */
 export function pause(ms: number, signal?: AbortSignal): Promise<boolean> {
   if (signal?.aborted) return Promise.resolve(false);
   return new Promise((resolve) => {

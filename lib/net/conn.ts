@@ -1,4 +1,4 @@
-/** Small steps that every connection needs. */
+/** Basic operations on connections and other writable resources. */
 
 /** Writes all the bytes; a single `write` may take only a part of them. */
 export async function writeAll(
@@ -22,6 +22,7 @@ export function disableDelay(
   }
 }
 
+/** Closes a connection, and ignores the error if it is closed already. */
 export function closeQuietly(conn: { close(): void }): void {
   try {
     conn.close();

@@ -30,6 +30,8 @@ export interface ConnectOptions {
 }
 
 /**
+ * Returns the first connection that succeeds, and closes any other.
+ *
  * @param addresses at least one, of one host; an empty host means this machine
  * @throws {Error} the error of the first address, in Go's words: `dial tcp
  * 10.0.0.1:7373: connect: connection refused`
@@ -64,6 +66,7 @@ export async function connectTcp(
   }
 }
 
+/** Tries the addresses one after another until one connects or `endMs` has passed. */
 async function connectInOrder(
   addresses: readonly HostPort[],
   endMs: number,
@@ -74,9 +77,9 @@ async function connectInOrder(
   for (const [index, to] of addresses.entries()) {
     if (signal.aborted) break;
     const address = formatEndpoint(to.host, to.port);
-    const late = `dial tcp ${address}: i/o timeout`;
+    const timeoutText = `dial tcp ${address}: i/o timeout`;
     const leftMs = endMs - monotonicMs();
-    if (leftMs <= 0) throw firstError ?? new Error(late);
+    if (leftMs <= 0) throw firstError ?? new Error(timeoutText);
     const shareMs = leftMs / (addresses.length - index);
     const timeout = AbortSignal.timeout(
       Math.ceil(Math.min(leftMs, Math.max(shareMs, ADDRESS_MS_MIN))),
@@ -84,7 +87,9 @@ async function connectInOrder(
     try {
       return await connect(to, AbortSignal.any([signal, timeout]));
     } catch (cause) {
-      const text = timeout.aborted ? late : dialErrorText(address, cause);
+      const text = timeout.aborted
+        ? timeoutText
+        : dialErrorText(address, cause);
       firstError ??= new Error(text, { cause });
     }
   }

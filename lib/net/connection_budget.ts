@@ -1,5 +1,5 @@
 /**
- * Shares the descriptors of the process among the ports that anyone can connect to.
+ * Shares the file descriptors of the process among the ports that anyone can connect to.
  *
  * Each port has a table of connections with a maximum. Together these maxima need a limit of
  * about 4,096 open files. With a lower limit, idle connections could take every descriptor,
@@ -24,7 +24,7 @@ const TABLE_MIN = 8;
 /** The most accepted streams of the gossip port: the engine's, and 128 that are closing. */
 export const GOSSIP_STREAMS_MAX = 784;
 
-/** Turns one of the usual maxima of a port into the one that holds now. */
+/** Scales a port's default limit of connections down to what the budget allows at present. */
 export type Fit = (usualMax: number) => number;
 
 export class ConnectionBudget {
@@ -33,7 +33,10 @@ export class ConnectionBudget {
   /** The usual maximum of each other port, by its name. */
   readonly #claims = new Map<string, number>();
 
-  /** Call it before the gossip port is opened. Without a call, no table shrinks. */
+  /**
+   * Sets the process's limit of open files. Call it before the gossip port is opened. Without a
+   * call, no table shrinks.
+   */
   setLimit(openFilesMax: number): void {
     const reserved = Math.min(
       Math.max(openFilesMax * RESERVED_SHARE, RESERVED_MIN),
@@ -44,7 +47,7 @@ export class ConnectionBudget {
     this.#forOthers = rest - this.#forGossip;
   }
 
-  /** For the gossip port, whose share does not depend on the other ports. */
+  /** Scales a limit of the gossip port, whose share does not depend on the other ports. */
   fitGossip(usualMax: number): number {
     return scaled(usualMax, this.#forGossip / GOSSIP_STREAMS_MAX);
   }

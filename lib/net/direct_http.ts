@@ -2,7 +2,7 @@
  * A small HTTP client for the direct requests of `http_request.ts`, which says why `fetch`
  * cannot make them. It sends one GET request on a connection of its own.
  *
- * Not for long answers: it looks at all bytes again whenever more have come.
+ * It is not meant for long responses, because it parses all bytes again after each read.
  *
  * Source: RFC 9112 for the form of answers.
  */
@@ -15,12 +15,16 @@ import type { HttpAnswer, HttpOptions } from "./http_options.ts";
 import { relayed } from "./relay.ts";
 import { connectTls } from "./tls_client.ts";
 
-/** The status and the headers. Informational answers come before the one that counts. */
+/** Matches the final status line and its headers, after any informational (1xx) responses. */
 const HEAD =
   /^(?:HTTP\/1\.\d 1.*\r?\n(?:.+\r?\n)*\r?\n)*HTTP\/1\.\d ([2-9]\d\d.*)\r?\n((?:.+\r?\n)*)\r?\n/;
 const LATIN_1 = new TextDecoder("latin1");
 
-/** @throws {Error} if there is no answer, and after the signal */
+/**
+ * Sends one GET request, reads the response, and closes the connection.
+ *
+ * @throws {Error} if no response arrives, or the signal is aborted
+ */
 export async function askDirectly(
   url: URL,
   options: HttpOptions,
@@ -64,7 +68,7 @@ function connect(
   const port = Number(url.port) || (isTls ? 443 : 80);
   const dial = () => connectTcp({ hostname: host, port }, signal);
   if (!isTls) return dial();
-  // The certificate is for the name that the server is asked for.
+  // The certificate must match the Host header, if the caller has set one.
   const given = headers?.find(([name]) => /^host$/i.test(name))?.[1];
   const name = given?.replace(/:\d+$/, "") ?? host;
   return connectTls(
@@ -74,7 +78,7 @@ function connect(
   );
 }
 
-/** Reads until the answer is whole, or no more of it counts. */
+/** Reads until the response is complete, the connection ends, or `bytesMax` is reached. */
 async function readAnswer(
   conn: Conn,
   { signal, bytesMax }: HttpOptions,
@@ -98,15 +102,20 @@ async function readAnswer(
 }
 
 /**
- * Many servers close a connection without the `close_notify` of TLS, such as Python's. As for
- * curl, that is an ordinary end.
+ * Many servers close a connection without the `close_notify` of TLS, such as Python's. Like
+ * curl, we treat that as a normal end.
  */
 function endWithoutNotice(error: Error): null {
   if (error.name === "UnexpectedEof") return null;
   throw error;
 }
 
-/** @returns `undefined` if more must come; at the end, what is there counts */
+/**
+ * Parses the bytes received so far.
+ *
+ * @param input whether more bytes may follow, the server has closed, or our limit is reached
+ * @returns `undefined` if more bytes are needed; if none can follow, the incomplete response
+ */
 function answerIn(
   bytes: Uint8Array,
   input: "open" | "closed" | "full",
@@ -152,7 +161,7 @@ function answerIn(
   };
 }
 
-/** The chunks that are there, and whether they are all. */
+/** Decodes the chunks received so far, and reports whether the final chunk was among them. */
 function joinChunks(
   bytes: Uint8Array,
   text: string,

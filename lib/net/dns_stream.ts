@@ -1,4 +1,4 @@
-/** DNS over TCP: each packet follows its length. Source: RFC 7766. */
+/** DNS over TCP: each packet is preceded by its length in two bytes. Source: RFC 7766. */
 
 import type { Conn } from "../platform/contract.ts";
 import { writeAll } from "./conn.ts";
@@ -13,7 +13,12 @@ export async function writePacket(
   await writeAll(conn, framed);
 }
 
-/** @throws {Error} if the connection ends before, or the packet is too long */
+/**
+ * Reads one packet.
+ *
+ * @throws {Error} if the connection ends before the packet is complete, or the packet is too
+ * long
+ */
 export async function readPacket(
   conn: Conn,
   bytesMax = 65_535,

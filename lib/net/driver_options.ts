@@ -30,14 +30,20 @@ export type DriverConfig = Omit<GivenSerf, "swim" | "snapshot"> & {
 export interface DriverOptions {
   /** From `bindSockets`. The driver closes them, also when it cannot start. */
   readonly sockets: SocketPair;
-  /** For a node of a network interface: the addresses that it may bind to, the best one first. */
+  /**
+   * If the node is bound to an interface, returns the addresses that it may use, the best
+   * first.
+   */
   interfaceChoices?(): readonly AddressChoice[];
-  /** The node is bound to another one of `interfaceChoices` now. */
+  /** Called when the node has bound another of the `interfaceChoices`. */
   onRebound?(host: string): void;
   /** IP address and port to announce, if they differ; port 0 means the bound one. */
   readonly advertise?: HostPort;
   readonly config: DriverConfig;
-  /** To restore and to continue. Once the driver has started, its `shutdown` closes it. */
+  /**
+   * The snapshot that the engine restores and then writes. Once the driver has started, its
+   * `shutdown` closes it.
+   */
   readonly snapshot?: SnapshotStore;
   readonly metrics?: Metrics;
   /** Receives the engine's events in order. */
@@ -50,17 +56,18 @@ export interface DriverOptions {
    * @param lateMs how late the timer of the node was
    */
   onTimer?(lateMs: number, nowMs: number): void;
-  /** The members gave our name to another node, and we have shut down. */
+  /** Called after the node has shut down because it lost the vote in a name conflict. */
   onNameLost?(): void;
   /**
-   * Saves the keys after each change, the primary key first. Called once at a time. Without
-   * it, changes last until the shutdown.
+   * Saves the keys after each change, the primary key first. Calls never overlap, and come in
+   * the order of the changes, so the newest keys are saved last. Without this function, changes
+   * last only until the shutdown.
    *
-   * @param record what we know about a change of the cluster's key, if anything; the
-   * next run needs it as `config.keyRecord`
-   * @param isRepeated whether the keys are those of the last call: they are given again when
-   * that has failed, and when a member asks whether they are saved. What somebody else has
-   * changed since may then stay, with an error that says so
+   * @param record the state of the latest key rotation, if any; the next run needs it as
+   * `config.keyRecord`
+   * @param isRepeated whether the keys are those of the last call: they are passed again after
+   * a failure, and when a member asks whether they are saved. If another program has edited the
+   * file since, the function may keep those edits, and throw an error that says so
    * @throws {Error} with a message for the member that requested the change
    */
   saveKeyring?(
@@ -73,6 +80,7 @@ export interface DriverOptions {
 /** Why a node has shut down: its program wanted it, or another node has its name. */
 export type CloseReason = "shutdown" | "nameLost";
 
+/** Receives the replies to a query. `onDone` is called once, at the end. */
 export interface QueryListener {
   onReply(reply: QueryReply): void;
   onDone(): void;
@@ -92,7 +100,11 @@ export class JoinError extends Error {
   }
 }
 
-/** @throws {RangeError} when a setting is out of range */
+/**
+ * Completes the caller's settings with the driver's addresses, snapshot and stream limits.
+ *
+ * @throws {RangeError} when a setting is out of range
+ */
 export function engineConfig(
   { config, snapshot, saveKeyring }: DriverOptions,
   bound: HostPort,

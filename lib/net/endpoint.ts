@@ -31,6 +31,8 @@ const CONNECT_TIMEOUT_MS = 10_000;
 const PATH_BYTES_MAX = 108;
 
 /**
+ * Returns the path in an address of the form `unix://PATH`.
+ *
  * @returns `undefined` if it is not the address of a Unix socket
  * @throws {SyntaxError} when the path is invalid
  */
@@ -53,7 +55,11 @@ export function formatRpcEndpoint(at: RpcEndpoint): string {
     : formatEndpoint(at.host, at.port);
 }
 
-/** @throws {SyntaxError} */
+/**
+ * Resolves `HOST:PORT`. For an IP address, the resolver's code is not loaded.
+ *
+ * @throws {SyntaxError} when the address is malformed or the host is unknown
+ */
 async function resolveTcp(
   text: string,
   lookup?: Lookup,
@@ -74,8 +80,10 @@ async function resolveTcp(
 }
 
 /**
+ * Connects to the control port of an agent.
+ *
  * @param text `host:port`, `[v6]:port`, `tls://host:port` or `unix:///path`
- * @param options `ca`: certificates in PEM that may sign an agent's, besides those that the machine trusts
+ * @param options `ca`: CA certificates in PEM to trust, besides those that the machine trusts
  * @throws {SyntaxError} when the address is malformed or the host is unknown
  * @throws {Error} when there is no connection within 10 s, in Go's words, or when the
  * agent's certificate is not valid for the host
@@ -98,7 +106,10 @@ export async function dialRpc(
   return await secured(conn, address, ca);
 }
 
-/** Speaks TLS over a new connection, or over further ones to the same peer. */
+/**
+ * Starts TLS on the connection. If the handshake must be repeated, it dials the same peer
+ * again.
+ */
 async function secured(
   conn: TcpConn,
   address: string,
@@ -111,11 +122,11 @@ async function secured(
   const unused = [conn];
   const dial = async (): Promise<TcpConn> =>
     unused.pop() ?? await connectTcp([{ host, port }], { timeoutMs });
-  const late = AbortSignal.timeout(timeoutMs);
+  const timeout = AbortSignal.timeout(timeoutMs);
   try {
-    return await connectTls({ host, port, name, ca }, dial, late);
+    return await connectTls({ host, port, name, ca }, dial, timeout);
   } catch (cause) {
-    const why = late.aborted
+    const why = timeout.aborted
       ? "TLS handshake timed out"
       : systemErrorText(cause);
     throw new Error(`dial tls ${address}: ${why}`, { cause });

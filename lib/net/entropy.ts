@@ -14,14 +14,14 @@ export function seededRandom(): Random {
   return new Random(high * 0x1_0000_0000 + (words[1] as number));
 }
 
-/** Eight hex digits that tell this run of a program from all others. */
+/** Returns eight random hex digits that distinguish this run of a program from others. */
 export function newRunId(): string {
   return hexText(crypto.getRandomValues(new Uint8Array(4)));
 }
 
 /**
- * Each call of the result returns 12 new random bytes that are never overwritten. NIST
- * SP 800-38D, section 8.3, allows 2^32 random nonces per key.
+ * Makes a source of nonces for AES-GCM. Each call of it returns 12 new random bytes that are
+ * never overwritten. NIST SP 800-38D, section 8.3, allows 2^32 random nonces per key.
  */
 export function nonceSource(): () => Uint8Array {
   let pool = new Uint8Array(0);

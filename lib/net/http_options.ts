@@ -3,7 +3,7 @@
 export interface HttpOptions {
   /** Ends the request in any phase. It must have a time limit. */
   readonly signal: AbortSignal;
-  /** Most that is read of the body; in a direct request, of the head and the body together. */
+  /** How many bytes of the body are read at most. In a direct request, the head counts too. */
   readonly bytesMax: number;
   readonly headers?: readonly (readonly [name: string, value: string])[];
   /** Further certificates to trust, in PEM. */
@@ -22,8 +22,8 @@ export interface HttpAnswer {
   readonly location: string | undefined;
   readonly body: Uint8Array;
   /**
-   * Whether the body is all there, longer than was read, or broken off by the server. Only a
-   * direct request returns one that is broken off; others fail.
+   * Whether the body is complete, was cut at `bytesMax`, or was broken off by the server. Only
+   * a direct request returns `brokenOff`; other requests fail in that case.
    */
   readonly end: "whole" | "tooLong" | "brokenOff";
 }

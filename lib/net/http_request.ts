@@ -1,16 +1,16 @@
 /**
- * The one way in which checks, seeds and plug-ins ask a web server. A request ends at its
- * signal, reads a limited number of bytes, and closes what it has opened. `tls_client.ts`
- * decides which servers are trusted.
+ * The HTTP client of health checks, seed providers and plug-ins. A request ends at its signal,
+ * reads a limited number of bytes, and closes what it has opened. `tls_client.ts` decides which
+ * servers are trusted.
  *
  * A request for a document goes through `fetch`, which knows proxies, redirects and
- * compression. A direct request, which tells how this very server is, cannot: Deno's `fetch`
- * always obeys `HTTP_PROXY`, blocks ports such as 6000, cannot skip the verification, refuses a
- * certificate that `openssl req -x509` has made, and verifies the name in the URL instead of
- * the header Host. So `direct_http.ts` has a small client for those.
+ * compression. A direct request, which checks the health of one particular server, cannot use
+ * it: Deno's `fetch` always obeys `HTTP_PROXY`, blocks ports such as 6000, cannot skip the
+ * verification, refuses a certificate that `openssl req -x509` has made, and verifies the name
+ * in the URL instead of the header Host. So `direct_http.ts` has a small client for those.
  *
- * Cost is no reason. Measured with Deno 2.9.6 on loopback, in private memory after the first
- * request and processor time for each further one:
+ * The small client does not exist to save resources. The table shows private memory after the
+ * first request, and processor time for each further one (Deno 2.9.6, loopback):
  *
  *                     HTTP             HTTPS
  *     fetch           1.2 MB, 0.5 ms   1.3 MB, 1.2 ms
@@ -25,9 +25,9 @@ import type { HttpAnswer, HttpOptions } from "./http_options.ts";
 import { fetchAlone } from "./tls_client.ts";
 
 /**
- * Sends a GET request. Any status is an answer.
+ * Sends a GET request. An error status such as 500 is returned, not thrown.
  *
- * @throws {Error} with the innermost reason, if there is no answer, and after the signal
+ * @throws {Error} with the innermost reason, if no response arrives or the signal is aborted
  */
 export async function httpGet(
   url: string,
@@ -71,7 +71,7 @@ async function fetchAnswer(
 function rootOf(error: unknown): string {
   const { cause, message } = error as Error;
   if (cause instanceof Error) return rootOf(cause);
-  // A redirection to an invalid URL quotes both.
+  // Remove quoted URLs, which the error for an invalid redirect has, and then all prefixes.
   return message.replace(/:? '\w+:\/\/.*$/s, "")
     .replace(/^.*: (?=[^:]+$)/s, "");
 }

@@ -50,6 +50,7 @@ const SPECIAL_BLOCKS: readonly (readonly [cidr: string, Purpose])[] = [
   ["fc00::/7", "private"],
   ["fe80::/10", "local"],
 ];
+/** Which kind of address to announce first; the lowest number wins. */
 const PREFERENCE = { private: 0, public: 1, other: 2, local: 3 } as const;
 
 /**
@@ -70,13 +71,13 @@ const IPV6_ADDRESSES = "/proc/net/if_inet6";
 /** 0.0.0.0 in the table of routes. */
 const NO_ADDRESS = "00000000";
 
-/** What the kernel says of the interfaces. Linux only. */
+/** Routes and states of the network interfaces, as the Linux kernel reports them. */
 export interface InterfaceFacts {
-  /** The one with the default route; absent if there is none, or nobody knows. */
+  /** The interface with the default route; absent if there is none or it is unknown. */
   readonly byDefault?: string;
-  /** Those that are up; absent if nobody knows. */
+  /** The interfaces that are up; absent if unknown. */
   readonly up?: ReadonlySet<string>;
-  /** Those that an IPv4 route leads through; absent if nobody knows. */
+  /** The interfaces that have an IPv4 route; absent if unknown. */
   readonly routed?: ReadonlySet<string>;
   /** IPv6 addresses that are temporary, deprecated, or used by another machine. */
   readonly unstable?: ReadonlySet<string>;
@@ -95,6 +96,8 @@ export function isLinkLocal(ip: string): boolean {
 }
 
 /**
+ * Ranks the machine's addresses by the rules at the top of this file. A lower rank is better.
+ *
  * @param wildcard with `0.0.0.0`, IPv6 addresses come after those of IPv4
  * @returns the best one first; without 127.0.0.1, ::1 and link-local addresses
  */
@@ -112,7 +115,7 @@ export function rankAddresses(
     const isVersion6 = address.includes(":");
     const isLoopback = LOOPBACK_INTERFACE.test(name);
     const isInternal = GUEST_INTERFACE.test(name) || isDeadEnd(local, facts);
-    // Each line outweighs all that follow.
+    // Each term outweighs all later terms together.
     const rank = (isLoopback ? 128 : 0) +
       (isVersion6 && wildcard !== "::" ? 64 : 0) +
       (isInternal ? 32 : 0) +
@@ -162,7 +165,10 @@ function stableFirst(addresses: string[]): string[] {
   return addresses.sort((a, b) => rank(a) - rank(b));
 }
 
-/** Asks the kernel. Our executables may have to start a program for that, which takes a moment. */
+/**
+ * Reads the facts from /proc/net. Our executables may have to run `cat` for that, which blocks
+ * for a moment.
+ */
 export function interfaceFacts(): InterfaceFacts {
   const text = readSystemFile(
     "/proc/net/route",
@@ -176,9 +182,10 @@ export function interfaceFacts(): InterfaceFacts {
 /**
  * Reads the texts of route, igmp, ipv6_route and if_inet6 in /proc/net, in this order.
  *
- * The default route of IPv6 counts if IPv4 has none. Either counts only with a gateway. A VPN for everything has none, and other
- * members are not behind it. An interface is up if it has joined the group of all hosts,
- * 224.0.0.1. (/sys/class/net has the flags, but perhaps those of another network namespace.)
+ * The default route of IPv6 counts if IPv4 has none. A default route counts only if it has a
+ * gateway. That excludes a full-tunnel VPN, which does not lead to the other members. An
+ * interface is up if it has joined the group of all hosts, 224.0.0.1. (/sys/class/net has the
+ * flags, but perhaps those of another network namespace.)
  */
 export function parseInterfaceFacts(text: string): InterfaceFacts {
   let byDefault: string | undefined;

@@ -1,8 +1,8 @@
 /**
- * Says beforehand whether the system would let us listen somewhere.
+ * Checks, before an agent starts, whether the system would let it listen at an address.
  *
- * Except for `checkFree`, it does not matter who holds the port now: the agent whose new
- * settings are checked does.
+ * Only `checkFree` fails for a port that is in use. The other checks accept it, because the
+ * running agent whose new settings are being checked may hold the port.
  */
 
 import type { HostPort } from "../kit/address.ts";
@@ -13,17 +13,19 @@ import type { RpcEndpoint } from "./endpoint.ts";
 import { listenHostOf } from "./system_address.ts";
 import { listenErrorText, systemErrorText } from "./system_error.ts";
 
-/** Ports below are only for root and some services. */
-const FREE_PORT_MIN = 1_024;
+/** Lower ports need root or a capability. */
+const UNPRIVILEGED_PORT_MIN = 1_024;
 
 /**
+ * Checks that the host is an address of this machine, and that we may bind the port.
+ *
  * @throws {Error} the system's, if this machine does not have the address, or this user may
  * not use the port
  */
 export function checkOwnAddress({ host, port }: HostPort): void {
   const hostname = listenHostOf(host);
   Deno.listen({ hostname, port: 0 }).close();
-  if (port === 0 || port >= FREE_PORT_MIN) return;
+  if (port === 0 || port >= UNPRIVILEGED_PORT_MIN) return;
   try {
     Deno.listen({ hostname, port }).close();
   } catch (error) {
@@ -31,7 +33,11 @@ export function checkOwnAddress({ host, port }: HostPort): void {
   }
 }
 
-/** @throws {BindError} if this machine does not have the address, whoever holds its port */
+/**
+ * Checks the address of the gossip port, as `checkOwnAddress` does.
+ *
+ * @throws {BindError} with the text that a failed start would have
+ */
 export function checkBind(at: HostPort): void {
   try {
     checkOwnAddress(at);
@@ -40,7 +46,11 @@ export function checkBind(at: HostPort): void {
   }
 }
 
-/** @throws {Error} with the text of `listenFailure` */
+/**
+ * Checks a TCP or UDP address, or the path of a Unix socket.
+ *
+ * @throws {Error} with the text of `listenFailure`
+ */
 export async function checkListen(
   at: RpcEndpoint,
   network: "tcp" | "udp" = "tcp",
@@ -62,8 +72,10 @@ export async function checkFree(at: RpcEndpoint): Promise<void> {
   await checkListen(at);
   try {
     if ("path" in at) await refuseLiveSocket(at.path);
-    else {Deno.listen({ hostname: listenHostOf(at.host), port: at.port })
-        .close();}
+    else {
+      const hostname = listenHostOf(at.host);
+      Deno.listen({ hostname, port: at.port }).close();
+    }
   } catch (cause) {
     throw new Error(listenFailure(at, cause), { cause });
   }
@@ -95,8 +107,8 @@ async function checkSocket(path: string): Promise<void> {
   try {
     await checkWritable(folderOf(path));
   } catch (error) {
-    const isLater = error instanceof Deno.errors.NotFound &&
+    const isCreatedLater = error instanceof Deno.errors.NotFound &&
       isMadeByService(path);
-    if (!isLater) throw error;
+    if (!isCreatedLater) throw error;
   }
 }

@@ -15,16 +15,25 @@ type Listener = Deno.TcpListener | Deno.TlsListener | Deno.UnixListener;
 /** Pause before a port that has not been released yet is opened again, ms. */
 const REOPEN_PAUSE_MS = 5;
 
-/** Resolves an address to listen on. @throws {Error} with the reason in Go's words */
+/**
+ * Resolves an address to listen on.
+ *
+ * @throws {Error} with the reason in Go's words
+ */
 export async function resolveEndpoint(text: string): Promise<RpcEndpoint> {
   const path = unixPathOf(text);
   return path === undefined ? await resolveListenAddress(text) : { path };
 }
 
+/**
+ * A listener on TCP, TLS or a Unix socket. Deno cannot change the certificate of an open
+ * listener, so this class reopens the port for a new one, unnoticed by callers of `accept`.
+ */
 export class RpcListener {
   readonly #at: RpcEndpoint;
   #listener: Listener;
   readonly #unsubscribe: (() => void) | undefined;
+  /** A new certificate that the port does not use yet. */
   #next: Certificate | undefined;
   /** Pending while the port is opened again with another certificate. */
   #reopening: Promise<void> | undefined;
@@ -46,6 +55,8 @@ export class RpcListener {
   }
 
   /**
+   * Starts to listen. Only its owner may use a Unix socket.
+   *
    * @param at `0.0.0.0` and `::` mean every interface; see `listenHostOf`
    * @param certificates for TLS, which a Unix socket does not have. A new certificate
    * closes the port for a few milliseconds, and existing connections stay
@@ -89,7 +100,11 @@ export class RpcListener {
     }
   }
 
-  /** Closes the port immediately. @returns resolves when the system has freed it */
+  /**
+   * Closes the port immediately, and removes the file of a Unix socket.
+   *
+   * @returns resolves when the system has freed the port
+   */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#unsubscribe?.();
@@ -115,7 +130,7 @@ export class RpcListener {
         this.#listener = listenTcp(at, this.#next);
         this.#next = undefined;
       } catch {
-        // A process that is just being started has a copy of it for a moment.
+        // A child process that is being started holds a copy of the old socket for a moment.
         await pause(REOPEN_PAUSE_MS);
       }
     }
@@ -133,6 +148,7 @@ function listenTcp(
     : Deno.listenTls({ ...address, ...certificate });
 }
 
+/** Returns the client's address for the log. For a Unix socket, that is the socket's own path. */
 export function peerOf(conn: RpcConn, at: RpcEndpoint): string {
   const { remoteAddr } = conn;
   return remoteAddr.transport === "tcp"
@@ -140,9 +156,7 @@ export function peerOf(conn: RpcConn, at: RpcEndpoint): string {
     : formatRpcEndpoint(at);
 }
 
-/**
- * Removes a Unix socket if the process that made it has ended, and no other file.
- */
+/** Removes a stale Unix socket, on which no process listens. Other files are left alone. */
 export async function removeDeadSocket(path: string): Promise<void> {
   try {
     if (!(await Deno.lstat(path)).isSocket) return;

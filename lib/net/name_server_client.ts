@@ -1,7 +1,7 @@
 /**
- * Asks a name server, as plug-ins do to see what it serves.
+ * A DNS client, with which plug-ins verify what a particular name server serves.
  *
- * `Deno.resolveDns` looks into /etc/hosts before it asks, and takes ten times as long.
+ * `Deno.resolveDns` would not do: it consults /etc/hosts first, and takes ten times as long.
  */
 
 import { bindUdp } from "../platform/deno.ts";
@@ -18,14 +18,16 @@ import { closeQuietly } from "./conn.ts";
 import { readPacket, writePacket } from "./dns_stream.ts";
 import { UdpSocket } from "./udp.ts";
 
-/** Time for the answers, ms; then those that are missing are asked again. */
+/** How long to wait for UDP answers before the unanswered questions are sent again, ms. */
 const ATTEMPT_MS = 1_000;
 const ATTEMPTS_MAX = 3;
 /** Time for an answer over TCP, ms. */
 const TCP_MS = 3_000;
 
 /**
- * @param questions at most some hundred: they are asked at once
+ * Sends the questions over UDP, and repeats a question over TCP if its answer was truncated.
+ *
+ * @param questions a few hundred at most, because all are sent at once
  * @returns the answers in the same order; `undefined` for those that never came
  */
 export async function askNameServer(
@@ -47,7 +49,7 @@ async function askOverUdp(
   questions: readonly DnsQuestion[],
 ): Promise<readonly (DnsResponse | undefined)[]> {
   const to = formatEndpoint(server.host, server.port);
-  /** By number, which is the place of the question. */
+  /** Answers by DNS message id, which is the index of the question. */
   const answers = new Map<number, DnsResponse>();
   let onAll = () => {};
   const hostname = server.host.includes(":") ? "::" : "0.0.0.0";
@@ -62,12 +64,12 @@ async function askOverUdp(
   socket.receive().catch(reportError);
   for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
     if (answers.size >= questions.length) break;
-    const areHere = new AbortController();
-    onAll = () => areHere.abort();
+    const allAnswered = new AbortController();
+    onAll = () => allAnswered.abort();
     questions.forEach((question, id) => {
       if (!answers.has(id)) socket.send(to, encodeQuestion(id, question));
     });
-    await pause(ATTEMPT_MS, areHere.signal);
+    await pause(ATTEMPT_MS, allAnswered.signal);
   }
   socket.close();
   return questions.map((_, id) => answers.get(id));

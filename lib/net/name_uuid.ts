@@ -1,8 +1,8 @@
-/** UUIDs of names, for programs that tell things apart by a UUID. */
+/** Derives UUIDs from names, for programs that identify things by a UUID. */
 
 import { createHash } from "node:crypto";
 
-/** The same for a name in every process. Source: RFC 9562, section 5.8. */
+/** Returns a version 8 UUID that depends only on the name. Source: RFC 9562, section 5.8. */
 export function uuidOfName(name: string): string {
   const hex = createHash("sha256").update(name).digest("hex");
   return hex.replace(

@@ -25,7 +25,7 @@ const SEND_ERRORS_MAX = 256;
 /** The system has refused to send a packet, or to begin a connection. */
 export interface SendError {
   readonly text: string;
-  /** By the monotonic clock. */
+  /** When it happened, on the monotonic clock. */
   readonly atMs: number;
 }
 
@@ -42,23 +42,29 @@ export class NodeSockets {
   readonly #sendErrors = new Map<string, SendError>();
   #pair: SocketPair;
   #udp: UdpSocket;
-  /** At other addresses, while members try to reach us there. */
+  /**
+   * Temporary UDP sockets at candidate addresses, open while we test whether members reach
+   * them.
+   */
   #extra: ExtraSocket[] = [];
-  /** Resolves when nothing is open any more, which begins with `close`. */
+  /** Resolves when all loops of all sockets have ended, which happens only after `close`. */
   #ended: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
   constructor(pair: SocketPair, handlers: SocketHandlers) {
     this.#pair = pair;
     this.#handlers = handlers;
-    this.#udp = new UdpSocket(pair.udp, this.#notingErrors());
-    this.streams = new StreamTable(this.#notingErrors(), {
+    this.#udp = new UdpSocket(pair.udp, this.#recordingHandlers());
+    this.streams = new StreamTable(this.#recordingHandlers(), {
       inboundMax: inboundMax(),
     });
   }
 
-  /** Extra sockets go without this, because they try addresses that may not work. */
-  #notingErrors(): SocketHandlers {
+  /**
+   * Wraps the handlers so that they also record send errors. Extra sockets use the plain
+   * handlers, because their addresses are expected to fail at times.
+   */
+  #recordingHandlers(): SocketHandlers {
     return {
       ...this.#handlers,
       onSocketError: (kind, to = "", error) => {
@@ -71,7 +77,7 @@ export class NodeSockets {
     };
   }
 
-  /** The latest error of each address, `ip:port`. */
+  /** The latest send error for each destination, by `ip:port`. */
   get sendErrors(): ReadonlyMap<string, SendError> {
     return this.#sendErrors;
   }
@@ -81,6 +87,7 @@ export class NodeSockets {
     return this.#pair.at;
   }
 
+  /** Starts to receive packets and to accept streams. */
   receive(): void {
     this.#endAfter(this.#udp.receive());
     this.#endAfter(this.streams.accept(this.#pair.listener));
@@ -117,7 +124,11 @@ export class NodeSockets {
     this.#extra.push({ udp, isVersion6, ended: udp.receive() });
   }
 
-  /** @returns resolves when their ports are free */
+  /**
+   * Closes the sockets of `openExtra`.
+   *
+   * @returns resolves when their ports are free
+   */
   closeExtra(): Promise<unknown> {
     const extra = this.#extra;
     this.#extra = [];
@@ -127,7 +138,12 @@ export class NodeSockets {
     return ended;
   }
 
-  /** Opens others at another address of this machine instead. @param onMoved then called */
+  /**
+   * Replaces both sockets with new ones at another address of this machine. If those cannot be
+   * bound, the old sockets stay.
+   *
+   * @param onMoved called after the new sockets are open
+   */
   rebind(host: string, onMoved: () => void): void {
     this.#endAfter(this.#rebind(host, onMoved));
   }
@@ -142,13 +158,17 @@ export class NodeSockets {
     }
     if (!this.#isClosed) this.#closePair();
     this.#pair = pair;
-    this.#udp = new UdpSocket(pair.udp, this.#notingErrors());
+    this.#udp = new UdpSocket(pair.udp, this.#recordingHandlers());
     if (this.#isClosed) return this.#closePair();
     this.receive();
     onMoved();
   }
 
-  /** @returns resolves when the ports are free */
+  /**
+   * Closes all sockets and streams. May be called again.
+   *
+   * @returns resolves when the ports are free
+   */
   close(): Promise<unknown> {
     if (!this.#isClosed) {
       this.#isClosed = true;
@@ -164,13 +184,14 @@ export class NodeSockets {
     this.#udp.close();
   }
 
+  /** Makes `close` wait for this work, too. */
   #endAfter(work: Promise<unknown>): void {
-    // Without the results, which would otherwise pile up with each trial.
+    // Discard the results, which would otherwise pile up with each address test.
     this.#ended = Promise.all([this.#ended, work]).then(() => {});
   }
 }
 
-/** Room for all streams that the engine may hold, and for some that are closing. */
+/** How many accepted streams to hold: all that the engine may keep, and some that are closing. */
 function inboundMax(): number {
   return THEIRS_MAX +
     CONNECTIONS.fitGossip(SILENT_STREAMS_MAX) +

@@ -1,11 +1,12 @@
 /**
- * Packs lines of the journal (`lib/parts/journal/disk.ts`), on disk and on the way to our clients.
+ * Compresses records of the event log (`lib/parts/journal/disk.ts`), for the disk and for our
+ * RPC clients. Several lines become one packed line:
  *
  *     4711 1798000000000 {"id":"1a2b3c4d-4711","at":"...","type":"packed","text":"...","data":"..."}
  *
- * `data` is what the lines were, compressed to about a tenth. The new line begins as the first
- * of them did. Releases that cannot unpack it take it for a record of an unknown type, and pass
- * over it.
+ * `data` holds the original lines, deflated to about a tenth, in Base64. The packed line has
+ * the number, time and id of the first of them. Releases that cannot unpack it take it for a
+ * record of an unknown type, and skip it.
  */
 
 import { base64Bytes, concatBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -13,22 +14,22 @@ import type { RpcEventPage } from "../control/protocol.ts";
 import { yieldToSockets } from "./turns.ts";
 
 const FORMAT = "deflate-raw";
-/** The agent compresses so many bytes, or unpacks an eighth, in about a millisecond. */
+/** Compressing this many bytes, or unpacking an eighth of them, takes about a millisecond. */
 const PIECE_BYTES = 65_536;
-/** More is not unpacked. */
+/** Largest unpacked size of a line. A line that exceeds it counts as damaged. */
 const BYTES_MAX = 67_108_864;
-/** Length at which lines are packed that are not long themselves, characters. */
+/** A group of lines is packed when it reaches this many characters. */
 const GROUP_LENGTH = PIECE_BYTES;
-/** Most records in a line, so that a page has room for all of them. */
+/** Most records in a packed line, so that all of them fit into one page of `readEvents`. */
 export const GROUP_RECORDS_MAX = 512;
 const HEAD = /^\d+ \d+ \{"id":"[^"]*","at":"[^"]*","type":/;
 const PACKED =
   /^(?:\d+ \d+ )?\{"id":"[^"]*","at":"[^"]*","type":"packed","text":"(\d+) records?","data":"([^"]*)"\}$/;
 
 /**
- * Makes one line of several, in pieces between which the agent does its other work.
+ * Packs several lines into one. It works in pieces, and yields to the sockets between them.
  *
- * @param lines records, each line with its end
+ * @param lines records, each ending in a line break
  */
 export async function packLines(lines: string): Promise<string> {
   const [head] = HEAD.exec(lines) ?? [];
@@ -41,10 +42,10 @@ export async function packLines(lines: string): Promise<string> {
 }
 
 /**
- * Packs the lines of a file, some hundred into one if no number is missing among them. What
- * is no record, or is packed already, stays as it is.
+ * Packs the lines of a file, in groups of consecutively numbered records. Lines that are not
+ * records, or are packed already, stay as they are.
  *
- * @param parts lines without their ends
+ * @param parts batches of lines without line breaks
  */
 export async function packFile(
   parts: AsyncIterable<readonly string[]>,
@@ -52,7 +53,7 @@ export async function packFile(
   const packed: string[] = [];
   let group = "";
   let count = 0;
-  /** Of the last record in the group. */
+  /** The sequence number of the last record in the group. */
   let number = 0;
   const endGroup = async () => {
     if (group !== "") packed.push(await packLines(group));
@@ -79,10 +80,10 @@ export async function packFile(
 }
 
 /**
- * The lines that one holds, without their ends.
+ * Returns the lines inside a packed line, without line breaks.
  *
  * @param line with or without its number and time
- * @returns `undefined` if it is not packed, none if it is damaged
+ * @returns `undefined` if it is not packed, an empty list if it is damaged
  */
 export function unpackLine(line: string): Promise<string[]> | undefined {
   const [, , data] = PACKED.exec(line) ?? [];
@@ -94,7 +95,7 @@ export function packedCountOf(line: string): number {
   return Number(PACKED.exec(line)?.[1] ?? 0);
 }
 
-/** A page from an agent, with whole records. The disk may have damaged some, which are lost. */
+/** Unpacks a page of records from an agent. Damaged records are dropped and added to `lost`. */
 export async function unpackPage(page: RpcEventPage): Promise<RpcEventPage> {
   const records: string[] = [];
   let { lost } = page;
@@ -128,6 +129,7 @@ async function linesIn(data: string): Promise<string[]> {
   }
 }
 
+/** Pipes the pieces through the stream, and returns its whole output. */
 async function through(
   stream: CompressionStream | DecompressionStream,
   pieces: AsyncIterable<Uint8Array<ArrayBuffer>>,

@@ -1,11 +1,11 @@
 /**
- * Reads certificates and private keys in PEM, and says what a file has instead.
+ * Reads certificates and private keys in PEM, and explains what is wrong with other files.
  *
  *     -----BEGIN CERTIFICATE-----
  *     MIIDDzCCAfegAwIBAgIUFg...
  *     -----END CERTIFICATE-----
  *
- * The text around such blocks means nothing, and may be in any encoding.
+ * The text around such blocks is ignored, and may be in any encoding.
  */
 
 import { utf8Text } from "../kit/bytes.ts";
@@ -15,11 +15,14 @@ import { readLimited } from "./disk/read_saved.ts";
 /** A certificate, or the key that belongs to one. */
 export type PemKind = "certificate" | "private key";
 
-/** DER is the same without Base64. Everything in it begins with this byte. */
+/** DER is the binary form of PEM. Every DER file begins with this byte. */
 const DER_SEQUENCE = 0x30;
 const PKCS12_VERSION = 3;
 
-/** What other files have, and which command makes the wanted one of them. */
+/**
+ * Other PEM blocks that users pass by mistake, each with a description and a command that
+ * converts it.
+ */
 const OTHER_BLOCKS: readonly (readonly [
   label: RegExp,
   text: string,
@@ -55,11 +58,11 @@ const WANTED: Readonly<Record<PemKind, RegExp>> = {
   "private key": /^((RSA|EC) )?PRIVATE KEY$/,
 };
 
-/** A file has something else than was wanted. */
+/** A file does not contain the certificate or key that was expected. */
 export class PemError extends Error {
   override name = "PemError";
 
-  /** @param command makes the wanted file of `FILE` */
+  /** @param command a command that converts the file; `FILE` in it stands for the path */
   constructor(path: string, text: string, command = "") {
     const remedy = command.replace("FILE", path);
     super(`${path} ${text}` + (remedy && `\n    This helps: ${remedy}`));
@@ -67,6 +70,8 @@ export class PemError extends Error {
 }
 
 /**
+ * Reads a PEM file, and checks that it has a certificate or an unencrypted private key.
+ *
  * @param mayBePipe whether to wait for the writer of a named pipe
  * @returns the text of the file, which has at least one block of this kind
  * @throws {PemError} if it has none, or the key has a passphrase
@@ -99,8 +104,8 @@ export async function readPem(
 }
 
 /**
- * Without the spaces that a copy from a page or from YAML has before and in its lines, and
- * with line breaks for the `\\n` of one from JSON.
+ * Decodes the file and repairs pasted text: it removes indentation, replaces non-breaking
+ * spaces, and turns the `\n` escapes of JSON into line breaks.
  */
 function textOf(bytes: Uint8Array): string {
   let text: string;
@@ -130,7 +135,7 @@ function otherError(
 }
 
 function derError(path: string, bytes: Uint8Array): PemError {
-  // The first byte gives the size of the length, or a short length itself.
+  // The byte after the tag is either a short length, or the number of length bytes.
   const length = bytes[1] ?? 0;
   const at = length < 0x80 ? 2 : 2 + (length & 0x7f);
   // A certificate begins with another sequence, and all else with a version.

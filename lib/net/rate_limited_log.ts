@@ -1,6 +1,6 @@
 /**
- * Limits log lines about network problems, which can be very frequent. Each kind has a
- * limit of its own.
+ * Limits the rate of log lines that can be very frequent, such as for network errors. Each kind
+ * of line has its own limit.
  */
 
 import { RecurringLine } from "../kit/recurring_line.ts";

@@ -1,10 +1,10 @@
 /**
- * Keeps a TCP connection in our hands while the runtime speaks TLS over it.
+ * Relays a TCP connection through loopback, so that we can close it during a TLS handshake.
  *
  * `Deno.startTls` takes the socket for good. If it is closed during the handshake, Deno keeps
  * the socket until the server answers, so each request to a frozen server would cost a
  * descriptor. We give it one end of a connection on loopback instead, and copy the encrypted
- * bytes. When we close the other end, the handshake fails and Deno lets go.
+ * bytes. When we close the other end, the handshake fails and Deno frees its socket.
  *
  *     TLS ── inner ══ loopback ══ near ── copy ── outer ══ network ══ server
  *
@@ -19,6 +19,8 @@ const LOOPBACK = "127.0.0.1";
 const BUFFER_BYTES = 16_384;
 
 /**
+ * Returns a loopback connection whose bytes are copied to and from `outer`.
+ *
  * @param outer is closed when the result is closed, and at the signal
  * @returns a connection to the same peer; `outer` itself if loopback cannot be used
  */
@@ -43,7 +45,7 @@ export async function relayed(
   return inner;
 }
 
-/** Both ends of a new connection. */
+/** Opens a loopback connection to ourselves, and returns both ends. */
 async function loopbackPair(
   signal: AbortSignal,
 ): Promise<{ readonly inner: TcpConn; readonly near: TcpConn }> {
@@ -59,7 +61,7 @@ async function loopbackPair(
       if (hostname === LOOPBACK && port === inner.localAddr.port) {
         return { inner, near };
       }
-      // Another program of this machine was faster.
+      // Another local program has connected to our listener first.
       near.close();
     }
   } catch (error) {

@@ -19,6 +19,7 @@ import {
 import { quoteText } from "../kit/quote.ts";
 import { trimWhere } from "../kit/trim.ts";
 
+/** An address to join, as `ip:port` or `[ip]:port`. */
 export interface ResolvedTarget {
   readonly address: string;
   /** The expected name of the node, if the user gave one. */
@@ -30,7 +31,11 @@ export type Lookup = (host: string) => Promise<readonly string[]>;
 
 const PORT_MAX = 65_535;
 
-/** @throws {Error} with the reason in Go's words */
+/**
+ * Resolves a join address to one target for each IP address of its host.
+ *
+ * @throws {Error} with the reason in Go's words
+ */
 export async function resolveJoinAddress(
   text: string,
   defaultPort: number,
@@ -112,7 +117,11 @@ export async function resolveBindAddress(
   );
 }
 
-/** @throws {Error} for example `lookup NAME: no such host` */
+/**
+ * Asks the system's resolver for all addresses of a host.
+ *
+ * @throws {Error} for example `lookup NAME: no such host`
+ */
 export async function lookupHost(host: string): Promise<readonly string[]> {
   // Unlike Go, getaddrinfo reads these as abbreviated IPv4 addresses.
   if (host === "" || /^[\d.]+$/.test(host)) throw new Error(noSuchHost(host));

@@ -1,5 +1,5 @@
 /**
- * Tries again for a moment to reach an agent that may just be starting.
+ * Retries a refused connection briefly, because the agent may still be starting.
  *
  * Scripts start an agent and go on at once, but it opens its ports after 0.2 s or later. If
  * there is no agent at all, this costs a second.
@@ -18,7 +18,11 @@ interface RefusalOptions {
   nowMs?(): number;
 }
 
-/** @throws what the last attempt has thrown, or the first that was not just refused */
+/**
+ * Calls `attempt`, and repeats it with a growing pause while the connection is refused.
+ *
+ * @throws the first error that is not a refusal, or the error of the last attempt
+ */
 export async function retryWhileRefused<Result>(
   attempt: () => Promise<Result>,
   { isRefused, pause = sleep, nowMs = monotonicMs }: RefusalOptions,

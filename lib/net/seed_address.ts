@@ -1,5 +1,5 @@
 /**
- * Says why a text can never be the address of a member, and what was probably meant.
+ * Checks the syntax of a member's address, and suggests a correction. Valid forms are:
  *
  *     [NAME/]HOST    [NAME/]HOST:PORT    [NAME/][IPV6]:PORT    [NAME/]IPV6
  *
@@ -14,16 +14,22 @@ import { SCHEMES } from "./seed_scheme.ts";
 /** Longest address: a name of a member, a host and a port. */
 const CHARS_MAX = 800;
 const PORT_MAX = 65_535;
+/** Matches a column heading that was copied along with a list of addresses. */
 const HEADING = /^(ip_?)?address(es)?$/i;
 const FORMS = "write HOST, HOST:PORT or [IPV6]:PORT";
 
 export interface AddressMistake {
-  /** Follows the address: `is a URL`. */
+  /** The part of the message after the address, such as `is a URL`. */
   readonly what: string;
+  /** What the user should write instead. */
   readonly remedy: string;
 }
 
-/** @returns `undefined` for a text that may be an address */
+/**
+ * Returns why a text can never be an address.
+ *
+ * @returns `undefined` for a text that may be an address
+ */
 export function addressMistake(text: string): AddressMistake | undefined {
   if (text.length > CHARS_MAX) {
     return { what: "is too long for an address", remedy: FORMS };
@@ -42,18 +48,20 @@ export function addressMistake(text: string): AddressMistake | undefined {
     };
   }
   // The name of a member may have any character.
-  const place = text.slice(slash + 1);
-  if (/^\d+$/.test(place) && parseIp(text.slice(0, slash)) !== undefined) {
+  const endpoint = text.slice(slash + 1);
+  if (/^\d+$/.test(endpoint) && parseIp(text.slice(0, slash)) !== undefined) {
     return { what: "is a network", remedy: "write the address of a member" };
   }
-  const parts = place.split(/[\s,;]+/).filter((part) => part !== "");
+  const parts = endpoint.split(/[\s,;]+/).filter((part) => part !== "");
   if (parts.length > 1 && parts.every((part) => !addressMistake(part))) {
     return { what: "has several addresses", remedy: "write each by itself" };
   }
-  return parseIp(place) === undefined ? endpointMistake(place) : undefined;
+  return parseIp(endpoint) === undefined
+    ? endpointMistake(endpoint)
+    : undefined;
 }
 
-/** @param text no IP address alone */
+/** Checks `HOST`, `HOST:PORT` or `[IPV6]:PORT`. The caller has ruled out a bare IP address. */
 function endpointMistake(text: string): AddressMistake | undefined {
   const colon = text.lastIndexOf(":");
   const before = text.slice(0, colon);
@@ -89,7 +97,7 @@ function isPort(text: string): boolean {
   return /^\d{1,5}$/.test(text) && Number(text) > 0 && Number(text) <= PORT_MAX;
 }
 
-/** What an address may mean instead, if it is valid but written as people write another one. */
+/** Returns a warning for a valid address that was probably meant differently, or `undefined`. */
 export function addressDoubt(text: string): string | undefined {
   if (HEADING.test(text)) {
     return `'${text}' is taken for the name of a host. Is it the heading of a column?`;

@@ -1,16 +1,18 @@
 /**
- * The seeds of a node, and the addresses that they stand for now.
+ * Resolves the seeds of a node to addresses, and keeps these up to date. A seed is an IP
+ * address, a host name, or a provider such as `srv:` or `file:`.
  *
  *     look up ──addresses──▶ keep these; again after the interval
  *        ▲└──────failure───▶ keep the last ones; again after 1, 2, 4 ... s
  *        └─────────────────────────┘
  *
- * Host names and providers are looked up for as long as the node runs. No answer can take an
- * address away except one that has others, so a name server that is down loses nobody. While
- * the node is alone, it asks as often as after a failure: the others may start at this moment.
+ * Host names and providers are looked up for as long as the node runs. Old addresses are
+ * replaced only by an answer that has addresses, so none is lost while a name server is down.
+ * While the node is alone, it asks as often as after a failure: the others may start at this
+ * moment.
  *
  * All members ask the same server, so the load on it grows with the cluster. While a large
- * cluster is healthy, each member therefore skips most of its turns. An old answer may name
+ * cluster is healthy, each member therefore skips most of its look-ups. An old answer may name
  * addresses that have been withdrawn since, so only those of live members are kept from it.
  *
  * The node itself looks for members at these addresses (`serf/member/finder.ts`).
@@ -34,21 +36,27 @@ const RETRY_MS_MIN = 1_000;
 const RETRY_MS_MAX = 5 * 60_000;
 /** About this many members of a healthy cluster ask in each interval. */
 const ASKERS_PER_INTERVAL = 32;
-/** Longest time between two questions in a healthy cluster, ms, unless the interval is longer. */
+/** Longest time between two look-ups in a healthy cluster, ms, unless the interval is longer. */
 const HEALTHY_MS_MAX = 30 * 60_000;
 
+/** What callers of the book may read of a seed. */
+export type SeedStatus = Readonly<Seed>;
+
+/** One configured seed, and the result of its latest look-up. */
 class Seed {
   readonly isProvider: boolean;
-  /** As users write them: the seed itself, or what its provider has named. */
+  /** Unresolved addresses: the seed itself, or those that its provider returned. */
   addresses: readonly string[];
   targets: readonly ResolvedTarget[] = [];
-  /** Why it has no targets, or only old ones or a part of them; else empty. */
+  /** Why the latest look-up failed, wholly or in part; empty if it succeeded. */
   error = "";
-  /** What its provider probably did not mean, as logged last; else empty. */
+  /** The warnings about the provider's answer that were logged last; empty if none. */
   doubts = "";
+  /** Whether the latest request to the provider failed. */
   isDown = false;
+  /** Consecutive look-ups that failed or left the node alone. It sets the backoff. */
   misses = 0;
-  /** Its targets at which a member lives, while it is asked less often; else `undefined`. */
+  /** While look-ups are being skipped, the targets that are live members; otherwise `undefined`. */
   liveTargets: readonly ResolvedTarget[] | undefined;
 
   constructor(readonly text: string) {
@@ -59,13 +67,13 @@ class Seed {
 
 export interface SeedBookOptions {
   readonly seeds: Iterable<string>;
-  /** Time between questions that are answered, ms. */
+  /** Time between successful look-ups, ms. */
   readonly intervalMs: number;
   readonly defaultPort: number;
-  /** Ends the questions. */
+  /** Stops all look-ups. */
   readonly signal: AbortSignal;
   /**
-   * Asks a seed that names a provider; without it, there must be none.
+   * Asks a provider for its addresses. It is required if any seed names a provider.
    *
    * @throws {Error} with the reason, if there are no addresses
    */
@@ -74,10 +82,11 @@ export interface SeedBookOptions {
     options: {
       readonly defaultPort: number;
       readonly signal: AbortSignal;
-      /** Called with what the answer probably does not mean. */
+      /** Called with a warning about a suspicious entry in the answer. */
       warn(text: string): void;
     },
   ): Promise<readonly string[]>;
+  /** Whether the node knows no other live member. */
   isAlone(): boolean;
   /**
    * The addresses of all live members as `ip:port`; none while expected members are missing.
@@ -92,7 +101,7 @@ export interface SeedBookOptions {
 }
 
 export class SeedBook {
-  readonly seeds: readonly Seed[];
+  readonly #seeds: readonly Seed[];
   /** Fulfilled when each provider has answered or failed once. */
   readonly ready: Promise<unknown>;
   /** Fulfilled when each seed has been looked up once. */
@@ -102,15 +111,21 @@ export class SeedBook {
 
   constructor(options: SeedBookOptions) {
     this.#options = options;
-    this.seeds = [...new Set(options.seeds)].map((text) => new Seed(text));
-    const looks = this.seeds.map((seed) => this.#keep(seed));
-    this.ready = Promise.all(looks.filter((_, i) => this.seeds[i]?.isProvider));
-    this.complete = Promise.all(looks);
+    this.#seeds = [...new Set(options.seeds)].map((text) => new Seed(text));
+    const lookups = this.#seeds.map((seed) => this.#refresh(seed));
+    this.ready = Promise.all(
+      lookups.filter((_, i) => this.#seeds[i]?.isProvider),
+    );
+    this.complete = Promise.all(lookups);
   }
 
-  /** Where to look for members. */
+  get seeds(): readonly SeedStatus[] {
+    return this.#seeds;
+  }
+
+  /** The addresses at which the node should look for members. */
   get targets(): ResolvedTarget[] {
-    return this.seeds.flatMap((seed) => seed.liveTargets ?? seed.targets);
+    return this.#seeds.flatMap((seed) => seed.liveTargets ?? seed.targets);
   }
 
   /**
@@ -121,7 +136,7 @@ export class SeedBook {
   addressesOf(texts: readonly string[], max = Infinity): string[] {
     // An address that is given twice is also joined twice, as in the original.
     const fixed = texts.filter((text) => schemeOf(text) === undefined);
-    const provided = this.seeds
+    const provided = this.#seeds
       .filter(({ text, isProvider }) => isProvider && texts.includes(text))
       .flatMap(({ addresses }) => addresses);
     if (provided.length > max) this.#random.shuffle(provided);
@@ -130,8 +145,8 @@ export class SeedBook {
     return [...fixed, ...others];
   }
 
-  /** Looks a seed up now, and then for as long as that can bring something new. */
-  async #keep(seed: Seed): Promise<void> {
+  /** Looks a seed up now, and schedules the next look-up unless the seed is a fixed IP address. */
+  async #refresh(seed: Seed): Promise<void> {
     const { intervalMs, signal } = this.#options;
     if (seed.isProvider) await this.#ask(seed);
     const canChange = await this.#resolve(seed) || seed.isProvider;
@@ -163,12 +178,13 @@ export class SeedBook {
         share * alive.size / ASKERS_PER_INTERVAL,
         HEALTHY_MS_MAX / waitMs,
       );
-      if (!isHealthy || turn + 1 > turns) return this.#keep(seed);
+      if (!isHealthy || turn + 1 > turns) return this.#refresh(seed);
       seed.liveTargets = live;
       this.#options.onAnswer();
     }
   }
 
+  /** Asks the seed's provider. After a failure, the seed keeps its old addresses. */
   async #ask(seed: Seed): Promise<void> {
     const { askProvider, defaultPort, signal, log } = this.#options;
     const shown = shownSeed(seed.text);
@@ -181,7 +197,7 @@ export class SeedBook {
       seed.isDown = false;
       seed.error = "";
       if (wasDown) log("INFO", `agent: '${shown}' gives seeds again`);
-      // The same line again and again would hide others, here and below.
+      // Warn only of changes, here and below, because repeated lines would flood the log.
       const text = doubts.join("; ");
       if (text !== "" && text !== seed.doubts) {
         log("WARN", `agent: Seeds from '${shown}': ${text}`);
@@ -200,7 +216,11 @@ export class SeedBook {
     }
   }
 
-  /** @returns whether a name was looked up, which may have other addresses later */
+  /**
+   * Resolves the seed's addresses. If none resolves, the seed keeps its old targets.
+   *
+   * @returns whether a name was looked up, which may have other addresses later
+   */
   async #resolve(seed: Seed): Promise<boolean> {
     let hasNames = false;
     const lookup: Lookup = (host) => {

@@ -1,5 +1,5 @@
 /**
- * Tells seeds that name a provider of addresses from addresses.
+ * Distinguishes seeds that name a provider, such as `srv:NAME`, from plain addresses.
  *
  * Kept apart from the grammar (`lib/parts/discovery/providers/spec.ts`), because every agent and
  * every `serf join` asks this, and most have no provider.
@@ -21,8 +21,8 @@ export type Scheme = typeof SCHEMES[number];
 /**
  * The scheme of a provider; `undefined` for an address.
  *
- * As in URLs, its case does not matter. `dns:7946` is the host `dns` with a port, as it
- * always was.
+ * As in URLs, its case does not matter. `dns:7946` means the host `dns` with a port, as in
+ * HashiCorp's Serf.
  */
 export function schemeOf(seed: string): Scheme | undefined {
   const [scheme = ""] = seed.split(":", 1);
@@ -32,8 +32,8 @@ export function schemeOf(seed: string): Scheme | undefined {
 }
 
 /**
- * A seed for messages, the log and lists: a URL without its user, password and query,
- * which often has a token, and a command without the values of such arguments.
+ * Returns a seed without its secrets, for messages and logs. A URL loses its user, password and
+ * query, which often has a token. A command loses the values of secret arguments.
  */
 export function shownSeed(seed: string): string {
   const scheme = schemeOf(seed);

@@ -1,7 +1,7 @@
 /**
- * Counts every network problem of a node, and logs some of them.
+ * Counts the socket errors of a node in its metrics, and logs them at a limited rate.
  *
- * Not for: input that the engine refuses, which the engine counts.
+ * Invalid input from peers is counted by the engine, not here.
  */
 
 import type { LogLevel } from "../kit/log.ts";
@@ -11,13 +11,13 @@ import { NET_METRICS } from "./metrics.ts";
 import { systemErrorText } from "./system_error.ts";
 import { RateLimitedLog } from "./rate_limited_log.ts";
 
-/** What has gone wrong, as log lines say it. */
+/** The beginning of the log line for each kind of error. */
 const TEXTS = {
   receive: "Error reading UDP packet",
   send: "Failed to send UDP packet to ",
-  // Not logged, like any lost packet.
+  // Too many sends were pending. Like any lost packet, this is not logged.
   drop: "",
-  // The system would not even try. Whoever has dialed logs that.
+  // The dial failed locally, for example without a route. The engine logs that.
   dial: "",
   accept: "Error accepting TCP connection",
   abort: "Stream ended before it was accepted",
@@ -26,14 +26,22 @@ const TEXTS = {
   bind: "",
 };
 
-/** Called with each problem of a socket. @param detail ends its text, such as the peer */
+/**
+ * Called for each error of a socket.
+ *
+ * @param detail is appended to the log text, such as the peer's address
+ */
 export type OnSocketError = (
   kind: keyof typeof TEXTS,
   detail?: string,
   error?: unknown,
 ) => void;
 
-/** @param write receives log lines without a component */
+/**
+ * Returns the handler that counts and logs the errors.
+ *
+ * @param write receives log lines without a component
+ */
 export function socketErrorReporter(
   metrics: Metrics,
   write: (level: LogLevel, text: string) => void,

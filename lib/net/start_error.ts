@@ -4,9 +4,9 @@
 export class SettingError extends Error {
   /** The setting at fault, if it is a single one and known. */
   readonly setting: string | undefined;
-  /** The item of a list at fault, to find out who gave it. */
+  /** The list item at fault, which identifies the file or flag that supplied it. */
   readonly item: unknown;
-  /** What is wrong with the setting, after its name, if not its value. */
+  /** Text that follows the setting's name in the hint, if the fault is not its value. */
   readonly remedy: string | undefined;
 
   constructor(message: string, options?: SettingErrorOptions) {
@@ -39,9 +39,9 @@ export class AgentStartError extends SettingError {
 }
 
 /**
- * The error of a start that fails.
+ * Wraps an error as an `AgentStartError` that names the setting at fault.
  *
- * @param failure begins the message, unless the cause has the whole one already
+ * @param failure the prefix of the message, unless the cause is an `AgentStartError` already
  * @param setting the one at fault, unless the cause names another
  */
 export function startErrorOf(
@@ -62,7 +62,7 @@ export function startErrorOf(
 }
 
 /**
- * Does a step of a start.
+ * Runs one step of the agent's start, and blames a setting if the step fails.
  *
  * @throws {AgentStartError} as `startErrorOf` makes it
  */

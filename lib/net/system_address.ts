@@ -1,7 +1,7 @@
 /**
- * Addresses as the system has them, and as `kit/address.ts` writes them.
+ * Converts between the socket addresses of the runtime and those of `kit/address.ts`.
  *
- * A socket bound to `::` also hears IPv4, and reports such addresses as `::ffff:10.0.0.1`
+ * A socket bound to `::` also receives IPv4, and reports such addresses as `::ffff:10.0.0.1`
  * (RFC 4291, section 2.5.5.2).
  */
 
@@ -14,6 +14,7 @@ export function endpointOf(address: NetAddress): string {
   return formatEndpoint(plainHost(address.hostname), address.port);
 }
 
+/** Turns an IPv4-mapped IPv6 address into plain IPv4, and leaves other addresses alone. */
 export function plainHost(hostname: string): string {
   return hostname.startsWith("::ffff:") && hostname.includes(".")
     ? hostname.slice(7)

@@ -33,10 +33,14 @@ const WORDS: Readonly<Record<string, string>> = {
   ETIMEDOUT: "connection timed out",
 };
 
-/** Full, or read-only after an error. Source: errno(3). */
-const DISK_TROUBLES = ["ENOSPC", "EDQUOT", "EROFS", "EIO"];
+/** Codes of a disk that is full, failing, or read-only. Source: errno(3). */
+const DISK_FAILURES = ["ENOSPC", "EDQUOT", "EROFS", "EIO"];
 
-/** @throws what `work` throws, unless the disk is at fault, and neither the path nor its mode */
+/**
+ * Runs `work`, and ignores its error if the disk is full, failing or read-only.
+ *
+ * @throws any other error of `work`, such as for a wrong path or missing permission
+ */
 export async function ignoreDiskFailure(
   work: () => Promise<unknown>,
 ): Promise<void> {
@@ -45,24 +49,24 @@ export async function ignoreDiskFailure(
   } catch (error) {
     const { code, cause } = error as { code?: string; cause?: typeof error };
     const { code: causeCode = "" } = Object(cause);
-    if (!DISK_TROUBLES.includes(code ?? causeCode)) throw error;
+    if (!DISK_FAILURES.includes(code ?? causeCode)) throw error;
   }
 }
 
-/** @param code such as `ENOENT` */
+/** Whether the error has this system code, such as `ENOENT`. */
 export function isSystemError(error: unknown, code: string): boolean {
   return (error as { code?: unknown } | null)?.code === code;
 }
 
-/** Of errors that pass: too many open files, or too little memory. Source: errno(3). */
+/** Codes of temporary shortages: too many open files, or too little memory. Source: errno(3). */
 const SHORTAGES = ["EMFILE", "ENFILE", "ENOBUFS", "ENOMEM"];
 
-/** Whether the system only lacks something at the moment. */
+/** Whether the error is a temporary shortage of descriptors or memory. */
 export function isShortage(error: unknown): boolean {
   return SHORTAGES.some((code) => isSystemError(error, code));
 }
 
-/** No route, no address of that family, or a rule of this machine. Source: connect(2). */
+/** Local causes: no route, no address of that family, or a firewall rule. Source: connect(2). */
 const OWN_DIAL_ERRORS = [
   "ENETUNREACH",
   "ENETDOWN",
@@ -77,7 +81,7 @@ export function isOwnDialError(error: unknown): boolean {
     OWN_DIAL_ERRORS.some((code) => isSystemError(error, code));
 }
 
-/** Whether Deno was not allowed to do it. */
+/** Whether Deno's own permission system refused the operation. */
 function isRefused(error: unknown): error is Error {
   return error instanceof Error && error.name === "NotCapable";
 }
@@ -120,6 +124,8 @@ export function fileErrorText(
 }
 
 /**
+ * Runs an operation on a file, and rephrases its error in Go's form.
+ *
  * @param Failure the class of the error
  * @throws {Error} with the text of `fileErrorText`, caused by what `work` has thrown
  */
@@ -136,14 +142,17 @@ export async function usingFile<Result>(
   }
 }
 
-/** The runtime's own words name options of Deno, which users of this program do not have. */
+/** Rephrases a refusal by Deno, whose own message names flags that our users cannot set. */
 function refusalText({ message }: Error): string {
   return message.startsWith("Requires all access")
     ? "this program cannot open files in /dev, /proc and /sys. Use a copy"
     : "this program has given up the right to do so. Restart it";
 }
 
-/** Takes the code of the system, such as `EADDRINUSE`, over from the causes of an error. */
+/**
+ * Copies the system's code, such as `EADDRINUSE`, from the chain of causes to the error itself.
+ * Programs look for it there, as they do with Node's errors.
+ */
 export function withCode<Thrown>(error: Thrown): Thrown {
   for (let each: unknown = error; each instanceof Error; each = each.cause) {
     const { code } = each as { readonly code?: unknown };

@@ -1,8 +1,8 @@
 /**
  * The streams of a node: a table of TCP connections in both directions.
  *
- * A stream passes through these phases. The engine numbers the streams and learns of
- * the arrows that lead to an event.
+ * A stream passes through these phases. The engine assigns the ids of the streams, and learns
+ * of their changes through `StreamHandlers`.
  *
  *     dial ──▶ dialing ──connected──▶ open ──close──▶ closing ──▶ gone
  *                 │                    ▲ │               write what is left,
@@ -68,13 +68,13 @@ export interface StreamHandlers {
   onEnded(id: StreamId): void;
   onDialed(id: StreamId): void;
   onDialFailed(id: StreamId, failure: DialFailure): void;
-  /** `overfull`: dropped because of `waitingBytesMax`, or unfinished for `inboundMax`. */
+  /** The kind `overfull` means that a stream with unsent data was dropped because of a limit. */
   readonly onSocketError: OnSocketError;
 }
 
 class Stream {
   readonly isInbound: boolean;
-  /** What the limits of accepted streams are counted by. */
+  /** The peer's source (`sourceOfIp`), by which the limits of accepted streams are counted. */
   readonly source: string;
   /** Absent while dialing. */
   conn: TcpConn | undefined;
@@ -87,11 +87,12 @@ class Stream {
   isEnded = false;
   /** Everything is written, and our side has ended. */
   isFinished = false;
+  /** The connection is closed, and the stream is no longer in the table. */
   isGone = false;
   /** When it was opened, or when the peer last accepted data. */
   progressMs: number = monotonicMs();
-  /** Cancels the limit of the current step of closing. */
-  cancelLimit: (() => void) | undefined;
+  /** Cancels the timeout of the current step of closing. */
+  cancelTimeout: (() => void) | undefined;
 
   /** @param from the peer of an accepted stream, `ip:port`; else empty */
   constructor(
@@ -109,8 +110,9 @@ export class StreamTable {
   readonly #inboundMax: number;
   readonly #waitingBytesMax: number;
   readonly #streams = new Map<StreamId, Stream>();
+  /** How many accepted streams are in the table. */
   #inbound = 0;
-  /** Sum over the accepted streams. */
+  /** Unsent bytes of all accepted streams together. */
   #waitingBytes = 0;
   #isClosed = false;
 
@@ -151,7 +153,7 @@ export class StreamTable {
     const stream = this.#streams.get(id);
     if (stream === undefined || stream.isClosing) return;
     stream.writes.push(bytes);
-    this.#count(stream, bytes.length);
+    this.#addWaitingBytes(stream, bytes.length);
     if (stream.isInbound) this.#limitWaitingBytes();
     // The limit may have dropped this very stream.
     if (stream.isGone || stream.conn === undefined || stream.isWriting) return;
@@ -164,7 +166,7 @@ export class StreamTable {
     if (stream === undefined || stream.isClosing) return;
     stream.isClosing = true;
     if (stream.conn === undefined) this.#drop(stream);
-    else if (stream.isWriting) this.#limit(stream, CLOSE_LIMIT_MS);
+    else if (stream.isWriting) this.#dropAfter(stream, CLOSE_LIMIT_MS);
     else this.#finish(stream, stream.conn);
   }
 
@@ -264,7 +266,7 @@ export class StreamTable {
         while (bytes.length > 0) {
           const count = await conn.write(bytes);
           if (stream.isGone) return;
-          this.#count(stream, -count);
+          this.#addWaitingBytes(stream, -count);
           stream.progressMs = monotonicMs();
           bytes = bytes.subarray(count);
         }
@@ -277,20 +279,20 @@ export class StreamTable {
     if (stream.isClosing && !stream.isGone) this.#finish(stream, conn);
   }
 
-  #count(stream: Stream, bytes: number): void {
+  #addWaitingBytes(stream: Stream, bytes: number): void {
     stream.waitingBytes += bytes;
     if (stream.isInbound) this.#waitingBytes += bytes;
   }
 
   #discardWrites(stream: Stream): void {
     stream.writes.length = 0;
-    this.#count(stream, -stream.waitingBytes);
+    this.#addWaitingBytes(stream, -stream.waitingBytes);
   }
 
   /** Drops streams until the waiting bytes are within their limit. */
   #limitWaitingBytes(): void {
     while (this.#waitingBytes > this.#waitingBytesMax) {
-      const worst = this.#worst(
+      const worst = this.#streamToDrop(
         ({ waitingBytes }) => waitingBytes,
         (a, b) => a.progressMs - b.progressMs,
       );
@@ -301,7 +303,7 @@ export class StreamTable {
 
   /** Makes room in the table by dropping a closing stream, if there is one. */
   #dropClosing(): void {
-    const worst = this.#worst(
+    const worst = this.#streamToDrop(
       ({ isClosing }) => Number(isClosing),
       (a, b) =>
         Number(b.isFinished) - Number(a.isFinished) ||
@@ -314,10 +316,11 @@ export class StreamTable {
   }
 
   /**
-   * The accepted stream to drop first: from the source with the most weight, the first
-   * in order. `undefined` when no stream has any weight.
+   * Chooses the accepted stream to drop. It sums `weigh` for each source, and takes the stream
+   * of the heaviest source that comes first by `order`. Returns `undefined` if all weights are
+   * 0.
    */
-  #worst(
+  #streamToDrop(
     weigh: (stream: Stream) => number,
     order: (a: Stream, b: Stream) => number,
   ): Stream | undefined {
@@ -350,20 +353,20 @@ export class StreamTable {
     stream.isFinished = true;
     if (!stream.isInbound || stream.isEnded) return this.#drop(stream);
     conn.closeWrite().catch(() => {});
-    this.#limit(stream, LINGER_MS);
+    this.#dropAfter(stream, LINGER_MS);
   }
 
   /** Drops the stream after this time, unless a later call sets another limit. */
-  #limit(stream: Stream, limitMs: number): void {
-    stream.cancelLimit?.();
-    stream.cancelLimit = setPeerTimeout(limitMs, () => this.#drop(stream));
+  #dropAfter(stream: Stream, limitMs: number): void {
+    stream.cancelTimeout?.();
+    stream.cancelTimeout = setPeerTimeout(limitMs, () => this.#drop(stream));
   }
 
   #drop(stream: Stream): void {
     if (stream.isGone) return;
     stream.isGone = true;
     stream.isClosing = true;
-    stream.cancelLimit?.();
+    stream.cancelTimeout?.();
     this.#streams.delete(stream.id);
     if (stream.isInbound) this.#inbound--;
     this.#discardWrites(stream);

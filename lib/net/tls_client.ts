@@ -6,9 +6,9 @@
  * the code that reads it. So we read it when a certificate is refused for the first time, try
  * again, and keep it from then on.
  *
- * Certificates are verified by the runtime's own TLS. Deno's `node:tls` is not fit for that:
- * in 2.9.6 it accepts a certificate of version 1 that only has the name of a trusted authority,
- * but not its signature.
+ * Certificates are verified by the runtime's own TLS. Deno's `node:tls` is not fit for that: in
+ * 2.9.6 it accepts a certificate of version 1 that names a trusted authority as its issuer
+ * without being signed by it.
  */
 
 import type { HostPort } from "../kit/address.ts";
@@ -18,13 +18,13 @@ import { fetchWith, machineCertificates, startTls } from "../platform/mod.ts";
 /** How Deno says that it has refused a certificate. */
 const REFUSED = /invalid peer certificate/;
 /**
- * The server's certificate could sign others. `openssl req -x509` makes it so, and curl,
- * OpenSSL and Node accept it for its own server.
+ * Matches Deno's error for a server certificate that is marked as a CA. `openssl req -x509`
+ * makes such certificates, and curl, OpenSSL and Node accept it for its own server.
  */
 const SELF_SIGNED = /CaUsedAsEndEntity/;
 
 export interface TlsTarget extends HostPort {
-  /** What the server is asked for, and what its certificate must be for. */
+  /** The server name (SNI), which the certificate must match. */
   readonly name: string;
   /** Further certificates in PEM: of authorities, or of the server itself. */
   readonly ca?: string | undefined;
@@ -33,9 +33,11 @@ export interface TlsTarget extends HostPort {
 }
 
 /** The certificates that the machine trusts, in PEM, once they were needed. */
-let ofMachine: readonly string[] | undefined;
+let systemCertificates: readonly string[] | undefined;
 
 /**
+ * Opens a TLS connection, and verifies the server by the rules at the top of this file.
+ *
  * @param dial connects to the target; it is called again for each attempt
  * @param signal ends the attempts; the caller closes the result
  * @throws {Error} if there is no connection, or the certificate is refused
@@ -87,25 +89,28 @@ export function fetchPooled(url: string, init: RequestInit): Promise<Response> {
   );
 }
 
-/** A second attempt is safe, because a server whose certificate is refused gets no request. */
+/**
+ * Runs `attempt`. If the certificate is refused, loads the machine's certificates and tries
+ * once more. That is safe, because a server whose certificate is refused gets no request.
+ */
 async function withTrust<Result>(
   ca: string | undefined,
   attempt: (certificates: readonly string[]) => Promise<Result>,
 ): Promise<Result> {
-  const knowsMachine = ofMachine !== undefined;
+  const hasSystemCertificates = systemCertificates !== undefined;
   try {
     return await attempt(trustedWith(ca));
   } catch (error) {
-    if (knowsMachine || !mentions(error, REFUSED)) throw error;
-    // If the list cannot be read, the refusal stands, and the next one tries again.
-    ofMachine ??= await machineCertificates().catch(() => undefined);
-    if (ofMachine === undefined) throw error;
+    if (hasSystemCertificates || !mentions(error, REFUSED)) throw error;
+    // If the list cannot be read, this attempt fails, and the next one reads it again.
+    systemCertificates ??= await machineCertificates().catch(() => undefined);
+    if (systemCertificates === undefined) throw error;
     return await attempt(trustedWith(ca));
   }
 }
 
 function trustedWith(ca: string | undefined): readonly string[] {
-  return [...(ca ? [ca] : []), ...ofMachine ?? []];
+  return [...(ca ? [ca] : []), ...systemCertificates ?? []];
 }
 
 /** Whether the message of an error or of one of its causes matches. */

@@ -1,15 +1,16 @@
 /**
- * Rests between the pieces of long work, in which the node answers others.
+ * Cooperative scheduling: long work runs in pieces, and yields so that the node can answer
+ * pings.
  *
- *     turn: at most 5 ms                  rest
+ *     turn: at most 5 ms                  socket poll
  *     ├─ piece ─ piece ─ ... ─ piece ─┤   ├─ pings, gossip ─┤   ├─ piece ─ ...
  *
- * As long as any promise can go on, the runtime looks at no socket at all. So jobs that only gave
- * way to each other would keep a ping waiting until all of them are done. They share their turns
- * and rests instead.
+ * The runtime polls no socket while a promise callback is ready to run. Jobs that yielded only
+ * to each other would therefore keep a ping waiting until all of them are done. So all jobs
+ * share one turn, after which the sockets are polled.
  *
- * The node also rests whenever no piece is waiting, so a request waits only if there was too much
- * work before it.
+ * The sockets are also polled whenever no piece is waiting, so a request waits only if there
+ * was too much work before it.
  */
 
 import { reportError } from "../platform/mod.ts";
@@ -17,25 +18,26 @@ import { monotonicMs, pause } from "./clock.ts";
 
 const TURN_MS = 5;
 /**
- * After so many steps of promises, a piece has done its work, or waits for something else.
- * The answer to a request takes about ten.
+ * After this many microtasks, a piece has either finished or is waiting for I/O. The answer to
+ * a request takes about ten.
  */
-const STEPS = 16;
+const MICROTASKS_PER_PIECE = 16;
 
-/** Jobs that may go on, by their sources; the source that has waited for longest first. */
+/** Functions that resume waiting jobs, by source. The source that has waited longest is first. */
 const waiting = new Map<string, (() => void)[]>();
 let isWorking = false;
-/** Resolves when the node has looked at its sockets since the turn began. */
-let resting: Promise<void> | undefined;
+/** Resolves when the runtime has polled the sockets since the current turn began. */
+let polled: Promise<void> | undefined;
 let turnEndMs = 0;
 
 /**
- * Resolves when the next piece may begin: at once as long as the turn lasts, or else after a
- * rest. Do its work right after that. A piece should take a few milliseconds at most.
+ * Resolves when the next piece may begin: at once as long as the turn lasts, or else after the
+ * sockets have been polled. Do the piece's work directly afterwards. A piece should take a few
+ * milliseconds at most.
  */
 export async function yieldToSockets(): Promise<void> {
-  if (resting !== undefined && monotonicMs() < turnEndMs) return;
-  await (resting ??= lookAtSockets());
+  if (polled !== undefined && monotonicMs() < turnEndMs) return;
+  await (polled ??= pollSockets());
   await takeTurn("");
 }
 
@@ -43,7 +45,8 @@ export async function yieldToSockets(): Promise<void> {
  * Resolves when the answer to a request may begin: at once if the node has time. The runtime may
  * hand over a hundred requests at a time, so they begin one after another.
  *
- * @param source whose work it is; a flood from one client does not delay that for others
+ * @param source the client that asks; sources take turns, so a flood from one does not delay
+ * others
  */
 export function takeTurn(source: string): Promise<void> {
   return new Promise((begin) => {
@@ -54,26 +57,27 @@ export function takeTurn(source: string): Promise<void> {
   });
 }
 
+/** Resumes waiting jobs one at a time, round robin by source. */
 async function work(): Promise<void> {
   isWorking = true;
   for (const [source, jobs] of waiting) {
-    if (resting !== undefined && monotonicMs() >= turnEndMs) await resting;
-    if (resting === undefined) {
+    if (polled !== undefined && monotonicMs() >= turnEndMs) await polled;
+    if (polled === undefined) {
       turnEndMs = monotonicMs() + TURN_MS;
-      resting = lookAtSockets();
+      polled = pollSockets();
     }
     jobs.shift()?.();
-    // Behind all others. This loop gets there, too.
+    // Move the source to the end of the map. This loop also visits entries that are added.
     waiting.delete(source);
     if (jobs.length > 0) waiting.set(source, jobs);
-    for (let step = 0; step < STEPS; step++) await undefined;
+    for (let step = 0; step < MICROTASKS_PER_PIECE; step++) await undefined;
   }
   isWorking = false;
 }
 
-async function lookAtSockets(): Promise<void> {
-  // What has arrived comes between two timers, but perhaps not before the first one.
+async function pollSockets(): Promise<void> {
+  // The runtime polls the sockets between two timers, but not always before the first.
   await pause(0);
   await pause(0);
-  resting = undefined;
+  polled = undefined;
 }

@@ -23,17 +23,17 @@ const DATAGRAM_BYTES_MAX = 65_536;
 const SENDS_PENDING_MAX = 1_024;
 /** How many destinations to cache; beyond that, the cache is cleared. */
 const ADDRESSES_MAX = 8_192;
-/** How many failed reads need no pause: some only say that a packet was not delivered. */
+/** Failed reads up to this rate need no pause, since some only report an undelivered packet. */
 const READ_ERROR_RATE: BudgetRate = { perSecond: 1_000, burst: 1_000 };
-/** Pause after each further one, ms: a broken socket must not spin. */
+/** Pause after each failed read beyond that rate, ms, so that a broken socket does not spin. */
 const READ_ERROR_PAUSE_MS = 10;
 
 export interface UdpHandlers {
   /** `bytes` is overwritten by the next packet. */
   onPacket(from: string, bytes: Uint8Array): void;
   /**
-   * Asked after each packet: for how long not to read further ones, ms; 0 to go on. The
-   * system keeps some hundred packets and drops the others, which costs us nothing.
+   * Called after each packet. Returns how long to stop reading, ms, or 0 to continue. Meanwhile
+   * the kernel buffers a few hundred packets and drops the others, which costs us nothing.
    */
   pauseMs?(): number;
   readonly onSocketError: OnSocketError;
@@ -114,7 +114,11 @@ export class UdpSocket {
     this.#conn.close();
   }
 
-  /** @throws {TypeError} when this socket cannot send to the address */
+  /**
+   * Converts `ip:port` to the form that this socket needs, and caches the result.
+   *
+   * @throws {TypeError} when this socket cannot send to the address
+   */
   #addressOf(to: string): UdpAddress {
     const known = this.#addresses.get(to);
     if (known !== undefined) return known;

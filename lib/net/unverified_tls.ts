@@ -9,7 +9,11 @@ import { type HostPort, parseIp } from "../kit/address.ts";
 import type { Conn } from "../platform/contract.ts";
 import { opened } from "../platform/node/conn.ts";
 
-/** @param name what the server is asked for */
+/**
+ * Connects with TLS, and accepts any certificate.
+ *
+ * @param name the server name (SNI)
+ */
 export async function connectUnverified(
   to: HostPort,
   name: string,
@@ -19,10 +23,11 @@ export async function connectUnverified(
 }
 
 /**
- * Trusts a server that has one of these certificates itself, for its name and its time.
+ * Connects with TLS, and accepts only a server whose own certificate is one of `trusted`,
+ * matches the name, and is currently valid. No chain of signatures is followed.
  *
  * @param trusted certificates in PEM
- * @throws {Error} if it has another one, or that is not valid
+ * @throws {Error} if the server's certificate fails any of these checks
  */
 export async function connectTrusted(
   to: HostPort,
@@ -59,6 +64,7 @@ function connectTo(
 const CERTIFICATES =
   /-----BEGIN CERTIFICATE-----([^-]*)-----END CERTIFICATE-----/g;
 
+/** Returns why the certificate is not accepted, or `undefined` if it is. */
 function mistakeIn(
   certificate: X509Certificate | undefined,
   name: string,

@@ -5,12 +5,16 @@
  * Not for time limits, process groups and output: `lib/net/program.ts` adds them.
  */
 
-/** Time from the start of an agent until it is at rest, ms. */
-const REST_MS = 1_000;
+/** By this time after its start, an agent has usually become idle, ms. */
+const IDLE_AFTER_MS = 1_000;
 
 const pids = new Set<number>();
 
-/** @throws {Error} the runtime's, if the program cannot be started */
+/**
+ * Starts a child process, and remembers its pid until it ends.
+ *
+ * @throws {Error} the runtime's, if the program cannot be started
+ */
 export function startChild(
   path: string,
   options: Deno.CommandOptions,
@@ -40,14 +44,20 @@ export function askSystemTool(
   }
 }
 
-/** As process 1, the agent fetches the exit status of all other children itself. */
+/**
+ * Whether the runtime waits for this child. An agent that runs as process 1 reaps all other
+ * children itself.
+ */
 export function isLeftToRuntime(pid: number): boolean {
   return pids.has(pid);
 }
 
-/** Loads the runtime's part for processes early. With the first process, it takes 10 ms. */
+/**
+ * Loads Deno's code for child processes once the agent is idle. Otherwise that would delay the
+ * first child by 10 ms.
+ */
 export function expectChildren(): Disposable {
-  const timer = setTimeout(() => Deno.Command, REST_MS);
+  const timer = setTimeout(() => Deno.Command, IDLE_AFTER_MS);
   return { [Symbol.dispose]: () => clearTimeout(timer) };
 }
 

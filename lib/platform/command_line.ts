@@ -1,21 +1,23 @@
 /**
- * Has `ps` show the command as it was typed: `/usr/local/bin/serf agent -node=web1`.
+ * Makes `ps` show the command as it was typed: `/usr/local/bin/serf agent -node=web1`.
  *
- * A launcher (`launcher.ts`) starts the runtime with a kilobyte of flags, among
- * which `pgrep -f 'serf agent'` finds nothing. The system shows the memory where a process
- * has got its arguments, one after another, and then its environment:
+ * A launcher (`launcher.ts`) starts the runtime with a kilobyte of flags, among which
+ * `pgrep -f 'serf agent'` finds nothing. `ps` reads the memory in which the process received
+ * its arguments, so we overwrite that memory. The environment follows it:
  *
  *     before   /.../serf run FLAGS... /.../start.js agent -node=web1     SERF_PROGRAM=...
  *     after    /usr/local/bin/serf agent -node=web1 (zeros)              SERF_PROGRAM=...
  *
- * Deno has copied them by now. Other programs do the same (setproctitle).
+ * This is safe, because Deno has copied the arguments by now. Other programs do the same
+ * (setproctitle).
  */
 
 import { openLibc } from "./libc.ts";
 
 /**
- * Addresses are numbers, because pointers need the permission for all libraries. Deno
- * compiles a fast call for each function that blocks, which takes longer than all the rest.
+ * Addresses are numbers, because pointers need the permission for all libraries. Deno compiles
+ * a fast call for each function that blocks, which would take longer than all our calls, so two
+ * are `nonblocking`.
  */
 const SYMBOLS = {
   program_invocation_name: { type: "usize" },
@@ -29,12 +31,14 @@ const SYMBOLS = {
 } as const;
 
 /**
- * Changes nothing on systems whose C library does not tell where the arguments are.
+ * Overwrites the command line. Changes nothing on systems whose C library does not tell where
+ * the arguments are.
  *
  * The environment must stay as it is meanwhile.
  *
  * @param program replaces the runtime, its flags and the script
- * @param variable the name of one that the process has had since its start
+ * @param variable an environment variable that the process has had since its start; its address
+ * ends the search for the arguments
  */
 export async function showCommandLine(
   program: string,
@@ -47,22 +51,23 @@ export async function showCommandLine(
       SYMBOLS,
     ).symbols;
     const limit = await getenv(utf8Bytes(`${variable}\0`));
-    // Where each argument begins, and then some variables.
-    const places: bigint[] = [];
+    // The address of each argument, followed by those of some environment variables.
+    const starts: bigint[] = [];
     let at = BigInt(program_invocation_name);
-    for (; at < limit; at += strlen(at) + 1n) places.push(at);
+    for (; at < limit; at += strlen(at) + 1n) starts.push(at);
     const lengths = [script, ...Deno.args]
       .map((text) => BigInt(utf8Bytes(text).length + 1));
-    const placeOf = (i: number) => places[i] ?? 0n;
-    const first = places.findIndex((_, i) =>
+    const startOf = (i: number) => starts[i] ?? 0n;
+    // Find the script and its arguments by their lengths, since we cannot read the memory.
+    const first = starts.findIndex((_, i) =>
       lengths.every((length, j) =>
-        placeOf(i + j + 1) - placeOf(i + j) === length
+        startOf(i + j + 1) - startOf(i + j) === length
       )
     );
     if (first < 0) return;
-    const begin = placeOf(0);
+    const begin = startOf(0);
     const line = new Uint8Array(
-      Number(placeOf(first + lengths.length) - begin),
+      Number(startOf(first + lengths.length) - begin),
     );
     const typed = utf8Bytes([program, ...Deno.args, ""].join("\0"));
     if (typed.length > line.length) return;

@@ -1,9 +1,8 @@
 /**
  * What the library needs of the run-time: sockets, files, and a few facts about the machine.
  *
- * `deno.ts` and `node.ts` export the same functions, and `mod.ts` those of the run-time
- * that is there. The types are the part of Deno's own that we use, so Deno's objects need no
- * wrapper.
+ * `deno.ts` and `node.ts` export the same functions, and `mod.ts` chooses between them. The
+ * types are the part of Deno's own that we use, so Deno's objects need no wrapper.
  *
  * Errors of the system have its code, such as `ECONNREFUSED`, in `code`.
  *
@@ -56,7 +55,7 @@ export interface TcpListener {
 
 export interface UdpConn {
   readonly addr: NetAddress;
-  /** The packet is a part of the given buffer. */
+  /** Waits for a packet. The result is a view of the given buffer. */
   receive(into: Uint8Array): Promise<[Uint8Array, NetAddress]>;
   send(bytes: Uint8Array, to: UdpAddress): Promise<number>;
   close(): void;
@@ -93,6 +92,7 @@ export interface OpenFile extends Disposable {
   close(): void;
 }
 
+/** An IP address of a network interface, with the name of that interface. */
 export interface LocalAddress {
   readonly name: string;
   readonly address: string;
@@ -142,6 +142,7 @@ export interface Platform {
    * @throws {Error} if they cannot be read; always on Node, whose own options decide
    */
   machineCertificates(): Promise<readonly string[]>;
+  /** Returns an HTTP client for a Unix socket. */
   fetcherOf(socketPath: string): SocketFetcher;
 
   hostName(): string;
@@ -163,10 +164,11 @@ export interface Platform {
   rename(from: string, to: string): Promise<void>;
   removeFile(path: string): Promise<void>;
   stat(path: string): Promise<FileInfo>;
+  /** Creates an empty file with a new name, and returns its path. */
   makeTempFile(folder: string, prefix: string): Promise<string>;
 
-  /** Tells the program about a mistake of its own, as of an uncaught error. */
+  /** Reports a bug as an uncaught error, which ends the process unless the program handles it. */
   reportError(error: unknown): void;
-  /** The system's own words, such as `Connection refused`; `undefined` for other errors. */
+  /** The operating system's message, such as `Connection refused`; `undefined` for other errors. */
   systemMessage(error: unknown): string | undefined;
 }

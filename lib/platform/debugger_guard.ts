@@ -39,7 +39,10 @@ const SYMBOLS = {
   abs: { type: "pointer" },
 } as const;
 
-/** Why the debugger cannot be kept shut, but is closed as soon as a signal has opened it. */
+/**
+ * Why our signal handler could not be installed; `undefined` if it was. Without the handler, we
+ * close the debugger as soon as a signal has opened it.
+ */
 export let debuggerGuardError: string | undefined;
 /** Whether the guard still needs the permission `sys`, to close an open debugger. */
 export let isDebuggerClosing = false;

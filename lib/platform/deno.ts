@@ -13,7 +13,7 @@ import type {
   UdpConn,
 } from "./contract.ts";
 
-/** Deno may add its own operation after the number. */
+/** Extracts the system's message from Deno's, such as `Connection refused (os error 111)`. */
 const SYSTEM_ERROR = /^(.*?) \(os error \d+\)/;
 
 // --- Sockets -------------------------------------------------------------------

@@ -14,14 +14,14 @@ export const STEERING_VARIABLES = [
   "DENO_NO_UPDATE_CHECK",
 ] as const;
 
-/** Before the name of such a variable, for its value from before the start. */
+/** The launcher saves the user's own value of each such variable under this prefix. */
 export const KEPT_PREFIX = "SERF_KEPT_";
 
-/** What a launcher tells the program. */
+/** The environment variables in which a launcher passes information to the program. */
 export const LAUNCHER_VARIABLES = {
   /** The kind of launcher; see `executableKind`. */
   kind: "SERF_LAUNCHER",
-  /** How the file was called. */
+  /** The program's name as the user typed it, for `ps`. */
   program: "SERF_PROGRAM",
   /** A descriptor of the working directory, if that was removed and the launcher had to leave it. */
   directory: "SERF_DIRECTORY_FD",
@@ -35,8 +35,8 @@ export function executableKind(): string {
 }
 
 /**
- * Call it once, before the program reads its environment or a file. Without a launcher it does
- * nothing.
+ * Restores the command line, the working directory and the environment. Call it once, before
+ * the program reads its environment or a file. Without a launcher it does nothing.
  *
  * @throws {Error} if it cannot return to the working directory
  */
@@ -54,7 +54,7 @@ export async function takeOverFromLauncher(): Promise<void> {
   restoreEnvironment();
 }
 
-/** Never asks for a permission at the terminal. */
+/** Returns the kind of launcher, or `undefined` without one. Never prompts for a permission. */
 function launcherKind(): string | undefined {
   if (Deno.build.standalone) return undefined;
   const variable = LAUNCHER_VARIABLES.kind;
@@ -62,7 +62,10 @@ function launcherKind(): string | undefined {
   return state === "granted" ? Deno.env.get(variable) : undefined;
 }
 
-/** Otherwise relative paths would name files of the directory where the launcher has gone. */
+/**
+ * Returns to the original working directory. Otherwise relative paths would refer to the
+ * directory that the launcher changed to.
+ */
 function returnToDirectory(descriptor: number): void {
   const libc = openLibc({
     fchdir: { parameters: ["i32"], result: "i32" },

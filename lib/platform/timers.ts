@@ -1,5 +1,5 @@
 /**
- * Gives this program timers without Node's layer.
+ * Replaces `setTimeout` and `setInterval` with cheaper timers that bypass Deno's Node layer.
  *
  * Deno's `setTimeout` and `setInterval` are Node's. The first call loads 22 modules, which
  * takes an agent 1.6 MB of private memory and 10 ms of its start, and each further call

@@ -1,7 +1,7 @@
 /**
- * Errors that nobody has caught, thrown or in a promise. They end the program (`cmd/mod.ts`).
+ * Handles uncaught exceptions and unhandled rejections, which end the program (`cmd/mod.ts`).
  *
- * Work that nobody awaits has a `catch`. If a peer, a child or a file can make the work fail,
+ * Every background promise has a `catch`. If a peer, a child or a file can make the work fail,
  * the `catch` logs that, and the agent continues. If only a bug of ours can, it calls
  * `reportError`, which leads here: an agent without one of its loops must not look healthy.
  */

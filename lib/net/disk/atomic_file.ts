@@ -1,6 +1,6 @@
 /**
- * Replaces a file atomically: whoever reads it, even after a crash, finds either
- * the old contents or the new ones.
+ * Replaces a file atomically: a reader, even after a crash, finds either the old contents or
+ * the new ones.
  *
  * The new contents are written to a temporary file beside the old one, flushed to
  * disk, and renamed. A leftover of an earlier crash is overwritten. If the path
@@ -24,7 +24,7 @@ import { folderOf } from "./paths.ts";
 
 export { writeAll };
 
-/** Errors for a mounted file, a folder of others, one that is read-only. */
+/** Errors for a bind-mounted file, and for a folder that is another user's or is read-only. */
 const ONLY_WRITABLE = ["EBUSY", "EACCES", "EPERM", "EROFS"];
 
 export const TEMPORARY_SUFFIX = ".new";
@@ -35,13 +35,14 @@ export interface ReplaceOptions {
   /** The temporary file, in the same folder; default the target with `.new`. */
   readonly temporary?: string;
   /**
-   * Gives the temporary file the owner of the old one, for instance. If that is refused, the
-   * old file is written in place, and keeps them.
+   * Adjusts the temporary file, for example to give it the owner of the old file. If the system
+   * refuses that, the old file is overwritten in place, and so keeps its owner.
    */
   readonly prepare?: (temporary: string) => Promise<void>;
   /**
-   * Called with the temporary file when it is complete. If it throws, the old file
-   * stays, and the error is passed on. Nothing is written in place before.
+   * Called with the temporary file when it is complete. If it throws, the old file stays, and
+   * the error is passed on. The file is never overwritten in place before this check has
+   * passed.
    */
   readonly check?: (temporary: string) => Promise<void>;
 }
@@ -79,10 +80,11 @@ export function isOnlyWritable(error: unknown): boolean {
 }
 
 /**
- * Writes over the old bytes and cuts the rest off afterwards, so that a full disk does
- * not leave an empty file.
+ * Writes over the old bytes and truncates afterwards, so that a full disk does not leave an
+ * empty file.
  *
- * @param refusal why the file cannot be replaced, which is thrown if there is none
+ * @param refusal why the file could not be replaced; it is thrown if the old file cannot be
+ * read
  */
 async function overwrite(
   path: string,
@@ -101,13 +103,13 @@ async function overwrite(
   try {
     await write(contents);
   } catch (error) {
-    // If it could not be opened, nothing has changed.
+    // Try to restore the old contents. If the file could not be opened, nothing has changed.
     await write(before).catch(() => {});
     throw error;
   }
 }
 
-/** Follows links, if there is a file already. */
+/** Resolves symbolic links. Returns the path unchanged if the file does not exist. */
 export async function targetOf(path: string): Promise<string> {
   try {
     return await realPath(path);
@@ -122,7 +124,7 @@ async function writeAndSync(
   contents: Uint8Array,
   mode: number,
 ): Promise<void> {
-  // Removed, not truncated: a leftover may be a link or have other permissions.
+  // A leftover is removed, not truncated, because it may be a link or have other permissions.
   await removeIfThere(path);
   using file = await openFile(path, { write: true, createNew: true, mode });
   await writeAll(file, contents);
@@ -137,7 +139,7 @@ async function removeIfThere(path: string): Promise<void> {
   }
 }
 
-/** Flushes the folder, which holds the new name. The contents are safe without it. */
+/** Flushes the folder, so that the rename survives a crash. Errors are ignored. */
 async function syncFolder(path: string): Promise<void> {
   try {
     using folder = await openFile(path, { read: true });

@@ -5,7 +5,8 @@ import { stat } from "../../platform/mod.ts";
 import { isSystemError } from "../system_error.ts";
 
 /**
- * What others have done to a file, such as `/a/file was deleted`. Never rejects.
+ * Describes what another program has done to a file, such as `/a/file was deleted`. Never
+ * rejects.
  *
  * @param file the file that we have opened at this path, if any
  * @param isOurSize whether our own writes explain a size, bytes

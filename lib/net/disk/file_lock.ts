@@ -9,8 +9,8 @@
  *        └──▶ lock it, exclusive ──refused──▶ read who holds it
  *                 └──granted──▶ its holder has ended: remove it, and begin again
  *
- * The system releases the lock of a process that ends, so a file that a killed process has left
- * means nothing. The holder's lock is shared so that others can read its name on Windows, too.
+ * The system releases the lock of a process that ends, so the leftover file of a killed process
+ * blocks no one. The holder's lock is shared so that others can read its name on Windows, too.
  * Only a process that has locked a file removes it. An existing file is never written, because
  * root may work in a folder in which another user can make links.
  */
@@ -23,9 +23,12 @@ import { targetOf } from "./atomic_file.ts";
 import { changeOf } from "./file_change.ts";
 import { pathIn } from "./paths.ts";
 
-/** Not `.lock`, which scripts may use with flock(1) around our commands. */
+/**
+ * The suffix is not `.lock`, because scripts may use that name with flock(1) around our
+ * commands.
+ */
 const SUFFIX = ".serf-lock";
-/** Processes of other users must see whether it is held, such as after a run with sudo. */
+/** All users may read a lock file, so that they can see whether it is held, as after `sudo`. */
 const MODE = 0o644;
 const HOLDER_BYTES_MAX = 512;
 const UNKNOWN_HOLDER = "another process";
@@ -45,24 +48,35 @@ export type LockResult =
   | { readonly is: "impossible"; readonly reason: string };
 
 export interface LockOptions {
-  /** Who asks, for people: `the agent "web1" (process 17)`. */
+  /** Describes the caller in messages, such as `the agent "web1" (process 17)`. */
   readonly holder: string;
   /** How long to wait for another holder, ms. */
   readonly waitMs: number;
 }
 
-/** What the writer of a file needs of the locks of its agent. */
+/** Lets a part of the agent lock a file before it writes to it. */
 export interface FileClaims {
-  /** @returns why the file must not be written; `undefined` if it may */
+  /**
+   * Locks the file for this agent.
+   *
+   * @returns why the file must not be written; `undefined` if it may
+   */
   claim(path: string): Promise<string | undefined>;
 }
 
-/** The lock of a file, which need not exist. All links to the file have the same lock. */
+/**
+ * Returns the path of the lock for a file, which need not exist. Symbolic links to the file
+ * share its lock.
+ */
 export async function lockPathOfFile(path: string): Promise<string> {
   return await targetOf(path).catch(() => path) + SUFFIX;
 }
 
-/** @param use what the folder is locked for, since one folder may serve several purposes */
+/**
+ * Returns the path of the lock for a folder.
+ *
+ * @param use what the folder is locked for, since one folder may serve several purposes
+ */
 export function lockPathInFolder(folder: string, use: string): string {
   return pathIn(folder, `.${use}${SUFFIX}`);
 }
@@ -80,7 +94,7 @@ export async function takeLock(
   }
 }
 
-/** Who holds a lock; `undefined` if it is free, or if we cannot tell. Changes nothing. */
+/** Returns the holder of a lock, or `undefined` if it is free or unreadable. Changes nothing. */
 export async function holderOf(path: string): Promise<string | undefined> {
   try {
     using file = await openExisting(path);
@@ -112,7 +126,11 @@ async function tryLock(path: string, holder: string): Promise<LockResult> {
   }
 }
 
-/** @returns `undefined` if the file exists, or another process took ours for a leftover */
+/**
+ * Creates the lock file and locks it.
+ *
+ * @returns `undefined` if the file exists, or if another process removed ours as a leftover
+ */
 async function create(
   path: string,
   holder: string,
@@ -131,7 +149,7 @@ async function create(
     file.close();
   };
   try {
-    // On a full disk, the lock works without the name.
+    // On a full disk, the lock works without the holder's name.
     await writeAll(file, utf8Bytes(`${holder}\n`)).catch(() => {});
     if (await file.tryLock(false) && await isAt(path, file)) {
       const isLost = async (): Promise<boolean> =>
@@ -146,7 +164,11 @@ async function create(
   return undefined;
 }
 
-/** @returns `undefined` if the file is gone now */
+/**
+ * Removes a stale lock file, or reports its holder.
+ *
+ * @returns `undefined` if the file is gone now
+ */
 async function removeUnlessHeld(path: string): Promise<LockResult | undefined> {
   try {
     using file = await openExisting(path);

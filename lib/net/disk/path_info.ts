@@ -1,8 +1,8 @@
-/** What the system says about a path. */
+/** Looks up the real location and the permissions of a path. */
 
 import { fileNameOf, folderOf, pathIn } from "./paths.ts";
 
-/** The path without links, also of a file that is not there yet. */
+/** Resolves symbolic links. For a missing file, it resolves those of the folder. */
 export function pathWithoutLinks(path: string): string {
   try {
     return Deno.realPathSync(path);
@@ -15,7 +15,7 @@ export function pathWithoutLinks(path: string): string {
   }
 }
 
-/** Who may use a file: its last nine bits; `undefined` if there is none, or on Windows. */
+/** Returns the permission bits of a file, or `undefined` if it is missing, and on Windows. */
 export async function modeOf(path: string): Promise<number | undefined> {
   // Deno makes up a mode there, whatever the file's access list says.
   if (Deno.build.os === "windows") return undefined;

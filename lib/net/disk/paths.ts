@@ -2,7 +2,7 @@
  * Takes paths apart and joins them. No other file looks for the separator in a path.
  *
  * Windows has two separators, drives and shares, so `node:path` does the work there. Other
- * systems only have the slash, and do without that module, which would cost each agent 6 MB
+ * systems only have the slash, so there we avoid that module, which would cost each agent 6 MB
  * and 15 ms.
  *
  * The last argument of each function is for tests.
@@ -14,14 +14,14 @@ import { windowsPaths } from "../../platform/mod.ts";
 type Rules = PathRules | undefined;
 
 /**
- * The folder that holds a file; `.` for a name alone. Only a root ends in a separator. As in
- * Go, the folder of `a/b/` is `a/b`.
+ * The folder that holds a file; `.` for a bare file name. Only a root ends in a separator. As
+ * in Go, the folder of `a/b/` is `a/b`.
  */
 export function folderOf(
   path: string,
   windows: Rules = windowsPaths(),
 ): string {
-  // With a name at its end, a path keeps its last folder.
+  // The appended letter keeps `dirname` from dropping the last folder of `a/b/`.
   if (windows !== undefined) return windows.dirname(`${path}x`);
   let end = path.lastIndexOf("/");
   if (end < 0) return ".";
@@ -29,7 +29,7 @@ export function folderOf(
   return path.slice(0, end) || "/";
 }
 
-/** What follows the last separator. */
+/** Returns the part of a path after its last separator. */
 export function fileNameOf(
   path: string,
   windows: Rules = windowsPaths(),

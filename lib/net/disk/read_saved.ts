@@ -1,16 +1,19 @@
-/** Reads a file that a person has written. */
+/** Reads files that users write, such as configuration, with a limit on their size. */
 
 import { concatBytes } from "../../kit/bytes.ts";
 import { savedText } from "../../kit/saved_text.ts";
 import { usingFile } from "../system_error.ts";
 
 interface ReadSavedOptions {
+  /** Largest accepted size; 1 MiB by default. */
   readonly bytesMax?: number;
   /** Whether to wait for the writer of a named pipe, possibly forever. */
   readonly mayBePipe?: boolean;
 }
 
 /**
+ * Reads a text file in any encoding that `savedText` understands.
+ *
  * @returns its text, by the rules of `savedText`
  * @throws {TextMistake} if it is no text; the message does not name the file
  * @throws {Error} `open PATH: permission denied`, caused by the system's error
@@ -22,7 +25,12 @@ export async function readSaved(
   return savedText(await readLimited(path, options));
 }
 
-/** @throws {Error} as above */
+/**
+ * Reads the bytes of a file.
+ *
+ * @throws {RangeError} if it is larger than `bytesMax`
+ * @throws {Error} if it cannot be read, or is not a regular file
+ */
 export async function readLimited(
   path: string,
   { bytesMax = 1_048_576, mayBePipe = false }: ReadSavedOptions,
@@ -48,5 +56,5 @@ export async function readLimited(
   });
 }
 
-/** Most files are smaller. */
+/** Size of one read. Most files fit into it. */
 const PART_BYTES = 16_384;

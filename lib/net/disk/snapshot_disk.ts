@@ -8,12 +8,13 @@
  *   if that fails, too, only a replacement of the whole file is accepted.
  * - A replacement that fails leaves the old file.
  *
- * If other programs delete or replace the file, we would keep writing to one without
- * a name; `change` notices that.
+ * If other programs delete or replace the file, we would keep writing to an unlinked file;
+ * `change` detects that.
  *
- * Agents keep each other out with `file_lock.ts`. The snapshot itself is locked, too, for those
- * that do not look there: earlier releases, nodes of the library, and containers that mount only
- * this file. On Windows it is not, because nobody could read it then.
+ * Agents keep each other out with `file_lock.ts`. The snapshot itself is locked, too, for
+ * programs that do not see that lock file: earlier releases, nodes of the library, and
+ * containers that mount only this file. On Windows it is not locked, because a lock would keep
+ * readers out.
  *
  * Not for: deciding when to write, or handling errors (`snapshot_store.ts`).
  */
@@ -39,16 +40,16 @@ import { changeOf } from "./file_change.ts";
 import { SnapshotError } from "./snapshot_error.ts";
 import { checkUsable } from "./usable.ts";
 
-/** Permissions of a new file: it has names and addresses. An old one keeps its own. */
+/** A new file is private, because it lists names and addresses. An existing file keeps its mode. */
 const MODE = 0o600;
 /** Suffix of the temporary file of a replacement, the same as Serf's. */
 const TEMPORARY_SUFFIX = ".compact";
-/** Suffix of a file of garbage that was moved aside. A later one replaces it. */
+/** Suffix of a corrupt file that was moved aside. A later corrupt file replaces it. */
 const DAMAGED_SUFFIX = ".damaged";
 /** Largest file to read, bytes. Files are compacted long before they reach it. */
 const FILE_BYTES_MAX = 256 * 1_024 * 1_024;
 
-/** Calls must not overlap. */
+/** What the store needs of the file. Calls must not overlap. */
 export type SnapshotDisk = Pick<
   FileDisk,
   "append" | "change" | "close" | "replace" | "sync"
@@ -60,10 +61,12 @@ export interface OpenedSnapshot {
 }
 
 /**
- * Opens and reads the file. Creates it if missing, but not its folder. A file of garbage is
- * moved aside, with a complaint.
+ * Opens and reads the file, and removes an incomplete last line. Creates the file if it is
+ * missing, but not its folder. A file that holds only binary garbage is moved aside with a
+ * warning.
  *
- * @throws {SnapshotError} when it cannot be read, or is a text file of another program
+ * @throws {SnapshotError} when it cannot be opened or read, is not a regular file, is larger
+ * than 256 MiB, or is a text file of another program
  */
 export async function openSnapshotFile(
   path: string,
@@ -83,7 +86,7 @@ export async function openSnapshotFile(
   return withWarning(await open(path, options), text);
 }
 
-/** A file has neither a line of a snapshot nor other text. */
+/** The file contains no snapshot line, and is not a text file either. */
 class GarbageError extends Error {
   override name = "GarbageError";
 }
@@ -103,7 +106,7 @@ async function open(
   }
 }
 
-/** Renames the file; a link to it stays. @returns its new path */
+/** Renames the file, but not a symbolic link to it, and returns the new path. */
 async function moveAside(path: string): Promise<string> {
   try {
     const real = await realPath(path);
@@ -123,7 +126,11 @@ function withWarning(
   return { disk, restored: { ...restored, complaints } };
 }
 
-/** @throws {SnapshotError} if `openSnapshotFile` would fail; changes nothing */
+/**
+ * Checks the file without changing it.
+ *
+ * @throws {SnapshotError} if `openSnapshotFile` would fail
+ */
 export async function checkSnapshotFile(path: string): Promise<void> {
   await checkUsable(path, async () => {
     using file = await openFile(path, { read: true, append: true });
@@ -136,7 +143,11 @@ export async function checkSnapshotFile(path: string): Promise<void> {
   });
 }
 
-/** @throws {Error} if it is not a regular file, or too large */
+/**
+ * Returns the permission bits of the open file.
+ *
+ * @throws {Error} if it is not a regular file, or too large
+ */
 async function modeOf(path: string, file: OpenFile): Promise<number> {
   const { isFile, size, mode } = await file.stat();
   if (!isFile) throw new Error(`open ${path}: not a regular file`);
@@ -187,7 +198,9 @@ class FileDisk {
   readonly #mode: number;
   /** Absent after a replacement until the new file is opened. */
   #file: OpenFile | undefined;
+  /** Length of all complete lines, bytes. */
   #bytes: number;
+  /** Whether an incomplete line may follow the complete ones. */
   #isTorn: boolean;
 
   /** @param path without links, so that a temporary file lies beside the real one */
@@ -205,7 +218,11 @@ class FileDisk {
     this.#isTorn = isTorn;
   }
 
-  /** What others have done to the file, such as `/a/file was deleted`, if anything. Never fails. */
+  /**
+   * Checks that the file is still the one that we wrote. Never fails.
+   *
+   * @returns `undefined` if so; otherwise what happened, such as `/a/file was deleted`
+   */
   change(): Promise<string | undefined> {
     return changeOf(
       this.#path,
@@ -217,16 +234,20 @@ class FileDisk {
   /** Removes an incomplete last line. If that fails, so does the next `append`. */
   async mend(): Promise<void> {
     try {
-      await this.#untorn();
+      await this.#openWithoutTornLine();
     } catch {
       // The next append tries again and reports the reason.
     }
   }
 
-  /** @throws {Error} when the lines were not written completely */
+  /**
+   * Appends complete lines. After a failure, a partly written line is removed if possible.
+   *
+   * @throws {Error} when the lines were not written completely
+   */
   async append(lines: Uint8Array): Promise<void> {
     try {
-      const file = await this.#untorn();
+      const file = await this.#openWithoutTornLine();
       this.#isTorn = true;
       await writeAll(file, lines);
       this.#isTorn = false;
@@ -239,7 +260,11 @@ class FileDisk {
     }
   }
 
-  /** @throws {Error} when the file still has the old contents */
+  /**
+   * Replaces the whole file atomically.
+   *
+   * @throws {Error} when the file still has the old contents
+   */
   async replace(contents: Uint8Array): Promise<void> {
     if (hasMandatoryLocks()) {
       // Windows may refuse to replace an open file, and we hold no lock on it there.
@@ -267,7 +292,7 @@ class FileDisk {
     await this.#opened().catch(() => {});
   }
 
-  /** A replacement is flushed when it is written. */
+  /** Flushes appended lines to disk. A replacement is already flushed when it is written. */
   async sync(): Promise<void> {
     await this.#file?.syncData();
   }
@@ -284,7 +309,7 @@ class FileDisk {
     return this.#file;
   }
 
-  async #untorn(): Promise<OpenFile> {
+  async #openWithoutTornLine(): Promise<OpenFile> {
     const file = await this.#opened();
     if (this.#isTorn) {
       // Windows does not truncate a file through a handle that appends.
@@ -296,7 +321,11 @@ class FileDisk {
   }
 }
 
-/** @returns false when another process holds the file */
+/**
+ * Locks the snapshot itself, where the system allows that.
+ *
+ * @returns false when another process holds the file
+ */
 async function tryLock(file: OpenFile): Promise<boolean> {
   if (hasMandatoryLocks()) return true;
   try {

@@ -8,9 +8,9 @@
  *                                 |
  *                     the engine writes the whole snapshot again
  *
- * Lines are written as soon as the previous write is done, all waiting lines
- * together; Serf may take 500 ms. A replacement makes earlier lines obsolete, but
- * they are kept until it succeeds.
+ * Lines are written as soon as the previous write is done, all waiting lines together;
+ * HashiCorp's Serf may wait 500 ms. A replacement makes earlier lines obsolete, but they are
+ * kept until it succeeds.
  *
  * When a line is lost, because a write failed or too many lines waited, the store
  * is *behind*: later lines are useless without the lost one. They are dropped until
@@ -22,9 +22,9 @@
  * which is checked before each write and every 30 s. Its changes are overwritten,
  * and a warning is logged: two writers would ruin the file anyway.
  *
- * What an event may cause, the end of this process included, must not come before its line:
- * the next start would take the event for a missed one, again and again. So the driver holds
- * events until `isWritten`. A disk that does not answer holds them for a second.
+ * An event must be in the file before it is delivered. Otherwise a handler that ends this
+ * process would get the same event after every restart. So the driver holds events back until
+ * `isWritten`. If the disk hangs, it holds them for one second at most.
  *
  * Source: serf `snapshot.go` (tryAppend, stream), which also has these log lines.
  */
@@ -38,14 +38,17 @@ import type { RestoredSnapshot } from "../../serf/snapshot/file.ts";
 import { monotonicMs } from "../clock.ts";
 import { openSnapshotFile, type SnapshotDisk } from "./snapshot_disk.ts";
 
+/** How many bytes of lines may wait for the disk. */
 const BACKLOG_BYTES_MAX = 1_024 * 1_024;
 /**
  * Shortest time between two attempts to recover from errors, and between checks of an idle
- * file, ms: a quiet cluster may write nothing for days.
+ * file, ms. A quiet cluster may write nothing for days. Without the check, a deleted file would
+ * go unnoticed, and a crash would then lose the whole snapshot.
  */
 const INTERVAL_MS = 30_000;
 
-const PATIENCE_MS = 1_000;
+/** How long one write may keep events waiting, ms. */
+const WRITE_WAIT_MS_MAX = 1_000;
 
 /** What the store needs from the driver of its engine. */
 export interface SnapshotOwner {
@@ -59,30 +62,31 @@ export interface SnapshotOwner {
 }
 
 export interface StoreOptions {
+  /** Whether to ignore a `leave` in the file. */
   readonly rejoinAfterLeave: boolean;
   readonly intervalMs?: number;
 }
 
-/** What waits for the disk. */
-interface Text extends Pick<PersistOutput, "write" | "sync"> {
+/** One write that waits for the disk: lines to append, or a replacement of the file. */
+interface PendingWrite extends Pick<PersistOutput, "write" | "sync"> {
   readonly bytes: Uint8Array;
 }
 
 export class SnapshotStore {
   readonly restored: RestoredSnapshot;
-  /** How many texts were given to us; stands for everything written so far. */
-  mark = 0;
+  /** How many writes were queued so far. */
+  #mark = 0;
 
   readonly #disk: SnapshotDisk;
   readonly #intervalMs: number;
   #owner: SnapshotOwner | undefined;
   #counts: SerfMetrics | undefined;
-  #waiting: Text[] = [];
-  /** The length of the lines among them. */
+  #waiting: PendingWrite[] = [];
+  /** Total length of the waiting lines, without replacements. */
   #waitingBytes = 0;
-  /** Up to which mark nothing waits any more. */
+  /** All writes up to this mark have succeeded or failed. */
   #settled = 0;
-  /** Whether a write takes too long for others to wait for it. */
+  /** Whether the current write has taken so long that events no longer wait for it. */
   #isStuck = false;
   #loop: Promise<void> | undefined;
   #closed: Promise<void> | undefined;
@@ -93,11 +97,15 @@ export class SnapshotStore {
   #owesReplacement = false;
   /** Whether the next replacement is an attempt to recover from an error. */
   #isRecovering = false;
-  /** Runs after an attempt to recover until the next one is allowed. */
-  #pause: ReturnType<typeof setTimeout> | undefined;
-  #looks: ReturnType<typeof setInterval> | undefined;
+  /** Timer that runs after an attempt to recover, until the next attempt is allowed. */
+  #backoff: ReturnType<typeof setTimeout> | undefined;
+  #checkTimer: ReturnType<typeof setInterval> | undefined;
 
-  /** @throws {SnapshotError} see `openSnapshotFile` */
+  /**
+   * Opens and reads a snapshot file, and creates it if it is missing.
+   *
+   * @throws {SnapshotError} see `openSnapshotFile`
+   */
   static async open(
     path: string,
     options: StoreOptions,
@@ -116,12 +124,17 @@ export class SnapshotStore {
     this.#intervalMs = options.intervalMs ?? INTERVAL_MS;
   }
 
+  /** The sequence number of the latest queued write, for `isWritten`. */
+  get mark(): number {
+    return this.#mark;
+  }
+
   /** Connects the driver. Call it before the first `write`. */
   attach(owner: SnapshotOwner): void {
     this.#owner = owner;
     this.#counts = owner.metrics?.of(SERF_METRICS);
-    this.#looks = setInterval(() => {
-      this.#loop ??= this.#look().then(() => this.#writeAll());
+    this.#checkTimer = setInterval(() => {
+      this.#loop ??= this.#checkFile().then(() => this.#writeAll());
     }, this.#intervalMs);
   }
 
@@ -130,39 +143,45 @@ export class SnapshotStore {
     if (this.#isClosed) return;
     const bytes = utf8Bytes(text);
     if (write === "replace") {
-      // An earlier one is obsolete. The lines are kept until this one succeeds.
+      // An earlier replacement is obsolete. Waiting lines are kept until this one succeeds.
       this.#waiting = this.#waiting.filter(isLine);
     } else if (this.#isLost(bytes.length)) return;
     else this.#waitingBytes += bytes.length;
     this.#waiting.push({ write, bytes, sync });
-    this.mark++;
+    this.#mark++;
     this.#loop ??= this.#writeAll();
   }
 
-  /** Whether the text up to a mark is in the file, or cannot be waited for. */
+  /**
+   * Whether events need no longer wait for the writes up to this `mark`: these have ended, or
+   * the disk hangs.
+   */
   isWritten(mark: number): boolean {
     return mark <= this.#settled || this.#isStuck;
   }
 
-  /** Writes what waits. Accepts more until the caller returns to the event loop. Never fails. */
+  /**
+   * Writes and flushes the waiting data, and closes the file. Accepts further writes until the
+   * caller returns to the event loop. Never fails; errors are logged.
+   */
   close(): Promise<void> {
     this.#closed ??= this.#finish();
     return this.#closed;
   }
 
   async #finish(): Promise<void> {
-    clearInterval(this.#looks);
+    clearInterval(this.#checkTimer);
     // The driver may still be processing the engine's outputs.
     await Promise.resolve();
     await this.#loop;
-    clearTimeout(this.#pause);
+    clearTimeout(this.#backoff);
     if (this.#isBehind) {
       this.#recover();
       await this.#loop;
-      clearTimeout(this.#pause);
+      clearTimeout(this.#backoff);
     }
     await this.#disk.sync().catch((error) =>
-      this.#complain("Failed to update snapshot", error)
+      this.#logFailure("Failed to update snapshot", error)
     );
     this.#isClosed = true;
     this.#disk.close();
@@ -179,7 +198,7 @@ export class SnapshotStore {
     return true;
   }
 
-  #takeWaiting(): Text[] {
+  #takeWaiting(): PendingWrite[] {
     this.#waitingBytes = 0;
     return this.#waiting.splice(0);
   }
@@ -188,17 +207,17 @@ export class SnapshotStore {
     // Deferred, because the engine may be about to write more.
     await Promise.resolve();
     while (true) {
-      const mayAsk = this.#isBehind && this.#pause === undefined;
+      const mayAsk = this.#isBehind && this.#backoff === undefined;
       if (mayAsk && this.#waiting.length === 0) this.#owner?.requestRewrite();
       if (this.#waiting.length === 0) break;
       const work = this.#takeWaiting();
-      const mark = this.mark;
-      const patience = setTimeout(() => {
+      const mark = this.#mark;
+      const stuckTimer = setTimeout(() => {
         this.#isStuck = true;
         this.#owner?.onWritten?.();
-      }, PATIENCE_MS);
+      }, WRITE_WAIT_MS_MAX);
       await this.#perform(work);
-      clearTimeout(patience);
+      clearTimeout(stuckTimer);
       this.#isStuck = false;
       this.#settled = mark;
       this.#owner?.onWritten?.();
@@ -206,11 +225,11 @@ export class SnapshotStore {
     this.#loop = undefined;
   }
 
-  async #perform(work: readonly Text[]): Promise<void> {
+  async #perform(work: readonly PendingWrite[]): Promise<void> {
     const at = work.findLastIndex((text) => !isLine(text));
-    const isReplaced = at >= 0 && await this.#replace(work[at] as Text);
+    const isReplaced = at >= 0 && await this.#replace(work[at] as PendingWrite);
     const lines = work.slice(isReplaced ? at : 0).filter(isLine);
-    if (lines.length > 0) await this.#look();
+    if (lines.length > 0) await this.#checkFile();
     // Lines after a gap are useless.
     if (this.#isBehind) return;
     const startMs = monotonicMs();
@@ -228,8 +247,12 @@ export class SnapshotStore {
     }
   }
 
-  /** @returns whether it succeeded; if not, the old file remains */
-  async #replace({ bytes }: Text): Promise<boolean> {
+  /**
+   * Replaces the file with a whole snapshot.
+   *
+   * @returns whether it succeeded; if not, the old file remains
+   */
+  async #replace({ bytes }: PendingWrite): Promise<boolean> {
     const wasBehind = this.#isBehind;
     const wasRecovering = this.#isRecovering;
     // Cleared before the write, so that a line lost meanwhile is noticed.
@@ -244,51 +267,54 @@ export class SnapshotStore {
       this.#owesReplacement = true;
       const seconds = this.#intervalMs / 1_000;
       const what = `Compaction failed, will reattempt after ${seconds}s`;
-      if (wasRecovering) this.#complain(what, error);
+      if (wasRecovering) this.#logFailure(what, error);
       else this.#failed(error);
       return false;
     }
     this.#owesReplacement = false;
     if (wasRecovering) {
-      const what = "Finished compaction, successfully recovered";
-      this.#log("INFO", `${what} from error state`);
+      this.#log(
+        "INFO",
+        "Finished compaction, successfully recovered from error state",
+      );
     }
     return true;
   }
 
   /** Checks that the file is still ours, and requests a rewrite if not. */
-  async #look(): Promise<void> {
+  async #checkFile(): Promise<void> {
     if (this.#isBehind) return;
     const change = await this.#disk.change();
     if (change === undefined) return;
     this.#isBehind = true;
     // Do not fight a program that keeps changing the file.
-    if (this.#pause !== undefined) return;
-    this.#startPause();
+    if (this.#backoff !== undefined) return;
+    this.#startBackoff();
     this.#log("WARN", `Snapshot ${change}, rewriting it`);
     this.#owner?.requestRewrite();
   }
 
   #failed(error: unknown): void {
-    this.#complain("Failed to update snapshot", error);
-    if (this.#pause === undefined) this.#recover();
+    this.#logFailure("Failed to update snapshot", error);
+    if (this.#backoff === undefined) this.#recover();
   }
 
+  /** Asks the engine for the whole snapshot, to replace a file that is incomplete. */
   #recover(): void {
-    this.#startPause();
+    this.#startBackoff();
     this.#log("INFO", "Attempting compaction to recover from error...");
     this.#isRecovering = true;
     this.#owner?.requestRewrite();
   }
 
-  #startPause(): void {
-    this.#pause = setTimeout(() => {
-      this.#pause = undefined;
+  #startBackoff(): void {
+    this.#backoff = setTimeout(() => {
+      this.#backoff = undefined;
       if (this.#isBehind || this.#owesReplacement) this.#recover();
     }, this.#intervalMs);
   }
 
-  #complain(what: string, error: unknown): void {
+  #logFailure(what: string, error: unknown): void {
     this.#counts?.snapshotFailed.add();
     this.#log("ERR", `${what}: ${(error as Error).message}`);
   }
@@ -298,6 +324,6 @@ export class SnapshotStore {
   }
 }
 
-function isLine({ write }: Text): boolean {
+function isLine({ write }: PendingWrite): boolean {
   return write === "append";
 }

@@ -1,21 +1,22 @@
 /**
- * The format of the files that an agent keeps, and the rule for files of another one.
+ * The format version of the files that an agent stores, and what happens to a file that is:
  *
  *     older, or its own   is read; a new version replaces it in one step
  *     newer               is refused, with the release that wrote it
  *     unreadable          is set aside, and the log says so
  *
  * So no file that the agent cannot read is overwritten. A newer file is set aside, too, if
- * other members have its contents, or if it is a drain (`drain_file.ts`). The position of a handler never is: its events wait until
- * somebody has looked (`resumed_handlers.ts`).
+ * other members have its contents, or if it is a drain (`drain_file.ts`). The file with a
+ * handler's position in the event log is never set aside: the handler's events wait until an
+ * operator has dealt with the file (`resumed_handlers.ts`).
  *
- * A file says its format in its first line, or as JSON in two fields next to each other:
+ * A file states its format in its first line, or as JSON in two fields next to each other:
  *
  *     format 1 serf 0.2.0
  *     {"revision": 3, ..., "format": 1, "serf": "0.2.0"}     a list has them in its last entry
  *
  * A file without them has format 1, which is older than this rule. Additions that earlier
- * releases pass over keep the number; all other changes raise it.
+ * releases ignore keep the number; all other changes raise it.
  *
  * Not for: HashiCorp's formats (snapshot, keyring, tags), and files that people write.
  */
@@ -24,9 +25,9 @@ import { VERSION } from "../../kit/version.ts";
 import { fileErrorText } from "../system_error.ts";
 
 const FORMAT = 1;
-/** For JSON. */
+/** The fields that state the format in a JSON file. */
 export const FORMAT_FIELDS = { format: FORMAT, serf: VERSION } as const;
-/** For texts. */
+/** The first line of a text file, which states its format. */
 export const FORMAT_LINE = `format ${FORMAT} serf ${VERSION}\n`;
 
 const IN_TEXT = /^format (\d+) serf (\S+)/;
@@ -42,8 +43,10 @@ export class NewerFileError extends Error {
 }
 
 /**
+ * Throws if the file states a newer format than this release reads.
+ *
  * @param text the file, or its beginning
- * @param whole what must be moved away to begin anew
+ * @param whole what the user must move away to start afresh, for the message
  * @throws {NewerFileError}
  */
 export function refuseNewer(
@@ -62,6 +65,8 @@ export function refuseNewer(
 }
 
 /**
+ * Renames an unreadable file to `PATH.aside-TIME`, so that it is not overwritten.
+ *
  * @returns the new path
  * @throws {Error} the system's error; the file must then not be overwritten
  */
@@ -73,7 +78,8 @@ export async function setAside(path: string): Promise<string> {
 }
 
 /**
- * Reads a file whose contents other members have, too. One that cannot be read is set aside.
+ * Reads a file whose contents are replicated on other members. If it is unreadable, it is set
+ * aside, since the members can restore the contents.
  *
  * @param decode returns `undefined` for what it cannot read
  * @param warn gets a sentence about a file that was set aside

@@ -1,4 +1,7 @@
-/** Says beforehand whether a path could be used, and leaves nothing behind. */
+/**
+ * Checks whether the agent could use a path, before it starts. The checks leave no files
+ * behind.
+ */
 
 import { makeTempFile, openFile, removeFile } from "../../platform/mod.ts";
 import { fileErrorText, isSystemError } from "../system_error.ts";
@@ -6,15 +9,15 @@ import { writeAll } from "../conn.ts";
 import { isOnlyWritable, targetOf } from "./atomic_file.ts";
 import { folderOf } from "./paths.ts";
 
-/** Enough to notice a full disk. */
+/** Size of a test file that is large enough to detect a full disk. */
 export const SAMPLE_BYTES = 512;
-/** Where systemd makes a folder for a service that starts (`StateDirectory=` and others). */
+/** Matches folders that systemd creates when a service starts (`StateDirectory=` and others). */
 const SERVICE_FOLDERS = /^\/(run|var\/(cache|lib|log))\/[^/]+\//;
 
 /**
  * Checks a file or folder that is created if it is missing.
  *
- * @param use what the path is for, without a change
+ * @param use opens the existing path as the agent would, without changing it
  * @param makesParents whether its parents are created, too
  * @throws {Error} with the reason
  */
@@ -42,7 +45,9 @@ export function isMadeByService(path: string): boolean {
 }
 
 /**
- * @param bytes of the file; 0 also succeeds on most full disks
+ * Creates a temporary file in the folder, and removes it.
+ *
+ * @param bytes the size of that file; 0 also succeeds on most full disks
  * @throws {Error} the system's error if the folder cannot take a new file
  */
 export async function checkWritable(folder: string, bytes = 0): Promise<void> {
@@ -58,9 +63,10 @@ export async function checkWritable(folder: string, bytes = 0): Promise<void> {
 }
 
 /**
- * Takes the same steps as `replaceFile`.
+ * Checks whether `replaceFile` could write this path, by a rename or in place.
  *
- * @param options.needsFolder whether that gets a `check`
+ * @param options.needsFolder whether the folder must be writable, as when `replaceFile` is
+ * given a `check`
  * @throws {Error} the system's error
  */
 export async function checkReplaceable(
@@ -78,7 +84,7 @@ export async function checkReplaceable(
   try {
     (await openFile(target, { write: true })).close();
   } catch (error) {
-    // A file that is mounted by itself, and read-only: its folder may well be writable.
+    // A file may be mounted read-only even though its folder is writable.
     const isCertain = ["EROFS", "EISDIR"].some((code) =>
       isSystemError(error, code)
     );

@@ -4,7 +4,7 @@ import net from "node:net";
 import tls from "node:tls";
 import type { Conn, NetAddress, TcpConn, TlsOptions } from "../contract.ts";
 
-/** A stream of Node pushes; this one is asked. */
+/** Adapts Node's event-driven socket to the `read` and `write` calls of `TcpConn`. */
 export class NodeConn implements TcpConn {
   readonly localAddr: NetAddress;
   readonly remoteAddr: NetAddress;
@@ -66,7 +66,7 @@ export class NodeConn implements TcpConn {
     const socket = tls.connect({
       socket: this.#socket,
       host: hostname,
-      // Only names may be sent, RFC 6066, section 3.
+      // SNI allows only host names, not IP addresses (RFC 6066, section 3).
       ...(net.isIP(hostname) === 0 && { servername: hostname }),
       ...(certificates.length > 0 &&
         { ca: [...tls.rootCertificates, ...certificates] }),
@@ -113,7 +113,7 @@ async function open(
 }
 
 /**
- * The connection of a socket, once it has told this event.
+ * Waits until the socket emits this event, and then wraps it as a connection.
  *
  * @param signal closes the socket if that has not happened yet
  */
@@ -128,7 +128,7 @@ export async function opened(
   try {
     return await new Promise((resolve, reject) => {
       socket.once("error", reject);
-      // Comes after any error.
+      // Node emits `close` after `error`, so a more precise error wins.
       socket.once(
         "close",
         () => reject(new Error("The connection was closed")),

@@ -69,7 +69,7 @@ class NodeFile implements OpenFile {
   }
 
   close(): void {
-    // What was written is with the system already.
+    // The kernel already has all written data, so we need not wait for the close.
     this.#file.close().catch(() => {});
   }
 

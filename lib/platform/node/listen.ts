@@ -16,14 +16,14 @@ import { NodeConn } from "./conn.ts";
 /** How many packets or connections wait for us; the system's own queues are as long. */
 const WAITING_MAX = 1_024;
 
-/** Hands over what arrives, one by one. */
+/** A bounded queue from Node's events to a single consumer that awaits each item. */
 class Arrivals<T> {
   readonly #waiting: T[] = [];
   readonly #drop: (each: T) => void;
   #taker: PromiseWithResolvers<T> | undefined;
   #isClosed = false;
 
-  /** @param drop gets what nobody will take */
+  /** @param drop disposes of an item if the queue is full or closed */
   constructor(drop: (each: T) => void) {
     this.#drop = drop;
   }
@@ -96,7 +96,8 @@ export async function listenUdp(
   const packets = new Arrivals<[Uint8Array, NetAddress]>(() => {});
   const socket = dgram.createSocket({
     type: hostname.includes(":") ? "udp6" : "udp4",
-    // We have only IP addresses, and looking up one would cost a turn for each packet.
+    // We have only IP addresses, and looking up one would cost a turn of the event loop for
+    // each packet.
     lookup: (host, _options, done) =>
       done(null, host, host.includes(":") ? 6 : 4),
   });

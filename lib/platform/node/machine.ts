@@ -1,4 +1,4 @@
-/** Facts about the machine, the words of its errors, and HTTP through its sockets. */
+/** Node's implementation of host facts, system error messages and HTTP over Unix sockets. */
 
 import { readFileSync } from "node:fs";
 import http from "node:http";
@@ -13,7 +13,7 @@ const EMPTY_STATUSES = [204, 205, 304];
 /** Node can always use UDP. */
 export function checkUdp(): void {}
 
-/** Node sets the option of the socket, so it depends on IPv6 alone. */
+/** Node turns `IPV6_V6ONLY` off itself, so it is enough that the machine has IPv6. */
 export function hasDualStack(): boolean {
   return localAddresses().some(({ address }) => address.includes(":"));
 }

@@ -1,4 +1,15 @@
-/** Records of DNS, and the numbers of their types. Source: RFC 1035, 2782, 3596. */
+/**
+ * DNS records, and the numbers of their types.
+ *
+ * This folder is a DNS codec of our own, although the program also ships `dns-packet` for
+ * multicast DNS. The DNS port needs what that package lacks: its encoder neither compresses
+ * names nor stops at a size limit, and both decide how many members fit into a UDP answer. Our
+ * reader also reads only the fields that an answer needs, which bounds the work that a query
+ * can cause. `dns-packet` is loaded only with `-discover`, and is the independent reference in
+ * the tests of this codec.
+ *
+ * Source: RFC 1035, 2782, 3596.
+ */
 
 export const TYPE = {
   A: 1,
