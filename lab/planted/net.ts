@@ -74,7 +74,7 @@ export const NET_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "an agent fights a program that keeps changing its snapshot",
   file: STORE,
-  right: "if (this.#pause !== undefined) return;",
+  right: "if (this.#backoff !== undefined) return;",
   wrong: "",
   tests: ["test/net/disk/snapshot_store_test.ts"],
 }, {
@@ -116,7 +116,7 @@ export const NET_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a large answer to a member ends in the middle",
   file: "lib/net/tcp.ts",
-  right: "else if (stream.isWriting) this.#limit(stream, CLOSE_LIMIT_MS);",
+  right: "else if (stream.isWriting) this.#dropAfter(stream, CLOSE_LIMIT_MS);",
   wrong: "",
   tests: ["test/net/tcp_test.ts"],
 }, {

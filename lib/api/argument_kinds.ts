@@ -10,10 +10,10 @@
 import { nearMissesIn, type Warn } from "./near_misses.ts";
 
 /**
- * Returns what is wrong with a value, or `undefined`.
+ * A check of one argument. It returns what is wrong with the value, or `undefined`.
  *
- * @param name of the argument
- * @param warn gets what is doubtful, but allowed
+ * @param name the argument's name, for the message
+ * @param warn receives warnings about values that are suspicious, but allowed
  */
 export type Kind = (
   value: unknown,
@@ -21,7 +21,11 @@ export type Kind = (
   warn?: Warn,
 ) => string | undefined;
 
-/** @param what in words, after "must be" */
+/**
+ * Makes a check from a predicate.
+ *
+ * @param what completes the message "NAME must be ..."
+ */
 function kind(what: string, isRight: (value: unknown) => boolean): Kind {
   return (value, name) =>
     isRight(value)
@@ -63,15 +67,16 @@ const pattern: Kind = kind(
   (value) => typeof value === "string" || value instanceof RegExp,
 );
 
-/** For values that are checked elsewhere. */
+/** Accepts every value. It is for values that are checked elsewhere. */
 const anything: Kind = (): undefined => undefined;
 
-/** For names of another form of the call, which would be ignored here. */
+/** Refuses an option that belongs to another form of the call, and would be ignored here. */
 const absent: Kind = kind(
   "left out",
   (value) => value === undefined,
 );
 
+/** Accepts one of these strings. */
 function word(words: readonly string[]): Kind {
   return kind(
     `one of ${words.join(", ")}`,
@@ -106,10 +111,10 @@ function record(item: Kind): Kind {
 const GUARDS: readonly string[] = ["encryptKey", "authKey", "token", "ca"];
 
 /**
- * An object with some fields, whose other fields are searched for misspelled ones.
+ * Accepts an options object, and searches its unknown fields for misspelled options.
  *
- * @param fields which may be absent
- * @param needed which may not
+ * @param fields the optional fields
+ * @param needed the required fields
  */
 function options(
   fields: Readonly<Record<string, Kind>>,
@@ -134,7 +139,7 @@ function options(
   };
 }
 
-/** As `options`, but other fields are not looked at. */
+/** Like `options`, but ignores unknown fields without a warning. */
 function openOptions(
   fields: Readonly<Record<string, Kind>>,
   needed: Readonly<Record<string, Kind>> = {},
@@ -162,7 +167,7 @@ function maybe(fields: Readonly<Record<string, Kind>>): Kind {
   return optional(options(fields));
 }
 
-/** Any of these; the error is that of the last one. */
+/** Accepts a value of any of these kinds. Otherwise it reports the error of the last kind. */
 function either(...kinds: readonly Kind[]): Kind {
   return (value, name, warn) => {
     const problems = kinds.map((each) => each(value, name, warn));
@@ -212,12 +217,12 @@ export const QUERY_OPTIONS = {
   signal,
 };
 
-/** Those of a query for results, in which members always ack. */
+/** The options of `queryResults`. They lack `acks`, because members always ack such a query. */
 export const RESULTS_OPTIONS = { ...QUERY_OPTIONS, acks: absent };
 
 const KEY = { key: text };
 
-/** The methods that a node and a client have in common. */
+/** The parameters of the methods that a node and a client have in common. */
 export const COMMON_CALLS = {
   queryResults: {
     name: text,

@@ -15,6 +15,8 @@ import { type Warn, warnOnce } from "./near_misses.ts";
 export type Parameters = Readonly<Record<string, Kind>>;
 
 /**
+ * Checks the given arguments of one call against the method's parameters.
+ *
  * @param warn gets the warnings instead of standard error
  * @throws {TypeError} for the first wrong argument
  */
@@ -39,7 +41,8 @@ export function sendWarnings(object: object, warn: Warn): void {
 }
 
 /**
- * Lets methods of a class check their arguments. One that returns a promise rejects it.
+ * Wraps methods of a class so that they check their arguments first. For a wrong argument, an
+ * async method rejects, and any other method throws.
  *
  * @param calls the arguments of each method, by its name
  */

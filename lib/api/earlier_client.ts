@@ -1,6 +1,6 @@
 /**
- * `RpcClient` as programs get it: with checked arguments, and with the forms of its methods
- * and the names from earlier releases.
+ * The `RpcClient` that the library exports. It adds argument checks to the class in
+ * `rpc_client.ts`, and keeps the deprecated signatures and names of earlier releases working.
  *
  * The commands of `serf` use the class in `rpc_client.ts` directly, so they load none of this.
  */
@@ -60,7 +60,7 @@ function queryOptions(query: RpcQueryOptions): QueryOptions {
   };
 }
 
-/** The report with the name that `keyCounts` had earlier. */
+/** Adds the field `keys`, which is the deprecated name of `keyCounts`. */
 function withKeys(report: RpcKeyReport): RpcKeyReport {
   return Object.assign(report, { keys: report.keyCounts });
 }
@@ -68,8 +68,8 @@ function withKeys(report: RpcKeyReport): RpcKeyReport {
 /**
  * A connection to a running agent, ours or HashiCorp's. `using` closes it.
  *
- * All requests of the base class work here. The forms below that are marked as deprecated
- * are those of earlier releases; they go on working.
+ * All requests of the base class work here. The forms below that are marked as deprecated are
+ * those of earlier releases, and still work.
  *
  * ```ts
  * import { RpcClient } from "@serf/serf";
@@ -84,7 +84,7 @@ function withKeys(report: RpcKeyReport): RpcKeyReport {
  * ```
  */
 export class RpcClient extends Requests {
-  /** Connects to an agent and introduces itself. Gives up after 10 s. */
+  /** Connects to an agent, and does the handshake and authentication. Connecting may take 10 s. */
   static override async connect(
     options: RpcClientOptions = {},
   ): Promise<RpcClient> {
@@ -102,7 +102,7 @@ export class RpcClient extends Requests {
     addresses: string | readonly string[],
     options?: { readonly replay?: boolean },
   ): Promise<number>;
-  /** Either form. */
+  /** Implements both signatures. */
   override async join(
     addresses: string | readonly string[],
     given: boolean | { readonly replay?: boolean } = {},
@@ -118,7 +118,7 @@ export class RpcClient extends Requests {
     name: string,
     options?: { readonly prune?: boolean },
   ): Promise<void>;
-  /** Either form. */
+  /** Implements both signatures. */
   override async forceLeave(
     name: string,
     given: boolean | { readonly prune?: boolean } = {},
@@ -134,7 +134,7 @@ export class RpcClient extends Requests {
   ): Promise<Subscription<RpcEvent>>;
   /** Subscribes to events. */
   override events(options?: RpcEventsOptions): Promise<Subscription<RpcEvent>>;
-  /** Either form. */
+  /** Implements both signatures. */
   override async events(
     given: string | RpcEventsOptions = {},
     more: EventStreamOptions = {},
@@ -151,7 +151,7 @@ export class RpcClient extends Requests {
   ): Promise<void>;
   /** Sends a query to the members. */
   override query(name: string, options?: QueryOptions): Promise<QueryReplies>;
-  /** Either form. */
+  /** Implements both signatures. */
   override async query(
     query: string | RpcQueryOptions,
     more?: QueryOptions | RpcQueryListener,
@@ -222,7 +222,7 @@ const EARLIER_QUERY = {
   listener: is.openOptions({ onStart: is.callback }, { onReply: is.callback }),
 };
 
-/** What each method takes; `query` decides by its first argument. */
+/** The parameters of each method. `query` checks its own, since it has two signatures. */
 checkCalls(RpcClient, {
   ...COMMON_CALLS,
   call: { request: is.openOptions({}, { command: is.text }) },

@@ -6,7 +6,7 @@ import type { RpcEventPart } from "../control/requests.ts";
 const PART_BYTES = 524_288;
 
 /**
- * Cuts a payload into parts, at least one.
+ * Splits a payload into parts and sends them in order. An empty payload is one part.
  *
  * @param send sends one part; its result after the last one is returned
  */

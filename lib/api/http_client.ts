@@ -1,10 +1,10 @@
 /**
- * A client of an agent's HTTP port. Use it for what the RPC port does not have: lists of
- * members that are safe to act on, and streams that continue after a break.
+ * A client of an agent's HTTP port. Use it for what the RPC port does not have: stabilised
+ * lists of members (views), and streams that resume after a lost connection.
  *
- * Streams connect again by themselves, also to an agent that was restarted, and begin
- * where they ended. If something was missed, `events` says so in an event of type `gap`,
- * and `watchMembers` delivers the whole list in any case.
+ * Streams reconnect by themselves, even after a restart of the agent, and resume where they
+ * ended. If something was missed, `events` says so in an event of type `gap`, and
+ * `watchMembers` delivers the whole list in any case.
  *
  * Not for: other languages. They need no client; see `docs/http.md`.
  */
@@ -33,7 +33,7 @@ import {
   textMap,
 } from "./requests.ts";
 
-/** Where the port is, and how to get in. */
+/** The address of the HTTP port, and the token for it. */
 export interface HttpClientOptions {
   /** `http://HOST:PORT`, `https://HOST:PORT` or `unix:///PATH`. */
   readonly address: string;
@@ -41,7 +41,7 @@ export interface HttpClientOptions {
   readonly token?: string;
 }
 
-/** Which members; all conditions must hold. */
+/** Selects members. All conditions must hold. */
 export interface HttpMemberSelection {
   /** An expression (RE2) for the whole status, such as `alive|failed`. */
   readonly status?: string;
@@ -51,29 +51,29 @@ export interface HttpMemberSelection {
   readonly tags?: TextMap;
 }
 
-/** Something that happened; `data` is as in `docs/http.md`. */
+/** An event in the cluster; `docs/http.md` describes its `data`. */
 export interface HttpEvent {
   /** Such as `member-failed`, `user` or `gap`. */
   readonly type: string;
-  /** The position, for `lastId`. */
+  /** The event's position in the stream. Pass it as `lastId` to resume after this event. */
   readonly id: string | undefined;
   readonly data: Readonly<Record<string, unknown>>;
 }
 
-/** Which events, and from where on. */
+/** Selects the events of a stream, and where it begins. */
 export interface HttpEventsOptions extends HttpStreamOptions {
   /** Such as `member-failed,user:deploy`; default all. */
   readonly types?: string;
 }
 
-/** How to ask for results, and whom. */
+/** The options of `HttpClient.queryResults`. */
 export interface HttpQueryOptions
   extends Omit<QueryResultsOptions, "signal" | "onProgress"> {
-  /** Makes the call fail when it is aborted. Handlers run on. */
+  /** Makes the call fail when it is aborted. The members' handlers keep running. */
   readonly signal?: AbortSignal;
 }
 
-/** A request was refused. The message says what would be right. */
+/** The agent refused a request. `status` is the HTTP status, and the message has the reason. */
 export class HttpClientError extends Error {
   override name = "HttpClientError";
   constructor(readonly status: number, message: string) {
@@ -81,16 +81,17 @@ export class HttpClientError extends Error {
   }
 }
 
-const PATIENCE_MS = 60_000;
+/** How long the agent may take to answer, in addition to the timeout of a query, ms. */
+const REQUEST_TIMEOUT_MS = 60_000;
 /** A longer timer would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
 /** A client of the HTTP port of one agent. */
 export class HttpClient implements Disposable {
-  /** As it was given. */
+  /** The configured address, without a trailing slash. */
   readonly #address: string;
   readonly #token: string | undefined;
-  /** For the address of a Unix socket. */
+  /** Sends the requests if the address is a Unix socket. */
   readonly #fetcher: SocketFetcher | undefined;
 
   constructor(options: HttpClientOptions) {
@@ -173,7 +174,7 @@ export class HttpClient implements Disposable {
     options: HttpQueryOptions = {},
   ): Promise<MemberResultJson[]> {
     const { payload = "", nodes, tags, relayFactor, timeoutMs = 0 } = options;
-    const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + PATIENCE_MS;
+    const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + REQUEST_TIMEOUT_MS;
     const limit = AbortSignal.timeout(Math.min(limitMs, TIMER_MS_MAX));
     const { signal = limit } = options;
     const body = {
@@ -191,7 +192,11 @@ export class HttpClient implements Disposable {
     return results;
   }
 
-  /** Answers a query of `events`, once. @param id the one of the event */
+  /**
+   * Answers a query that `events` has delivered. A query can be answered once.
+   *
+   * @param id the id of the query in that event
+   */
   async respond(id: string, payload: Payload): Promise<void> {
     const path = `/v1/queries/${encodeURIComponent(id)}/response`;
     await this.request("POST", path, payloadJson(payload));
@@ -206,7 +211,7 @@ export class HttpClient implements Disposable {
    * as `ECONNREFUSED`
    */
   async request<T>(method: string, path: string, body?: unknown): Promise<T> {
-    const signal = AbortSignal.timeout(PATIENCE_MS);
+    const signal = AbortSignal.timeout(REQUEST_TIMEOUT_MS);
     return await this.#request({ method, path, body }, signal);
   }
 
@@ -226,7 +231,7 @@ export class HttpClient implements Disposable {
     return text === "" ? undefined as T : JSON.parse(text);
   }
 
-  /** Closes the connections to a Unix socket. Others need no end. */
+  /** Closes the connections to a Unix socket. For a TCP address, there is nothing to close. */
   close(): void {
     this.#fetcher?.close();
   }
@@ -276,7 +281,7 @@ function payloadJson(payload: Payload): PayloadJson {
     : { payload_base64: base64Text(payloadBytes(payload)) };
 }
 
-/** How Deno's `fetch` ends the text of its cause, which has no code. */
+/** Matches the system error at the end of a message of Deno's `fetch`, which sets no `code`. */
 const SYSTEM_ERROR = /[^: ][^:]* \(os error (\d+)\)/;
 
 /** Node knows the numbers of Unix only. Source: Microsoft, "Windows Sockets Error Codes". */
@@ -313,7 +318,10 @@ async function codeOf(number: number): Promise<string> {
   return WINDOWS_CODES[number] ?? getSystemErrorName(-number);
 }
 
-/** The text of a problem document. */
+/**
+ * Returns the `detail` of a problem document (RFC 9457), or `undefined` if the text is not
+ * JSON.
+ */
 function detailOf(text: string): string | undefined {
   try {
     return JSON.parse(text).detail;

@@ -1,5 +1,5 @@
 /**
- * Reads a stream of records from an agent's HTTP port, and connects again after a break.
+ * Reads a stream of records from an agent's HTTP port, and reconnects with backoff.
  *
  * The agent sends something every 15 s, so silence means that the connection is dead.
  */
@@ -20,14 +20,14 @@ export interface HttpStreamOptions {
   readonly lastId?: string;
 }
 
-/** Longest silence of a connection that works, ms. */
+/** After this much silence, the connection counts as dead, ms. */
 const SILENCE_MAX_MS = 45_000;
 /** First and longest pause before another connection, ms; it doubles in between. */
 const PAUSE_MIN_MS = 250;
 const PAUSE_MAX_MS = 10_000;
 
-/** After so many connections that fail, about 2 s, the program hears of it. */
-const FAILURES_UNTOLD = 4;
+/** If this many attempts fail before the first record (about 2 s), a warning is printed once. */
+const FAILURES_BEFORE_WARNING = 4;
 
 type Connect = (init: RequestInit) => Promise<Response>;
 
@@ -46,18 +46,18 @@ export async function* httpRecords(
   let failures = 0;
   while (!signal.aborted) {
     try {
-      for await (const record of recordsOfOne(connect, signal, last)) {
+      for await (const record of recordsOfConnection(connect, signal, last)) {
         pauseMs = PAUSE_MIN_MS;
-        // From now on the program sees what is missing.
+        // After the first record, never warn: the stream itself reports what was missed.
         failures = Infinity;
         last = record.id ?? last;
         yield record;
       }
     } catch (error) {
       const { status, message } = error as Error & { status?: number };
-      // Mistakes of ours stay mistakes; the agent being busy or away does not last.
+      // A client error would recur, so give up. A busy or unreachable agent may recover.
       if (status !== undefined && status < 500 && status !== 429) throw error;
-      if (++failures === FAILURES_UNTOLD && !signal.aborted) {
+      if (++failures === FAILURES_BEFORE_WARNING && !signal.aborted) {
         console.error(`${message}. The stream goes on trying`);
       }
     }
@@ -66,7 +66,8 @@ export async function* httpRecords(
   }
 }
 
-async function* recordsOfOne(
+/** Yields the records of one connection, until it ends or falls silent. */
+async function* recordsOfConnection(
   connect: Connect,
   signal: AbortSignal,
   lastId: string | undefined,
@@ -83,13 +84,13 @@ async function* recordsOfOne(
         ...(lastId !== undefined && { "Last-Event-ID": lastId }),
       },
     });
-    let rest = "";
+    let partialLine = "";
     const texts = answer.body?.pipeThrough(new TextDecoderStream());
     for await (const text of texts ?? []) {
       clearTimeout(timer);
       timer = setTimeout(onAbort, SILENCE_MAX_MS);
-      const lines = (rest + text).split("\n");
-      rest = lines.pop() ?? "";
+      const lines = (partialLine + text).split("\n");
+      partialLine = lines.pop() ?? "";
       for (const line of lines) yield JSON.parse(line);
     }
   } finally {

@@ -1,8 +1,9 @@
 /**
- * Tells a program why its node finds no others: another node has its name, or no seed answers.
+ * Warns a program whose node stays alone, because another node has its name, or no seed
+ * answers.
  *
- * Both are mistakes that a first program makes, and a node that has made them looks healthy:
- * it is a cluster of one. The engine logs the first, but a program need not read the log.
+ * Both are common mistakes of beginners, and such a node looks healthy: it is a cluster of one.
+ * The engine logs the first, but a program need not read the log.
  */
 
 import type { LogLevel } from "../kit/log.ts";
@@ -11,38 +12,43 @@ import type { Obstacles } from "../serf/engine.ts";
 /** Programs that start together find each other within this time, ms. */
 const SEARCH_MS = 5_000;
 
-/** Tells a program of a mistake, by its log or else by standard error. */
+/** Reports a mistake to the program's `onLog`, or else to standard error. */
 export type Complain = (
   text: string,
   level?: LogLevel,
   error?: unknown,
 ) => void;
 
-/** @returns looks for a reason to complain; call it about once a second */
+/**
+ * Starts to watch for both mistakes. Silent seeds are reported once, after `SEARCH_MS`.
+ *
+ * @returns a function that performs the check; call it about once a second
+ */
 export function watchLoneliness(parts: {
   readonly name: string;
+  /** The address of a node with our name, if any, and the errors of joins to seeds. */
   obstacles(): Obstacles;
-  /** Whether there are seeds, but no other live member. */
-  misses(): boolean;
+  /** Whether the node knows no other live member. */
+  isAlone(): boolean;
   /** Why seeds could not be looked up. */
   lookupErrors(): readonly string[];
   /** Receives each text once. */
   readonly complain: Complain;
 }): (nowMs: number) => void {
-  let known: string | undefined;
+  let reportedNamesake: string | undefined;
   /** When to complain of silent seeds, ms; `Infinity` after that. */
   let silentMs: number | undefined;
   return (nowMs) => {
     const { namesake, seedErrors } = parts.obstacles();
-    if (namesake !== undefined && namesake !== known) {
+    if (namesake !== undefined && namesake !== reportedNamesake) {
       parts.complain(namesakeText(parts.name, namesake));
     }
-    known = namesake;
+    reportedNamesake = namesake;
     silentMs ??= nowMs + SEARCH_MS;
     if (nowMs < silentMs) return;
     silentMs = Infinity;
     const errors = [...parts.lookupErrors(), ...seedErrors];
-    if (errors.length === 0 || !parts.misses()) return;
+    if (errors.length === 0 || !parts.isAlone()) return;
     const what = "No seed has answered yet, and this node goes on looking";
     parts.complain(`${what}: ${errors.join("; ")}`, "WARN");
   };

@@ -38,7 +38,7 @@ export function isSelected(
 }
 
 function matches(text: string, pattern: TextPattern): boolean {
-  // Not `test`: it remembers where a global expression matched last.
+  // `search` is used because `test` keeps state between calls for a global expression.
   return typeof pattern === "string"
     ? text === pattern
     : text.search(pattern) >= 0;

@@ -10,7 +10,7 @@ import { nearest } from "../kit/nearest.ts";
 
 /** Shorter names, such as `ca`, are one letter away from too many others. */
 const COMPARED_LENGTH_MIN = 4;
-/** Most warnings that a process gets. */
+/** A process gets at most this many different warnings. */
 const WARNINGS_MAX = 64;
 
 export interface NearMiss {
@@ -20,8 +20,8 @@ export interface NearMiss {
 }
 
 /**
- * The own fields of a plain object that look like an option which it lacks. Instances of classes
- * are not looked at, because they usually have fields for other purposes.
+ * The own fields of a plain object that look like an option which it lacks. Instances of
+ * classes are skipped, because they usually have fields for other purposes.
  */
 export function nearMissesIn(
   object: Readonly<Record<string, unknown>>,

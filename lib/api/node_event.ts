@@ -25,7 +25,7 @@ type Respond = (query: QueryEvent, payload: Uint8Array) => void;
 
 /** A query from any member, ourselves included. It may be answered once. */
 export class ReceivedQuery extends ReceivedPayload {
-  /** Tells it from other events. */
+  /** Distinguishes a query from other events. */
   readonly type = "query";
   /** The name that the sender gave it. */
   readonly name: string;
@@ -54,8 +54,8 @@ export class ReceivedQuery extends ReceivedPayload {
    * Answers the query. Only one answer per node is sent, so other listeners in this
    * process can no longer answer.
    *
-   * @param payload at most about 950 bytes, the rest of a packet, by default. If the asker
-   * wants results, it gets the last 64 KiB of any length
+   * @param payload at most about 950 bytes, the rest of a packet, by default. For a query from
+   * `queryResults`, any length is allowed, and the last 64 KiB arrive
    * @throws {RangeError} when it is too long; a shorter answer may follow
    * @throws {StateError} when it was already answered or timed out, or after a
    * shutdown

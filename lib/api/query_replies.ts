@@ -33,7 +33,7 @@ export class QueryReplies extends Subscription<ReceivedReply> {
     });
   }
 
-  /** Adds a reply; for the producer. */
+  /** Adds a reply. Only the node or client that sent the query calls this. */
   add(reply: QueryReply): void {
     this.push(reply.kind === "ack" ? reply : new ReceivedResponse(reply));
   }

@@ -4,7 +4,7 @@ import { type MemberResult, ResultList } from "../control/member_results.ts";
 import type { QueryReplies } from "./query_replies.ts";
 import type { QueryResultsOptions } from "./requests.ts";
 
-/** Reads the replies until they end, for whatever reason. */
+/** Reads replies until the query ends or is aborted, and returns one result for each member. */
 export async function collectResults(
   replies: QueryReplies,
   { onProgress }: QueryResultsOptions,

@@ -1,6 +1,6 @@
 /**
- * Events and replies as programs see them, whether they come from an embedded node
- * or from an agent. Payloads are bytes, with their text at hand.
+ * Events and replies as programs see them, whether they come from an embedded node or from an
+ * agent. Payloads are bytes, and `text` decodes them.
  */
 
 import { copyBytes, utf8Text } from "../kit/bytes.ts";
@@ -34,7 +34,7 @@ Object.defineProperty(
 
 /** A user event, sent by any member, ourselves included. */
 export class ReceivedUserEvent extends ReceivedPayload implements UserEvent {
-  /** Tells it from other events. */
+  /** Distinguishes a user event from other events. */
   readonly type = "user";
   /** Lamport time of the event clock; unsigned 64 bits. */
   readonly ltime: bigint;
@@ -44,7 +44,7 @@ export class ReceivedUserEvent extends ReceivedPayload implements UserEvent {
   readonly coalesce: boolean;
 
   constructor(event: Omit<UserEvent, "type">) {
-    // The node keeps its own bytes, and passes them on to members that have missed the event.
+    // Copy the payload, because the node still passes the original to members that missed it.
     super(copyBytes(event.payload));
     this.ltime = event.ltime;
     this.name = event.name;
@@ -61,7 +61,7 @@ export interface ReceivedAck {
 
 /** A member's answer to our query. */
 export class ReceivedResponse extends ReceivedPayload {
-  /** Tells it from an ack. */
+  /** Distinguishes a response from an ack. */
   readonly kind = "response";
   /** Name of the member. */
   readonly from: string;

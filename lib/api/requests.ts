@@ -11,7 +11,7 @@ export function payloadBytes(payload: Payload): Uint8Array {
   return typeof payload === "string" ? utf8Bytes(payload) : copyBytes(payload);
 }
 
-/** Texts by name: an object, or a map for names that an object cannot have. */
+/** Strings by name, as an object or a `Map`. */
 export type TextMap =
   | Readonly<Record<string, string>>
   | ReadonlyMap<string, string>;
@@ -58,21 +58,27 @@ export interface QueryOptions {
   readonly isReliable?: true;
 }
 
-/** How to ask for results, and whom. */
+/** The options of `queryResults`. */
 export interface QueryResultsOptions
   extends Pick<QueryOptions, "payload" | "nodes" | "tags" | "relayFactor"> {
   /**
-   * How long to wait at most, ms. By default, handlers may run for a minute, and members that
-   * don't say that a handler runs get the time of an ordinary query.
+   * How long to wait at most, ms. By default, handlers may run for a minute, but a member that
+   * reports no running handler gets only the timeout of an ordinary query.
    */
   readonly timeoutMs?: number;
-  /** Ends the wait when it is aborted. The missing results are `unknown`; handlers run on. */
+  /**
+   * Ends the wait when it is aborted. The missing results are `unknown`; the members' handlers
+   * keep running.
+   */
   readonly signal?: AbortSignal;
-  /** Called whenever the members change whose results are missing. Do not keep the set. */
+  /**
+   * Called after each reply with the members whose results are still missing. Do not keep the
+   * set.
+   */
   readonly onProgress?: (waiting: ReadonlySet<string>) => void;
 }
 
-/** A query in the terms of the engine, which are also those of the RPC protocol. */
+/** Converts the options of a query to the engine's parameters, which the RPC protocol shares. */
 export function queryParams(
   name: string,
   options: QueryOptions,

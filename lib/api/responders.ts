@@ -1,9 +1,9 @@
 /**
  * Functions that answer queries, one for each query name.
  *
- * A responder may be slow, and it may fail; neither harms the node. A failure is
- * reported here and the asker gets no answer. Only an asker that wants results is told
- * of it.
+ * A responder may be slow, and it may fail; neither harms the node. A failure is logged
+ * locally, and the sender of the query gets no answer. Only a sender that used `queryResults`
+ * learns of the failure.
  *
  * At most `RUNNING_MAX` responders run at a time. A cluster can ask faster than a
  * program can answer; queries beyond the limit stay unanswered.
@@ -23,8 +23,8 @@ export type Responder = (
   query: ReceivedQuery,
 ) => Payload | undefined | Promise<Payload | undefined>;
 
-/** Tells an asker that wants results how its query goes; see `SerfEngine.report`. */
-export type Report = (news: "running" | Outcome) => void;
+/** Reports a query's progress to a sender that wants results; see `SerfEngine.report`. */
+export type Report = (progress: "running" | Outcome) => void;
 
 export const NO_RESPONDER: Outcome = { state: "no-handler" };
 
@@ -33,19 +33,21 @@ const RUNNING_MAX = 1_024;
 export class Responders {
   /** Each function is wrapped, so that it can be added twice and told apart. */
   readonly #byName = new Map<string, { readonly responder: Responder }>();
-  readonly #report: (text: string, error?: unknown) => void;
+  readonly #logFailure: (text: string, error?: unknown) => void;
   /** A flood of queries must not become a flood of log lines. */
-  readonly #troubles: RateLimitedLog;
+  readonly #overloadLog: RateLimitedLog;
   #running = 0;
 
   /** @param report receives each failure, with the error if there is one */
   constructor(report: (text: string, error?: unknown) => void) {
-    this.#report = report;
-    this.#troubles = new RateLimitedLog((text) => report(text));
+    this.#logFailure = report;
+    this.#overloadLog = new RateLimitedLog((text) => report(text));
   }
 
   /**
-   * @returns removes the responder; answers under way are still sent
+   * Registers the responder for queries of this name.
+   *
+   * @returns a function that removes the responder; answers under way are still sent
    * @throws {StateError} when the name already has a responder
    */
   add(name: string, responder: Responder): () => void {
@@ -65,7 +67,7 @@ export class Responders {
     if (entry === undefined) return report(NO_RESPONDER);
     if (this.#running >= RUNNING_MAX) {
       const error = `${RUNNING_MAX} responders are running`;
-      this.#troubles.log(
+      this.#overloadLog.log(
         "respond",
         `Query "${query.name}" from ${query.from} was not answered: ${error}`,
       );
@@ -90,7 +92,7 @@ export class Responders {
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
       report({ state: "failed", error: reason });
-      this.#report(
+      this.#logFailure(
         `Query "${query.name}" from ${query.from} was not answered: ${reason}`,
         error,
       );

@@ -1,4 +1,7 @@
-/** The connection of a client to an agent: sends requests, and passes on what comes back. */
+/**
+ * The connection of an RPC client. It sends requests, and matches answers and stream records to
+ * them by their sequence number.
+ */
 
 import { deferred } from "../kit/deferred.ts";
 import { writeAll } from "../net/conn.ts";
@@ -11,7 +14,7 @@ import { reportError } from "../platform/mod.ts";
 const READ_BYTES = 65_536;
 
 const CLIENT_CLOSED = "client closed";
-/** The same, for a port that answers with an alert of TLS. */
+/** The error for a port that answers our plaintext with a TLS alert. */
 const NEEDS_TLS =
   `${CLIENT_CLOSED}: this port speaks TLS, so its address must begin with tls://`;
 /** Type and main version of such an alert. No answer of an agent begins with them. */
@@ -24,7 +27,7 @@ export class UnsupportedCommandError extends Error {
 
 /** The agent refused a request. */
 export class RefusedError extends Error {
-  /** @param body what it sent beside the error */
+  /** @param body the body that the agent sent with the error, such as a key report */
   constructor(message: string, readonly body: Uint8Array | undefined) {
     super(message);
   }
@@ -91,7 +94,7 @@ export class RpcCaller {
     return seq;
   }
 
-  /** Ignores further records of a stream, which the agent may have yet to stop. */
+  /** Ignores further records of a stream, even if the agent still sends some. */
   forgetStream(seq: bigint): void {
     this.#calls.delete(seq);
     this.#session.forgetStream(seq);

@@ -62,8 +62,8 @@ export interface RpcClientOptions {
    */
   readonly address?: string;
   /**
-   * For `tls://`: certificates in PEM that may sign the agent's, besides those that
-   * are known everywhere.
+   * For `tls://`: certificates in PEM that may sign the agent's, besides those that the machine
+   * trusts.
    */
   readonly ca?: string;
   /** The agent's token; absent or empty for none. */
@@ -102,19 +102,20 @@ export class RpcClient {
 
   protected constructor(caller: RpcCaller) {
     this.#caller = caller;
-    // One reaction for all: each one would be kept until the connection ends.
+    // Use one callback for all subscriptions. One for each would stay in memory until the
+    // connection ends.
     caller.closed.then(() => {
       for (const subscription of this.#subscriptions) subscription.end();
     }).catch(reportError);
   }
 
   /**
-   * Connects to an agent and introduces itself. Gives up after 10 s.
+   * Connects to an agent, and does the handshake and authentication. Connecting may take 10 s.
    *
    * @throws {SyntaxError} when the address is malformed or its host is unknown
-   * @throws {Error} with the reason, such as `dial tcp 127.0.0.1:7373: connect:
-   * connection refused` or `Invalid authentication token`. If it is the system's, it also has
-   * its `code`, such as `ECONNREFUSED`
+   * @throws {Error} with the reason, such as
+   * `dial tcp 127.0.0.1:7373: connect: connection refused` or `Invalid authentication token`. A
+   * system error also has its `code`, such as `ECONNREFUSED`
    */
   static async connect(options: RpcClientOptions = {}): Promise<RpcClient> {
     const { address = RPC_ADDRESS_DEFAULT, ca } = options;
@@ -268,9 +269,9 @@ export class RpcClient {
   }
 
   /**
-   * Subscribes to events. The stream begins when this resolves, and ends with
-   * `break` or with the connection. HashiCorp's agents answer a moment before it
-   * begins; after one more request, it has.
+   * Subscribes to events. The stream begins when this resolves, and ends with `break` or with
+   * the connection. HashiCorp's agents answer a moment before the stream begins; to be sure
+   * that it has begun, wait for one more request.
    *
    * An agent silently drops events while 512 of a stream wait for the connection.
    * This client reads them as they come and buffers them as `options` say; a `lost`
@@ -445,13 +446,13 @@ export class RpcClient {
     return await this.call(requests.metrics);
   }
 
-  /** How the agent's plug-ins are doing, and where it reads its settings. */
+  /** The status of the agent's plug-ins, and where the agent reads its settings. */
   async plugins(): Promise<RpcPluginsReport> {
     return await this.call(requests.plugins);
   }
 
   /**
-   * Lets a plug-in show failures that its view holds back.
+   * Releases the view of a plug-in, so that it shows the failures that the view has held back.
    *
    * @throws {Error} if the agent has no plug-in with this name
    */
@@ -478,14 +479,14 @@ export class RpcClient {
     return await this.call(requests.reloadReport);
   }
 
-  /** Where the agent looks for members, and whom it finds there. */
+  /** The agent's seeds, with the addresses and members found for each. */
   async seeds(): Promise<RpcSeedsReport> {
     return await this.call(requests.seeds);
   }
 
   /**
-   * Why a member is as it is: the most likely cause, and what was seen of it in the
-   * last ten minutes.
+   * Explains the status of a member: the most likely cause, and the observations of the last
+   * ten minutes.
    *
    * @param options `all`: ask all members, not only this agent
    */
@@ -497,7 +498,7 @@ export class RpcClient {
   }
 
   /**
-   * Checks the agent and its ways to other members; takes a few seconds.
+   * Checks the agent and its connectivity to other members; takes a few seconds.
    *
    * @param options `all`: ask the members about themselves, too
    */
@@ -508,7 +509,7 @@ export class RpcClient {
   }
 
   /**
-   * Reads what the agent has seen.
+   * Reads a page of records from the agent's event log.
    *
    * A program that stores `next` together with its own results, and begins with it the
    * next time, sees each record once. After a restart of the agent, `next` is valid only if
@@ -519,7 +520,10 @@ export class RpcClient {
   async readEvents(query: Partial<RpcEventQuery> = {}): Promise<RpcEventPage> {
     const { since = "", max = 512, waitMs = 0, bytesMax } = query;
     const page = await this.call(requests.readEvents, {
-      ...{ since, max, waitMs, mayBePacked: true },
+      since,
+      max,
+      waitMs,
+      mayBePacked: true,
       ...(bytesMax !== undefined && { bytesMax }),
     });
     const { unpackPage } = await import("../net/packed_lines.ts");
@@ -573,18 +577,16 @@ export class RpcClient {
     return await this.#sendParts(event, content);
   }
 
-  /**
-   * The keys of each member, and the complaints of those that cannot tell theirs.
-   */
+  /** Lists the keyring of each member, and the errors of members that cannot list theirs. */
   async keyRings(): Promise<RpcKeyDetails> {
     return await this.call(requests.keyRings);
   }
 
   /**
-   * How our agents in the cluster handle their keys, by name, as `lib/serf/query/key_record.ts`
-   * encodes it.
+   * Asks our agents how they store and use their keys. The answers are by member name, as
+   * `lib/serf/query/key_record.ts` encodes it.
    *
-   * @param record for them to remember; empty for none
+   * @param record the state of a key rotation that they should remember; empty for none
    */
   async keyHabits(record = ""): Promise<RpcKeyDetails["messages"]> {
     return (await this.call(requests.keyHabits, { record })).messages;
@@ -604,7 +606,7 @@ export class RpcClient {
     event: Pick<RpcEventPart, "name" | "isConfig" | "coalesce" | "displace">,
     payload: Payload,
   ): Promise<number> {
-    // Copied before the first wait.
+    // Copy before the first `await`, because the caller may then reuse its array.
     const bytes = payloadBytes(payload);
     // Loaded here, because few clients send files.
     const { sendInParts } = await import("./event_parts.ts");

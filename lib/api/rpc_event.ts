@@ -18,7 +18,7 @@ import {
   payloadBytes,
 } from "./requests.ts";
 
-/** The same thing happened to one or more members. */
+/** A change of membership that affects one or more members. */
 export interface RpcMemberEvent {
   readonly type: MemberEventType;
   /** The members it happened to, at least one. */
@@ -30,7 +30,7 @@ type Respond = (id: bigint, payload: Uint8Array) => Promise<void>;
 
 /** A query that reached the agent. It may be answered once. */
 export class RpcReceivedQuery extends ReceivedPayload {
-  /** Tells it from other events. */
+  /** Distinguishes a query from other events. */
   readonly type = "query";
   /** The agent's number for it, valid on this connection. */
   readonly id: bigint;
@@ -82,7 +82,7 @@ export interface RpcEventsOptions extends EventStreamOptions {
   )[];
 }
 
-/** Converts an agent's record. */
+/** Converts a record of the agent's event stream into the event that programs see. */
 export function rpcEvent(record: EventRecord, respond: Respond): RpcEvent {
   switch (record.type) {
     case "user":

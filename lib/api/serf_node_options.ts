@@ -146,7 +146,10 @@ export interface SnapshotOptions {
   readonly rejoinAfterLeave?: boolean;
 }
 
-/** Fields whose values `resolveOptions` and the engine check. */
+/**
+ * Checks only the names of an object's fields. `resolveOptions` and the engine check the
+ * values.
+ */
 function named(names: readonly string[]): Kind {
   return is.options(
     Object.fromEntries(names.map((name) => [name, is.anything])),
@@ -181,7 +184,11 @@ export interface ResolvedOptions {
   readonly joinPort: number;
 }
 
-/** @throws as `SerfNode.start` */
+/**
+ * Checks the options, resolves addresses, loads the keys and opens the snapshot.
+ *
+ * @throws as `SerfNode.start`
+ */
 export async function resolveOptions(
   options: SerfNodeOptions,
 ): Promise<ResolvedOptions> {
@@ -234,7 +241,10 @@ export async function resolveOptions(
     tags,
     swim: {
       ...Object.fromEntries(given.filter(isSwim)),
-      ...{ name, profile, logLevel, ...(keyring && { keyring }) },
+      name,
+      profile,
+      logLevel,
+      ...(keyring && { keyring }),
     },
   };
   let snapshot: SnapshotStore | undefined;
@@ -297,7 +307,7 @@ function logLevelOf(options: SerfNodeOptions): LogLevel {
       `Unknown log level "${logLevel}", use one of ${names}`,
     );
   }
-  // Without a reader, most lines need not be produced.
+  // Without `onLog`, the engine need not produce lines below ERR.
   return onLog === undefined ? "ERR" : logLevel;
 }
 

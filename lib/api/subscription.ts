@@ -64,7 +64,7 @@ export class Subscription<T> implements AsyncIterableIterator<T> {
     return this.#isEnded;
   }
 
-  /** Adds an item; for the producer. Does nothing after the end. */
+  /** Adds an item. Only the producer calls this. Does nothing after the end. */
   push(item: T): void {
     if (this.#isEnded) return;
     const reader = this.#readers.shift();

@@ -8,7 +8,10 @@
 import type { CutClass, FaultClass } from "./faults.ts";
 import type { Bridge } from "./network.ts";
 
-/** Another cluster without a name, with one, or with one and a member named like ours. */
+/**
+ * The kind of a foreign cluster (`strangers.ts`): it has no cluster name, has one, or has one
+ * and also a member with the name of one of ours.
+ */
 export type StrangerKind = "unnamed" | "named" | "namesake";
 
 /** One action. Nodes are named by their index. */
@@ -19,7 +22,7 @@ export type Action =
     readonly node: number;
     readonly via: readonly number[];
   }
-  /** Kills a node, or lets it leave, which counts as a fault only if one is given. */
+  /** Kills a node, or lets it leave. A leave counts as a fault only if `fault` is given. */
   | {
     readonly kind: "crash" | "leave";
     readonly node: number;
@@ -36,7 +39,7 @@ export type Action =
     readonly node: number;
     readonly alone?: boolean | "ifSought";
     readonly wipes?: boolean;
-    /** What it counts as. */
+    /** The class of faults under which the restart is counted. */
     readonly fault?: FaultClass;
   }
   /** See the methods of `Cluster` with these names. */
@@ -60,7 +63,7 @@ export type Action =
     readonly node: number;
     readonly isNew: boolean;
   }
-  /** An operator gives the cluster a new key until an instant, ms; see `key_operator.ts`. */
+  /** An operator rotates the cluster's key, and gives up at `untilMs`; see `key_operator.ts`. */
   | { readonly kind: "rotateKeys"; readonly untilMs: number }
   | {
     readonly kind: "forceLeave";
@@ -80,7 +83,7 @@ export type Action =
     readonly groups: readonly number[];
     /** A node that all parts can reach. */
     readonly bridge?: Bridge;
-    /** What its lost packets count as. */
+    /** The class of faults under which its lost packets are counted. */
     readonly fault?: CutClass;
   }
   /** Cuts one direction between two nodes. */

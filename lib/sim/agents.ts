@@ -38,7 +38,7 @@ export class SimAgents implements ClusterObserver {
 
   leave(node: SimNode): void {
     const { life } = node;
-    // The engine is still being drained, so the process ends right afterwards.
+    // The engine is still being drained here, so stop the process right after this input.
     const onDone = () =>
       this.#driver.after(0, () => {
         if (node.life === life && node.isUp) this.#driver.stop(node);

@@ -12,7 +12,12 @@ import { Deadlines, type Timer } from "../kit/deadlines.ts";
 
 export class VirtualClock<T> {
   readonly #table = new Deadlines<T>();
-  nowMs = 0;
+  #nowMs = 0;
+
+  /** Virtual milliseconds since the run began; never goes back. */
+  get nowMs(): number {
+    return this.#nowMs;
+  }
 
   get size(): number {
     return this.#table.size;
@@ -20,12 +25,12 @@ export class VirtualClock<T> {
 
   /** Adds an entry. An instant in the past means now. */
   at(atMs: number, value: T): Timer<T> {
-    return this.#table.add(Math.max(atMs, this.nowMs), value);
+    return this.#table.add(Math.max(atMs, this.#nowMs), value);
   }
 
-  /** Moves an entry to another instant, `Infinity` for none; one that is over comes back. */
+  /** Moves an entry to another instant, or to `Infinity` for never. A fired entry is set again. */
   move(entry: Timer<T>, atMs: number): void {
-    entry.set(Math.max(atMs, this.nowMs));
+    entry.set(Math.max(atMs, this.#nowMs));
   }
 
   /**
@@ -37,10 +42,10 @@ export class VirtualClock<T> {
   next(limitMs: number): T | undefined {
     const atMs = this.#table.nextMs();
     if (atMs === undefined || atMs > limitMs) {
-      this.nowMs = Math.max(this.nowMs, limitMs);
+      this.#nowMs = Math.max(this.#nowMs, limitMs);
       return undefined;
     }
-    this.nowMs = atMs;
+    this.#nowMs = atMs;
     return this.#table.takeDue(atMs);
   }
 }

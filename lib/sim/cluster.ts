@@ -68,7 +68,7 @@ const PORT = 7_946;
  */
 export class Cluster {
   /**
-   * All that is pending.
+   * The virtual time, with all pending packets, timers and steps.
    *
    * @internal
    */
@@ -106,10 +106,12 @@ export class Cluster {
     return this.clock.nowMs;
   }
 
+  /** How many packets, stream events and timeouts the engines have handled so far. */
   get inputs(): number {
     return this.#driver.inputs;
   }
 
+  /** How often each class of fault has happened so far. */
   get faults(): FaultCounts {
     return this.network.counts;
   }
@@ -123,7 +125,7 @@ export class Cluster {
       ...settings,
       ...(snapshot && { snapshot }),
       swim: {
-        // These cost much time or memory and change nothing that a run shows.
+        // Switch off what costs much time or memory, and does not affect the outcome of a run.
         compression: false,
         logLevel: "ERR",
         factsMax: 0,
@@ -161,6 +163,7 @@ export class Cluster {
     );
   }
 
+  /** The first node of this name. */
   byName(name: string): SimNode | undefined {
     return this.#byName.get(name);
   }
@@ -245,14 +248,14 @@ export class Cluster {
     // They differ only in name and address.
     const engine = new SerfEngine(this.configOf(first), this.#seedsOf(first));
     engine.start(0);
-    const own = defined(engine.swim.member(first.name), "our own row").node;
+    const own = defined(engine.swim.member(first.name), "our own record").node;
     const { meta, vsn } = own;
     return nodes.map(({ name, addr, port }) =>
       this.#pool.intern({ name, addr, port, meta, vsn })
     );
   }
 
-  /** What the engine draws from in the present life of a node. */
+  /** The random sources and shared tables for the engine of the node's current process. */
   #seedsOf(node: SimNode): SerfSeeds {
     const { seed } = this.#options;
     const nonces = new Random(deriveSeed(seed, node.index, node.life, 1));
@@ -261,7 +264,7 @@ export class Cluster {
       random: new Random(deriveSeed(seed, node.index, node.life)),
       nextNonce: () => nonces.fill(new Uint8Array(12)),
       internNode: (descriptor, port) => this.#pool.intern(descriptor, port),
-      shareRow: (row) => this.#pool.share(row),
+      shareRow: (record) => this.#pool.share(record),
       ...this.#formed,
     };
   }
@@ -322,14 +325,14 @@ export class Cluster {
     if (!node.isUp || node.isPaused) return;
     this.#count("pause");
     node.isPaused = true;
-    this.#driver.tell("paused", node);
+    this.#driver.notifyLifecycle("paused", node);
   }
 
   /** Lets a paused node go on. It first handles what arrived during the pause. */
   resume(node: SimNode): void {
     if (!node.isUp || !node.isPaused) return;
     node.isPaused = false;
-    this.#driver.tell("resumed", node);
+    this.#driver.notifyLifecycle("resumed", node);
     this.#driver.resume(node);
   }
 
@@ -347,7 +350,7 @@ export class Cluster {
   jumpClock(node: SimNode, byMs: number): void {
     this.#count("clockJump");
     node.aheadMs += byMs;
-    if (node.isUp) this.#driver.arm(node);
+    if (node.isUp) this.#driver.setTimer(node);
   }
 
   /** Starts a graceful leave; the process ends when it is done. */
@@ -356,7 +359,7 @@ export class Cluster {
     if (fault !== undefined) this.#count(fault);
     node.isLeaving = true;
     node.hasLeft = true;
-    this.#driver.tell("leaving", node);
+    this.#driver.notifyLifecycle("leaving", node);
     this.#agents.leave(node);
   }
 
@@ -373,26 +376,28 @@ export class Cluster {
     options: { readonly bridge?: Bridge; readonly fault?: CutClass } = {},
   ): void {
     this.network.partition(groups, options);
-    this.#tellTopology();
+    this.#notifyTopology();
   }
 
+  /** Cuts one direction between two nodes. */
   block(from: SimNode, to: SimNode): void {
     this.network.block(from.index, to.index);
-    this.#tellTopology();
+    this.#notifyTopology();
   }
 
   /** Ends all partitions and blocks. */
   heal(): void {
     this.network.heal();
-    this.#tellTopology();
+    this.#notifyTopology();
   }
 
-  #tellTopology(): void {
+  #notifyTopology(): void {
     for (const observer of this.observers) observer.onTopology?.();
   }
 
   // --- Plans and time -------------------------------------------------------
 
+  /** Schedules each step of a plan at its virtual time. */
   schedule(plan: Plan): void {
     for (const { atMs, action } of plan) {
       this.clock.at(atMs, () => this.perform(action));
@@ -434,10 +439,10 @@ export class Cluster {
         return reuseAddress(this, this.node(action.node), action.by);
       case "loseAddress":
         this.#machines.loseAddress(this.node(action.node));
-        return this.#tellTopology();
+        return this.#notifyTopology();
       case "regainAddress":
         this.#machines.regainAddress(this.node(action.node), action.isNew);
-        return this.#tellTopology();
+        return this.#notifyTopology();
       case "rotateKeys":
         return rotateKeys(this.#driver, this.nodes, {
           untilMs: action.untilMs,
@@ -451,7 +456,7 @@ export class Cluster {
         return this.network.refuse(action.link);
       case "firewall":
         this.network.setFirewall(action.node, action.isOn);
-        return this.#tellTopology();
+        return this.#notifyTopology();
       case "reset":
         return this.#driver.resetStreams(action.isSilent);
       case "accept":

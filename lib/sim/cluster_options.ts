@@ -31,6 +31,7 @@ export interface ClusterOptions {
   readonly keys?: readonly Uint8Array[];
   /** Makes every node keep a snapshot, which survives crashes and loses no line. */
   readonly snapshots?: { readonly rejoinAfterLeave: boolean };
+  /** Makes the engines; by default they are `SerfEngine`s. */
   readonly makeEngine?: EngineFactory;
   /** Latency between two nodes, ms; see `PathMs`. */
   readonly pathMs?: PathMs;
@@ -51,13 +52,15 @@ export type Lifecycle =
 
 /** Watches a run. It may change engines and the cluster only in `Cluster.after`. */
 export interface ClusterObserver {
+  /** An action is about to be performed. */
   onAction?(action: Action): void;
   onLifecycle?(node: SimNode, change: Lifecycle): void;
+  /** The network was cut or healed. */
   onTopology?(): void;
   /** A running node is about to announce another address. */
   onMove?(node: SimNode, ip: string): void;
   onEvent?(node: SimNode, event: SerfEvent): void;
-  /** All that observers see of the nodes of other clusters, see `strangers.ts`. */
+  /** An event at a node of another cluster (`strangers.ts`). Observers see nothing else of it. */
   onStrangerEvent?(node: SimNode, event: SerfEvent): void;
   onLog?(node: SimNode, level: LogLevel, text: string): void;
   onDone?(node: SimNode, result: OperationResult): void;

@@ -34,7 +34,7 @@ interface DrivenCluster {
 }
 
 export class SimDriver {
-  inputs = 0;
+  #inputs = 0;
 
   readonly #cluster: DrivenCluster;
   readonly #nodesByAddress: ReadonlyMap<string, SimNode>;
@@ -62,6 +62,11 @@ export class SimDriver {
     );
   }
 
+  /** How many inputs the engines have handled so far. */
+  get inputs(): number {
+    return this.#inputs;
+  }
+
   get nowMs(): number {
     return this.#cluster.clock.nowMs;
   }
@@ -70,7 +75,7 @@ export class SimDriver {
 
   start(node: SimNode, engine: SimEngine): void {
     node.engine = engine;
-    this.tell("started", node);
+    this.notifyLifecycle("started", node);
     this.call(node, (started, nowMs) => started.start(nowMs));
   }
 
@@ -79,9 +84,9 @@ export class SimDriver {
     node.takeInbox();
     this.#streams.crash(node);
     node.engine = undefined;
-    this.arm(node);
+    this.setTimer(node);
     node.isPaused = false;
-    this.tell("stopped", node);
+    this.notifyLifecycle("stopped", node);
   }
 
   /** See the action `reset`. */
@@ -105,7 +110,8 @@ export class SimDriver {
     return result;
   }
 
-  tell(change: Lifecycle, node: SimNode): void {
+  /** Records what happened to the process of a node, and notifies the observers. */
+  notifyLifecycle(change: Lifecycle, node: SimNode): void {
     this.#cluster.fingerprint.addText(change);
     for (const observer of this.#observersOf(node)) {
       observer.onLifecycle?.(node, change);
@@ -141,7 +147,7 @@ export class SimDriver {
     // A paused node gets its timers when it resumes.
     if (engine === undefined || node.isPaused) return;
     this.#checkProgress(node);
-    this.inputs++;
+    this.#inputs++;
     engine.handleTimeout(node.clockMs(this.nowMs));
     this.#settle(node);
   }
@@ -160,7 +166,7 @@ export class SimDriver {
   }
 
   /** Sets the timer of a node to the next deadline of its engine. */
-  arm(node: SimNode): void {
+  setTimer(node: SimNode): void {
     const { clock } = this.#cluster;
     const deadlineMs = node.engine?.nextDeadlineMs() ?? Infinity;
     const atMs = deadlineMs - node.aheadMs;
@@ -171,7 +177,7 @@ export class SimDriver {
 
   // --- Inputs ---------------------------------------------------------------
 
-  /** Gives an input to a node: now, late if it is slow, or after its pause. */
+  /** Delivers an input to a node: now, late if it is slow, or after its pause. */
   #offer(input: NodeInput, node: SimNode): void {
     if (node.engine === undefined) return;
     const atMs = node.handlingMs(this.nowMs);
@@ -193,7 +199,7 @@ export class SimDriver {
 
   #take(input: NodeInput, node: SimNode): void {
     if (node.engine === undefined) return;
-    this.inputs++;
+    this.#inputs++;
     const isTaken = input.deliver(node.engine, node.clockMs(this.nowMs));
     if (isTaken) this.#settle(node);
   }
@@ -217,7 +223,7 @@ export class SimDriver {
         if (node.engine !== engine) return;
       }
     }
-    this.arm(node);
+    this.setTimer(node);
     for (const observer of this.#observersOf(node)) observer.onSettled?.(node);
     if (engine.state === "shutdown") this.stop(node);
   }
@@ -295,6 +301,7 @@ export class SimDriver {
     }
   }
 
+  /** Asks the network what happens to a packet, and schedules the arrival of each copy. */
   #carry(node: SimNode, to: string, bytes: Uint8Array): void {
     const target = this.#nodesByAddress.get(to);
     if (target === undefined) return;

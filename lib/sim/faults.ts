@@ -20,7 +20,7 @@ export const FAULT_CLASSES = [
   /** One node that cannot reach any other. */
   "isolation",
   "threeWay",
-  /** Two parts, and a node that hears both and may be heard by both. */
+  /** Two parts, and a node that receives from both, and may also reach both. */
   "bridge",
   /** A link that works in one direction. */
   "oneWay",
@@ -28,7 +28,7 @@ export const FAULT_CLASSES = [
   "refusal",
   /** The firewall of a node rejects all that comes in. Idle connections stay open. */
   "firewall",
-  /** A firewall ends the open connections, or forgets them without a word. */
+  /** A firewall ends the open connections, or silently drops all their packets. */
   "reset",
   // Faults of nodes.
   /** A process ends. Its machine then refuses connections. */

@@ -1,10 +1,10 @@
 /**
- * What the nodes of a cluster know that formed long ago: everybody is alive, at the first
- * incarnation, and no intent is under way.
+ * Builds the member tables of a cluster that formed long ago: every member is alive, at the
+ * first incarnation, and no intent is under way.
  *
  * To form a cluster of ten thousand nodes takes a hundred million joins, each of which arrives
  * several times. All nodes would end with the same tables. So they can begin with one table
- * that they share, whose rows are frozen; `Membership.own` and `Roster` copy a row before they
+ * that they share, whose records are frozen; `Membership.own` and `Roster` copy a record before they
  * change it.
  */
 
@@ -30,10 +30,10 @@ export function formedSeeds(nodes: readonly Descriptor[]): () => FormedSeeds {
     const member = new SwimRow(node);
     member.state = "alive";
     member.incarnation = 1;
-    const row = new RosterEntry(node);
-    row.status = "alive";
+    const record = new RosterEntry(node);
+    record.status = "alive";
     formed.set(node.name, Object.freeze(member));
-    formedRows.set(node.name, Object.freeze(row));
+    formedRows.set(node.name, Object.freeze(record));
   }
   return () => ({
     formed: new LayeredMap(formed),

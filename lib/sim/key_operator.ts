@@ -1,5 +1,5 @@
 /**
- * An operator who gives a running cluster a new key while things go wrong.
+ * A simulated operator who rotates the key of a cluster while faults happen.
  *
  * The rules are those of `serf keys -rotate` (`lib/parts/keys/rotation.ts`). This operator sees
  * the keyrings without asking, and repeats a request until all nodes that run have carried it
@@ -35,8 +35,12 @@ export function rotateKeys(
   const from = oldKey.toBase64();
   const to = newKeyFor(oldKey).toBase64();
   const record = {
-    ...{ revision: 1, to, from: [from], isDone: false },
-    ...{ startedMs: driver.nowMs, keepOldMs: 0 },
+    revision: 1,
+    to,
+    from: [from],
+    isDone: false,
+    startedMs: driver.nowMs,
+    keepOldMs: 0,
   };
   let asked: RotationStep["kind"] | undefined;
   let usedSinceMs: number | undefined;

@@ -1,8 +1,9 @@
 /**
- * A map that begins with the entries of another one, and never changes that one.
+ * A copy-on-write map: it starts with the entries of a shared lower map, and never changes it.
  *
- * Thousands of simulated nodes know the same members. Each holds only what it knows otherwise,
- * and reads the rest from one map. Entries keep their place when their value is replaced.
+ * Thousands of simulated nodes know the same members. Each stores only its differences, and
+ * reads all other entries from the shared map. Entries keep their position when their value is
+ * replaced.
  */
 export class LayeredMap<K, V> extends Map<K, V> {
   readonly #below: ReadonlyMap<K, V>;

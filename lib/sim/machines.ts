@@ -25,7 +25,7 @@ const VPN: AddressChoice = {
   rank: 1,
   isForOthers: true,
 };
-const LOOK_INTERVAL_MS = 1_000;
+const CHECK_INTERVAL_MS = 1_000;
 
 /** What the machines need of a cluster. */
 interface MachineCluster {
@@ -37,7 +37,7 @@ interface MachineCluster {
   changeAddress(node: SimNode): void;
 }
 
-/** The watch of one life of a node. */
+/** The address watch of one process of a node, like `AddressFollower` on the real network. */
 interface Follower {
   readonly engine: SerfEngine;
   readonly watch: AddressWatch;
@@ -54,7 +54,7 @@ export class Machines implements ClusterObserver {
   /** The nodes whose machines have ever lost their address. */
   readonly #followers = new Map<SimNode, Follower | undefined>();
 
-  /** @param canMove false for engines of other makes, whose machines get the same address back */
+  /** @param canMove false for custom engines, whose machines get the same address back */
   constructor(cluster: MachineCluster, canMove: boolean) {
     this.#cluster = cluster;
     this.#canMove = canMove;
@@ -98,13 +98,13 @@ export class Machines implements ClusterObserver {
     const watch = new AddressWatch({ addresses, choices: addresses });
     const follower = { engine, watch, current: engine.localMember().ip };
     this.#followers.set(node, follower);
-    this.#look(node, follower);
+    this.#check(node, follower);
   }
 
-  #look(node: SimNode, follower: Follower): void {
+  #check(node: SimNode, follower: Follower): void {
     const { engine, watch, current } = follower;
     if (node.engine !== engine) return;
-    this.#cluster.after(LOOK_INTERVAL_MS, () => this.#look(node, follower));
+    this.#cluster.after(CHECK_INTERVAL_MS, () => this.#check(node, follower));
     if (!node.isServing || engine.state !== "alive") return;
     const { hasOthers: hasMembers, swim: { isAnswered } } = engine;
     const step = watch.look(

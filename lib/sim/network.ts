@@ -56,14 +56,14 @@ export const LAN_LINK: LinkProfile = {
   chunkBytesMax: 0,
 };
 
-/** A node that hears all parts of a cut network. */
+/** A node that receives from all parts of a partitioned network. */
 export interface Bridge {
   readonly node: number;
-  /** Whether all parts hear it, too. */
+  /** Whether all parts also receive from it. */
   readonly isHeard: boolean;
 }
 
-/** What a bad link of one node loses besides everything else; chances in [0, 1]. */
+/** The extra loss on the link of one node, for sent and received packets; chances in [0, 1]. */
 export interface Impairment {
   readonly sent: number;
   readonly received: number;
@@ -162,6 +162,7 @@ export class Network {
     this.#cutClass = fault;
   }
 
+  /** Drops everything in one direction between two nodes. */
   block(from: number, to: number): void {
     if (this.#mask.has("oneWay")) this.#blocked.add(`${from}>${to}`);
   }
@@ -179,6 +180,7 @@ export class Network {
     return refused.has("all") || refused.has(`${from}>${to}`);
   }
 
+  /** Ends all refusals of streams. */
   accept(): void {
     this.#refused.clear();
   }
@@ -213,6 +215,7 @@ export class Network {
     return this.#offline.size > 0 && this.#offline.has(node);
   }
 
+  /** Ends all partitions and blocks. */
   heal(): void {
     this.#groups = undefined;
     this.#blocked.clear();
@@ -301,13 +304,13 @@ export class Network {
     const jitter = random.fraction();
     const tail = random.fraction();
     // One draw decides about all attempts: below loss² the piece is lost twice.
-    const luck = random.fraction();
+    const lossDraw = random.fraction();
     if (this.#meetsCut(from, to)) return undefined;
     let delayMs = this.#latencyMs(from, to, jitter, tail);
     let waitMs = RETRANSMIT_MS;
     const loss = this.#lossOf(from, to);
     let chance = loss;
-    for (let sent = 1; luck < chance; sent++) {
+    for (let sent = 1; lossDraw < chance; sent++) {
       if (sent > RETRANSMITS_MAX) return undefined;
       delayMs += waitMs;
       waitMs *= 2;

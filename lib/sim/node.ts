@@ -1,6 +1,6 @@
 /**
- * One simulated node: its identity, which survives crashes, and the engine of
- * its present life.
+ * One simulated node: its identity, which survives crashes, and the engine of its current
+ * process. The time from one start to the next stop is called a life.
  *
  *             start                    crash, or left and exited
  *     down -----------> up ------------------------------------------> down
@@ -9,11 +9,10 @@
  *                       v |
  *                      paused
  *
- * A paused node is a suspended process on a healthy machine: the kernel still
- * accepts connections and keeps a limited number of packets. A slow node
- * handles each message late and in order, while its timers are on time. A
- * stalled node neither receives nor sends messages until an instant, and then
- * all of them.
+ * A paused node is a suspended process on a healthy machine: the kernel still accepts
+ * connections and keeps a limited number of packets. A slow node handles each message late and
+ * in order, while its timers are on time. A stalled node neither receives nor sends messages
+ * until an instant, and then handles all of them at once.
  *
  * Engines use the monotonic clock of their machine, which never goes back. It
  * may jump forward, as it does when a virtual machine resumes after a pause.
@@ -32,7 +31,7 @@ import type { Keyring } from "../wire/keyring.ts";
 import type { StrangerKind } from "./actions.ts";
 import type { SimEngine } from "./sim_engine.ts";
 
-/** An input that can wait for a slow or paused node. */
+/** An input for an engine, which may have to wait while the node is slow or paused. */
 export interface NodeInput {
   readonly kind: "packet" | "stream";
   /** @returns false if the engine has no use for it any more */
@@ -113,6 +112,7 @@ export class SimNode {
   isPaused = false;
   /** Whether its machine runs, and so refuses connections while the node is down. */
   hasMachine = true;
+  /** Whether it has begun to leave since its last start. */
   isLeaving = false;
   /** Whether it has begun to leave in any life. */
   hasLeft = false;
@@ -124,6 +124,7 @@ export class SimNode {
   savedKeys: readonly Uint8Array[] | undefined;
   /** How far its own clock is ahead of the virtual time, whole ms. */
   aheadMs = 0;
+  /** How late it handles each message, ms. */
   slowMs = 0;
   /** Messages in both directions wait until this instant, virtual ms. */
   stalledUntilMs = 0;
@@ -132,7 +133,8 @@ export class SimNode {
   /** `ip:port`. */
   address = "";
   /**
-   * Entry in the virtual clock for the next deadline of the engine, and what it does.
+   * The entry in the virtual clock for the engine's next deadline. `timerEvent` is its
+   * callback.
    *
    * @internal
    */
@@ -154,7 +156,7 @@ export class SimNode {
   /** Inputs that arrived during a pause, in order. */
   #inbox: NodeInput[] = [];
   #inboxPackets = 0;
-  /** Messages that wait as the node is slow or stalled, and the packets among them. */
+  /** How many messages wait because the node is slow or stalled, and how many are packets. */
   #late = 0;
   #latePackets = 0;
   #latestMs = 0;

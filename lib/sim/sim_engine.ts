@@ -39,11 +39,9 @@ export interface SimEngine extends
     | "userEvent"
   > {
   members(): readonly Member[];
-  /** Engines of programs may lack it. */
+  /** This method and the next two are optional, so that custom engines need not have them. */
   takeChangedMembers?(): ReadonlySet<string>;
-  /** The same. */
   setSeeds?: SerfEngine["setSeeds"];
-  /** The same. */
   watchReachability?: SerfEngine["watchReachability"];
   readonly swim:
     & Pick<SwimView, "member" | "members" | "queueDepth">
@@ -52,7 +50,7 @@ export interface SimEngine extends
     >;
 }
 
-/** Makes the engine of one life of one node. */
+/** Makes the engine of a node, each time the node starts. */
 export type EngineFactory = (
   config: SerfConfig,
   seeds: EngineSeeds,

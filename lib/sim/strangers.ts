@@ -1,5 +1,6 @@
 /**
- * Other clusters on the same network, which get addresses that ours has given up.
+ * Strangers are foreign clusters on the same network, which take over addresses that our
+ * cluster has given up. They test that the two clusters do not merge by accident.
  *
  * Each consists of two nodes that know each other from the start, and has sent an event. They
  * are not among the nodes of the cluster, and nobody asks for a join between the two clusters.
@@ -35,7 +36,7 @@ export const STRANGER = "stranger";
 const SEED_OPTIONS = { intervalMs: 2_000, ignoreOld: true };
 /** How long a seed is listed, ms. The first dial to it is then under way. */
 const LISTED_MS = 1_000;
-/** How often we look whether an address has been forgotten, ms. */
+/** How often we check whether all nodes have forgotten an address, ms. */
 const POLL_MS = 1_000;
 
 /** Changes the configuration of a node of the cluster into that of a stranger. */
@@ -51,7 +52,10 @@ export function strangerConfig(
   return { ...config, clusterName, tags, swim };
 }
 
-/** A node gets a seed at which no machine answers, and loses it. Then strangers move in. */
+/**
+ * Gives a node a seed at which no machine answers, and withdraws it during the first dial. A
+ * stranger then starts at that address.
+ */
 export function withdrawSeed(cluster: Cluster, node: SimNode): void {
   if (!node.isServing) return;
   const { life } = node;
@@ -105,6 +109,7 @@ export function reuseAddress(
   tryToMoveIn();
 }
 
+/** Starts a foreign cluster of two nodes, one of them at this address, and has it send an event. */
 function moveIn(
   cluster: Cluster,
   addr: Uint8Array,

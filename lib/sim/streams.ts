@@ -65,13 +65,13 @@ export class Streams {
     node.traffic.streamsOut++;
     const network = this.#network;
     const breakBytes = network.streamBreakBytes(node.index);
-    // Without an acceptor the node itself fills the place; it is never used.
+    // If no node has the address, the dialer stands in for the acceptor, which is never used.
     const acceptor = to ?? node;
     const connection = new Connection(node, acceptor, breakBytes);
     const { dialer } = connection;
     dialer.startedMs = this.#clock.nowMs;
     this.#open(dialer);
-    this.#name(dialer, id);
+    this.#setId(dialer, id);
     const delayMs = network.streamDelayMs(node.index, acceptor.index);
     if (to === undefined || delayMs === undefined) this.#fail(dialer);
     else {
@@ -122,8 +122,8 @@ export class Streams {
   reset(node: SimNode, isSilent: boolean): void {
     for (const { connection } of node.connections) {
       const { dialer, acceptor } = connection;
-      const isIdle = dialer.isConnected && acceptor.isConnected;
-      if (!isIdle || connection.isSilent) continue;
+      const isEstablished = dialer.isConnected && acceptor.isConnected;
+      if (!isEstablished || connection.isSilent) continue;
       this.#network.counts.reset++;
       if (!isSilent) {
         for (const end of [dialer, acceptor]) this.#sendEnd(end);
@@ -152,10 +152,10 @@ export class Streams {
       this.#connected(dialer);
       engine.handleDialed(id, clockMs);
     });
-    this.#tell(acceptor, (engine, clockMs) => {
+    this.#deliverTo(acceptor, (engine, clockMs) => {
       const port = EPHEMERAL_PORT_MIN + this.#dials++ % EPHEMERAL_PORTS;
       const from = `${dialer.node.ip}:${port}`;
-      this.#name(acceptor, engine.handleStreamOpened(from, clockMs));
+      this.#setId(acceptor, engine.handleStreamOpened(from, clockMs));
       this.#connected(acceptor);
     });
   }
@@ -165,16 +165,16 @@ export class Streams {
     end.startedMs = this.#clock.nowMs;
   }
 
-  /** Tells the engine at an end, unless it has closed the stream by then. */
-  #tell(
+  /** Delivers an input to the engine at one end, unless it has closed the stream by then. */
+  #deliverTo(
     end: StreamEnd,
-    tell: (engine: SimEngine, clockMs: number) => void,
+    input: (engine: SimEngine, clockMs: number) => void,
   ): void {
     this.#offer({
       kind: "stream",
       deliver(engine, clockMs) {
         if (!end.isOpen) return false;
-        tell(engine, clockMs);
+        input(engine, clockMs);
         return true;
       },
     }, end.node);
@@ -185,7 +185,7 @@ export class Streams {
     end.node.connections.add(end);
   }
 
-  #name(end: StreamEnd, id: StreamId): void {
+  #setId(end: StreamEnd, id: StreamId): void {
     end.id = id;
     end.node.streams.set(id, end);
   }
@@ -227,7 +227,7 @@ export class Streams {
     });
   }
 
-  /** The reset of a firewall reaches the end that has sent a piece. */
+  /** Sends a firewall's reset back to the end that tried to send through it. */
   #reject(end: StreamEnd, delayMs: number): void {
     const atMs = Math.max(end.latestMs, this.#clock.nowMs + delayMs);
     this.#arrive(atMs, end, (engine, id, clockMs) => {
@@ -255,8 +255,8 @@ export class Streams {
   }
 
   #arrive(atMs: number, end: StreamEnd, arrival: Arrival): void {
-    const tell = (engine: SimEngine, clockMs: number) =>
+    const input = (engine: SimEngine, clockMs: number) =>
       arrival(engine, defined(end.id, "the opening comes first"), clockMs);
-    this.#clock.at(atMs, () => this.#tell(end, tell));
+    this.#clock.at(atMs, () => this.#deliverTo(end, input));
   }
 }

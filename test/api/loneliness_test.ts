@@ -16,7 +16,7 @@ function lonely() {
   const look = watchLoneliness({
     name: "web",
     obstacles: () => state,
-    misses: () => state.isAlone,
+    isAlone: () => state.isAlone,
     lookupErrors: () => [],
     complain: (text) => lines.push(text),
   });

@@ -21,11 +21,11 @@ import type { SimEngine } from "../sim_engine.ts";
  * @returns one sentence each, up to the limit
  */
 export function disagreements(cluster: Cluster, limit: number): string[] {
-  const looks = [waitingBroadcasts, wrongStatuses, outdatedMembers];
-  return gather(cluster, limit, looks);
+  const checks = [waitingBroadcasts, wrongStatuses, outdatedMembers];
+  return gather(cluster, limit, checks);
 }
 
-/** The same for statuses alone. */
+/** Like `disagreements`, but compares only the statuses of members. */
 export function wrongLists(cluster: Cluster, limit: number): string[] {
   return gather(cluster, limit, [wrongStatuses]);
 }
@@ -33,13 +33,13 @@ export function wrongLists(cluster: Cluster, limit: number): string[] {
 function gather(
   cluster: Cluster,
   limit: number,
-  looks: readonly (typeof wrongStatuses)[],
+  checks: readonly (typeof wrongStatuses)[],
 ): string[] {
   const found: string[] = [];
   for (const observer of cluster.nodes) {
     if (!observer.isServing || observer.engine === undefined) continue;
-    for (const look of looks) {
-      for (const text of look(cluster, observer, observer.engine)) {
+    for (const check of checks) {
+      for (const text of check(cluster, observer, observer.engine)) {
         found.push(text);
         if (found.length >= limit) return found;
       }
@@ -106,8 +106,9 @@ function* outdatedMembers(
 
 /**
  * Whether a status is right for a live node. One that left and came back may be listed as
- * leaving for good: a push/pull with a member that missed its return brings the old leave
- * back, and the node never hears of it. Serf's protocol does not pass on such news.
+ * leaving for good: a push/pull with a member that missed its return brings the old leave back,
+ * and the node never hears of it. Serf's protocol does not gossip a leave that arrives this
+ * way.
  */
 function isAlive(status: MemberStatus, subject: SimNode): boolean {
   return status === "alive" || (status === "leaving" && subject.hasLeft);

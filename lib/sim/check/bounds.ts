@@ -17,9 +17,9 @@ import { suspicionTimeoutMs } from "../../swim/suspicion.ts";
  * Source: SWIM (Das et al. 2002), sections 3.2 and 4.3.
  */
 const UNPROBED_INTERVALS_MAX = 30;
-/** Among this many push/pulls, one repairs what a member or others miss. */
+/** We assume that one of this many push/pulls repairs a missed update. */
 const REPAIR_PUSH_PULLS = 4;
-/** Among this many attempts to reconnect, one reaches the other side. */
+/** We assume that one of this many attempts to reconnect reaches the other side. */
 const REPAIR_RECONNECTS = 4;
 
 /** Longest suspicion without any confirmation, ms. */
@@ -31,8 +31,9 @@ export function suspicionMaxMs(config: SerfConfig, nodes: number): number {
 }
 
 /**
- * Longest life of a stream, ms. One with a ping lasts as long as the round of probing, which an
- * unhealthy node stretches; with the WAN profile, that may be longer than the time limit.
+ * Longest lifetime of a stream, ms. A stream that carries a ping lasts as long as the round of
+ * probing, which an unhealthy node stretches; with the WAN profile, that may be longer than the
+ * time limit.
  */
 export function streamLifeMs({ swim: { profile } }: SerfConfig): number {
   const { streamTimeoutMs, probeIntervalMs, awarenessMaxMultiplier } = profile;

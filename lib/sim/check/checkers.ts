@@ -10,11 +10,12 @@
  * 4. A live, reachable node is not called dead for longer than `repairMs`.
  * 5. Member events are in a possible order: no member joins twice, or fails
  *    before it joined.
- * 6. A user event is delivered at most once in one life of a node, and in all
- *    lives that share a disk.
+ * 6. A user event is delivered at most once per process of a node, and also across restarts
+ *    that keep the snapshot.
  * 7. Lamport clocks never decrease.
  * 8. Queues stay under their limits, and streams end within their time limit, except for the
- *    lines between neighbours. Each inquiry waits for a timer or a dial.
+ *    watch connections between neighbours. Each inquiry into a crash waits for a timer or a
+ *    dial.
  * 9. The user events of one sender are delivered in the order in which they were sent.
  * 10. A node that starts with an empty disk delivers no user event from before.
  * 11. No node lists a member of another cluster, or gets its events (`stranger_checker.ts`).
@@ -53,9 +54,9 @@ const INTENT_QUEUES = 3;
 const VIOLATIONS_KEPT = 3;
 /** Largest cluster that is checked after every input by default. */
 const SMALL_CLUSTER = 16;
-/** In a large cluster, one of this many nodes is watched, */
+/** In a large cluster, only one in this many nodes is checked. */
 const WATCHED_EVERY = 53;
-/** and it is checked after one of this many of its inputs. */
+/** Such a node is checked after one in this many inputs. */
 const INPUTS_PER_CHECK = 101;
 /** In a small cluster, rules 7 and 8 are checked after one of this many inputs. */
 const INPUTS_PER_STATISTICS = 7;
@@ -63,10 +64,13 @@ const CALLED_DEAD_EVERY_MS = 1_000;
 
 /** The largest share of each limit that a run used, above 1 if it broke the promise. */
 export interface UsedLimits {
+  /** Time until all nodes agree after the faults. */
   readonly agreement: number;
   /** Time for which a live, reachable node is called dead. */
   readonly calledDead: number;
+  /** Length of a queue of intents or user events. */
   readonly queues: number;
+  /** Lifetime of a stream. */
   readonly streams: number;
 }
 
@@ -117,10 +121,11 @@ export class Checkers implements ClusterObserver {
 
   /** The largest share of each limit that was used so far. */
   get used(): Omit<UsedLimits, "agreement"> {
-    const { queues, streams } = this.#numbers;
+    const { queues, streams } = this.#numbers.used;
     return { calledDead: this.#calledDead.longest, queues, streams };
   }
 
+  /** Records a violation, up to `VIOLATIONS_KEPT` for each rule. */
   report(rule: string, text: string): void {
     const same = this.violations.filter((violation) => violation.rule === rule);
     if (same.length >= VIOLATIONS_KEPT) return;
@@ -138,7 +143,7 @@ export class Checkers implements ClusterObserver {
     const waitMs = node.engine?.members().length === 1 ? EARLY_MS_MAX : 0;
     this.#past.hears(action.name, this.#cluster.nowMs + waitMs);
     // A node that has heard of no event yet uses a Lamport time that members may have passed.
-    // They get that event only with a state, and so perhaps after the next one.
+    // They get that event only in a push/pull, and so perhaps after the next one.
     const isClockBehind = this.#hasEvents &&
       node.engine?.stats().get("event_time") === "1";
     if (this.#isForeign(node) || isClockBehind) return;
@@ -223,8 +228,8 @@ export class Checkers implements ClusterObserver {
 
 /** What a node held about a member at the last check. */
 interface Held {
-  /** The row itself. A new row means that the member was forgotten meanwhile. */
-  readonly row: SwimMember;
+  /** The engine's own record. A new object means that the member was forgotten meanwhile. */
+  readonly record: SwimMember;
   incarnation: number;
   state: NodeStateName;
   address: string;
@@ -238,6 +243,7 @@ const STATE_RANKS: Readonly<Record<NodeStateName, number>> = {
   left: 2,
 };
 
+/** The node that holds a member table. */
 type Owner =
   & Pick<SimNode, "index" | "name" | "isServing">
   & Partial<Pick<SimNode, "engine">>;
@@ -246,10 +252,11 @@ type Owner =
 export class TableChecker {
   readonly #indexOf: (name: string) => number | undefined;
   readonly #report: Report;
+  /** The records of the last check, by observer and member name. */
   readonly #held: Map<string, Held>[];
-  /** The same in the order of each table, which seldom changes: that saves the search. */
+  /** The same records in the order of each table, which seldom changes. This saves a look-up. */
   readonly #heldInOrder: Held[][];
-  /** Highest incarnation that the owner of a name has given itself, in any life. */
+  /** Highest incarnation that the owner of a name has given itself, across all restarts. */
   readonly #announced: number[];
   readonly #isSampled: boolean;
 
@@ -268,7 +275,7 @@ export class TableChecker {
     this.#announced = Array.from({ length: nodes }, () => 0);
   }
 
-  /** A node starts with an empty memory. */
+  /** Forgets the table of a node that has just started. */
   forget(observer: number): void {
     this.#held[observer]?.clear();
     this.#heldInOrder[observer] = [];
@@ -284,26 +291,26 @@ export class TableChecker {
   check(observer: Owner, view: Pick<SwimView, "members">): void {
     const held = this.#held[observer.index] as Map<string, Held>;
     const inOrder = this.#heldInOrder[observer.index] as Held[];
-    let place = 0;
-    for (const row of view.members()) {
-      let known: Held | undefined = inOrder[place];
-      if (known?.row !== row) known = held.get(row.name);
-      const { incarnation, state, address } = row;
-      if (known?.row !== row) {
-        held.set(row.name, known = { row, incarnation, state, address });
-        this.#checkRow(observer, row);
+    let position = 0;
+    for (const record of view.members()) {
+      let known: Held | undefined = inOrder[position];
+      if (known?.record !== record) known = held.get(record.name);
+      const { incarnation, state, address } = record;
+      if (known?.record !== record) {
+        held.set(record.name, known = { record, incarnation, state, address });
+        this.#checkRecord(observer, record);
       } else if (
         known.state !== state || known.incarnation !== incarnation ||
         known.address !== address
       ) {
-        this.#checkOrder(observer, known, row);
+        this.#checkOrder(observer, known, record);
         Object.assign(known, { incarnation, state, address });
-        this.#checkRow(observer, row);
-      } else if (state !== "alive" && row.name === observer.name) {
-        // Our own row may become wrong without a change: when we begin to serve.
-        this.#checkRow(observer, row);
+        this.#checkRecord(observer, record);
+      } else if (state !== "alive" && record.name === observer.name) {
+        // Our own record may become wrong without a change: when we begin to serve.
+        this.#checkRecord(observer, record);
       }
-      inOrder[place++] = known;
+      inOrder[position++] = known;
     }
   }
 
@@ -322,27 +329,27 @@ export class TableChecker {
     );
   }
 
-  #checkRow(observer: Owner, row: SwimMember): void {
-    const subject = this.#indexOf(row.name);
+  #checkRecord(observer: Owner, record: SwimMember): void {
+    const subject = this.#indexOf(record.name);
     if (subject === undefined) {
       this.#report(
         "no inventions",
-        `${observer.name} lists ${row.name}, which never existed`,
+        `${observer.name} lists ${record.name}, which never existed`,
       );
     } else if (subject === observer.index) {
       // A node that moves has left for a moment.
-      const isMoving = row.state === "left" &&
+      const isMoving = record.state === "left" &&
         observer.engine?.state === "leaving";
-      if (observer.isServing && row.state !== "alive" && !isMoving) {
+      if (observer.isServing && record.state !== "alive" && !isMoving) {
         this.#report(
           "self alive",
-          `${observer.name} calls itself ${row.state}`,
+          `${observer.name} calls itself ${record.state}`,
         );
       }
-    } else if (row.incarnation > (this.#announced[subject] as number)) {
+    } else if (record.incarnation > (this.#announced[subject] as number)) {
       this.#report(
         "owner raises",
-        `${observer.name} holds ${row.name} at incarnation ${row.incarnation}, which ${row.name} never took`,
+        `${observer.name} holds ${record.name} at incarnation ${record.incarnation}, which ${record.name} never took`,
       );
     }
   }
@@ -355,8 +362,8 @@ const CLOCKS = ["member_time", "event_time", "query_time"] as const;
 /** Rules 7 and 8: clocks, queues and streams. */
 class NumberChecker {
   /** The largest shares of their limits so far, see `UsedLimits`. */
-  queues = 0;
-  streams = 0;
+  #queues = 0;
+  #streams = 0;
   readonly #cluster: Cluster;
   readonly #config: SerfConfig;
   readonly #report: Report;
@@ -370,6 +377,11 @@ class NumberChecker {
     this.#report = report;
   }
 
+  get used(): Pick<UsedLimits, "queues" | "streams"> {
+    return { queues: this.#queues, streams: this.#streams };
+  }
+
+  /** Restarts the time limits of a node's streams, after a change of its process. */
   disturb(node: SimNode): void {
     this.#disturbedMs.set(node, this.#cluster.nowMs);
   }
@@ -396,7 +408,9 @@ class NumberChecker {
       ],
     ] as const;
     for (const [queue, depth, limit] of depths) {
-      if (queue !== "swim") this.queues = Math.max(this.queues, depth / limit);
+      if (queue !== "swim") {
+        this.#queues = Math.max(this.#queues, depth / limit);
+      }
       if (depth <= limit) continue;
       this.#report(
         "bounded queues",
@@ -424,7 +438,7 @@ class NumberChecker {
     for (const [id, { startedMs }] of node.streams) {
       if (swim.isLine?.(id)) continue;
       const ageMs = this.#cluster.nowMs - Math.max(startedMs, disturbedMs);
-      this.streams = Math.max(this.streams, ageMs / limitMs);
+      this.#streams = Math.max(this.#streams, ageMs / limitMs);
       if (ageMs <= limitMs) continue;
       this.#report(
         "streams end",

@@ -58,7 +58,7 @@ export class EventChecker {
   }
 
   /**
-   * A node starts with an empty memory.
+   * Forgets the member events of a node that has just started.
    *
    * @param remembers whether it still knows which user events it delivered
    */
@@ -78,15 +78,15 @@ export class EventChecker {
     for (const { name } of event.members) {
       const subject = this.#indexOf(name);
       if (subject === undefined) continue;
-      const place = observer.index * this.#nodes + subject;
-      const before = LISTINGS[this.#listings[place] as number] as Listing;
+      const cell = observer.index * this.#nodes + subject;
+      const before = LISTINGS[this.#listings[cell] as number] as Listing;
       if (!after.includes(before)) {
         this.#report(
           "event order",
           `${observer.name} gets ${event.type} for ${name}, which was ${before}`,
         );
       }
-      this.#listings[place] = LISTINGS.indexOf(makes);
+      this.#listings[cell] = LISTINGS.indexOf(makes);
     }
   }
 
@@ -106,8 +106,7 @@ export class EventChecker {
 
 /** Rule 4: a live, reachable node is not called dead for long. */
 export class CalledDeadChecker {
-  /** The largest share of the limit so far. */
-  longest = 0;
+  #longest = 0;
   readonly #cluster: Cluster;
   readonly #limitMs: number;
   readonly #report: Report;
@@ -123,6 +122,12 @@ export class CalledDeadChecker {
     this.#report = report;
   }
 
+  /** The largest share of the time limit that was used so far. */
+  get longest(): number {
+    return this.#longest;
+  }
+
+  /** Restarts the time limit for a node whose process or links have changed. */
   disturb(node: SimNode): void {
     this.#disturbedMs.set(node, this.#cluster.nowMs);
   }
@@ -160,7 +165,7 @@ export class CalledDeadChecker {
           this.#disturbedMs.get(subject) ?? 0,
         );
         const share = (nowMs - quietMs) / this.#limitMs;
-        this.longest = Math.max(this.longest, share);
+        this.#longest = Math.max(this.#longest, share);
         if (share <= 1) continue;
         this.#report(
           "not called dead",
@@ -172,6 +177,7 @@ export class CalledDeadChecker {
 }
 
 interface Sent {
+  /** The index of the sending node, and the number of its start. */
   readonly sender: string;
   readonly atMs: number;
   /** Rises with every event of the run. */
@@ -181,7 +187,7 @@ interface Sent {
 /**
  * Rule 9: each node delivers the events of one sender in the order in which they were sent.
  *
- * An event that takes longer than others wait for it may come after newer ones.
+ * Receivers wait only `waitMs` for a missing event, so one that takes longer may come late.
  */
 export class OrderChecker {
   readonly #report: Report;
@@ -197,6 +203,7 @@ export class OrderChecker {
     this.#waitMs = waitMs;
   }
 
+  /** Records that a node is about to send an event. */
   sends(
     { index, life }: Pick<SimNode, "index" | "life">,
     name: string,
@@ -235,12 +242,13 @@ export class OrderChecker {
 const UNDER_WAY_MS = 10_000;
 
 /**
- * Rule 10: a node that starts with an empty disk delivers no event from before. An event is under
- * way as long as older nodes hear of it, such as one that was paused, which passes it on.
+ * Rule 10: a node that starts with an empty disk delivers no event from before. An event counts
+ * as still spreading while older nodes receive it for the first time, because a node that was
+ * paused, for example, then gossips it again.
  */
 export class PastChecker {
   readonly #report: Report;
-  /** When an event, by its name, was last sent, or new to a node that was there. */
+  /** By event name: when it was sent, or last reached an older node for the first time. */
   readonly #heardMs = new Map<string, number>();
   /** By observer; absent for those that had a snapshot. */
   readonly #startedMs = new Map<number, number>();
@@ -249,6 +257,7 @@ export class PastChecker {
     this.#report = report;
   }
 
+  /** Records that the event is still spreading at this time. */
   hears(name: string, atMs: number): void {
     this.#heardMs.set(name, Math.max(atMs, this.#heardMs.get(name) ?? atMs));
   }

@@ -1,6 +1,6 @@
 /**
- * Gives every node a reader of its marks `unreachable` (`lib/swim/unreachable.ts`), and checks
- * that no healthy member loses its traffic by them.
+ * Makes every node mark unreachable members (`lib/swim/unreachable.ts`), as an agent does for
+ * its load balancers, and checks that no healthy member loses its traffic by such a mark.
  *
  * A member is healthy while its process exists, paused and slow ones included, and at most one
  * other running member is cut off from it. Lost, late and repeated packets are no excuse.
@@ -8,7 +8,8 @@
  * 1. *healthy keeps traffic*: a member is only marked if it was not healthy a moment ago.
  * 2. *traffic returns*: a mark ends within the longest wait after its member is healthy again.
  *
- * Unlike the other checkers it changes the run, because readers send pings.
+ * Unlike the other checkers it changes the run, because nodes that mark members send extra
+ * pings.
  */
 
 import { UNREACHABLE_WAIT_MS_MAX } from "../../swim/unreachable.ts";

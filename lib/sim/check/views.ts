@@ -1,9 +1,9 @@
 /**
  * Compares what nodes believe about each other with the truth.
  *
- * It follows the member events of all nodes, as an application would, and keeps
- * a count of wrong beliefs. So the question whether a thousand nodes agree
- * takes one look at a number, not a million comparisons.
+ * It follows the member events of all nodes, as an application would, and keeps a count of
+ * wrong beliefs. So the question whether a thousand nodes agree is answered by one counter, not
+ * a million comparisons.
  */
 
 import {
@@ -49,13 +49,11 @@ export class Views implements ClusterObserver {
   readonly #beliefs: Uint8Array;
   readonly #isWrong: Uint8Array;
   readonly #truths: Truth[];
-  /** Number of beliefs of serving nodes that are wrong at the moment. */
-  wrong = 0;
+  #wrong = 0;
   /** By name of the user event: which nodes delivered it. */
   readonly #deliveries = new Map<string, Set<number>>();
   readonly falseFailures: FalseFailure[] = [];
-  /** How often a live, reachable node was called failed. */
-  falseFailureCount = 0;
+  #falseFailureCount = 0;
 
   /** @param cluster with all its nodes; it must not grow afterwards */
   constructor(cluster: Cluster) {
@@ -68,8 +66,18 @@ export class Views implements ClusterObserver {
     this.#judgeAll();
   }
 
+  /** How many beliefs of serving nodes are wrong at the moment. */
+  get wrong(): number {
+    return this.#wrong;
+  }
+
+  /** How often a live, reachable node was called failed. */
+  get falseFailureCount(): number {
+    return this.#falseFailureCount;
+  }
+
   belief(observer: SimNode, subject: SimNode): Belief {
-    const belief = this.#beliefs[this.#place(observer, subject)] as number;
+    const belief = this.#beliefs[this.#cellOf(observer, subject)] as number;
     return BELIEFS[belief] as Belief;
   }
 
@@ -91,7 +99,7 @@ export class Views implements ClusterObserver {
     const lines: string[] = [];
     for (const observer of this.#cluster.nodes) {
       for (const subject of this.#cluster.nodes) {
-        if (this.#isWrong[this.#place(observer, subject)] === 0) continue;
+        if (this.#isWrong[this.#cellOf(observer, subject)] === 0) continue;
         const belief = this.belief(observer, subject);
         const text = `${observer.name} believes ${subject.name} ${belief}`;
         lines.push(`${text}, which is ${this.#truths[subject.index]}`);
@@ -119,7 +127,7 @@ export class Views implements ClusterObserver {
     for (const { name } of event.members) {
       const subject = this.#cluster.byName(name);
       if (subject === undefined) continue;
-      this.#beliefs[this.#place(observer, subject)] = BELIEFS.indexOf(belief);
+      this.#beliefs[this.#cellOf(observer, subject)] = BELIEFS.indexOf(belief);
       this.#judge(observer, subject);
       if (belief === "failed") this.#noteFailure(observer, subject);
     }
@@ -145,7 +153,7 @@ export class Views implements ClusterObserver {
     const { network, nowMs } = this.#cluster;
     const isLinked = network.isLinked(observer.index, subject.index);
     if (!subject.isServing || !isLinked) return;
-    this.falseFailureCount++;
+    this.#falseFailureCount++;
     if (this.falseFailures.length < FALSE_FAILURES_KEPT) {
       this.falseFailures.push({ atMs: nowMs, observer, subject });
     }
@@ -153,7 +161,7 @@ export class Views implements ClusterObserver {
 
   // --- Judging --------------------------------------------------------------
 
-  #place(observer: SimNode, subject: SimNode): number {
+  #cellOf(observer: SimNode, subject: SimNode): number {
     return observer.index * this.#count + subject.index;
   }
 
@@ -165,11 +173,11 @@ export class Views implements ClusterObserver {
   }
 
   #judge(observer: SimNode, subject: SimNode): void {
-    const place = this.#place(observer, subject);
+    const cell = this.#cellOf(observer, subject);
     const isWrong =
-      this.#isTrue(observer, subject, this.#beliefs[place] as number) ? 0 : 1;
-    this.wrong += isWrong - (this.#isWrong[place] as number);
-    this.#isWrong[place] = isWrong;
+      this.#isTrue(observer, subject, this.#beliefs[cell] as number) ? 0 : 1;
+    this.#wrong += isWrong - (this.#isWrong[cell] as number);
+    this.#isWrong[cell] = isWrong;
   }
 
   /**

@@ -1,10 +1,12 @@
 /**
- * Outages that are too short for a failure: no member may be called failed because of them.
+ * Runs outages that are shorter than the suspicion timeout: no member may be called failed
+ * because of them.
  *
  *     calm ── a firewall rejects ── calm ── one node is cut off ── calm ── another one ...
  *
- * They follow the plan of a run, when all nodes agree again. During the plan, faults overlap, and
- * a live member may rightly be called failed, so no rule could tell a hasty verdict there.
+ * They follow the plan of a run, when all nodes agree again. During the plan, faults overlap,
+ * and a live member may rightly be called failed, so no rule could detect a premature failure
+ * there.
  */
 
 import { equalBytes } from "../../kit/bytes.ts";
@@ -16,7 +18,7 @@ import { deriveSeed } from "../fingerprint.ts";
 
 /** Length of an outage, as a share of the shortest suspicion. */
 const OUTAGE_SHARE = 0.75;
-/** Time before the first outage, in shortest suspicions. What the plan has delayed arrives. */
+/** Wait before the first outage, in minimal suspicion timeouts, so that delayed packets arrive. */
 const SETTLING_SUSPICIONS = 3;
 /** Nodes that are cut off one after the other. A suspicion may outlast one cut and meet the next. */
 const CUTS = 3;

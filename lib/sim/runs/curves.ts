@@ -1,7 +1,6 @@
 /**
- * Measures how fast news spreads: the share of nodes that know of a join, a
- * user event and a failure, over time, and how much traffic the cluster sends
- * meanwhile.
+ * Measures how fast updates spread: the share of nodes that know of a join, a user event and a
+ * failure, over time, and how much traffic the cluster sends meanwhile.
  *
  *     all but one start --> quiet --> the last one joins --> quiet
  *         --> an event, then immediately another --> quiet --> some crash
@@ -25,7 +24,7 @@ export interface CurveOptions {
   readonly seed: number;
   /** At least 3; `curveNeeds` estimates time and memory. */
   readonly nodes: number;
-  /** Of more nodes, all but the last hundred know each other from the start; 2,000 by default. */
+  /** Above this size, all but the last hundred nodes start as a formed cluster; default 2,000. */
   readonly formedAbove?: number;
   readonly profile: ProfileName;
   readonly timing?: Partial<SwimProfile>;
@@ -40,11 +39,11 @@ export interface CurveOptions {
    * done, 0 to 1, as estimated from clusters of 100 to 600 nodes.
    */
   readonly onPart?: (name: string, share: number) => void;
-  /** Called before it runs. All nodes but the last one start within `overMs`. */
+  /** Called with the cluster before it runs. All nodes but the last start within `overMs`. */
   readonly onCluster?: (cluster: Cluster, overMs: number) => void;
 }
 
-/** When nodes learned of a piece of news. */
+/** When nodes learned of an update. */
 export interface Curve {
   /** How many nodes should learn of it; for several failures, pairs of nodes. */
   readonly of: number;
@@ -58,7 +57,7 @@ export interface TrafficRate {
   readonly bytesPerNode: number;
 }
 
-/** How fast each piece of news spread, and how much traffic there was. */
+/** How fast each update spread, and how much traffic there was. */
 export interface CurveReport {
   /** From the last start until all nodes know each other, ms; `undefined` if never. */
   readonly formedMs: number | undefined;
@@ -86,7 +85,7 @@ const NEWCOMERS = 100;
 const START_EVERY_MS = 50;
 /** Length of the quiet part, ms. Its second half is measured. */
 const QUIET_MS = 40_000;
-/** Time between two pieces of news, ms. By then gossip has ended. */
+/** Time between two updates, ms. By then gossip has ended. */
 const PAUSE_MS = 10_000;
 /** Share of a healthy cluster that crashes at the end, and the most nodes. */
 const CRASHED_SHARE = 0.02;
@@ -96,10 +95,13 @@ const CRASHED_MAX = 20;
 const PARTS = { quiet: 0.66, join: 0.82, event: 0.87, crash: 0.91 } as const;
 const FORMING_STEPS = 50;
 const FORMING_POWER = 2.5;
-/** Share of the forming that is the same for all nodes, and the cost of a cold start. */
+/**
+ * Share of the forming whose cost is the same for each node. It only affects the progress
+ * shown.
+ */
 const FORMING_EVEN = 0.1;
 
-/** Simulates one cluster and follows three pieces of news through it. */
+/** Simulates one cluster and follows three updates through it. */
 export function measureCurves(options: CurveOptions): CurveReport {
   const { seed, nodes, profile, timing, link, failed } = options;
   const { formedAbove = FORMED_ABOVE } = options;
@@ -197,18 +199,18 @@ function crashedOf(cluster: Cluster, failed: number): SimNode[] {
   );
 }
 
-/** When a share of the nodes had learned of the news, ms; `undefined` if never. */
+/** When a share of the nodes had learned of the update, ms; `undefined` if never. */
 export function reachedMs(curve: Curve, share: number): number | undefined {
   return curve.timesMs[Math.max(1, Math.ceil(share * curve.of)) - 1];
 }
 
-/** The share of nodes that had learned of the news by then, in [0, 1]. */
+/** The share of nodes that had learned of the update by then, in [0, 1]. */
 export function shareAt({ timesMs, of }: Curve, afterMs: number): number {
   const later = timesMs.findIndex((timeMs) => timeMs > afterMs);
   return (later < 0 ? timesMs.length : later) / of;
 }
 
-/** Follows a piece of news, from now on, to all nodes that are serving now. */
+/** Follows an update, from now on, to all nodes that are serving now. */
 class Spread implements ClusterObserver {
   readonly curve: { readonly of: number; readonly timesMs: number[] };
   readonly #cluster: Cluster;
@@ -282,31 +284,31 @@ function rateSince(
 }
 
 /**
- * What `measureCurves` needs, so that nobody waits an hour for a process that then runs out of
- * memory. The constants follow from clusters of 500 to 5,000 nodes on one processor of a busy
- * machine. More lost packets take more time.
+ * An estimate of the time and memory that `measureCurves` needs, so that a run that cannot fit
+ * is refused early. The constants were measured with 500 to 5,000 nodes on one processor of a
+ * busy machine. Packet loss adds time.
  */
 export interface CurveNeeds {
   readonly seconds: number;
-  /** With room for garbage. */
+  /** Includes a margin for garbage that is not collected yet. */
   readonly heapBytes: number;
 }
 
-/** For each pair of nodes, if all of them form the cluster one by one. */
+/** Cost for each pair of nodes, if all of them join one by one. */
 const FORMING = { seconds: 1e-4, heapBytes: 780 } as const;
-/** For each node, and for each pair, if they begin as members of one cluster. */
+/** Cost for each node, and below for each pair, if they start as a formed cluster. */
 const NODE = { seconds: 0.018, heapBytes: 140_000 } as const;
 const PAIR = { seconds: 2.5e-6, heapBytes: 50 } as const;
-/** For each node and each one that joins or crashes. */
-const NEWS = { seconds: 2.5e-4, heapBytes: 500 } as const;
+/** Cost for each node to learn of one join or crash. */
+const UPDATE = { seconds: 2.5e-4, heapBytes: 500 } as const;
 
 /** @param failed share of the nodes that crash before the event, see `CurveOptions` */
 export function curveNeeds(nodes: number, failed: number): CurveNeeds {
   const pairs = nodes ** 2;
-  const news = NEWCOMERS * nodes + failed * pairs;
+  const updates = NEWCOMERS * nodes + failed * pairs;
   const sum = (what: keyof CurveNeeds) =>
     nodes > FORMED_ABOVE
-      ? NODE[what] * nodes + PAIR[what] * pairs + NEWS[what] * news
+      ? NODE[what] * nodes + PAIR[what] * pairs + UPDATE[what] * updates
       : FORMING[what] * pairs;
   return { seconds: sum("seconds"), heapBytes: sum("heapBytes") };
 }

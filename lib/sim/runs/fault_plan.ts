@@ -28,6 +28,7 @@ export interface FaultPlanOptions {
   readonly everyMs?: number;
 }
 
+/** Shortest and longest duration of a fault, ms. */
 const FAULT_MIN_MS = 500;
 const FAULT_MAX_MS = 25_000;
 const FAULT_EVERY_MS = 8_000;
@@ -35,7 +36,7 @@ const FAULT_EVERY_MS = 8_000;
 const NODES_PER_FAULT = 20;
 /** Pauses last longer than other faults by this factor, to outlast any suspicion. */
 const PAUSE_FACTOR = 3;
-/** Share of the crashed nodes that wait until others find them when they are back. */
+/** Share of the crashed nodes that do not join after their restart, but wait for a reconnect. */
 const FOUND_SHARE = 0.25;
 const ADDRESS_LOSS_MAX_MS = 60_000;
 const JUMP_MAX_MS = 300_000;
@@ -156,9 +157,9 @@ function addResets(
 }
 
 /**
- * A seed is withdrawn at the start. In half of the runs, a member that all have as their seed
- * then goes, early enough to be forgotten, and comes back elsewhere. Other clusters get both
- * addresses.
+ * Adds faults that involve foreign clusters. A seed is withdrawn at the start. In half of the
+ * runs, a member becomes everybody's seed, stops early enough to be forgotten, and returns at
+ * another address. Foreign clusters take over both abandoned addresses.
  */
 function addStrangers(
   { seed, nodes, fromMs, toMs, mask }: FaultPlanOptions,
@@ -214,7 +215,7 @@ function drawAll(options: FaultPlanOptions) {
     return {
       i,
       startMs,
-      /** Before it is cut off at the end of the plan. */
+      /** The drawn duration, which `endMs` cuts off at the end of the plan. */
       lastingMs,
       endMs: Math.min(startMs + lastingMs, toMs),
       choice: CHOICES[random.below(CHOICES.length)] as typeof CHOICES[number],
@@ -224,7 +225,8 @@ function drawAll(options: FaultPlanOptions) {
       comesBack: random.chance(0.75),
       keepsDisk: random.chance(0.5),
       isGraceful: random.chance(0.5),
-      luck: random.fraction(),
+      /** A draw in [0, 1), which each kind of fault uses in its own way. */
+      fraction: random.fraction(),
       halves: Array.from({ length: nodes }, () => random.below(2)),
       thirds: Array.from({ length: nodes }, () => random.below(3)),
     };
@@ -237,13 +239,13 @@ function addFault(
   { nodes, toMs, mask }: FaultPlanOptions,
   add: Add,
 ): void {
-  const { i, choice, startMs, endMs, lastingMs, luck } = draw;
+  const { i, choice, startMs, endMs, lastingMs, fraction } = draw;
   const { victim, other, comesBack, keepsDisk, isGraceful } = draw;
   const isUserAction = choice === "userEvent" || choice === "setTags" ||
     choice === "leave";
   if (!isUserAction && !mask.has(choice)) return;
-  /** When a paused or slow node is well again. */
-  const wellMs = startMs + PAUSE_FACTOR * lastingMs;
+  /** When a paused or slow node recovers. */
+  const recoveredMs = startMs + PAUSE_FACTOR * lastingMs;
   const comeBack = (atMs: number, node: number, isFound = false) => {
     const fault: FaultClass = keepsDisk ? "restartWithState" : "restart";
     if (!comesBack || !mask.has(fault)) return;
@@ -260,12 +262,16 @@ function addFault(
       const { halves, thirds } = draw;
       const alone = halves.map((_, node) => Number(node === other));
       const groups = {
-        ...{ partition: halves, bridge: halves },
-        ...{ threeWay: thirds, isolation: alone },
+        partition: halves,
+        bridge: halves,
+        threeWay: thirds,
+        isolation: alone,
       }[choice];
       const bridge = { node: other, isHeard: isGraceful };
       add(startMs, {
-        ...{ kind: "partition", groups, fault: choice },
+        kind: "partition",
+        groups,
+        fault: choice,
         ...(choice === "bridge" && { bridge }),
       });
       add(endMs, { kind: "heal" });
@@ -279,20 +285,20 @@ function addFault(
     case "crash":
     case "machineCrash":
       add(startMs, { kind: "crash", node: victim, fault: choice });
-      comeBack(endMs, victim, luck < FOUND_SHARE);
+      comeBack(endMs, victim, fraction < FOUND_SHARE);
       break;
     case "pause":
       add(startMs, { kind: "pause", node: victim });
-      add(wellMs, { kind: "resume", node: victim });
+      add(recoveredMs, { kind: "resume", node: victim });
       break;
     case "clockJump": {
-      const byMs = 1 + Math.floor(luck ** 2 * JUMP_MAX_MS);
+      const byMs = 1 + Math.floor(fraction ** 2 * JUMP_MAX_MS);
       add(startMs, { kind: "jumpClock", node: other, byMs });
       break;
     }
     case "slow":
-      add(startMs, { kind: "slow", node: other, byMs: luck * SLOW_MAX_MS });
-      add(wellMs, { kind: "slow", node: other, byMs: 0 });
+      add(startMs, { kind: "slow", node: other, byMs: fraction * SLOW_MAX_MS });
+      add(recoveredMs, { kind: "slow", node: other, byMs: 0 });
       break;
     case "nameReuse": {
       const kind = isGraceful ? "leave" : "crash";
@@ -305,7 +311,7 @@ function addFault(
       break;
     }
     case "massLeave": {
-      const leavers = 2 + Math.floor(luck * (nodes - 1) / 2);
+      const leavers = 2 + Math.floor(fraction * (nodes - 1) / 2);
       for (const node of nodesFrom(victim, leavers, nodes)) {
         add(startMs, { kind: "leave", node, fault: choice });
         if (!comesBack) continue;
@@ -346,6 +352,7 @@ function addFault(
   }
 }
 
+/** Returns the indexes of consecutive nodes, wrapping around and skipping node 0. */
 function nodesFrom(first: number, count: number, nodes: number): number[] {
   const others = nodes - 1;
   return Array.from(

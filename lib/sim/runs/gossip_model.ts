@@ -18,7 +18,7 @@
 /** The inputs of the formula. */
 export interface GossipModel {
   readonly nodes: number;
-  /** Nodes told per round. */
+  /** How many nodes each node gossips to in a round. */
   readonly fanout: number;
   readonly intervalMs: number;
   /** Share of packets lost, in [0, 1). */

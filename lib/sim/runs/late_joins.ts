@@ -1,7 +1,8 @@
 /**
- * Nodes that come at an awkward moment: during a partition, or after a member was alone for long.
+ * Scenarios in which a node joins at an awkward moment: during a partition, or after a member
+ * was alone for long.
  *
- * These stories follow the plan of a run, when all nodes agree again. During the plan, faults
+ * These scenarios follow the plan of a run, when all nodes agree again. During the plan, faults
  * overlap and an event may rightly be lost, so no rule could demand that it arrives.
  */
 
@@ -13,8 +14,8 @@ import type { FaultMask } from "../faults.ts";
 import { deriveSeed } from "../fingerprint.ts";
 import type { SimNode } from "../node.ts";
 
-/** Share of the runs that have each story. */
-const STORY_SHARE = 1 / 3;
+/** Share of the runs that have each scenario. */
+const SCENARIO_SHARE = 1 / 3;
 /** Time in which a join, a leave or an event has spread, ms. */
 const SPREAD_MS = 15_000;
 /** How long a member is alone before it sends, and after it, ms. */
@@ -23,16 +24,19 @@ const QUERY_TIMEOUT_MS = 1_000;
 /** In a larger cluster, nobody is left alone: all those leaves would take too long. */
 const ALONE_NODES_MAX = 32;
 
-/** Runs the stories that the seed draws and the mask allows, on a cluster without other faults. */
+/**
+ * Runs the scenarios that the seed draws and the mask allows, on a cluster without other
+ * faults.
+ */
 export function runLateJoins(
   cluster: Cluster,
   { seed, mask }: { readonly seed: number; readonly mask: FaultMask },
   report: Report,
 ): void {
   const random = new Random(deriveSeed(seed, 0x4c41_54));
-  const hasCut = random.chance(STORY_SHARE) && mask.has("joinDuringCut");
+  const hasCut = random.chance(SCENARIO_SHARE) && mask.has("joinDuringCut");
   const keepsDisk = random.chance(0.5);
-  const isAlone = random.chance(STORY_SHARE) && mask.has("longAlone");
+  const isAlone = random.chance(SCENARIO_SHARE) && mask.has("longAlone");
   if (hasCut) joinDuringCut(cluster, keepsDisk, report);
   if (isAlone && cluster.nodes.length <= ALONE_NODES_MAX) {
     comeAfterLongAlone(cluster, report);
@@ -85,8 +89,9 @@ function joinDuringCut(
 }
 
 /**
- * All members but one leave. That one sends an event and a query. Much later a node with an empty
- * disk comes through its seeds, and must run neither. Rule 10 judges the event.
+ * All members but one leave. That one sends an event and a query. Much later a node with an
+ * empty disk joins through its seeds, and must deliver neither. Rule 10 of `checkers.ts` checks
+ * the event.
  */
 function comeAfterLongAlone(cluster: Cluster, report: Report): void {
   const [last, ...others] = cluster.nodes.filter(({ isServing }) => isServing);
@@ -113,7 +118,7 @@ function comeAfterLongAlone(cluster: Cluster, report: Report): void {
   }
 }
 
-/** Returns how often a node has delivered a user event or query from now on, in all its lives. */
+/** Returns how often a node has delivered a user event or query from now on, across restarts. */
 function countDeliveries(
   cluster: Cluster,
 ): (node: SimNode, name: string) => number {

@@ -24,13 +24,18 @@ import { runLateJoins } from "./late_joins.ts";
 export interface SimulationOptions extends ClusterOptions {
   readonly nodes: number;
   readonly plan: Plan;
+  /** The end of the plan, virtual ms. */
   readonly untilMs: number;
+  /** Whether all nodes must agree after the plan. */
   readonly demandsAgreement: boolean;
   /** Whether outages of a few seconds follow the agreement, in which no member may fail. */
   readonly endsWithOutages?: boolean;
-  /** Whether nodes then come during a partition, or to a member that was alone for long. */
+  /** Whether nodes then join during a partition, or join a member that was alone for long. */
   readonly endsWithLateJoins?: boolean;
-  /** Whether all nodes mark unreachable members, as agents with views do. No healthy one may be. */
+  /**
+   * Whether all nodes mark unreachable members, as agents with views do. Marking a healthy
+   * member is a violation.
+   */
   readonly hasReaders?: boolean;
   /** Nodes that handle user events by the rules of another program. */
   readonly isForeign?: (node: SimNode) => boolean;
@@ -51,6 +56,7 @@ export interface SimulationReport {
   readonly agreedAfterMs: number | undefined;
   /** How near the run came to the limits of what is promised. */
   readonly used: UsedLimits;
+  /** How often a live, reachable node was called failed. */
   readonly falseFailures: number;
   readonly faults: Readonly<FaultCounts>;
   /** Packets sent by all nodes together. */
@@ -59,6 +65,7 @@ export interface SimulationReport {
   readonly streamBytes: number;
 }
 
+/** Largest cluster that is checked after every input. */
 const CHECKED_NODES_MAX = 128;
 const AGREEMENT_EVERY_MS = 500;
 
@@ -133,6 +140,7 @@ export function simulate(options: SimulationOptions): SimulationReport {
   };
 }
 
+/** Sums what all nodes have sent so far. */
 export function sentBy(
   { nodes }: Cluster,
 ): Pick<SimulationReport, "packets" | "packetBytes" | "streamBytes"> {
