@@ -64,14 +64,18 @@ export class Responders {
   /** Starts the responder for a query, if there is one. Never throws. */
   handle(query: ReceivedQuery, report: Report = () => {}): void {
     const entry = this.#byName.get(query.name);
-    if (entry === undefined) return report(NO_RESPONDER);
+    if (entry === undefined) {
+      report(NO_RESPONDER);
+      return;
+    }
     if (this.#running >= RUNNING_MAX) {
       const error = `${RUNNING_MAX} responders are running`;
       this.#overloadLog.log(
         "respond",
         `Query "${query.name}" from ${query.from} was not answered: ${error}`,
       );
-      return report({ state: "failed", error });
+      report({ state: "failed", error });
+      return;
     }
     report("running");
     this.#answer(query, entry.responder, report).catch(reportError);

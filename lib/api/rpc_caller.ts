@@ -146,7 +146,10 @@ export class RpcCaller {
 
   #onOutput({ kind, seq, error, body }: ClientOutput): void {
     const call = this.#calls.get(seq);
-    if (kind === "record") return call?.onRecord?.(body as Uint8Array, seq);
+    if (kind === "record") {
+      call?.onRecord?.(body as Uint8Array, seq);
+      return;
+    }
     if (error !== "" || !call?.onRecord) this.#calls.delete(seq);
     if (error === "") call?.resolve(body);
     else if (error === RpcErrorText.unsupportedCommand) {

@@ -118,12 +118,16 @@ export class AddressFollower {
     const announce = (): void => {
       this.#watch.moved(move);
       if (this.#hasConfiguredAddress) {
-        return this.#node.warn(`${why}, bound to ${host} now`);
+        this.#node.warn(`${why}, bound to ${host} now`);
+        return;
       }
       this.#node.warn(`${why}, moving to ${host}`);
       this.#node.moveTo(host);
     };
-    if (this.#isBoundToWildcard) return announce();
+    if (this.#isBoundToWildcard) {
+      announce();
+      return;
+    }
     this.#node.sockets.rebind(host, () => {
       announce();
       this.#options.onRebound?.(host);

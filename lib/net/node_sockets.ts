@@ -117,9 +117,13 @@ export class NodeSockets {
       const conn = await listenUdp({ hostname: host, port: this.at.port });
       udp = new UdpSocket(conn, this.#handlers);
     } catch (error) {
-      return this.#handlers.onSocketError("bind", (error as Error).message);
+      this.#handlers.onSocketError("bind", (error as Error).message);
+      return;
     }
-    if (this.#isClosed) return udp.close();
+    if (this.#isClosed) {
+      udp.close();
+      return;
+    }
     const isVersion6 = host.includes(":");
     this.#extra.push({ udp, isVersion6, ended: udp.receive() });
   }
@@ -154,12 +158,16 @@ export class NodeSockets {
       pair = await bindSockets({ host, port: this.at.port });
     } catch (error) {
       // The address may not be ready yet.
-      return this.#handlers.onSocketError("bind", (error as Error).message);
+      this.#handlers.onSocketError("bind", (error as Error).message);
+      return;
     }
     if (!this.#isClosed) this.#closePair();
     this.#pair = pair;
     this.#udp = new UdpSocket(pair.udp, this.#recordingHandlers());
-    if (this.#isClosed) return this.#closePair();
+    if (this.#isClosed) {
+      this.#closePair();
+      return;
+    }
     this.receive();
     onMoved();
   }

@@ -220,7 +220,10 @@ export class StreamTable {
       });
       return;
     }
-    if (stream.isGone) return closeQuietly(conn);
+    if (stream.isGone) {
+      closeQuietly(conn);
+      return;
+    }
     stream.conn = conn;
     this.#handlers.onDialed(stream.id);
     if (!stream.isGone) this.#begin(stream, conn);
@@ -351,7 +354,10 @@ export class StreamTable {
   /** Ends our side after the last write. An accepted stream then waits for its peer. */
   #finish(stream: Stream, conn: TcpConn): void {
     stream.isFinished = true;
-    if (!stream.isInbound || stream.isEnded) return this.#drop(stream);
+    if (!stream.isInbound || stream.isEnded) {
+      this.#drop(stream);
+      return;
+    }
     conn.closeWrite().catch(() => {});
     this.#dropAfter(stream, LINGER_MS);
   }

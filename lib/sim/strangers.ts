@@ -102,7 +102,10 @@ export function reuseAddress(
       engine?.swim.member(node.name)?.address === address
     );
   const tryToMoveIn = () => {
-    if (!areNamed && isInUse()) return cluster.after(POLL_MS, tryToMoveIn);
+    if (!areNamed && isInUse()) {
+      cluster.after(POLL_MS, tryToMoveIn);
+      return;
+    }
     cluster.faults.addressReuse++;
     moveIn(cluster, addr, name, kind);
   };

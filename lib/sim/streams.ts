@@ -138,10 +138,16 @@ export class Streams {
   #onSyn(acceptor: StreamEnd): void {
     const { node, other: dialer } = acceptor;
     if (!dialer.isOpen) return;
-    if (node.address !== acceptor.connection.address) return this.#fail(dialer);
+    if (node.address !== acceptor.connection.address) {
+      this.#fail(dialer);
+      return;
+    }
     const isRefused = this.#network.refuses(dialer.node.index, node.index);
     if (isRefused) this.#network.counts.refusal++;
-    if (!node.isUp && !node.hasMachine) return this.#fail(dialer);
+    if (!node.isUp && !node.hasMachine) {
+      this.#fail(dialer);
+      return;
+    }
     if (!node.isUp || isRefused || this.#network.meetsFirewall(node.index)) {
       const { index } = dialer.node;
       this.#fail(dialer, this.#network.streamDelayMs(node.index, index));
