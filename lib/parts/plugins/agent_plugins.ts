@@ -3,8 +3,9 @@
  *
  *     entries ──replace──▶ running plug-ins, each with its view, file and program
  *
- * Each plug-in runs on its own, so one whose program hangs delays no other. Most agents have
- * none, so the rest of the code is loaded when the first one is configured.
+ * Each plug-in runs independently, so a program that hangs delays no other plug-in. Most agents
+ * have no plug-ins, so `running.ts` and its imports are loaded only when the first one is
+ * configured.
  */
 
 import type { LogLevel } from "../../kit/log.ts";
@@ -19,13 +20,13 @@ import { PLUGIN_METRICS } from "./metrics.ts";
 import type { PushedFiles } from "./plugin.ts";
 import type { RunningPlugin } from "./running.ts";
 
-/** Longest wait for checks and reloads that are in progress when the agent ends, ms. */
+/** How long `close` waits for checks and reloads that are in progress, ms. */
 const CLOSE_MS_MAX = 2_000;
 
 export interface AgentPluginsOptions {
   readonly views: ViewSource;
   readonly metrics: Metrics;
-  /** Files that were pushed to all members; absent if the agent takes none. */
+  /** The files from `serf config push`; absent if the agent does not accept any. */
   readonly pushedFiles?: PushedFiles | undefined;
   /** A folder of the agent that survives a restart; absent if it has none. */
   readonly stateFolder?: string | undefined;
@@ -34,9 +35,9 @@ export interface AgentPluginsOptions {
 
 export class AgentPlugins {
   readonly #options: AgentPluginsOptions;
-  /** By name, in the order of the configuration. */
+  /** The running plug-ins by name, in the order of the configuration. */
   #running: ReadonlyMap<string, RunningPlugin> = new Map();
-  /** Replacements run one after the other; `undefined` before the first plug-in. */
+  /** The latest call of `replace`, for which the next call waits; `undefined` before the first. */
   #replacing: Promise<void> | undefined;
   #isClosed = false;
 
@@ -45,8 +46,8 @@ export class AgentPlugins {
   }
 
   /**
-   * Starts, ends and restarts plug-ins, so that these entries run. Those that are as
-   * before go on undisturbed.
+   * Starts, stops and restarts plug-ins, so that exactly these entries run. A plug-in whose entry
+   * is unchanged keeps running, and does a cycle soon, because its template may have been edited.
    */
   async replace(entries: readonly CheckedEntry[]): Promise<void> {
     if (entries.length === 0 && !this.areLoaded) return;
@@ -57,24 +58,26 @@ export class AgentPlugins {
     await this.#replacing;
   }
 
-  /** How each is doing, in the order of the configuration. */
+  /** The status of each plug-in, in the order of the configuration. */
   report(): readonly RpcPlugin[] {
     return [...this.#running.values()].map(({ status }) => status);
   }
 
-  /** Whether there are any, or have been. */
+  /** Whether this agent has, or has ever had, a plug-in. */
   get areLoaded(): boolean {
     return this.#replacing !== undefined;
   }
 
-  /** The lists of the plug-ins that follow members, by name of the plug-in. */
+  /** The present member list of each plug-in that follows members. */
   lists(): readonly (readonly [plugin: string, list: readonly ViewMember[]])[] {
     return [...this.#running].flatMap(([name, { list }]) =>
       list === undefined ? [] : [[name, list] as const]
     );
   }
 
-  /** Whether the lists of the plug-ins give a member work. Those without it are left out. */
+  /**
+   * Whether each plug-in's list gives the member traffic. Lists without the member are left out.
+   */
   trafficStatusOf(
     node: string,
   ): readonly (readonly [plugin: string, work: TrafficStatus])[] {
@@ -85,11 +88,11 @@ export class AgentPlugins {
   }
 
   /**
-   * What the other programs themselves say of a member that should get traffic from them.
-   * Most kinds cannot tell, and are left out.
+   * What the other programs report about a member that should get traffic from them. Most kinds
+   * cannot ask their program for this, and are left out.
    *
-   * @param node empty for what is wrong with the plug-ins as a whole
-   * @returns the failures first
+   * @param node the name of the member, or "" for the problems of the plug-ins themselves
+   * @returns the findings, failures first
    */
   findings(node: string): readonly PluginFinding[] {
     const found = [...this.#running].flatMap(
@@ -108,22 +111,23 @@ export class AgentPlugins {
     return found.sort((a, b) => rank(a) - rank(b));
   }
 
-  /** The members that are in a list as working, but down by the checks of the other program. */
+  /** The members that should get traffic, but fail the other program's own health checks. */
   downMembers(): readonly string[] {
     const down = this.report().flatMap(({ servers }) => servers?.down ?? []);
     return [...new Set(down.map(({ member }) => member))];
   }
 
   /**
-   * Looks whether the other programs have some members as drained, or none of them.
+   * Checks whether all other programs have followed the start or the end of a drain.
    *
-   * @returns the first plug-in that is late, and why; `undefined` if there is none
+   * @param isDraining true if the members should be drained, false if they should get traffic
+   * @returns the first plug-in that lags behind, with the reason; `undefined` if none does
    */
   async drainLagText(
     nodes: ReadonlySet<string>,
     isDraining: boolean,
   ): Promise<string | undefined> {
-    // Those that are starting count, too.
+    // Plug-ins that are still starting count, too.
     await this.#replacing;
     for (const [name, running] of this.#running) {
       const text = running.drainLagText(nodes, isDraining);
@@ -133,7 +137,7 @@ export class AgentPlugins {
   }
 
   /**
-   * Lets go of the held list of a plug-in.
+   * Ends the hold on a plug-in's list, so that the list follows the members again.
    *
    * @throws {Error} if there is no plug-in with this name
    */
@@ -145,7 +149,7 @@ export class AgentPlugins {
     running.release();
   }
 
-  /** Ends all, within 2 s. The other programs keep what they have. */
+  /** Stops all plug-ins, and waits at most 2 s. The other programs keep their last lists. */
   async close(): Promise<void> {
     this.#isClosed = true;
     const haveEnded = new AbortController();
@@ -164,7 +168,7 @@ export class AgentPlugins {
       kept.set(old.entry.name, old);
       old.requestCycle();
     }
-    // First, because a new one may take over the file or process of an old one.
+    // Old plug-ins stop first, because a new one may take over their file or process.
     await Promise.all((before.get(false) ?? []).map((old) => old.close()));
     this.#running = kept;
     const running = new Map<string, RunningPlugin>();
@@ -176,7 +180,7 @@ export class AgentPlugins {
     this.#updateGauges();
   }
 
-  /** @returns `undefined` if it cannot start */
+  /** Starts one plug-in. If that fails, it logs the reason and returns `undefined`. */
   async #start(entry: CheckedEntry): Promise<RunningPlugin | undefined> {
     const { views, metrics, pushedFiles, stateFolder } = this.#options;
     const log = (level: LogLevel, text: string) =>
@@ -201,7 +205,7 @@ export class AgentPlugins {
   }
 }
 
-/** The same text for entries that do the same. */
+/** Returns a key that is equal for entries with the same configuration. */
 function identityOf({ kind, name, where, options }: CheckedEntry): string {
   const { name: names, status, tags = [] } = where;
   const members = [names, status, [...tags].sort()];

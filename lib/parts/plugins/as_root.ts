@@ -1,40 +1,42 @@
 /**
- * Has root run a command, or write a file, for an agent that is not root.
+ * Asks root to run a command, or to write a file, on behalf of an unprivileged agent.
  *
- * Some programs can only be checked or reloaded by root: HAProxy reads private keys, nginx
- * its process file. A socket takes the command, and a small program behind it runs those
- * that root has allowed, word by word (`packaging/root/serf-root`).
+ * Some programs can only be checked or reloaded by root: HAProxy reads private keys, and nginx its
+ * pid file. The agent sends the command to a Unix socket. The script behind the socket
+ * (`packaging/root/serf-root`) runs it only if it equals a line in root's list of allowed commands.
  *
  *     agent ──"nginx -s reload"──▶ /run/serf-root.sock ──▶ in the list? run it
  *           ◀──output, "exit 0"───                          else "exit refused"
  *
- * A program does what its files say, so an agent that could write them would have all
- * rights of that program. Therefore root takes the new content, and replaces the file if
- * only lines of servers differ, each in a form that root knows, and the command, which checks
- * it, succeeds.
+ * An agent that could freely write a program's configuration would have all privileges of that
+ * program. So the agent sends the new content, and root replaces the file only if two conditions
+ * hold: nothing but server lines of a known form has changed, and the check command succeeds.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
 
-/** Where the other side listens. Only tests change it. */
+/** The socket of root's script. Only tests change the path. */
 export const ROOT_SOCKET = { path: "/run/serf-root.sock" };
-/** The file with the allowed commands, a line each. */
+/** The file that lists the allowed commands, one per line. */
 export const ROOT_COMMANDS = "/etc/serf/root-commands";
-/** Before a command in that file: not only servers may change. */
+/** In that file, this prefix of a command allows any change, not only server lines. */
 export const ANY_CONTENT = "any-content";
-/** Before the options of HAProxy's servers in that file: root may write these, too. */
+/** In that file, this prefix introduces further options that HAProxy's server lines may have. */
 export const SERVER_ARGS = "server-args";
 
-/** A word that no program could take for anything else. */
+/** Matches an argument that needs no quoting. */
 const PLAIN_WORD = /^[\w@%+=:,./-]+$/;
-/** The end of an answer, and its length at most. */
+/** Matches the last line of an answer, which is at most `END_CHARS_MAX` long. */
 const END = /\nexit (\d+|refused)\n$/;
 const END_CHARS_MAX = 16;
-/** As if a SIGKILL had ended it. */
+/** The exit status for an answer that was cut off or timed out, as after SIGKILL. */
 const KILLED = 137;
 
-/** The line that allows a command; `undefined` if it cannot have one, and on Windows. */
+/**
+ * Returns the line that would allow a command in root's list. Returns `undefined` if an argument
+ * would need quoting, and on Windows.
+ */
 export function rootLine(command: readonly string[]): string | undefined {
   return Deno.build.os !== "windows" &&
       command.every((word) => PLAIN_WORD.test(word))
@@ -43,17 +45,19 @@ export function rootLine(command: readonly string[]): string | undefined {
 }
 
 export interface RootEnd {
-  /** The exit status; `undefined` if root does not run this command for us. */
+  /** The exit status; `undefined` if root refused the command or could not be reached. */
   readonly code: number | undefined;
-  /** Without a status, the reason, or nothing if root has not heard of the command. */
+  /** The output of the command, or root's reason for a refusal. It may be empty. */
   readonly output: string;
 }
 
 const ROOT_UNAVAILABLE: RootEnd = { code: undefined, output: "" };
 
 /**
- * @param command or `write`, and the command that checks a file. It names the path that
- * `candidateOf` gives
+ * Sends one command to root's socket and waits for the result. It never rejects.
+ *
+ * @param command the command to run. To replace a file, it is `write` followed by the check
+ * command, which must name the path that `candidateOf` returns
  * @param options.content the new content of that file
  */
 export async function runAsRoot(
@@ -80,12 +84,12 @@ export async function runAsRoot(
     if (content !== undefined) await writeAll(conn, content);
     await conn.closeWrite();
   } catch {
-    // It may have refused the command before it had all.
+    // Root may refuse, and close the socket, before we have sent everything.
   }
   try {
     const buffer = new Uint8Array(65_536);
     const decoder = new TextDecoder();
-    // A daemon of the command may hold the connection open after the end.
+    // We stop at the last line, because a daemon that the command started may hold the socket open.
     while (!END.test(text.slice(-END_CHARS_MAX))) {
       const count = await conn.read(buffer);
       if (count === null) break;
@@ -93,7 +97,7 @@ export async function runAsRoot(
       text = text.slice(-outputBytesMax - END_CHARS_MAX);
     }
   } catch {
-    // It was closed, here or there.
+    // Our timer or the other side closed the connection. What has arrived so far still counts.
   }
   clearTimeout(timer);
   closeQuietly(conn);

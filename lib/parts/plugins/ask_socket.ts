@@ -1,17 +1,17 @@
-/** Asks another program a question at its socket. */
+/** Sends one request to the control or statistics socket of another program. */
 
 import { concatBytes, utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
 
-/** Longest wait for an answer at a socket, ms. A busy program answers late. */
+/** How long to wait for the whole answer, ms. It is generous, because a busy program is slow. */
 const ANSWER_MS_MAX = 10_000;
-/** Longest such answer, bytes: a hundred thousand servers. */
+/** The largest answer, bytes. It is enough for a hundred thousand servers. */
 const ANSWER_BYTES_MAX = 16 * 1_024 * 1_024;
 
 /**
- * Sends a text to another program, and reads until that closes the connection.
+ * Sends a text, and reads the answer until the other program closes the connection.
  *
- * @throws {Error} the system's, or if the answer is late or too long
+ * @throws {Error} if the connection fails, or if the answer is late or too long
  */
 export async function askSocket(
   at: Deno.ConnectOptions | Deno.UnixConnectOptions,

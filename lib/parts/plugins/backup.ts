@@ -1,13 +1,13 @@
 /**
- * The last good content of a plug-in's file, while the other program has not accepted a new one.
+ * Keeps the last good content of a plug-in's file until the other program has accepted the new one.
  *
  *     .NAME.serf.backup    the content, with the owner and permissions of the file
  *     .NAME.serf.absent    an empty file, which says that there was no file
  *
- * The backup is on disk before the file is replaced, so an agent that is killed finds it at its
- * next start. It is beside the file, so that a rename restores it even on a full disk. If the
- * agent may not write there, because root writes the file, the backup goes into a folder of the
- * agent. Without such a folder it is only in memory.
+ * The backup reaches the disk before the file is replaced, so an agent that is killed finds it at
+ * its next start. It lies in the same folder as the file, so that a rename can restore it even on a
+ * full disk. If the agent may not write there, because root writes the file, the backup goes into a
+ * folder of the agent. Without such a folder it is kept only in memory.
  */
 
 import { isOnlyWritable, targetOf } from "../../net/disk/atomic_file.ts";
@@ -28,12 +28,12 @@ export interface Saved {
   readonly content: FileContent | undefined;
 }
 
-/** Calls must not overlap. */
+/** The backup of one file. Calls of its methods must not overlap. */
 export class Backup {
   readonly #file: string;
   readonly #fallbackFolder: string | undefined;
   #saved: Saved | undefined;
-  /** Whether the backup of an earlier run was looked for. */
+  /** Whether the disk has been searched for a backup from an earlier run of the agent. */
   #isLoaded = false;
   /** Where the present backup is on disk. */
   #path: string | undefined;
@@ -45,8 +45,9 @@ export class Backup {
   }
 
   /**
-   * @returns `undefined` if there is no backup
-   * @throws {PluginError} if that of an earlier run cannot be read
+   * Returns the backup, which may be from an earlier run of the agent, or `undefined`.
+   *
+   * @throws {PluginError} if the backup of an earlier run cannot be read
    */
   async read(): Promise<Saved | undefined> {
     if (this.#isLoaded) return this.#saved;
@@ -91,13 +92,13 @@ export class Backup {
         const text = fileErrorText("write", this.#file, cause);
         throw new PluginError(text, { cause });
       }
-      // Trouble with the agent's own disk must not keep root from writing the file.
+      // A failure of the agent's own disk must not keep root from writing the file.
       if (fallback !== undefined) await write(fallback).catch(() => {});
     }
     this.#saved = { content };
   }
 
-  /** Renames the backup to the file. Returns false if its content must be written instead. */
+  /** Renames the backup over the file. If this returns false, the caller must write the content. */
   async moveBack(): Promise<boolean> {
     const [target] = await this.#basePaths();
     const path = siblingPath(target, "backup");
@@ -118,7 +119,10 @@ export class Backup {
     this.#path = undefined;
   }
 
-  /** The paths beside which a backup may be: the file, and a name for it in the spare folder. */
+  /**
+   * The paths from which the backup's name is derived: the file, then a name in the fallback
+   * folder.
+   */
   async #basePaths(): Promise<
     readonly [target: string, ...fallback: string[]]
   > {

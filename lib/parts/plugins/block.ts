@@ -1,5 +1,5 @@
 /**
- * A block of lines of ours in a file that others keep, such as haproxy.cfg.
+ * Reads and writes our marked block of lines in a file that others maintain, such as haproxy.cfg.
  *
  *     backend web
  *         # BEGIN serf web
@@ -10,19 +10,21 @@
  * People may move the block. Everything outside stays as it is, byte for byte.
  */
 
+/** A file, split into our block and all other lines. */
 export interface Block {
-  /** Tells the blocks of a file apart; one line. */
+  /** The name in the markers, which distinguishes several blocks in one file. */
   readonly name: string;
-  /** Without indentation and line ends. */
+  /** The lines between the markers, without indentation and line ends. */
   readonly lines: readonly string[];
   /** All other lines of the file. */
   readonly others: readonly string[];
-  /** The index of the other line that follows the block; `undefined` if there is no block yet. */
+  /** The index in `others` before which the block stands; `undefined` if there is no block yet. */
   readonly at: number | undefined;
-  /** That of a new block is the one of the line that follows it, or four blanks. */
+  /** The indentation of the block. A new block takes that of the next line, or four spaces. */
   readonly indentation?: string;
 }
 
+/** Finds a block. If its END marker is missing, only the BEGIN line is taken as the block. */
 export function readBlock(text: string, name: string): Block {
   const others = text.split("\n");
   const find = (mark: string, from = 0) =>
@@ -44,7 +46,11 @@ export function readBlock(text: string, name: string): Block {
   };
 }
 
-/** @param at the index of the other line that is to follow the block */
+/**
+ * Returns the whole file with these lines in the block.
+ *
+ * @param at the index in `others` before which the block is inserted
+ */
 export function writeBlock(
   { name, others, indentation }: Block,
   at: number,

@@ -1,4 +1,7 @@
-/** The options `check` and `reload`: commands with which another program tests and reads its file. */
+/**
+ * The options `check` and `reload`: the user's commands that make another program validate its new
+ * file, and read it.
+ */
 
 import {
   commandOption,
@@ -9,12 +12,12 @@ import { runCommand } from "./command.ts";
 import type { RootWrite } from "./plugin.ts";
 import { candidateOf } from "./target_file.ts";
 
-/** Stands for the path of the candidate in the command that checks it. */
+/** In the check command, this stands for the path of the candidate: the new, uninstalled file. */
 const CANDIDATE = "{file}";
 
 type Command = readonly string[];
 
-/** For kinds whose users say how the other program checks and reads its file. */
+/** These two options are shared by the kinds that do not know the other program. */
 export const CHECK: OptionSpec<Command | undefined> = omittable(
   commandOption(
     `Command that checks the new file, whose path replaces ${CANDIDATE}`,
@@ -24,14 +27,18 @@ export const RELOAD: OptionSpec<Command | undefined> = omittable(
   commandOption("Command to run after a change"),
 );
 
-/** What is odd about the value of `CHECK`, for `Plugin.warnings`. */
+/** Returns a warning if the check command does not mention the candidate. */
 export function checkDoubts(check: Command | undefined): string[] {
   return check === undefined || check.some((part) => part.includes(CANDIDATE))
     ? []
     : [`"check" lacks ${CANDIDATE}, so it checks the old file`];
 }
 
-/** @throws {PluginError} with the words of the program */
+/**
+ * Runs the check command, if there is one, on the candidate.
+ *
+ * @throws {PluginError} with the program's output if it refuses the file
+ */
 export async function checkCandidate(
   check: Command | undefined,
   candidate: string,
@@ -43,12 +50,15 @@ function commandFor(check: Command, candidate: string): Command {
   return check.map((part) => part.replaceAll(CANDIDATE, candidate));
 }
 
-/** The command with which root checks a file that it writes for the agent. */
+/**
+ * The command with which root checks a file that it writes for the agent. Without a check of the
+ * user, it only tests that the file is not empty.
+ */
 export function rootCheckOf(check: Command | undefined, file: string): Command {
   return commandFor(check ?? ["test", "-s", CANDIDATE], candidateOf(file));
 }
 
-/** For a plug-in that says nothing else: any content, which root only checks for being empty. */
+/** The default of `rootWrite`: any content may change, and the file must not be empty. */
 export function defaultRootWrite(file: string): RootWrite {
   return { check: rootCheckOf(undefined, file), hasOnlyServers: false };
 }

@@ -1,8 +1,8 @@
 /**
  * Runs the commands of plug-ins, and reports their failures as `PluginError`.
  *
- * A command is a program with its arguments. No shell reads it, so nothing in a path or
- * an argument can be misunderstood.
+ * A command is a program with its arguments. No shell reads it, so paths and arguments need no
+ * quoting.
  */
 
 import { formatDuration } from "../../kit/duration.ts";
@@ -19,13 +19,13 @@ import { Leftovers } from "../../net/program_io.ts";
 import { runAsRoot } from "./as_root.ts";
 import { PluginError } from "./plugin.ts";
 
-/** The end of the output that is kept, bytes. */
+/** How much of the end of the output is kept by default, bytes. */
 const OUTPUT_BYTES_MAX = 4_096;
-/** Time for a command unless given, ms. */
+/** The default time limit of a command, ms. */
 const TIMEOUT_MS = 30_000;
-/** Debian has HAProxy, nginx and others here, where ordinary users do not look. */
+/** Debian installs HAProxy, nginx and others here, outside the `PATH` of ordinary users. */
 const SBIN_FOLDERS = ["/usr/sbin", "/sbin"];
-/** Outputs that daemons of ended programs hold open. */
+/** The pipes that stay open after a command has ended, because it started a daemon. */
 const leftovers = new Leftovers();
 
 export interface CommandOptions {
@@ -38,7 +38,7 @@ export interface CommandOptions {
 }
 
 export interface CommandEnd {
-  /** The exit status; 128 and the number of the signal if one has ended it. */
+  /** The exit status. If a signal ended the program, it is 128 plus the number of the signal. */
   readonly code: number;
   /** The end of standard output and standard error, without white space around it. */
   readonly output: string;
@@ -47,11 +47,11 @@ export interface CommandEnd {
 /**
  * Runs a program until it ends.
  *
- * Errors name only the program: whoever may read the state of plug-ins sees them, and
- * arguments may be secrets.
+ * Errors name the program but not its arguments: they may be secret, and everyone who may read the
+ * status of plug-ins sees the errors.
  *
- * @returns the end of what it printed
- * @throws {PluginError} with its words if it fails, cannot start or takes too long
+ * @returns the end of its output
+ * @throws {PluginError} with its output if it fails, cannot start or takes too long
  */
 export async function runCommand(
   command: readonly string[],
@@ -65,9 +65,9 @@ export async function runCommand(
 }
 
 /**
- * As `runCommand`, but any exit status is a result.
+ * Runs a program like `runCommand`, but returns a failing exit status instead of throwing.
  *
- * If it fails, root tries it again, provided that it has allowed this (`as_root.ts`).
+ * A failed command without input is repeated by root, if root's list allows it (`as_root.ts`).
  *
  * @throws {PluginError} if the program cannot start or takes too long
  */
@@ -108,7 +108,7 @@ async function runAsAgent(
 }
 
 /**
- * Starts a program that stays, with pipes for its input and both outputs.
+ * Starts a long-running program, with pipes for its input and both outputs.
  *
  * @throws {PluginError} if it cannot start
  */

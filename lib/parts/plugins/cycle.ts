@@ -7,17 +7,18 @@
  *      failed    verify, else apply   old file stays,   old file restored,  failed
  *                                         failed            failed
  *
- * The old content stays in a backup (`backup.ts`) until the other program has accepted the new
- * file. If it cannot be restored, the error says so, and each later cycle tries again.
+ * The candidate is the new content in a temporary file. The old content stays in a backup
+ * (`backup.ts`) until the other program has accepted the new file. If the backup cannot be
+ * restored, the error says so, and each later cycle tries again.
  *
- * A program that takes members while it runs (mode `live`) is told first, and its file follows in
- * the background (`live_file.ts`). If its check refuses the file, that is only a warning.
+ * In the mode `live`, the running program gets the members first, and its file is written in the
+ * background (`live_file.ts`). If the check refuses that file, it is only a warning.
  *
- * After a failure, the other program goes on with what it has. Since each cycle starts from
- * the file and all members, it also completes whatever an earlier one, or an agent that was
- * killed, has left half done.
+ * After a failure, the other program keeps its last configuration. Each cycle starts from the file
+ * on disk and the full member list, so it also completes what an earlier cycle, or an agent that
+ * was killed, left half done.
  *
- * Not for: when cycles run (`running.ts`).
+ * `running.ts` and `schedule.ts` decide when cycles run.
  */
 
 import type { ViewMember } from "../../views/member.ts";
@@ -52,40 +53,45 @@ import {
 export interface CycleOutcome {
   /** Whether the other program has all members. */
   isDone: boolean;
-  /** Whether `apply` was called, with success or not. */
+  /** Whether `apply` was called, even if it failed. */
   hasApplied: boolean;
-  /** What the other program has said last; absent if it was not asked. */
+  /** The last result of `verify`; absent if the cycle did not get that far. */
   verdict?: Verdict;
-  /** Why it is not done; absent if it only waits for the file. */
+  /**
+   * Why the cycle failed. It is absent after a success, and while a background write is running.
+   */
   error?: unknown;
-  /** Why the file stays as it was. The running program may have the members anyway. */
+  /**
+   * Why the file of a live plug-in was not written. The running program may have the members
+   * anyway.
+   */
   fileError?: Error | undefined;
-  /** The lines that were written; absent if the file stays as it was. */
+  /** A summary of the change of the file; absent if the file is unchanged. */
   diff?: readonly string[] | undefined;
 }
 
-/** The content of the file as it is now, and before this cycle. Neither without a file. */
+/** The content of the file after and before a cycle. `undefined` means that there is no file. */
 interface FileVersions {
   readonly text?: FileContent | undefined;
   readonly before?: FileContent | undefined;
 }
 
 /**
- * Content that could not be written, mostly because the other program refuses it. Its
- * check reads the whole configuration, so the same content is tried ever more seldom.
+ * Content that could not be written, usually because the check refused it. A check may read the
+ * program's whole configuration, so the same content is retried with a backoff.
  */
 interface WriteFailure {
   readonly text: FileContent;
   readonly error: Error;
   /** How often it has failed. */
   readonly count: number;
-  /** Monotonic ms. */
+  /** The end of the backoff on the monotonic clock, ms. */
   readonly untilMs: number;
 }
 
 export class Cycle {
   readonly #plugin: Plugin;
-  /** What the file and the other program had after the last success. */
+  /** The content of the file and the members after the last successful cycle. */
   #good:
     | { text: FileContent | undefined; members: readonly ViewMember[] }
     | undefined;
@@ -97,16 +103,16 @@ export class Cycle {
   #failure: WriteFailure | undefined;
   /** Absent unless the plug-in owns a whole file, and has a program that could refuse it. */
   readonly #backup: Backup | undefined;
-  /** What the other program has refused, as long as that is in the file. */
+  /** The content that `apply` refused, for as long as it is in the file and must be rolled back. */
   #refused: FileVersions | undefined;
-  /** Whether the file has had this plug-in's content, so that no copy of it needs to be kept. */
+  /** Whether this plug-in wrote the file. If not, a copy is kept when it is first replaced. */
   #isOwnFile = false;
   /** The file of a live plug-in, from its first cycle on. */
   #liveFile: LiveFile | undefined;
   readonly #onWriteEnd: () => void;
   /** What a live plug-in has rendered last. */
   #rendered = "";
-  /** A write in the background that has ended since the last cycle. */
+  /** The result of a background write that has ended since the last cycle. */
   #endedWrite: Pick<CycleOutcome, "diff"> | undefined;
 
   /**
@@ -132,10 +138,10 @@ export class Cycle {
   }
 
   /**
-   * Never rejects. Calls must not overlap.
+   * Runs one cycle. It never rejects; a failure is in the outcome. Calls must not overlap.
    *
-   * @param isWoken whether the plug-in has asked for this cycle. Content that was refused is
-   * then tried again at once
+   * @param isWoken whether the plug-in itself asked for this cycle. Content that was refused is
+   * then retried without waiting for the backoff
    */
   async run(
     members: readonly ViewMember[],
@@ -199,7 +205,10 @@ export class Cycle {
     outcome.isDone = true;
   }
 
-  /** Tells the running program, and lets the file follow. It is done when both have the members. */
+  /**
+   * Gives the members to the running program, and starts a background write if the file differs.
+   * The outcome is done only when both have the members, or when the file has been refused.
+   */
   async #runLive(
     plugin: LivePlugin,
     members: readonly ViewMember[],
@@ -217,13 +226,13 @@ export class Cycle {
     if (text !== before) outcome.fileError = this.#failure?.error;
     const isDue = text !== before && monotonicMs() >= (failure?.untilMs ?? 0);
     if (isDue && !file.isWriting) this.#startWrite(plugin, file);
-    // Content that was refused is tried again, but nobody waits for that.
+    // Refused content is retried, but the outcome does not wait for the retry.
     const waitsForFile = file.isWriting && failure === undefined;
     try {
       await this.#applyAndVerify(members, outcome);
     } catch (error) {
-      // An error may ask people to reload the program, which is of no use before the file is
-      // there. It is held back for one write at most.
+      // The error may advise a reload of the program, which is useless before the file is written.
+      // So it is suppressed, for at most one write.
       if (!waitsForFile || ended !== undefined) throw error;
     }
     outcome.isDone = !waitsForFile;
@@ -233,7 +242,7 @@ export class Cycle {
     let text = this.#rendered;
     let diff: readonly string[] | undefined;
     file.startWrite(async (before) => {
-      // Members may have changed, and others may have written their parts, since the start.
+      // While this write waited for its turn, the members or other blocks may have changed.
       text = plugin.renderAgain(before);
       if (text === before) return text;
       await this.#replaceChecked(plugin, text);
@@ -246,7 +255,7 @@ export class Cycle {
     });
   }
 
-  /** Makes the other program use the members, unless it does. */
+  /** Calls `apply` unless the other program already has the members, and verifies the result. */
   async #applyAndVerify(
     members: readonly ViewMember[],
     outcome: CycleOutcome,
@@ -268,7 +277,7 @@ export class Cycle {
     this.#phase = "applied";
   }
 
-  /** Writes the file if it is not as it should be. */
+  /** Computes the content, and replaces the file if it differs. */
   async #write(
     plugin: FilePlugin,
     members: readonly ViewMember[],
@@ -304,6 +313,7 @@ export class Cycle {
     }
   }
 
+  /** The earlier failure to write exactly this content, if there was one. */
   #failureOf(text: FileContent): WriteFailure | undefined {
     return isSame(this.#failure?.text, text) ? this.#failure : undefined;
   }
@@ -321,9 +331,9 @@ export class Cycle {
   }
 
   /**
-   * Replaces the file. Where the agent may not, root does, if it has allowed that.
+   * Replaces the file. If the agent lacks the permission, it asks root to do it.
    *
-   * @throws {PluginError} the old file is unchanged then
+   * @throws {PluginError} if that fails; the old file is then unchanged
    */
   async #replace(
     plugin: FilePlugin,
@@ -338,7 +348,7 @@ export class Cycle {
         check,
       });
     } catch (error) {
-      // The agent may have no right to write the file, or its unit takes that away.
+      // Root is asked only if the file's permissions, or the systemd unit, forbid the write.
       if (!(error instanceof PluginError && isOnlyWritable(error.cause))) {
         throw error;
       }
@@ -371,13 +381,13 @@ export class Cycle {
       ? before
       : plugin.mode === "ownFile" || plugin.mode === "pushedFile"
       ? good.text
-      // Others may have written their parts since.
+      // Only our block is restored, because others may have changed the remainder.
       : plugin.render(good.members, await readTarget(file));
     if (isSame(text, refused)) return;
     if (text === undefined) await removeTarget(file);
     else if (!await this.#backup?.moveBack()) await this.#replace(plugin, text);
     await this.#backup?.discard();
-    // It may have ended because of the refused content. If not, this does no harm.
+    // The refused content may have stopped the program. If it did not, `apply` does no harm.
     const isPushed = plugin.mode === "pushedFile" && text !== undefined;
     const members = good?.members ?? (isPushed ? [] : undefined);
     if (members !== undefined) await plugin.apply?.(members).catch(() => {});

@@ -1,9 +1,10 @@
 /**
  * Keeps a plug-in that has just started from emptying the list of its program.
  *
- * An agent learns only of live members. If the servers restart together with it, or are cut off,
- * its view has none, while the file of the last run still has them. The views of an agent with a
- * snapshot remember them (`lib/views/servers_memory.ts`); this covers all other cases.
+ * A starting agent learns only of live members. If the servers restart together with it, or are cut
+ * off, its view is empty while the file of the last run still lists them. An agent with a snapshot
+ * remembers such servers in its views (`servers_memory.ts`); this guard covers all other cases.
+ * Once it is over, it never blocks again.
  *
  *     waiting ──the view has a member, nothing would be lost, or an operator releases it──▶ over
  */
@@ -30,7 +31,7 @@ export class EmptyListGuard {
     return this.#held;
   }
 
-  /** Whether a cycle with these members must not run. Never rejects. */
+  /** Whether the cycle must be skipped, because it would remove the old servers. Never rejects. */
   async mustWait(members: readonly ViewMember[]): Promise<boolean> {
     if (this.#isOver) return false;
     const wouldLose = members.length === 0 && await this.#wouldLoseLines();
@@ -47,11 +48,13 @@ export class EmptyListGuard {
     return true;
   }
 
+  /** Ends the guard for good. */
   release(): void {
     this.#isOver = true;
     this.#held = undefined;
   }
 
+  /** Whether rendering an empty member list would remove a line from the present file. */
   async #wouldLoseLines(): Promise<boolean> {
     const plugin = this.#plugin;
     if (plugin.mode === "noFile" || plugin.mode === "pushedFile") return false;

@@ -1,5 +1,5 @@
 /**
- * Checks entries of the list `plugins` against what their kinds take.
+ * Validates the entries of the setting `plugins` against the options of their kinds.
  *
  *     {"use": "haproxy", "name": "web", "where": {"role": "web"}, "backend": "app"}
  *      └──── the same for all kinds ───────────────────────────┘  └─ options ─────┘
@@ -17,27 +17,27 @@ import { optionDoubts, readOptions } from "../../kit/options.ts";
 import type { Plugin, PluginKind, PluginOptions } from "./plugin.ts";
 import { loadKind } from "./registry.ts";
 
-/** An entry as a file has it. */
+/** An entry as it was read from a configuration file, not yet validated. */
 export type RawEntry = ReadonlyMap<string, JsonRead>;
 
-/** Most entries of an agent. Each may have a view and a process. */
+/** The most plug-ins of one agent. Each may need a view and a process. */
 const ENTRIES_MAX = 64;
-/** Names stand in paths, metrics and commands. */
+/** Names are restricted because they appear in paths, metrics and commands. */
 const NAME = /^\w[\w.-]{0,63}$/;
 const COMMON_KEYS = ["use", "name", "where"];
 
 export interface CheckedEntry {
   readonly kind: PluginKind;
-  /** Names this entry in commands, metrics and the log. Unique; the kind if absent. */
+  /** The unique name of the entry in commands, metrics and the log. The default is the kind. */
   readonly name: string;
   readonly where: Selection;
-  /** All other keys. */
+  /** The options of the kind, with their defaults. */
   readonly options: PluginOptions;
-  /** Has the members that `where` selects. */
+  /** The compiled form of `where`. */
   readonly selector: Selector;
-  /** As it is before its first cycle. It does not run. */
+  /** An instance that never runs. It serves for validation and previews. */
   readonly plugin: Plugin;
-  /** Those of the plug-in, and those about `where` and the form of its options. */
+  /** Probable mistakes in `where`, in the options, and those that the plug-in itself has found. */
   readonly doubts: readonly string[];
 }
 
@@ -68,7 +68,11 @@ export async function checkEntries(
   return checked;
 }
 
-/** @throws {SyntaxError} if one has the same name, or would write the same lines */
+/**
+ * Checks that an entry can run beside the others.
+ *
+ * @throws {SyntaxError} if another entry has the same name, or would write the same lines
+ */
 function checkNoConflict(
   { name, plugin: { file, part } }: CheckedEntry,
   others: readonly CheckedEntry[],
@@ -115,10 +119,10 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
 }
 
 /**
- * The members that an entry is for: `name`, `status`, `role` and `tag.NAME`, each an
- * expression as in `serf members`.
+ * Reads `where`, which selects the members by `name`, `status`, `role` and `tag.NAME`. Each value
+ * is an expression as in `serf members`.
  *
- * @throws {SyntaxError}
+ * @throws {SyntaxError} for an unknown key, or a value that is not a string
  */
 function readWhere(value: JsonRead): Selection {
   if (value === null) return {};
@@ -145,9 +149,10 @@ function readWhere(value: JsonRead): Selection {
 }
 
 /**
- * @param given may have the keys that all kinds share
- * @returns the options of the kind, with defaults
- * @throws {SyntaxError} if one is unknown, missing or of the wrong type
+ * Validates the options of a kind, and fills in the defaults.
+ *
+ * @param given may also have the keys `use`, `name` and `where`
+ * @throws {SyntaxError} if an option is unknown, missing or of the wrong type
  */
 export function checkOptions(
   kind: PluginKind,

@@ -1,8 +1,8 @@
 /**
- * How a value is written into a file of some format.
+ * Escapes values for the file formats that plug-ins write.
  *
- * Names and tags of members are written by strangers. In each format, one value stays one
- * value whatever it contains: it cannot end a line, open a block or add an option.
+ * Names and tags of members are untrusted input. In each format, an escaped value stays one value
+ * whatever it contains: it cannot end a line, open a block or add an option.
  */
 
 export type Escape = (value: unknown) => string;
@@ -21,7 +21,7 @@ export const ESCAPES: Readonly<Record<EscapeFormat, Escape>> = {
     typeof value === "number" ? `${value}` : safeWord(textOf(value)),
   lines: (value) => textOf(value).replace(CONTROL, " "),
   json: (value) => jsonOf(value),
-  // A value in JSON is one in YAML, except for some characters.
+  // A JSON value is valid YAML, except for a few characters.
   yaml: (value) => jsonOf(value).replace(NOT_IN_YAML, unicodeEscape),
   xml: (value) =>
     textOf(value).replace(NOT_IN_XML, " ").replace(
@@ -35,19 +35,19 @@ export const ESCAPES: Readonly<Record<EscapeFormat, Escape>> = {
 
 // deno-lint-ignore no-control-regex
 const CONTROL = /[\x00-\x1f\x7f-\x9f\u2028\u2029]/g;
-/** XML has no way to write these. A parser would refuse the whole file. */
+/** XML cannot represent these characters. A parser would refuse the whole file. */
 // deno-lint-ignore no-control-regex
 const NOT_IN_XML = /[\x00-\x1f\x7f-\x9f\u2028\u2029\ufffe\uffff]|\p{Cs}/gu;
 /** Characters that JSON allows in texts and YAML does not. */
 const NOT_IN_YAML = /[\x7f-\x9f\u2028\u2029\ufeff\ufffe\uffff]/g;
 
 /**
- * A text of letters, digits and `_ . : -` only, which is a single word in nearly every
- * configuration file. Each other character becomes `_xHEX_`: `a;b` is `a_x3b_b`. So does a
- * `-` at the beginning, with which a word could become an option.
+ * Reduces a text to letters, digits and `_ . : -`, which is a single word in nearly every
+ * configuration format. Any other character becomes `_xHEX_`: `a;b` is `a_x3b_b`. A leading `-` is
+ * replaced too, because it could turn the word into an option.
  *
- * Different texts stay different, since an underscore that would look like the beginning
- * of such a group is replaced, too. Otherwise a stranger could take another member's name.
+ * Different texts stay different, because an underscore that looks like the start of an escape is
+ * escaped itself. Otherwise one member could take another member's name.
  */
 export function safeWord(text: string): string {
   return text.replace(

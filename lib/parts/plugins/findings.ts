@@ -1,23 +1,24 @@
-/** What an agent says of its plug-ins to `serf why` and `serf doctor`, here and at other members. */
+/** Summarizes the state of plug-ins for `serf why` and `serf doctor`, also at other members. */
 
 import { shortText } from "../../kit/short_text.ts";
 import type { RpcPlugin } from "../../control/protocol.ts";
 
 export interface PluginFinding {
   readonly plugin: string;
-  /** Of a member: "ok" if the other program sends it traffic, and "fail" if not. */
+  /** In a finding about a member, "ok" means that the other program sends it traffic. */
   readonly level: "ok" | "warn" | "fail";
   readonly text: string;
 }
 
-/** Servers that a text names. */
+/** The most servers that one finding names. */
 const SHOWN_MAX = 3;
-/** Longest list of servers, characters. It must fit into the answer to a query. */
+/** The longest list of servers, in characters. It must fit into the answer to a query. */
 const TEXT_MAX = 240;
 
 /**
- * The worst that is wrong with a plug-in or its servers; `undefined` if all is well. It has no
- * output of programs and no paths, so every member may be told.
+ * Returns the most serious problem of a plug-in or its servers, or `undefined` if it is healthy.
+ * The text omits the plug-in's error, which may contain paths and the output of commands, so it can
+ * be sent to every member.
  */
 export function worstFinding(
   { name: plugin, in_step: isInStep, held, error, servers }: RpcPlugin,
@@ -41,7 +42,11 @@ export function worstFinding(
   return down.length > 0 ? { plugin, level: "warn", text } : undefined;
 }
 
-/** @param since when the agent began to wait */
+/**
+ * Explains that a plug-in does nothing because its view has not been filled yet.
+ *
+ * @param since when the agent began to wait
+ */
 export function waitingForClusterText(since: string): string {
   return `waiting for the cluster since ${since}: the other program keeps its old list, ` +
     "until this agent has met members that belong in it";

@@ -1,9 +1,9 @@
 /**
  * The names and addresses that members get in DNS and in hosts files.
  *
- * With the domain `example.com`, the members `web1` and `web1.example.com` are both
- * `web1` in it. Without a domain, members have names without dots: one that is called
- * `mirror.example.org` would otherwise take over the address of somebody else's server.
+ * With the domain `example.com`, the members `web1` and `web1.example.com` both ask for the name
+ * `web1` in it. Without a domain, names must not have dots: otherwise a member called
+ * `mirror.example.org` could redirect somebody else's host name to itself.
  */
 
 import { formatIp, parseIp } from "../../kit/address.ts";
@@ -13,11 +13,11 @@ import { type OptionsOf, textOption } from "../../kit/options.ts";
 import { safeNames } from "./servers.ts";
 
 export interface NamedHost {
-  /** Without the domain. It may have dots if there is a domain. */
+  /** The name without the domain. It may contain dots only if there is a domain. */
   readonly name: string;
-  /** An IP address: that of the service, or else the one for gossip. */
+  /** The IP address of the member's service, or else its gossip address. */
   readonly address: string;
-  /** Whether its address belongs to the name that all members share. */
+  /** Whether the address is listed under the shared name (the option `shared_name`). */
   readonly getsTraffic: boolean;
   readonly member: ViewMember;
 }
@@ -49,9 +49,9 @@ function isHostName(text: string): boolean {
 }
 
 /**
- * Reads an option, which may have a dot at the end.
+ * Validates a host name in an option, and removes a trailing dot.
  *
- * @throws {SyntaxError} if it is no name of a host
+ * @throws {SyntaxError} if the value is not a host name
  */
 export function readHostName(key: string, value: string): string {
   const name = value.replace(/\.$/, "");
@@ -60,11 +60,11 @@ export function readHostName(key: string, value: string): string {
 }
 
 /**
- * The alive members that have an IP address, also if they drain: their names are still needed.
- * Members that are gone count if they still get traffic.
+ * Gives a name and an address to each alive member. Draining members are included, because their
+ * names are still needed. Failed or departed members are included while they still get traffic.
  *
- * @param domain without a dot at the end; "" if there is none
- * @param taken names that no member may have, in small letters
+ * @param domain without a trailing dot; "" if there is none
+ * @param taken names that no member may have, in lower case
  */
 export function hostsOf(
   members: readonly ViewMember[],
@@ -114,23 +114,26 @@ export const NAME_OPTIONS = {
 
 export type NameOptions = OptionsOf<typeof NAME_OPTIONS>;
 
-/** @returns them without dots at the end @throws {SyntaxError} if one is no name of a host */
+/**
+ * Validates the options, and removes trailing dots.
+ *
+ * @throws {SyntaxError} if a value is not a host name
+ */
 export function readNameOptions(options: NameOptions): NameOptions {
   const read = (key: keyof NameOptions) => {
     const value = options[key];
-    // The root of all names, too, stands for none.
+    // The DNS root, ".", means the same as an empty value.
     return /^\.?$/.test(value) ? "" : readHostName(key, value);
   };
   return { domain: read("domain"), shared_name: read("shared_name") };
 }
 
 /**
- * The members as lines:
+ * Formats the members as lines of a hosts file, here with the shared name `www`:
  *
  *     10.0.0.1 web1.example.com web1 www.example.com www
  *
- * @param foreign names, in small letters, that other lines of the file give to others.
- * They are left out
+ * @param foreign lower-case names that other lines of the file already use; they are left out
  */
 export function hostsLines(
   members: readonly ViewMember[],

@@ -1,11 +1,16 @@
-/** Findings about other programs, for `serf plugin install`. They change nothing. */
+/** Read-only checks of other programs, whose results `serf plugin install` shows. */
 
 import { pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { tryCommand } from "./command.ts";
 import type { Finding } from "./plugin.ts";
 
-/** @param command prints the version @param debian the package in Debian */
+/**
+ * Checks that a program is installed.
+ *
+ * @param command makes the program print its version
+ * @param debian the Debian package to recommend if it is missing
+ */
 export async function programFinding(
   command: readonly string[],
   debian: string,
@@ -22,7 +27,7 @@ export async function programFinding(
 }
 
 /**
- * Whether the configuration of the other program contains something outside of comments.
+ * Checks that the other program's configuration contains a text outside of comments.
  *
  * @param locations its files, and folders with such files
  */
@@ -43,7 +48,7 @@ export async function settingFinding(
   return { isGood: false, text };
 }
 
-/** Whether this user may write a file, who is not always that of the agent. */
+/** Checks that the present user may write a file. The agent may run as another user. */
 export async function writeFinding(path: string): Promise<Finding> {
   try {
     (await Deno.open(path, { write: true })).close();
@@ -60,7 +65,7 @@ async function filesAt(location: string): Promise<string[]> {
   try {
     if (!(await Deno.stat(location)).isDirectory) return [location];
     const entries = await Array.fromAsync(Deno.readDir(location));
-    // Debian has links to the sites that are enabled.
+    // Links count as files, because Debian enables sites by links.
     return entries.filter(({ isDirectory }) => !isDirectory)
       .map(({ name }) => pathIn(location, name));
   } catch {

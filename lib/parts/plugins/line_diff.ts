@@ -4,12 +4,12 @@ import { shortText } from "../../kit/short_text.ts";
 import type { FileContent } from "./target_file.ts";
 
 /**
- * Stands for all lines of a new file. Those that come from a template may be secret, and
- * everyone who may read from the agent sees them.
+ * Replaces the lines of a newly created file. Text from a template may be secret, and every client
+ * that may read from the agent sees the difference.
  */
 const NEW_FILE = "(new file)";
 
-/** Most lines of a difference, and their length, characters. */
+/** The most lines in a difference, and the most characters in each. */
 const LINES_MAX = 40;
 const LINE_MAX = 200;
 
@@ -17,8 +17,7 @@ const LINE_MAX = 200;
  * The lines that are only in one of two texts, as `-old` and `+new`. Order does not
  * count, so a moved line is no difference.
  *
- * @returns at most 41 lines, of which the last one tells how many are left out; none for
- * bytes, which may be anything
+ * @returns at most 40 lines and a count of the omitted ones; nothing for binary content
  */
 export function lineDiff(
   before: FileContent | undefined,
@@ -35,7 +34,7 @@ export function lineDiff(
   return more > 0 ? [...lines.slice(0, LINES_MAX), `(${more} more)`] : lines;
 }
 
-/** The lines without as many equal ones as the others have. */
+/** Subtracts `others` from `lines` as multisets: each other line cancels one equal line. */
 function linesWithout(
   lines: readonly string[],
   others: readonly string[],

@@ -1,20 +1,20 @@
 /**
- * The file of a program that gets its members while it runs, and needs the file for its next
- * start only.
+ * Writes the file of a live plug-in, whose program gets the members over an API and needs the file
+ * only for its next start.
  *
  *     cycle ──▶ running program       at once
  *       └─────▶ check ──▶ file        in the background, one write at a time
  *
- * The check of a large configuration takes seconds, and no cycle waits for it. So the file is
- * behind for that long. A program that is reloaded meanwhile reads the old members, and the
- * next cycle corrects that, as after any other reload.
+ * Checking a large configuration takes seconds, and no cycle waits for it, so the file lags behind
+ * for that long. A program that is reloaded meanwhile reads the old members. The next cycle
+ * corrects that, as after any other reload.
  *
- * Not for: what is written, and when it is tried again (`cycle.ts`).
+ * `cycle.ts` decides what is written, and when a failed write is retried.
  */
 
 import { readTarget, runExclusive } from "./target_file.ts";
 
-/** The files that some plug-in writes now, or waits to write. */
+/** The files with a write in progress or queued, across all plug-ins. */
 const beingWritten = new Set<LiveFile>();
 
 export class LiveFile {
@@ -32,8 +32,8 @@ export class LiveFile {
   }
 
   /**
-   * The content. While a plug-in writes the file, this is the last known one: some files can
-   * only be written in place, and half of a file must not be taken for the whole.
+   * Reads the file. While any plug-in writes it, this returns the last known content: some files
+   * can only be overwritten in place, and a half-written file must not be taken for complete.
    *
    * @throws {PluginError} as `readTarget`
    */
@@ -47,10 +47,11 @@ export class LiveFile {
   }
 
   /**
-   * Starts a write. The last one must have ended.
+   * Starts a write in the background. The previous write must have ended.
    *
-   * @param write gets the present content when it is its turn, and returns the new one
-   * @param onEnd gets what reading or `write` has thrown, if anything
+   * @param write runs with exclusive access; it gets the present content, replaces the file and
+   * returns the new content
+   * @param onEnd gets the error of reading or of `write`, if there was one
    */
   startWrite(
     write: (before: string | undefined) => Promise<string>,

@@ -1,4 +1,4 @@
-/** Metrics of plug-ins. They exist in agents that have some. */
+/** The metrics of plug-ins. They are registered only in agents that have a plug-in. */
 
 import { counter, gauge, MetricSet } from "../../kit/metrics.ts";
 

@@ -1,7 +1,8 @@
 /**
- * A name server that answers with the names in a file of ours, and what it answers.
+ * Verifies by DNS queries that a name server, such as dnsmasq or BIND, serves the names in our
+ * file.
  *
- * A look asks about names that have changed first, and about a hundred at most.
+ * One verification asks about at most a hundred names, and about changed names first.
  */
 
 import {
@@ -18,7 +19,7 @@ import type { DnsQuestion, DnsResponse } from "../../wire/dns/response.ts";
 const QUESTIONS_MAX = 100;
 
 type Addresses = ReadonlySet<string>;
-/** Addresses by "web1.serf.example A". */
+/** The addresses for each name and record type. A key looks like "web1.serf.example A". */
 type NameTable = ReadonlyMap<string, Addresses>;
 
 export const SERVER: OptionSpec<string> = textOption(
@@ -26,7 +27,7 @@ export const SERVER: OptionSpec<string> = textOption(
   "127.0.0.1:53",
 );
 
-/** @param entries names and addresses; a name may have several */
+/** Groups addresses by name and record type. A name may occur several times. */
 export function nameTableOf(
   entries: Iterable<readonly [name: string, address: string]>,
 ): NameTable {
@@ -45,13 +46,13 @@ export class NameServer {
   readonly #program: string;
   readonly #at: HostPort;
   #wanted: NameTable = new Map();
-  /** What the file had before, for names that were not seen right since they changed. */
+  /** The previous addresses of changed names, until the server has answered correctly for them. */
   readonly #changed = new Map<string, Addresses>();
 
   /**
-   * @param program for people
-   * @param server the value of `SERVER`
-   * @throws {SyntaxError}
+   * @param program the name of the program, for messages
+   * @param server the value of the option `SERVER`
+   * @throws {SyntaxError} if `server` is not an IP address with a port
    */
   constructor(program: string, server: string) {
     this.#program = program;
@@ -65,13 +66,13 @@ export class NameServer {
     this.address = formatEndpoint(host, port);
   }
 
-  /** @returns `undefined` without an answer */
+  /** Asks one question. Returns `undefined` if the server does not answer. */
   async ask(question: DnsQuestion): Promise<DnsResponse | undefined> {
     const [answer] = await askNameServer(this.#at, [question]);
     return answer;
   }
 
-  /** Call it with each new content, before the file is replaced. */
+  /** Sets the expected answers. Call it with each new content, before the file is replaced. */
   expect(wanted: NameTable, before: NameTable): void {
     const nothing: Addresses = new Set();
     for (const key of new Set([...before.keys(), ...wanted.keys()])) {
@@ -82,7 +83,7 @@ export class NameServer {
     this.#wanted = wanted;
   }
 
-  /** @returns the first difference from the file, for people; `undefined` without any */
+  /** Describes the first answer that differs from the file; `undefined` if all agree. */
   async difference(): Promise<string | undefined> {
     const keys = [...new Set([...this.#changed.keys(), ...this.#wanted.keys()])]
       .slice(0, QUESTIONS_MAX);
@@ -109,7 +110,7 @@ export class NameServer {
     if (answer === undefined) return `does not answer about ${name}`;
     const wanted = this.#wanted.get(key);
     if (wanted === undefined) {
-      // Others may have given the name to something else.
+      // Only the old addresses are wrong, because the name may now belong to another host.
       const old = answer.find((each) => this.#changed.get(key)?.has(each));
       return old && `still answers ${old} for ${name}, which is gone`;
     }

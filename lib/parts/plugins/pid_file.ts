@@ -5,7 +5,7 @@ import { runAsRoot } from "./as_root.ts";
 import { PluginError } from "./plugin.ts";
 
 /**
- * Sends a signal to the process that a file names.
+ * Sends a signal to the process in a pid file. If the agent may not, it asks root to do it.
  *
  * @throws {PluginError} if the file has no process id, or that process is gone
  */
@@ -25,27 +25,31 @@ export async function signalByPidFile(
   }
 }
 
-/** Has root do the same as `signalByPidFile`. */
+/** The command with which root does the same as `signalByPidFile`. */
 export function signalCommand(path: string, signal: Deno.Signal): string[] {
   return ["pkill", `-${signal.replace("SIG", "")}`, "-F", path];
 }
 
-/** @throws {PluginError} if the file has none */
+/**
+ * Reads the process id in a pid file.
+ *
+ * @throws {PluginError} if the file cannot be read, or has no usable id
+ */
 export async function readPid(path: string): Promise<number> {
   const read = () => Deno.readTextFile(path);
   const text = await usingFile("open", path, read, PluginError);
   const pid = /^\s*(\d{1,10})\s*$/.exec(text)?.[1];
-  // 0 and 1 would reach whole groups, or the init of the machine.
+  // A signal to 0 would reach our own process group, and 1 is the machine's init process.
   if (pid === undefined || Number(pid) < 2) {
     throw new PluginError(`${path} has no process id`);
   }
   return Number(pid);
 }
 
-/** Whether a process has surely ended. One of another user counts as running. */
+/** Whether a process has certainly ended. A process of another user counts as running. */
 export function hasEnded(pid: number): boolean {
   try {
-    // Deno cannot send signal 0. This one does nothing unless a program asks for it.
+    // Deno cannot send signal 0. Programs ignore SIGURG unless they install a handler for it.
     Deno.kill(pid, "SIGURG");
     return false;
   } catch (error) {

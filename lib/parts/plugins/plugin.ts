@@ -1,9 +1,11 @@
 /**
- * What a plug-in is: it keeps another program in step with a view of the cluster.
+ * The contract of plug-ins. A plug-in keeps another program, such as a load balancer, in step with
+ * a view of the cluster.
  *
- * "In step" is what the other program says when it is asked what it serves now, not what
- * we have written. The host calls the methods of all plug-ins in the same cycle (`cycle.ts`).
- * They always get all members, never a change of them, so a lost step does no lasting harm.
+ * "In step" means that the other program, when asked, serves the present members; a written file is
+ * not enough. The host is the code that all plug-ins share (`running.ts` and `cycle.ts`): it writes
+ * their files and calls their methods in a fixed order. A plug-in always gets the full member list,
+ * never a delta, so a lost step does no lasting harm.
  */
 
 import type { ViewMember } from "../../views/member.ts";
@@ -11,39 +13,48 @@ import type { OptionsOf, OptionTable, OptionValue } from "../../kit/options.ts";
 
 export type PluginOptions = OptionsOf<OptionTable>;
 
-/** A kind of plug-in. Its module is loaded when an entry uses it. @typeParam T its options */
+/**
+ * A kind of plug-in, such as `haproxy`. Its module is loaded when an entry uses it.
+ *
+ * @typeParam T the table of its options
+ */
 export interface PluginKind<T extends OptionTable = OptionTable> {
   readonly name: string;
-  /** For people, in one line: "Servers of an HAProxy backend, without reloads". */
+  /** A one-line description for `serf plugin list`. */
   readonly about: string;
   readonly options: T;
-  /** What to add to the configuration of the other program, once, for people. */
+  /** Explains to the user what to add, once, to the configuration of the other program. */
   instructions(options: OptionsOf<T>): string;
   /**
-   * The commands that only root can run for an agent of another user (`as_root.ts`), with
-   * those that check a file which root writes for it.
+   * The lines for root's list of allowed commands (`as_root.ts`), if the agent is unprivileged.
+   * They include the commands that check a file which root writes.
    */
   rootCommands?(options: OptionsOf<T>): readonly (readonly string[])[];
-  /** Looks for the other program. @param options required ones may still be absent */
+  /**
+   * Checks the other program's installation for `serf plugin install`.
+   *
+   * @param options may still lack required options, which a finding can supply
+   */
   inspect?(options: OptionsOf<T>): Promise<readonly Finding[]>;
   /**
-   * Has no effect on the outside yet: `serf agent -check` calls it, too.
+   * Creates an instance. This must have no side effects, because `serf agent -check` calls it too.
    *
    * @throws {SyntaxError} if the options do not fit together
    */
   open(options: OptionsOf<T>, tools: PluginTools): Plugin;
 }
 
+/** One result of `PluginKind.inspect`. */
 export interface Finding {
   readonly isGood: boolean;
-  /** "HAProxy 2.6.12 answers at /run/haproxy/admin.sock". */
+  /** What was found, such as "HAProxy 2.6.12 answers at /run/haproxy/admin.sock". */
   readonly text: string;
   readonly advice?: string;
-  /** Values for options that were not given. */
+  /** Detected values for options that the user did not give. */
   readonly options?: Readonly<Record<string, OptionValue>>;
 }
 
-/** What the host gives to a plug-in. `command.ts` runs programs, with time limits. */
+/** What the host offers to a plug-in. To run programs, a plug-in uses `command.ts`. */
 export interface PluginTools {
   log(level: "DEBUG" | "INFO" | "WARN", text: string): void;
   /** Runs a cycle soon, although no member has changed. */
@@ -54,19 +65,19 @@ export interface PluginTools {
 
 /** The files that `serf config push` has brought to this member. */
 export interface PushedFiles {
-  /** @returns the newest version that is here; `undefined` if there is none */
+  /** Returns the newest version that this member has, or `undefined`. */
   read(name: string): Promise<PushedFile | undefined>;
-  /** Why `read` has found nothing, for people. */
+  /** Explains to the user why `read` found nothing. */
   absenceText(name: string): string;
-  /** Calls the listener after each new version, and when the config has gone. */
+  /** Calls the listener after each new version, and when the file is removed from the cluster. */
   subscribe(name: string, listener: () => void): PushedSubscription;
 }
 
 export interface PushedSubscription {
   /**
-   * Tells `serf config push` and `status` what this plug-in has made of a version.
+   * Reports the outcome for a version to `serf config push` and `serf config status`.
    *
-   * @param problem why it is not in use; absent if it is
+   * @param problem why the version is not in use; absent if it is in use
    */
   report(sha256: string, problem?: string): void;
   close(): void;
@@ -78,24 +89,24 @@ export interface PushedFile {
   readonly content: Uint8Array;
 }
 
-/** What the other program itself thinks of its servers, if it checks them and tells. */
+/** The results of the other program's own health checks, if it reports them. */
 export interface ServerHealth {
-  /** Servers that get traffic, with those that people have listed by hand. */
+  /** The number of servers that get traffic, including those that were listed by hand. */
   readonly up: number;
-  /** By name, the members that should get traffic. Those that we took out are absent. */
+  /** The members that should get traffic, by name. Members that we took out are absent. */
   readonly members: ReadonlyMap<string, ServerVerdict>;
 }
 
 export interface ServerVerdict {
   readonly isUp: boolean;
-  /** For people: "HAProxy has web3 DOWN: connection timed out". */
+  /** A text for the user, such as "HAProxy has web3 DOWN: connection timed out". */
   readonly text: string;
 }
 
 /** What the other program serves now, compared with what the members call for. */
 export type Verdict =
   | { readonly is: "same"; readonly servers?: ServerHealth }
-  /** For people: "HAProxy has web3 with the weight 1, not 5". */
+  /** The text names the difference, such as "HAProxy has web3 with the weight 1, not 5". */
   | {
     readonly is: "different";
     readonly text: string;
@@ -265,13 +276,13 @@ export interface RootWrite {
   reasonIn?(output: string): string;
 }
 
-/** The other program, its file or its socket refused; the plug-in is fine. */
+/** A failure of the other program, its file or its socket. Any other error is a bug of ours. */
 export class PluginError extends Error {
   override name = "PluginError";
   /**
-   * Thrown by `apply`: the other program refuses the content of the new file, so the
-   * host restores the old one. Otherwise the new file stays, because the other program
-   * is only away and will read it when it starts.
+   * Set by `apply` if the other program rejects the content of the new file. The host then restores
+   * the old file. Otherwise the new file stays, because the program is only down and will read it
+   * when it starts.
    */
   readonly isRefusal: boolean;
 

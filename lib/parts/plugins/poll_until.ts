@@ -3,16 +3,16 @@
 import { monotonicMs, pause } from "../../net/clock.ts";
 
 /**
- * Waits until something is so.
+ * Tests a condition every `everyMs`, until it holds or `msMax` has passed.
  *
- * @returns `false` if that takes too long
+ * @returns whether the condition was met in time
  */
 export async function pollUntil(
-  isSo: () => boolean | Promise<boolean>,
+  isMet: () => boolean | Promise<boolean>,
   { msMax, everyMs }: { readonly msMax: number; readonly everyMs: number },
 ): Promise<boolean> {
   const endMs = monotonicMs() + msMax;
-  while (!await isSo()) {
+  while (!await isMet()) {
     if (monotonicMs() > endMs) return false;
     await pause(everyMs);
   }

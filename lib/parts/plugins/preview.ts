@@ -12,8 +12,10 @@ import { type ListedMember, viewMemberOf } from "../../views/member.ts";
 import { bytesToWrite, readTarget } from "./target_file.ts";
 
 /**
- * @param members in any order; `where` of the entry is applied
- * @throws {PluginError} if the plug-in cannot make valid content, or could not write so much
+ * Returns the content that the plug-in would write.
+ *
+ * @param members in any order; the entry's `where` is applied to them
+ * @throws {PluginError} if the plug-in cannot render valid content, or the content is too large
  */
 export async function previewOf(
   { plugin, selector }: CheckedEntry,
@@ -37,15 +39,15 @@ export async function previewOf(
  * @throws {SyntaxError} if it is something else; a `TextMistake` if it is no JSON
  */
 export function readMemberList(text: string): ListedMember[] {
-  // The command writes `null` if there are none.
   let json: unknown;
   try {
     json = parseJson(text);
   } catch {
-    // Our own reader is slower, and knows the place of a mistake.
+    // Our own parser is slower, but its error has the line and column of the mistake.
     json = readJson(text);
   }
   const { members: list } = Object(json);
+  // `serf members` writes `null` for an empty list.
   if (list === null) return [];
   if (!Array.isArray(list)) throw new SyntaxError('there is no list "members"');
   return list.map((item, i) => {

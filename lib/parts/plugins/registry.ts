@@ -1,14 +1,14 @@
 /**
  * The kinds of plug-ins. Each is a module of its own, loaded when an entry uses it.
  *
- * Code from elsewhere cannot be added: the kinds `template` and `exec` run a user's own
- * file or program instead.
+ * Third-party code cannot be loaded. Instead, the kinds `template` and `exec` take a user's own
+ * template or program.
  */
 
 import { nearest } from "../../kit/nearest.ts";
 import type { PluginKind } from "./plugin.ts";
 
-/** In the order in which `serf plugin list` shows them. */
+/** The kinds are in the order in which `serf plugin list` shows them. */
 const KINDS: Readonly<Record<string, () => Promise<{ KIND: PluginKind }>>> = {
   haproxy: () => import("./kinds/haproxy.ts"),
   nginx: () => import("./kinds/nginx.ts"),
@@ -27,7 +27,11 @@ const KINDS: Readonly<Record<string, () => Promise<{ KIND: PluginKind }>>> = {
 
 export const KIND_NAMES: readonly string[] = Object.keys(KINDS);
 
-/** @throws {SyntaxError} if there is no such kind */
+/**
+ * Imports the module of a kind.
+ *
+ * @throws {SyntaxError} if there is no such kind
+ */
 export async function loadKind(name: string): Promise<PluginKind> {
   const load = Object.hasOwn(KINDS, name) ? KINDS[name] : undefined;
   if (load !== undefined) return (await load()).KIND;

@@ -1,10 +1,10 @@
 /**
- * One running entry: a plug-in, its view, and the timer between its cycles.
+ * Runs one plug-in: watches its view, starts its cycles from a timer, and keeps its status.
  *
  *     view ──change──▶ schedule ──timer──▶ cycle ──outcome──▶ status, log, schedule
  *
- * While the agent has not met the cluster, its view is empty and means nothing. So there
- * is no cycle, and the other program keeps the list of the last run.
+ * Until the agent has found the cluster, its view is "cold": empty, and without meaning. No cycle
+ * runs then, so the other program keeps the list of the last run.
  */
 
 import type { LogLevel } from "../../kit/log.ts";
@@ -37,7 +37,7 @@ import {
 } from "./plugin.ts";
 import { Schedule } from "./schedule.ts";
 
-/** A cycle that takes longer is reported, ms. Plug-ins promise to end earlier. */
+/** A cycle that takes longer than this is reported as stuck, ms. It is not cancelled. */
 const STUCK_MS = 90_000;
 
 export interface PluginHost extends Omit<PluginTools, "wake"> {
@@ -54,9 +54,9 @@ export class RunningPlugin {
   readonly entry: CheckedEntry;
   readonly #host: PluginHost;
   readonly #plugin: Plugin;
-  /** Whether the file has members, and not something that was pushed. */
+  /** Whether the output depends on the members. It is false for a pushed file. */
   readonly #followsMembers: boolean;
-  /** Its option `port`; `undefined` if the kind passes on only addresses. */
+  /** The option `port`; `undefined` if the kind has no such option. */
   readonly #port: string | undefined;
   readonly #emptyListGuard: EmptyListGuard;
   readonly #cycle: Cycle;
@@ -66,10 +66,10 @@ export class RunningPlugin {
   });
   /** The cycle in progress, if any. */
   #running: Promise<void> | undefined;
+  /** Whether the plug-in called `wake`, so that the next cycle retries refused content at once. */
   #isWoken = false;
-  /** The view in the last successful cycle. */
+  /** The state of the view that the last successful cycle applied. */
   #syncedView: Published | undefined;
-  /** How the last cycle has ended. */
   #lastOutcome: CycleOutcome = { isDone: false, hasApplied: false };
   #error: RpcPlugin["error"] = null;
   #lastChange: RpcPlugin["last_change"] = null;
@@ -107,10 +107,11 @@ export class RunningPlugin {
   }
 
   /**
-   * Why the other program does not have all these members as drained, or none of them.
+   * Explains why the other program has not yet followed the start or the end of a drain.
    *
-   * @param nodes those that are not in the view do not count
-   * @returns `undefined` if it has
+   * @param nodes the names of the members; those that are not in the view are ignored
+   * @param isDraining true if they should be drained, false if they should get traffic
+   * @returns `undefined` if the program is up to date
    */
   drainLagText(
     nodes: ReadonlySet<string>,
@@ -127,7 +128,7 @@ export class RunningPlugin {
     );
     if (!isConcerned) return undefined;
     if (this.isInStep && wrong.length === 0) {
-      // A drain has ended when the member gets traffic again, not when we have allowed that.
+      // A drain is over only when the program's own health check lets the member have traffic.
       const verdicts = isDraining
         ? []
         : [...nodes].map((node) => this.servers?.members.get(node));
@@ -143,18 +144,18 @@ export class RunningPlugin {
     return "not in step yet";
   }
 
-  /** What the other program has said of its servers in the last cycle; absent if nothing. */
+  /** The other program's health checks as of the last cycle; absent if it reports none. */
   get servers(): ServerHealth | undefined {
     const { verdict } = this.#lastOutcome;
     return verdict?.is === "unknown" ? undefined : verdict?.servers;
   }
 
-  /** The members of its list as they are now; absent if it follows none. */
+  /** The present members of the view; absent if the plug-in does not follow members. */
   get list(): Published["current"] | undefined {
     return this.#followsMembers ? this.#published.current : undefined;
   }
 
-  /** Whether its list gives a member work; `undefined` if the member is not in it. */
+  /** Whether the plug-in's list gives a member traffic; `undefined` if the member is not in it. */
   trafficStatusOf(node: string): TrafficStatus | undefined {
     const { view } = this.#host;
     return this.#followsMembers
@@ -213,17 +214,19 @@ export class RunningPlugin {
     return this.#host.view.published;
   }
 
+  /** Why the list is frozen, by the guard or by the view; `undefined` if it follows the members. */
   get #held(): Held | undefined {
     return this.#emptyListGuard.held ?? this.#published.held;
   }
 
+  /** Ends any hold on the list, at an operator's request. */
   release(): void {
     this.#emptyListGuard.release();
     this.#host.view.release();
     this.requestCycle();
   }
 
-  /** Ends after the cycle in progress. The other program keeps what it has. */
+  /** Waits for the cycle in progress, and stops. The other program keeps its last list. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#wakeUp.set();
@@ -237,7 +240,7 @@ export class RunningPlugin {
     }
   }
 
-  /** Runs a cycle soon: the members have changed, or a file that the plug-in reads may have. */
+  /** Runs a cycle soon, because the members or a file that the plug-in reads may have changed. */
   requestCycle(): void {
     if (this.#isClosed) return;
     this.#schedule.requestCycle(monotonicMs());
@@ -248,7 +251,7 @@ export class RunningPlugin {
   #setTimer(): void {
     if (this.#isClosed || this.#running !== undefined) return;
     const { held } = this.#published;
-    // The view changes when it is no longer cold.
+    // A cold view needs no timer: it notifies its subscribers when it is filled.
     const isCold = held?.by === "cold" && this.#followsMembers;
     this.#wakeUp.set(isCold ? Infinity : this.#schedule.nextMs);
   }
@@ -278,7 +281,7 @@ export class RunningPlugin {
     );
     const outcome = await this.#cycle.run(members, isWoken);
     clearTimeout(stuck);
-    // To wait for the file is no failure, and must not delay the next change.
+    // Waiting for a background write is not a failure, and must not delay the next change.
     const isDone = outcome.error === undefined;
     this.#schedule.end({ ...outcome, isDone }, monotonicMs());
     this.#running = undefined;
@@ -291,13 +294,14 @@ export class RunningPlugin {
     this.#setTimer();
   }
 
+  /** Updates the status, the metrics and the log after a cycle. */
   #recordOutcome(outcome: CycleOutcome): void {
     const { isDone, hasApplied, error, fileError, diff } = outcome;
     const { metrics, log } = this.#host;
     const { changes, failures } = metrics.of(PLUGIN_METRICS);
     const before = this.#lastOutcome.fileError;
     this.#lastOutcome = outcome;
-    // It is the same one until the file is tried again.
+    // The cycle returns the same error object until it retries, so each attempt counts once.
     if (fileError !== undefined && fileError !== before) {
       failures.add();
       if (fileError.message !== before?.message) {
@@ -323,12 +327,12 @@ export class RunningPlugin {
 
   #fail(error: unknown): void {
     const text = (error as Error).message;
-    // A reason that stays is logged once, however often it is tried again.
+    // An error is logged once, however often the retries repeat it.
     if (text === this.#error?.text) return;
     this.#error = { text, since: this.#error?.since ?? timeText(wallMs()) };
     const { log } = this.#host;
     if (error instanceof PluginError) log("WARN", inOneLine(text));
-    // A mistake in our code must not end the agent, but be found.
+    // A bug of ours must not end the agent, but its stack trace belongs in the log.
     else log("ERR", `Internal error: ${(error as Error).stack ?? text}`);
   }
 }

@@ -1,9 +1,9 @@
 /**
- * When a plug-in goes through its next cycle. Pure: the caller gives the time.
+ * Decides when a plug-in runs its next cycle. It is pure: the caller passes the time.
  *
  *     the members change ──────────────▶ at once
- *     the last cycle failed ───────────▶ after the pause of `backoffMs`, or `pollMs`
- *     all is well ─────────────────────▶ after `pollMs`, or a minute: the file may be gone
+ *     the last cycle failed ───────────▶ after `backoffMs`, or `pollMs` if that is shorter
+ *     the last cycle succeeded ────────▶ after `pollMs`, or a minute: the file may be gone
  *
  * After a failure, a change waits until a second has passed. After an `apply`, all
  * cycles wait for `applyEveryMs`, so a storm of changes costs one reload.
@@ -14,7 +14,10 @@ import type { Plugin } from "./plugin.ts";
 /** The time between two cycles while nothing changes, unless the plug-in sets `pollMs`. */
 const DEFAULT_POLL_MS = 60_000;
 
-/** The pause after failures in a row, ms: 1 s, 2 s, 4 s ... 30 s. */
+/**
+ * The backoff after consecutive failures, ms: 1 s, 2 s, 4 s and so on. It stops growing at 30 s, so
+ * that a program that comes back is not left waiting.
+ */
 export function backoffMs(failures: number): number {
   return Math.min(1_000 * 2 ** (failures - 1), 30_000);
 }
@@ -44,16 +47,17 @@ export class Schedule {
     return Math.max(this.#dueMs, this.#earliestMs);
   }
 
-  /** The members have changed, or the plug-in asks for a cycle. */
+  /** Makes the next cycle due now. The minimum gaps after a failure or an `apply` still hold. */
   requestCycle(nowMs: number): void {
     this.#dueMs = Math.min(this.#dueMs, nowMs);
   }
 
-  /** A cycle begins. Calls of `requestCycle` from now on ask for another one. */
+  /** Notes that a cycle begins. A `requestCycle` from now on asks for another one. */
   begin(): void {
     this.#dueMs = Infinity;
   }
 
+  /** Notes that a cycle has ended, and plans the next one. */
   end(
     { isDone, hasApplied }: {
       readonly isDone: boolean;

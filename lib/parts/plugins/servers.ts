@@ -1,20 +1,19 @@
 /**
- * The members of a view as servers of another program: where each one takes work, and what
- * it is called there.
+ * Turns the members of a view into servers of another program, each with an address, a port, a
+ * state and a safe name.
  *
  * Most kinds have the option `port` and pass it here, so it means the same everywhere. Who gets
  * traffic is decided in `lib/views/traffic.ts`.
  *
- * Members choose their names, and may choose anything. A name that does not fit a format is
- * replaced by its letters and digits and a checksum, so it is the same on each machine and
- * after each restart:
+ * Members may choose any name. A name that the format does not allow is replaced by its letters and
+ * digits and a checksum, which is the same on each machine and after each restart:
  *
  *     web1              web1
  *     web_1             web-1-43765c
  *     web"; reboot      web-reboot-e56a96
  *
- * No two members get the same name, whatever they call themselves. Capitals count as small
- * letters, because they do in DNS.
+ * No two members get the same name, whatever they call themselves. Names are compared without
+ * regard to case, as in DNS.
  */
 
 import {
@@ -38,15 +37,15 @@ export const PORT: OptionSpec<string> = portOption(
 );
 
 /**
- * `draining`: it gets no new work, but may finish what it has. `down`: the member has failed or
- * left, or a check is critical.
+ * A `draining` server gets no new traffic, but may finish its requests. A server is `down` if its
+ * member has failed or left, or has a critical check.
  */
 export type ServerState = "ready" | "draining" | "down";
 
 export interface Server {
-  /** As the other program may have it. */
+  /** The member's own name from `serversOf`; a sanitized name from `proxyServers`. */
   readonly name: string;
-  /** An IP address or the name of a host, of harmless characters. */
+  /** An IP address or a host name. It contains only characters that need no escaping. */
   readonly address: string;
   readonly port: number;
   readonly state: ServerState;
@@ -56,9 +55,10 @@ export interface Server {
 }
 
 /**
- * @param port the value of `PORT`
- * @returns the members that have that port, in whatever status, in their order. They have
- * their own names, which strangers have written
+ * Returns the members that offer the port, whatever their status, in the given order. The names are
+ * not sanitized, so the caller must escape them.
+ *
+ * @param port the value of the option `PORT`
  */
 export function serversOf(
   members: readonly ViewMember[],
@@ -85,10 +85,10 @@ function stateOf({ member, state }: Traffic, port: string): ServerState {
 }
 
 /**
- * The members that a proxy lists, in whatever state: those that have not left, and its last
- * servers.
+ * Returns the members that a proxy should list, even as disabled: all that have not left, and
+ * departed members that the view keeps so that the list is never empty.
  *
- * @param port the value of `PORT`
+ * @param port the value of the option `PORT`
  */
 export function listedMembers(
   members: readonly ViewMember[],
@@ -104,18 +104,18 @@ export function listedMembers(
 export interface ProxyServersOptions extends Pick<NameRules, "nameOf"> {
   /** The value of `PORT`. */
   readonly port: string;
-  /** Names of servers that belong to others. Members get other ones. */
+  /** Whether a server that is not ours has this name. A member then gets another name. */
   isTaken?(name: string): boolean;
 }
 
 const PROXY_NAME = /^[\w.-]{1,128}$/;
 
 /**
- * The servers of `listedMembers`, with names of letters, digits, ".",
- * "_" and "-", and comments that say which members are left out.
+ * Returns the servers of `listedMembers`, with names of letters, digits, ".", "_" and "-". The
+ * remarks are comment lines that say which members are left out, and why.
  *
- * Proxies look up the names of hosts when they start, and do not start if one is unknown.
- * So a member could break a proxy, and therefore only IP addresses count.
+ * Only IP addresses are accepted. Proxies resolve host names at their start and refuse to start if
+ * one is unknown, so a member with a bad host name could break the proxy.
  */
 export function proxyServers(
   members: readonly ViewMember[],
@@ -142,7 +142,7 @@ export function proxyServers(
   return { servers, remarks };
 }
 
-/** An `IP:PORT` that people have written, as `formatEndpoint` writes it. */
+/** Normalizes a hand-written `IP:PORT` for comparison. Any other text is returned unchanged. */
 export function normalEndpoint(text: string): string {
   try {
     const { host, port } = splitHostPort(text);
@@ -154,8 +154,8 @@ export function normalEndpoint(text: string): string {
 }
 
 /**
- * The weights of servers for a program that takes no larger ones. A weight is a share, so
- * all become smaller together; a small one stays at least 1, and 0 stays 0.
+ * Returns a function that gives each server's weight, scaled down so that none exceeds `weightMax`.
+ * The ratios are kept, except that a positive weight never becomes 0.
  */
 export function scaledWeights(
   weightMax: number,
@@ -172,20 +172,22 @@ export function scaledWeights(
 // --- Names --------------------------------------------------------------------
 
 export interface NameRules {
+  /** Whether the other program's format allows this name. */
   fits(name: string): boolean;
-  /** The name that a member should get, if that fits; its own unless given. */
+  /** The preferred name of a member. The default is the member's own name. */
   nameOf?(member: ViewMember): string;
-  /** Names that no member may have, in small letters. */
+  /** Names that no member may have, in lower case. */
   readonly taken?: ReadonlySet<string>;
 }
 
 /**
  * Chooses a name for each member.
  *
- * If several want the same name, it goes to the one that is really called so. If none
- * is, all get a checksum, so that a newcomer cannot take over a name.
+ * If several members want the same name, the member whose real name is exactly that, in lower case,
+ * gets it. If there is no such member, all get a checksum, so that a newcomer cannot take over a
+ * name.
  *
- * @returns the chosen names by the members, in the given order
+ * @returns the chosen name of each member, in the given order
  */
 export function safeNames(
   members: readonly ViewMember[],
@@ -207,7 +209,7 @@ export function safeNames(
   }));
 }
 
-/** Adds the new name to `used`. */
+/** Builds a safe, unused name with a checksum, and adds it to `used`. */
 function replacementOf(name: string, used: Set<string>): string {
   const letters = name.toLowerCase().replace(/[^a-z0-9]+/g, "-")
     .slice(0, 40).replace(/^-|-$/g, "");
@@ -220,8 +222,8 @@ function replacementOf(name: string, used: Set<string>): string {
 }
 
 /**
- * Eight hexadecimal digits that tell texts apart, unless someone wants to deceive:
- * FNV-1a over UTF-16, mixed so that each digit depends on all characters.
+ * Returns a checksum of eight hexadecimal digits. It is FNV-1a over UTF-16, mixed so that each
+ * digit depends on all characters. It does not resist deliberate collisions.
  */
 export function checksum(text: string): string {
   let hash = 0x811c9dc5;

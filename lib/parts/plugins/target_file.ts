@@ -1,5 +1,5 @@
 /**
- * The file that a plug-in keeps for another program.
+ * Reads and writes the target file: the file that a plug-in maintains for another program.
  *
  * The other program may read it at any moment, so it is replaced atomically if possible: see
  * `replaceFile`.
@@ -12,19 +12,19 @@ import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { PluginError } from "./plugin.ts";
 
-/** Largest file, bytes: a hundred thousand members with a line each. */
+/** The largest file, bytes. It is enough for a hundred thousand members with a line each. */
 const FILE_BYTES_MAX = 16 * 1_024 * 1_024;
 /**
- * Permissions of new files and folders. The umask of the agent does not count: it keeps
- * the agent's own files secret, and these are for others.
+ * The permissions of new files and folders. The agent's umask is ignored: it protects the agent's
+ * own files, while these files are meant for other programs.
  */
 const MODE = 0o644;
 const FOLDER_MODE = 0o755;
 const IS_WINDOWS = Deno.build.os === "windows";
 
 /**
- * The file as a text that `writeTarget` writes back byte for byte, in whatever encoding
- * others have written their lines.
+ * Reads the file as text. Bytes that are not valid UTF-8 survive a round trip through
+ * `writeTarget`, so lines that others wrote in another encoding are not damaged.
  *
  * @returns `undefined` if there is no file
  * @throws {PluginError} if it cannot be read, is too large or in UTF-16
@@ -41,7 +41,11 @@ export async function readTarget(path: string): Promise<string | undefined> {
   return foreignText(bytes);
 }
 
-/** The same in whatever encoding, as it is. */
+/**
+ * Reads the raw bytes of the file; `undefined` if there is no file.
+ *
+ * @throws {PluginError} if it cannot be read, is too large or is not a regular file
+ */
 export async function readTargetBytes(
   path: string,
 ): Promise<Uint8Array | undefined> {
@@ -58,15 +62,15 @@ export async function readTargetBytes(
   }
 }
 
-/** A text that follows from the members, or the bytes of a pushed file. */
+/** Text that was rendered from the members, or the bytes of a pushed file. */
 export type FileContent = string | Uint8Array;
 
-/** The last work on each file. */
+/** The last queued task for each path. */
 const queues = new Map<string, Promise<unknown>>();
 
 /**
- * Waits for earlier work on the same file, since several plug-ins may write parts of it,
- * each with the rest as it has read it.
+ * Runs a task after all earlier tasks of this process for the same path. Several plug-ins may own
+ * blocks of one file, and overlapping read-modify-write steps would lose a block.
  */
 export async function runExclusive<T>(
   path: string,
@@ -87,16 +91,16 @@ export interface TargetOptions {
   readonly mode?: number | undefined;
   /** Called with the path of the candidate. If it throws, the old file stays. */
   readonly check?: ((candidate: string) => Promise<unknown>) | undefined;
-  /** Whether a file that somebody else has written is kept beside the new one. */
+  /** Whether to keep a copy of the old file if somebody else wrote it (`keepForeignFile`). */
   readonly keepsOld?: boolean;
-  /** Another file whose owner and permissions it gets, if that exists. */
+  /** Another file whose owner and permissions are copied, if it exists. */
   readonly like?: string | undefined;
 }
 
 /**
  * Creates or replaces the file. Creates its folder if that is missing.
  *
- * @throws {PluginError} the old file is unchanged then
+ * @throws {PluginError} if that fails; the old file is then unchanged
  */
 export async function writeTarget(
   path: string,
@@ -129,8 +133,8 @@ export async function writeTarget(
 }
 
 /**
- * Keeps a file that the agent did not write, once, as `.NAME.serf.old`. Files of the agent
- * begin with the same line.
+ * Copies a file that the agent did not write to `.NAME.serf.old`, unless that copy exists. A file
+ * counts as the agent's if it has the same first line as the new content.
  */
 async function keepForeignFile(path: string, next: Uint8Array): Promise<void> {
   const before = await Deno.readFile(path);
@@ -149,7 +153,11 @@ function headingOf(bytes: Uint8Array): string {
   return /[a-z]{3}/i.test(line) ? line.trim() : "";
 }
 
-/** @throws {PluginError} if the content is too large for the file of a plug-in */
+/**
+ * Encodes the content, and checks its size.
+ *
+ * @throws {PluginError} if the content is too large for the file of a plug-in
+ */
 export function bytesToWrite(path: string, content: FileContent): Uint8Array {
   const bytes = bytesOf(content);
   if (bytes.length > FILE_BYTES_MAX) throw tooLarge(path);
@@ -160,7 +168,11 @@ export function bytesOf(content: FileContent): Uint8Array {
   return typeof content === "string" ? foreignBytes(content) : content;
 }
 
-/** @throws {PluginError} */
+/**
+ * Removes the file if it exists.
+ *
+ * @throws {PluginError} if it cannot be removed
+ */
 export async function removeTarget(path: string): Promise<void> {
   try {
     await Deno.remove(path);
@@ -171,7 +183,8 @@ export async function removeTarget(path: string): Promise<void> {
 }
 
 /**
- * Where the new content of a file is checked, unless the path is a link.
+ * The path of the candidate: the temporary file in which new content is checked. If the file is a
+ * link, the candidate lies beside the link's target instead.
  *
  * Programs that read all files of a folder, or all `*.conf`, skip a name that begins
  * with a dot and ends in `.new`.
@@ -180,7 +193,7 @@ export function candidateOf(path: string): string {
   return siblingPath(path, "new");
 }
 
-/** The path of a hidden file of ours that belongs to a plug-in's file. */
+/** The path of a hidden file of ours in the same folder: `.NAME.serf.KIND`. */
 export function siblingPath(
   path: string,
   kind: "new" | "old" | "backup" | "absent",
@@ -188,7 +201,10 @@ export function siblingPath(
   return pathIn(folderOf(path), `.${fileNameOf(path)}.serf.${kind}`);
 }
 
-/** Writes a file for a check alone, such as a configuration that names the candidate. */
+/**
+ * Runs a check on a temporary file beside the candidate, and removes that file afterwards. It may
+ * hold, for example, a configuration that includes the candidate.
+ */
 export async function checkWithTempFile(
   candidate: string,
   text: string,
@@ -228,8 +244,8 @@ async function copyOwner(from: Deno.FileInfo, to: string): Promise<void> {
   try {
     await Deno.chown(to, from.uid, from.gid);
   } catch {
-    // Only root may give files away. Others may give them to their groups, of which the
-    // other program may be one. In any case the content matters more than the owner.
+    // Only root may change the owner. Other users may still set a group that they belong to, which
+    // may be the other program's. If that fails too, the content matters more than the owner.
     await Deno.chown(to, null, from.gid).catch(() => {});
   }
 }

@@ -22,7 +22,8 @@ export function escapeJoinedItems(
   templates: readonly Template[],
   liquid: Liquid,
 ): void {
-  // Liquid makes filters only by parsing them. Templates do not get to know this one.
+  // Liquid creates filter objects only by parsing. The name is removed again, so templates cannot
+  // use it.
   liquid.registerFilter(FILTER, escapeItems);
   const escaping = new Value(`list | ${FILTER}`, liquid).filters;
   delete liquid.filters[FILTER];

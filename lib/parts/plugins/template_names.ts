@@ -1,14 +1,14 @@
 /**
- * Finds what has no effect in a template: names that do not exist, such as `server` for
- * `servers`, conditions behind the list of a loop, and comparisons that are never true.
+ * Finds mistakes in a template that Liquid silently ignores: unknown names, such as `server` for
+ * `servers`, conditions after the list of a loop, and comparisons that are never true.
  *
- * Liquid ignores them, and a proxy would get a file without servers, or with failed ones. So a
- * template is checked as a whole before it is used, with the parts that no present member
- * reaches. A name that does not exist spoils the file. The other findings are only doubts,
- * because such a template may well give the right file.
+ * Such a mistake could give a proxy a file without servers, or with failed ones. So the whole
+ * template is checked before it is used, including branches that no present member reaches. An
+ * unknown name is an error. Most other findings are only doubts, because the template may still
+ * produce the right file.
  *
- * What exists is read from an example of the values that a template gets. Members choose
- * their tags, so there any name is right.
+ * The check works like a type check, with example values as types: a name exists if the example has
+ * it. Members choose their own tags, so any name of a tag is accepted.
  */
 
 import {
@@ -21,11 +21,11 @@ import {
 import { nearest } from "../../kit/nearest.ts";
 import { TextMistake } from "../../kit/saved_text.ts";
 
-/** Stands for a value whose names are not known. */
+/** Stands for a value of unknown shape, on which every property is accepted. */
 const ANY = Symbol("any");
-/** These have names that members choose. */
+/** Members choose the keys of these maps, so any key is accepted. */
 const OPEN_MAPS = ["tags", "ports"];
-/** What `forloop` and `tablerowloop` have. */
+/** The properties of `forloop` and `tablerowloop`. */
 const LOOP = anyOf(
   [
     "first",
@@ -73,17 +73,19 @@ const FILTERS_OF_LISTS = [
   "slice",
 ];
 
-/** Examples by name. */
+/** An example value for each variable that is in scope. */
 type Names = Readonly<Record<string, unknown>>;
 type Expression = Pick<Value, "initial" | "filters">;
 
-/** Gets what has no effect, but may do no harm. */
+/** Receives a doubt: a construct that has no effect, but may be harmless. */
 type Report = (doubt: TextMistake) => void;
 
 /**
- * @param example has all that a template may get, and an item in each list
+ * Checks a parsed template.
+ *
+ * @param example has every value that a template may get, and one item in each list
  * @returns the doubts
- * @throws {TextMistake} for the first mistake that spoils the file
+ * @throws {TextMistake} for the first mistake that would make the file wrong
  */
 export function checkNames(
   templates: readonly Template[],
@@ -101,7 +103,10 @@ function anyOf(names: readonly string[]): Names {
   return Object.fromEntries(names.map((name) => [name, ANY]));
 }
 
-/** A loop may use a variable before the line that gives it a value. */
+/**
+ * Lists each assignment of a variable. They are collected in advance, because a loop may use a
+ * variable before the line that assigns it.
+ */
 function* variablesAssignedIn(
   templates: readonly Template[],
 ): Generator<string> {
@@ -111,6 +116,11 @@ function* variablesAssignedIn(
   }
 }
 
+/**
+ * Checks templates and their children.
+ *
+ * @param isOnce whether a variable is assigned only once, so that its shape is known
+ */
 function checkAll(
   templates: readonly Template[],
   given: Names,
@@ -133,11 +143,13 @@ function checkAll(
   }
 }
 
-/** What may follow the list of a loop. */
+/** Matches the modifiers that may follow the list of a loop. */
 const MODIFIERS =
   /^(?:[\s,]*(?:reversed\b|(?:limit|offset|cols)\s*:\s*(?:"[^"]*"|'[^']*'|[^\s,]+)))*[\s,]*/;
 
-/** Other languages have conditions and filters there. */
+/**
+ * Reports a condition or filter after the list of a loop. Jinja allows these; Liquid ignores them.
+ */
 function checkLoop(template: Template, report: Report): void {
   const { collection, token } = template as {
     readonly collection?: ValueToken;
@@ -166,8 +178,9 @@ export function childrenOf(template: Template): readonly Template[] {
 }
 
 /**
- * @returns an example of the value
- * @throws {TextMistake} if it has a name that does not exist
+ * Returns an example of what a value evaluates to.
+ *
+ * @throws {TextMistake} if the value uses an unknown name
  */
 function exampleOf(
   value: Value | ValueToken,
@@ -182,7 +195,7 @@ function exampleOf(
     exampleOf(value.rhs, names, report);
   }
   if (!TypeGuards.isPropertyAccessToken(value) || value.variable) return ANY;
-  // Only loops know it: `offset: continue`.
+  // `continue` is a keyword in `offset: continue`, not a variable.
   if (value.getText() === "continue") return ANY;
   let example: unknown = names;
   for (const part of value.props) {
@@ -240,7 +253,7 @@ function exampleOfExpression(
   return example;
 }
 
-/** Liquid ignores a value too many, and takes a missing one for an empty one. */
+/** Throws if an operand is surplus or missing. Liquid would ignore it, or take it as empty. */
 function checkOperandCount(
   values: readonly ValueToken[],
   operators: readonly Token[],
@@ -262,7 +275,7 @@ function checkOperandCount(
   );
 }
 
-/** A number never equals a text. */
+/** Reports a comparison of a number with a string, which are never equal in Liquid. */
 function checkTypes(
   values: readonly ValueToken[],
   examples: readonly unknown[],
@@ -281,7 +294,12 @@ function checkTypes(
   ));
 }
 
-/** @param name `undefined` if only the members decide it */
+/**
+ * Returns the example of a property.
+ *
+ * @param name `undefined` if it is computed when the template is rendered
+ * @throws {TextMistake} if the value has no such property
+ */
 function propertyOf(
   value: unknown,
   name: string | undefined,

@@ -1,14 +1,14 @@
 /**
- * A file that `serf config push` brings to all members, written where it belongs.
+ * The plug-in `config-sync`: installs a file that `serf config push` has sent to all members.
  *
  *     push ──▶ candidate ──check──▶ rename ──reload──▶ verify ──▶ in use
  *                   │ refused                  │ refused │ refused
  *                   ▼                          ▼         ▼
  *              old file stays       old file restored, and reloaded
  *
- * `serf config status` shows the outcome. A version that was rolled back is not tried
- * again, since each trial disturbs the other program; the next version is. Without any
- * version, the file stays as it is and the plug-in is not in step.
+ * `serf config status` shows the outcome. A version that was rolled back is not retried unless it
+ * is pushed again, because each attempt disturbs the other program. If no version has been pushed,
+ * the file stays as it is and the plug-in is not in step.
  */
 
 import { ANY_CONTENT } from "../as_root.ts";
@@ -29,7 +29,7 @@ import {
 import { isPushedName } from "../../pushed_files/file_reference.ts";
 import { PluginError, type PluginKind } from "../plugin.ts";
 
-/** Permission bits in octal digits. */
+/** Matches permission bits in octal digits. */
 const MODE = /^0?[0-7]{3}$/;
 
 const OPTIONS = {
@@ -63,15 +63,19 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     }
     /** The digest of the version in this cycle. */
     let sha256: string | undefined;
-    /** Whether this cycle writes it. If not, the other program may just not run yet. */
+    /**
+     * Whether this cycle installs the version. If not, a failure may only mean that the program is
+     * down.
+     */
     let isNew = false;
     /** The version that was rolled back last, and why. */
     let refused: { sha256: string; error: PluginError } | undefined;
     const subscription = pushedFiles?.subscribe(config, () => {
-      // Whoever pushes the same version again may have mended what was wrong.
+      // A user who pushes the same version again may have fixed the cause of the refusal.
       refused = undefined;
       wake();
     });
+    /** Runs a command. With `isRefusal`, a failure blames the new content and causes a rollback. */
     const run = async (command: readonly string[], isRefusal: boolean) => {
       try {
         await runCommand(command);
@@ -111,9 +115,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         isNew = true;
         await checkCandidate(check, candidate);
       },
-      /** Also called for the old file, after a roll-back. */
+      /** Reloads and tests the program. The host also calls this after a rollback. */
       async apply() {
-        // With a check, the content is good and the program is only away.
+        // If a check has accepted the content, a failed reload only means that the program is down.
         if (reload !== undefined) await run(reload, check === undefined);
         if (verify !== undefined) await run(verify, true);
       },

@@ -1,16 +1,17 @@
 /**
- * Lets this machine's resolver ask an agent about members, so that all programs find
- * `web.role.serf`.
+ * The plug-in `dns-forward`: helps to make this machine's resolver forward the agent's domain to
+ * the agent's DNS port, so that all programs can resolve `web.role.serf`.
  *
- * The lines are for people to add: a mistake in them can cost a machine all names. The
- * running plug-in looks once a minute whether they work, and `serf plugin status` tells.
+ * The plug-in writes nothing, because a mistake in a resolver's configuration can break all name
+ * resolution on a machine. It prints the lines for the user to add, and verifies once a minute that
+ * they work. `serf plugin status` shows the result.
  */
 
 import { parseIp, splitHostPort } from "../../../kit/address.ts";
 import { type OptionsOf, textOption } from "../../../kit/options.ts";
 import type { PluginKind } from "../plugin.ts";
 
-/** Longest wait for an answer, ms. */
+/** How long to wait for a DNS answer, ms. */
 const ANSWER_MS = 5_000;
 
 const OPTIONS = {
@@ -63,14 +64,18 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** Where an agent answers, and about which domain. */
+/** The address of an agent's DNS port, and the domain that it serves. */
 interface Server {
   readonly host: string;
   readonly port: number;
   readonly domain: string;
 }
 
-/** @throws {SyntaxError} if an option has the wrong form */
+/**
+ * Validates the options.
+ *
+ * @throws {SyntaxError} if the address or the domain has the wrong form
+ */
 function readServer(
   { address, domain }: OptionsOf<typeof OPTIONS>,
 ): Server {
@@ -85,7 +90,11 @@ function readServer(
   return { host, port, domain: name };
 }
 
-/** Whether a name server knows the domain. @param server absent for this machine's resolver */
+/**
+ * Whether a name server resolves `ns.DOMAIN`, a name that every agent serves.
+ *
+ * @param server the server to ask; the default is this machine's resolver
+ */
 async function findServer(
   domain: string,
   server?: { readonly host: string; readonly port: number },
@@ -104,7 +113,7 @@ async function findServer(
   );
 }
 
-/** Each block is for one program, so that people copy the one that they need. */
+/** Returns one block of configuration for each resolver, so that users can copy theirs. */
 function instructionsFor({ host, port, domain }: Server): string {
   const shown = host.includes(":") ? `[${host}]` : host;
   const isLocal = host.startsWith("127.") || host === "::1";

@@ -1,8 +1,8 @@
 /**
- * Names of members in dnsmasq, which answers for the whole network.
+ * The plug-in `dnsmasq`: serves the names of members to the whole network through dnsmasq.
  *
- * It reads the files of its `hostsdir` as soon as they change. Before 2.88 it forgets no
- * name and no address until it gets SIGHUP.
+ * dnsmasq reads the files in its `hostsdir` as soon as they change. Before version 2.88 it only
+ * adds entries then, and removes old ones only when it gets SIGHUP.
  *
  *     file ──▶ does it answer so? ──no, or an old version──▶ SIGHUP ──▶ does it now?
  *
@@ -21,11 +21,11 @@ import { type Finding, PluginError, type PluginKind } from "../plugin.ts";
 import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
 
 const HEADING = "# Written by the Serf agent";
-/** Where Debian has the configuration. */
+/** The locations of dnsmasq's configuration on Debian. */
 const CONFIG = ["/etc/dnsmasq.conf", "/etc/dnsmasq.d"];
-/** How long dnsmasq may take to read a file, and the pause between looks, ms. */
+/** How long dnsmasq may take to read a file, and how often we poll meanwhile, ms. */
 const READING = { msMax: 2_000, everyMs: 50 };
-/** The question for the version. Source: RFC 4892. */
+/** The DNS question that asks a server for its version. Source: RFC 4892. */
 const VERSION = { name: "version.bind", type: TYPE.TXT, class: CLASS_CHAOS };
 
 const OPTIONS = {
@@ -49,7 +49,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     [
       "Add to /etc/dnsmasq.d/serf.conf, and restart dnsmasq once:",
       `  hostsdir=${folderOf(file)}`,
-      // Otherwise it asks other servers for members that have left.
+      // Without this line, dnsmasq forwards questions about departed members upstream.
       ...(domain ? [`  local=/${domain}/`] : []),
     ].join("\n"),
   rootCommands: ({ pid_file: path }) => [signalCommand(path, "SIGHUP")],
@@ -62,16 +62,18 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   open({ file, server: address, pid_file: pidFile, ...options }) {
     const server = new NameServer("dnsmasq", address);
     const names = readNameOptions(options);
-    /** Whether an old version may know members that have left. */
+    /**
+     * Whether an old dnsmasq may still serve departed members. It is true until our first SIGHUP.
+     */
     let mayBeStale = true;
-    /** Waits until dnsmasq answers as it should. @returns whether it does */
+    /** Waits until dnsmasq's answers match the file, and returns whether they did in time. */
     const follows = () =>
       pollUntil(async () => await server.difference() === undefined, READING);
     return {
       mode: "ownFile",
       file,
       heading: HEADING,
-      // Somebody may have ended it.
+      // Polling notices that dnsmasq has been stopped.
       pollMs: 10_000,
       render(members, current = "") {
         const lines = hostsLines(members, names);
@@ -80,7 +82,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       },
       async apply() {
         const version = await versionOf(server);
-        // It reads the file when it starts.
+        // dnsmasq is not running. It will read the file when it starts.
         if (version === undefined) return;
         const isOldVersion = needsSighup(version);
         if (!isOldVersion && await follows()) return;
@@ -120,13 +122,13 @@ function tableIn(lines: readonly string[]): ReturnType<typeof nameTableOf> {
   }));
 }
 
-/** @returns such as "2.90"; `undefined` if no dnsmasq answers */
+/** Returns the version, such as "2.90", or `undefined` if no dnsmasq answers. */
 async function versionOf(server: NameServer): Promise<string | undefined> {
   const answer = await server.ask(VERSION);
   return /^dnsmasq-(.*)/.exec(answer?.values[0] ?? "")?.[1];
 }
 
-/** Whether this version keeps what a changed file no longer has. */
+/** Whether this version keeps serving removed entries until it gets SIGHUP. */
 function needsSighup(version: string): boolean {
   const [major = 0, minor = 0] = version.split(/\D/).map(Number);
   return major < 2 || major === 2 && minor < 88;

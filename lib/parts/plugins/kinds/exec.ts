@@ -1,13 +1,13 @@
 /**
- * Any program of the user, which gets all members whenever they change.
+ * The plug-in `exec`: gives the full member list to a program of the user whenever it changes.
  *
  * By default the program is started for each change. It reads one line from its standard
  * input and ends, and its exit status tells whether it has succeeded:
  *
  *     {"v":1,"members":[{"name":"web1","addr":"10.0.0.7","status":"alive",...}]}
  *
- * With `stays` it is started once and gets such a line for each change. It answers each
- * with a line:
+ * With the option `stays`, the program is started once and gets such a line for each change. It
+ * answers each with a line:
  *
  *     {"ok":true}
  *     {"ok":false,"error":"the router refuses the tunnel to web1"}
@@ -33,11 +33,11 @@ import { parseJson } from "../../../kit/schema.ts";
 import { cutText } from "../../../kit/short_text.ts";
 import { PluginError, type PluginKind, type PluginTools } from "../plugin.ts";
 
-/** Longest line of the program, characters. */
+/** The longest line that is read from the program in one piece, in characters. */
 const LINE_MAX = 16_384;
-/** Time to end after SIGTERM, ms. */
+/** How long the program may take to exit after SIGTERM, ms. */
 const END_MS = 2_000;
-/** Longest time for an answer, ms: the cycle waits for it. */
+/** The upper limit of the option `timeout`, ms. The cycle waits that long for an answer. */
 const TIMEOUT_MS_MAX = 60_000;
 
 const OPTIONS = {
@@ -86,7 +86,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         );
       },
       ...(program !== undefined && {
-        // A program that ends soon after each start is not started more often.
+        // This limits the restarts of a program that keeps crashing to one a second.
         applyEveryMs: 1_000,
         close: () => program.end(),
       }),
@@ -94,7 +94,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** What the program gets, and what previews show. */
+/** Formats the line of JSON that the program gets, and that previews show. */
 function lineOf(members: readonly ViewMember[]): string {
   const list = trafficOf(members, offerAt("")).map(({ member, state }) => ({
     ...memberJson(member),
@@ -110,7 +110,7 @@ interface Running {
 }
 
 /**
- * A program that stays:
+ * The user's program when the option `stays` is set:
  *
  *     (not running) ──send──▶ started ──line──▶ waiting ──{"ok":true}──▶ idle ──send──▶ ...
  *           ▲                                      │                       │
@@ -121,7 +121,7 @@ class PersistentProgram {
   readonly #tools: PluginTools;
   #running: Running | undefined;
 
-  /** @param tools are woken when it ends without being asked to */
+  /** @param tools `wake` is called if the program exits unexpectedly */
   constructor(command: readonly string[], tools: PluginTools) {
     this.#command = command;
     this.#tools = tools;
@@ -146,7 +146,7 @@ class PersistentProgram {
     try {
       refusal = await Promise.race([ask(running, line), isLate]);
     } catch (error) {
-      // It may answer this line later, so the next one needs a new program.
+      // A late answer would be taken for the answer to the next line, so the program is replaced.
       await this.end({ withChildren: true });
       throw error;
     } finally {
@@ -216,12 +216,17 @@ async function endsInTime({ ended }: Program): Promise<boolean> {
   return typeof first !== "boolean";
 }
 
-/** @returns why it refuses; `undefined` if it does not */
+/**
+ * Sends one line and reads the answer.
+ *
+ * @returns the program's error text; `undefined` if it accepts the members
+ * @throws {PluginError} if the program exits, or writes something else
+ */
 async function ask(
   { program, stdin, answers }: Running,
   line: string,
 ): Promise<string | undefined> {
-  // Not awaited: it may end without reading everything. Then there is no answer.
+  // The write is not awaited. If the program exits without reading, the missing answer shows it.
   stdin.write(utf8Bytes(line)).catch(() => {});
   const { value, done } = await answers.next();
   if (!done) return readAnswer(value);
@@ -238,7 +243,7 @@ function readAnswer(line: string): string | undefined {
   try {
     answer = Object(parseJson(line));
   } catch {
-    // It is no answer.
+    // The error below covers invalid JSON, too.
   }
   if (answer.ok === true) return undefined;
   if ("ok" in answer) return String(answer.error ?? "It refuses");
@@ -248,7 +253,7 @@ function readAnswer(line: string): string | undefined {
   );
 }
 
-/** The lines of an output. One that is too long comes in pieces. */
+/** Splits a stream into lines. An overlong line is returned in pieces. */
 async function* linesOf(
   stream: ReadableStream<Uint8Array>,
 ): AsyncGenerator<string> {

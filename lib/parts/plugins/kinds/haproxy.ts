@@ -1,23 +1,23 @@
 /**
- * Servers of an HAProxy backend, without reloads.
+ * The plug-in `haproxy`: keeps the servers of an HAProxy backend up to date, without reloads.
  *
  *     members ───────────── at once, over the socket ─────────────▶ running HAProxy
  *        └── after `haproxy -c` ──▶ block in haproxy.cfg ── a reload by somebody ──┘
  *
- * HAProxy can add, change and delete servers while it runs. A reload forgets all that and
- * reads the file, so file and process must always agree. Then a reload changes nothing,
- * whoever does it, and we never need one.
+ * HAProxy's runtime API can add, change and delete servers. A reload discards those changes and
+ * reads the file, so we keep the file and the process equal. Then a reload by anyone changes
+ * nothing, and we never need one ourselves.
  *
  * Old versions cannot add servers at runtime; with `slots`, the file has a fixed number of
  * servers, and members move in and out.
  *
- * Some words of a server cannot change while HAProxy runs, such as `backup`. Then the
- * member gets a second server, `web1:1`, and the first one takes leave as if the member
- * had left. So no request is lost. When the first one is gone, the member gets its name
- * back in the same way, because rules of people may name it.
+ * Some arguments of a server, such as `backup`, are "fixed": they cannot change at runtime. To
+ * change them, the member gets a second server, `web1:1`, and the first server is drained and
+ * deleted as if the member had left, so no request is lost. Afterwards the member gets its original
+ * name back in the same way, because the user's rules may refer to that name.
  *
- * `haproxy_config.ts` reads the rest of the file, `haproxy_process.ts` speaks with HAProxy, and
- * `haproxy_health.ts` reports what HAProxy's own checks have found.
+ * `haproxy_config.ts` parses the file, `haproxy_process.ts` uses the runtime API, and
+ * `haproxy_health.ts` reports the results of HAProxy's own health checks.
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
@@ -74,13 +74,13 @@ import {
   type RunningServer,
 } from "./haproxy_process.ts";
 
-/** Most slots; each costs HAProxy some memory. */
+/** The upper limit of the option `slots`. Each slot costs HAProxy some memory. */
 const SLOTS_MAX = 10_000;
-/** Largest weight that HAProxy takes. */
+/** The largest weight that HAProxy accepts. */
 const WEIGHT_MAX = 256;
-/** Names that a member may have one after the other. */
+/** How many server names are tried for one member: `web1`, `web1:1` and so on. */
 const NAMES_MAX = 10;
-/** Differences that the status names. */
+/** The most differences or servers that one message names. */
 const SHOWN_MAX = 5;
 
 const OPTIONS = {
@@ -122,9 +122,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     "To take a server out by hand, use `serf drain` on its machine: what is\n" +
     `changed at ${socket} is changed back.`,
   rootCommands: (options) => [
-    // To check the file, it reads the private keys of certificates.
+    // HAProxy's check needs root, because it reads the private keys of certificates.
     checkOf(options, candidateOf(options.file)),
-    // By itself, root writes only common options, and none that names a file.
+    // By default, root accepts only common server options, and none that names a file.
     ...(/^(check)?$/.test(options.server_args)
       ? []
       : [[SERVER_ARGS, ...options.server_args.trim().split(/\s+/)]]),
@@ -140,33 +140,34 @@ function checkOf({ haproxy }: Options, candidate: string): string[] {
   return [...haproxy, "-c", "-f", candidate];
 }
 
-/** Stands for words that we do not know. */
+/** Marks a running server whose fixed arguments are unknown, or not the wanted ones. */
 const UNKNOWN = "?";
 
 class Haproxy implements LivePlugin {
   readonly mode = "live";
   readonly file: string;
   readonly part: string;
-  /** Somebody may have restarted it. */
+  /** Polling notices a restart or reload of HAProxy, and the results of its health checks. */
   readonly pollMs = 1_000;
   readonly rootWrite: RootWrite;
   readonly #options: Options;
   #warnings: readonly string[] = [];
-  /** What the file should have in our block. */
+  /** The servers that our block and the running HAProxy should have. */
   #wanted: readonly HaproxyServer[] = [];
-  /** The names of the members that should get traffic, by the names of their servers. */
+  /** Maps each server that should get traffic to the name of its member. */
   #expectedUp: ReadonlyMap<string, string> = new Map();
-  /** The wanted servers as lines, with remarks; absent before the first `render`. */
+  /** The lines of our block, with remarks; absent before the first `render`. */
   #lines: readonly string[] | undefined;
-  /** The file, and what it has outside of our block. */
+  /** The last content of the file, for which `#backend` caches the parsed backend. */
   #text: string | undefined;
   #backend: Backend | undefined;
+  /** HAProxy's process id at the last comparison; empty before the first. */
   #processId = "";
-  /** The fixed words of the servers in the running HAProxy, by name. */
+  /** The fixed arguments of each server in the running HAProxy, by the server's name. */
   #runningArgs = new Map<string, string>();
-  /** Servers that have left, and since when they are as they are, monotonic ms. */
+  /** The servers that are being retired, each with its mode and the monotonic time since when. */
   #leaving = new Map<string, { mode: Mode; sinceMs: number }>();
-  /** Whether the weights stay as they are until HAProxy is reloaded. */
+  /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   #hasStaticWeights = false;
 
   constructor(options: Options) {
@@ -220,7 +221,7 @@ class Haproxy implements LivePlugin {
     };
     const slots = count === 0
       ? servers
-      // The file may be behind.
+      // The last rendering is preferred, because the file may lag behind.
       : slotsOf(servers, count, this.#lines ?? block.lines);
     if (count === 0) {
       const inFile = fixedWordsIn(block.lines);
@@ -271,16 +272,19 @@ class Haproxy implements LivePlugin {
     return new PluginError(`${this.file} has no line "${this.part}"`);
   }
 
-  /** Another name if HAProxy or its file has this one with other words, which cannot change. */
+  /**
+   * Chooses the name of a server. If HAProxy or its file already has a server of this name with
+   * other fixed arguments, the name gets a suffix: `web1:1`.
+   */
   #nameFor(
     { name, fixed }: HaproxyServer,
     inFile: ReadonlyMap<string, string>,
   ): string {
-    // Before the first look at HAProxy, only the file tells which names it has.
+    // Before the first comparison, only the file shows which names are in use.
     const isKnown = this.#processId !== "";
     let first: string | undefined;
     for (let i = 0; i < NAMES_MAX; i++) {
-      // Members have no names with a colon.
+      // The suffix cannot collide, because sanitized names have no colon.
       const next = i === 0 ? name : `${name}:${i}`;
       const isFree = (inFile.get(next) ?? fixed) === fixed &&
         (this.#runningArgs.get(next) ?? fixed) === fixed;
@@ -339,7 +343,7 @@ class Haproxy implements LivePlugin {
       this.#hasStaticWeights ||= lines.some((line) =>
         STATIC_WEIGHTS.test(line)
       );
-      // Later commands only fail because the first one did.
+      // Only the first error is reported, because the later ones follow from it.
       const reason = lines.find((line) =>
         !STATIC_WEIGHTS.test(line) && !SUCCESS_ANSWER.test(line)
       );
@@ -377,7 +381,7 @@ class Haproxy implements LivePlugin {
     };
   }
 
-  /** Compares the running HAProxy with what the file should have. */
+  /** Compares the running HAProxy with the wanted servers. */
   async #compare(): Promise<{
     readonly found: readonly Difference[];
     readonly running: ReadonlyMap<string, RunningServer>;
@@ -391,7 +395,7 @@ class Haproxy implements LivePlugin {
         `HAProxy has no server ${backend}/${missing.name} yet: reload it once`,
       );
     }
-    // A new process has read the file.
+    // A new process has read the file, so what we knew about the old process is obsolete.
     if (processId !== this.#processId) {
       this.#runningArgs.clear();
       this.#hasStaticWeights = false;
@@ -422,12 +426,16 @@ class Haproxy implements LivePlugin {
     return this.#backend?.cookies === "dynamic";
   }
 
+  /** Whether a server must never be deleted: it is a slot, or somebody listed it by hand. */
   #isForeign(name: string): boolean {
     return this.#options.slots > 0 || this.#backend === undefined ||
       isListedByHand(this.#backend, name);
   }
 
-  /** Finds out which words the servers have that are new to us. */
+  /**
+   * Infers the fixed arguments of servers that we did not add ourselves. HAProxy does not report
+   * arguments, so this compares their visible effects with the wanted arguments.
+   */
   async #inferArgs(running: ReadonlyMap<string, RunningServer>): Promise<void> {
     const { backend, socket } = this.#options;
     for (const name of this.#runningArgs.keys()) {
@@ -448,7 +456,7 @@ class Haproxy implements LivePlugin {
     }
   }
 
-  /** Moves servers that have left a step further. Nobody waits for it. */
+  /** Takes the next step in retiring each unwanted server. Being in step does not depend on it. */
   async #retireServers(
     running: ReadonlyMap<string, RunningServer>,
   ): Promise<void> {
@@ -468,7 +476,8 @@ class Haproxy implements LivePlugin {
       this.#leaving.set(name, { mode, sinceMs });
       const serverId = `${backend}/${name}`;
       const commands = retirementCommands(serverId, server, nowMs - sinceMs);
-      // It refuses to delete a server with idle connections. They end later.
+      // The answer is ignored. HAProxy refuses to delete a server with idle connections, and a
+      // later cycle tries again.
       if (commands.length > 0) await askHaproxy(socket, commands);
     }
   }
@@ -487,19 +496,19 @@ function reasonIn(output: string): string {
   return `HAProxy refuses the file: ${errors.join("; ") || output}`;
 }
 
-/** Answers of HAProxy that are no refusal. */
+/** Matches the lines with which HAProxy confirms a command. */
 const SUCCESS_ANSWER =
   /^(|New server registered\.|IP changed from .*|port changed from .*|no need to change .*)$/;
-/** The answer if the weights of a backend only change with a reload. */
+/** Matches HAProxy's answer if the weights of a backend can change only by a reload. */
 const STATIC_WEIGHTS = /^Backend is using a static LB algorithm /;
 
-/** The first texts, and how many more there are. */
+/** Shortens a list to its first items and a count of the others. */
 function shown(texts: readonly string[]): string[] {
   const more = texts.length - SHOWN_MAX;
   return more > 0 ? [...texts.slice(0, SHOWN_MAX), `${more} more`] : [...texts];
 }
 
-/** What to do about refusals whose reason is not in the words of HAProxy. */
+/** Returns advice for errors whose remedy is not obvious from HAProxy's own message. */
 function adviceFor(refusals: readonly string[]): string {
   const text = refusals.join();
   if (/unable to load|unable to open|can't open|No such file/i.test(text)) {

@@ -1,6 +1,6 @@
 /**
- * The file of HAProxy: what it says about a backend outside of our block, and the lines of
- * servers in that.
+ * Parses what haproxy.cfg says about a backend outside of our block, and formats the server lines
+ * inside the block.
  *
  *     defaults
  *         default-server maxconn 50      ──▶ our servers, too
@@ -9,8 +9,8 @@
  *         # BEGIN serf web ... # END serf web
  *         server old 10.0.0.1:80         ──▶ listed by hand
  *
- * HAProxy applies `default-server` to the servers of its file, but not to those that are
- * added while it runs. So we have to know these words.
+ * HAProxy applies `default-server` to the servers in its file, but not to servers that are added at
+ * runtime. So we must know these arguments, and repeat them in `add server`.
  *
  * Source: HAProxy's configuration.txt, 2.2 (quoting) and 4.
  */
@@ -20,23 +20,25 @@ import type { Server } from "../servers.ts";
 import type { HaproxyServer } from "./haproxy_process.ts";
 
 export interface Backend {
-  /** Those that somebody has listed by hand, as in the file. */
+  /** The servers that somebody has listed by hand, outside of our block. */
   readonly servers: readonly { name: string; address: string }[];
   /** The prefixes of `server-template`. */
   readonly templates: readonly string[];
-  /** Words of all `default-server` that apply to the servers in our block. */
+  /** The arguments of all `default-server` lines that apply to our block. */
   readonly defaults: readonly string[];
   /** Whether a `default-server` follows our block, where it has no effect on it. */
   readonly hasLateDefaults: boolean;
-  /** Whether servers get cookies by themselves, or only by a word of their own. */
+  /**
+   * How servers get sticky cookies: "named" needs an argument on each server, "dynamic" does not.
+   */
   readonly cookies: "none" | "named" | "dynamic";
   /** Whether a request that cannot connect to one server is tried at another. */
   readonly redispatches: boolean;
-  /** The index of the line after which a block has its place. */
+  /** The index of the line after which a new block is inserted. */
   readonly insertAfter: number;
 }
 
-/** The words that begin a section, up to HAProxy 3.4. */
+/** The keywords that begin a section, up to HAProxy 3.4. */
 const SECTIONS = new Set([
   "global",
   "defaults",
@@ -66,8 +68,10 @@ interface Line {
 }
 
 /**
+ * Reads the section of a backend, and what it inherits from `defaults`.
+ *
  * @param lines the file without our block
- * @param blockAt the index of the line that follows our block; absent if it has none yet
+ * @param blockAt the index of the line that follows our block; absent if there is no block yet
  * @returns `undefined` if there is no such backend
  */
 export function readBackend(
@@ -108,7 +112,10 @@ export function readBackend(
   };
 }
 
-/** The last line of each kind counts. An interval of 0, or no retries, switch it off. */
+/**
+ * Whether failed connections are retried at another server. The last line of each setting counts.
+ * An interval of 0, or `retries 0`, disables it.
+ */
 function redispatches(lines: readonly Line[]): boolean {
   const texts = lines.map(({ words }) => words.join(" "));
   const option = texts.findLast((text) =>
@@ -119,7 +126,7 @@ function redispatches(lines: readonly Line[]): boolean {
     retries !== "retries 0";
 }
 
-/** The lines of a section without the first one. */
+/** The lines of a section, without its heading. */
 function sectionAt(all: readonly Line[], index: number): readonly Line[] {
   const following = all.slice(index + 1);
   const length = following.findIndex(({ words }) =>
@@ -140,7 +147,7 @@ function defaultsFor(
   return found === undefined ? [] : sectionAt(all, found.index);
 }
 
-/** Whether a frontend may send requests to a backend. Expressions may name any. */
+/** Whether a frontend may send requests to a backend. A computed backend name counts as a use. */
 export function isBackendUsed(text: string, name: string): boolean {
   return text.split("\n").map(wordsOf).some(([keyword = "", given = ""]) =>
     keyword === "listen" && given === name ||
@@ -150,8 +157,8 @@ export function isBackendUsed(text: string, name: string): boolean {
 }
 
 /**
- * The words of a line, as HAProxy reads them: without quotes, backslashes and comment.
- * Variables stay as they are.
+ * Splits a line into words as HAProxy does, removing quotes, backslashes and the comment.
+ * Environment variables are not expanded.
  */
 export function wordsOf(line: string): string[] {
   const words: string[] = [];
@@ -171,7 +178,9 @@ export function wordsOf(line: string): string[] {
 // --- The servers in our block -------------------------------------------------
 
 /**
- * @param name that of the server, or of its slot
+ * Describes a server as HAProxy should have it.
+ *
+ * @param name the name of the server, or of its slot
  * @param server `undefined` for an empty slot
  */
 export function haproxyServer(
@@ -180,12 +189,12 @@ export function haproxyServer(
   { args, words, weight: share }: {
     /** The option `server_args`. */
     readonly args: string;
-    /** Its words, after those of `default-server`. */
+    /** The words of `default-server`, followed by those of `server_args`. */
     readonly words: readonly string[];
     readonly weight: number;
   },
 ): HaproxyServer {
-  // HAProxy never connects to a server that is disabled.
+  // An empty slot gets a dummy address. HAProxy never connects to a disabled server.
   const { address: ip, port } = server ?? { address: "127.0.0.1", port: 9 };
   const state = server === undefined ? "down" : server.state;
   const weight = state === "draining" ? 0 : share;
@@ -221,7 +230,7 @@ export function lineOf(
 
 const DISABLED = /(?:^|\s)disabled(?=\s|$)/;
 
-/** The fixed words of servers in our block, by name. */
+/** Reads the fixed arguments of each server in our block, by the server's name. */
 export function fixedWordsIn(
   lines: readonly string[],
 ): ReadonlyMap<string, string> {
@@ -232,7 +241,7 @@ export function fixedWordsIn(
   }));
 }
 
-/** Whether a server of this name stands in the file outside of our block. */
+/** Whether the file defines a server of this name outside of our block. */
 export function isListedByHand(
   { servers, templates }: Pick<Backend, "servers" | "templates">,
   name: string,
@@ -243,17 +252,17 @@ export function isListedByHand(
     );
 }
 
-/** The failed ones last. */
+/** Sorts servers that are down after all others. */
 export function downLast(a: Server, b: Server): number {
   const isDown = ({ state }: Server) => Number(state === "down");
   return isDown(a) - isDown(b);
 }
 
 /**
- * Divides slots among servers. Members keep theirs, so clients that stick to a server are not
- * moved. If there are too few slots, the last members are left out, the failed ones first.
+ * Assigns servers to slots. Members keep their slots, so clients that stick to a server are not
+ * moved. If there are too few slots, servers that are down are left out first.
  *
- * @param before the lines of the last time
+ * @param before the previous lines of the block, whose comments name the member in each slot
  */
 export function slotsOf(
   servers: readonly Server[],

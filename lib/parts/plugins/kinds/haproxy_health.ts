@@ -1,7 +1,7 @@
 /**
- * HAProxy's own verdict on the servers that we gave it. It checks them over its own network
- * path, so it may find a server DOWN whose agent and checks are well: behind a firewall, with a
- * wrong tag `port`, or bound to 127.0.0.1.
+ * Reports the results of HAProxy's own health checks of our servers. HAProxy uses its own network
+ * path, so it may find a server DOWN whose agent and checks are healthy: for example behind a
+ * firewall, with a wrong tag `port`, or bound to 127.0.0.1.
  *
  * Source: HAProxy's management.txt, 9.1 (status, check_status, last_chk).
  */
@@ -15,10 +15,10 @@ import {
   type RunningServer,
 } from "./haproxy_process.ts";
 
-/** Longest reason, characters. A part of it is what the server has answered. */
+/** The longest reason, in characters. It may quote the server's answer. */
 const REASON_MAX = 100;
 
-/** Results of a failed check, for which HAProxy itself only says "Layer4 timeout" and the like. */
+/** Plain texts for the results that HAProxy only calls "Layer4 timeout" and the like. */
 const REASONS: Readonly<Record<string, string>> = {
   L4TOUT: "connection timed out",
   L6TOUT: "TLS handshake timed out",
@@ -26,9 +26,9 @@ const REASONS: Readonly<Record<string, string>> = {
 };
 
 /**
- * Asks HAProxy for its reasons only if a server is down.
+ * Returns the health of the servers. HAProxy is asked for its statistics only if one is down.
  *
- * @param expected the names of the members that should get traffic, by the names of their servers
+ * @param expected maps each server that should get traffic to the name of its member
  * @throws {PluginError} if HAProxy cannot be reached
  */
 export async function askForHealth(
@@ -40,7 +40,7 @@ export async function askForHealth(
   let statistics: ReadonlyMap<string, Row> | undefined;
   for (const [name, member] of expected) {
     const server = running.get(name);
-    // That is a difference, which the plug-in corrects.
+    // A missing or disabled server is not a health problem; the plug-in corrects it.
     if (server?.mode !== "ready") continue;
     const { isUp } = server;
     if (!isUp) statistics ??= await askForStatistics(socket, backend);
@@ -57,7 +57,8 @@ export async function askForHealth(
 /** The state of a server that gets no traffic, with the reason: "DOWN: connection refused". */
 export function downText(statistics: Row | undefined): string {
   const cell = (name: string) => statistics?.get(name) ?? "";
-  // A count such as "1/2" follows while checks pass again. It may have come up this moment.
+  // A count such as "1/2" follows the status while checks pass again. A status of "UP" means that
+  // the server recovered after we saw it down.
   const state = cell("status").replace(/ \d+\/\d+$/, "").replace(
     /^(UP)?$/,
     "DOWN",

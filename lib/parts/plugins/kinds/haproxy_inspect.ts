@@ -1,4 +1,4 @@
-/** What `serf plugin install haproxy` finds in the file of HAProxy and at its socket. */
+/** Inspects HAProxy's file and socket for `serf plugin install haproxy`. */
 
 import { fileErrorText } from "../../../net/system_error.ts";
 import type { Finding } from "../plugin.ts";
@@ -11,7 +11,11 @@ import {
   versionProblem,
 } from "./haproxy_process.ts";
 
-/** @param options.backend absent if the user has not named one */
+/**
+ * Checks that the file has the backend, that a frontend uses it, and that it is set up well.
+ *
+ * @param options.backend absent if the user has not named one; a sole backend is then proposed
+ */
 export async function fileFindings(
   { file, backend }: { readonly file: string; readonly backend?: string },
 ): Promise<Finding[]> {
@@ -64,6 +68,7 @@ export async function fileFindings(
   ];
 }
 
+/** Checks that HAProxy answers at its socket, and is new enough. */
 export async function processFindings(
   { socket, slots = 0 }: { readonly socket: string; readonly slots?: number },
 ): Promise<Finding[]> {

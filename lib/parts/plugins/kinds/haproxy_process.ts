@@ -1,13 +1,14 @@
 /**
- * The running HAProxy: what servers it has, and the commands that give it others.
+ * HAProxy's runtime API: reads the servers of the running process, and computes the commands that
+ * turn them into the wanted servers.
  *
  *     in the file, not in HAProxy    add
  *     in both, but different         set address, weight, state, checks
  *     in HAProxy, not in the file    drain ──idle, or after 30 s──▶ maint
  *                                          ──idle for 30 s────────▶ delete
  *
- * Many versions free the memory of a deleted server although a request still waits for
- * its next try there. No request waits for 30 s without a connection.
+ * Deletion is delayed because many versions free a deleted server's memory while a request still
+ * waits to retry there. After 30 s without a connection, no request waits any more.
  *
  * Source: HAProxy's management.txt, 9.3; its fixes 95c4d2482, 1b8c5abee, 7dae3ceaa and
  * ca686e320 (deletion), 8a31783b6 (first settings) and 9a0e0d3a1 (cookies).
@@ -19,14 +20,14 @@ import { askSocket } from "../ask_socket.ts";
 import { PluginError } from "../plugin.ts";
 
 /**
- * How long a server that has left serves its clients at most, and how long it must have
- * been idle afterwards before it is deleted, ms.
+ * The longest time that a departed server drains, and also the time that it must then be idle
+ * before it is deleted, ms.
  */
 const RETIREMENT_MS = 30_000;
 
 /**
- * The defaults of HAProxy. Before 3.0, and its corrections of spring 2024, added servers
- * have zeros instead and never use a connection twice.
+ * HAProxy's documented defaults, which we pass explicitly. Before 3.0 and the fixes of spring 2024,
+ * servers added at runtime get zeros instead, and never reuse a connection.
  */
 const DEFAULT_ARGS = [
   "pool-purge-delay",
@@ -38,7 +39,7 @@ const DEFAULT_ARGS = [
   "on-error",
   "fail-check",
 ];
-/** Words of `default-server` about names of hosts. Added servers cannot have them. */
+/** The arguments about host name resolution, each with one value. `add server` refuses them. */
 const RESOLVER_ARGS = new Set([
   "init-addr",
   "resolvers",
@@ -53,6 +54,7 @@ const RESOLVER_ARGS = new Set([
  */
 const OUT_OF_SERVICE = 0x01 | 0x02 | 0x08 | 0x10 | 0x20;
 
+/** The administrative state of a server, as in `set server ... state`. */
 export type Mode = "ready" | "drain" | "maint";
 
 /** A server as HAProxy should have it, in its file and in its memory. */
@@ -62,11 +64,11 @@ export interface HaproxyServer {
   readonly port: number;
   readonly weight: number;
   readonly mode: Mode;
-  /** What cannot change while HAProxy runs, as the file has it: "backup check". */
+  /** The arguments that cannot change at runtime, as the file has them: "backup check". */
   readonly fixed: string;
-  /** All that only `add server` can say, with the words of `default-server`. */
+  /** All arguments for `add server`, including those of `default-server`. */
   readonly words: readonly string[];
-  /** The name of the server that has this slot. */
+  /** With the option `slots`, the sanitized name of the member in this slot. */
   readonly owner?: string;
 }
 
@@ -77,11 +79,11 @@ export interface RunningServer {
   readonly mode: Mode;
   readonly check: CheckState;
   readonly agentCheck: CheckState;
-  /** Connections in use; 0 if HAProxy is too old to tell. */
+  /** The number of connections in use; 0 if HAProxy was not asked, as with `slots`. */
   readonly connections: number;
-  /** Whether it uses connections more than once. */
+  /** Whether the server reuses idle connections. */
   readonly reuses: boolean;
-  /** Whether HAProxy sends it new clients, by its own checks and by what it was told. */
+  /** Whether HAProxy sends it new clients, given its health checks, mode and weight. */
   readonly isUp: boolean;
 }
 
@@ -96,7 +98,7 @@ function hasFlag(words: readonly string[], flag: string): boolean {
 
 export interface Difference {
   readonly server: string;
-  /** For people: "has the weight 1, not 5". */
+  /** A text for the user that follows the server's name: "has the weight 1, not 5". */
   readonly text: string;
   readonly commands: readonly string[];
 }
@@ -105,7 +107,7 @@ export interface Comparison {
   readonly backend: string;
   readonly wanted: readonly HaproxyServer[];
   readonly running: ReadonlyMap<string, RunningServer>;
-  /** Whether the weights stay as they are until HAProxy is reloaded. */
+  /** Whether the balancing algorithm is static, so that weights change only by a reload. */
   readonly hasStaticWeights?: boolean;
   /** Whether added servers need a command to get their cookies. */
   readonly hasDynamicCookies?: boolean;
@@ -113,11 +115,11 @@ export interface Comparison {
   isForeign(name: string): boolean;
 }
 
-/** What is to be done; nothing if HAProxy has what the file says. */
+/** Lists the differences between the wanted and the running servers, each with its commands. */
 export function differences(comparison: Comparison): Difference[] {
   const { backend, wanted, running, isForeign } = comparison;
   const found: Difference[] = [];
-  // Commands take effect one by one, so servers get traffic before others lose theirs.
+  // Commands take effect one by one, so we enable servers before we disable others.
   const { ready = [], others = [] } = Object.groupBy(
     wanted,
     ({ mode }) => mode === "ready" ? "ready" : "others",
@@ -139,7 +141,10 @@ export function differences(comparison: Comparison): Difference[] {
   return found;
 }
 
-/** A new server is in maintenance, and has neither health checks nor a cookie at first. */
+/**
+ * Builds the commands that add a server. A new server starts in maintenance, without health checks
+ * and without a cookie, so each of these needs a further command.
+ */
 function additionOf(
   { name, ip, port, weight, mode, words }: HaproxyServer,
   { backend, hasDynamicCookies = false }: Comparison,
@@ -148,7 +153,7 @@ function additionOf(
   const known = words.filter((word, i) =>
     !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(words[i - 1] ?? "")
   );
-  // Commands have no quotes.
+  // The runtime API has no quoting, so separators are escaped with a backslash.
   const all = [...DEFAULT_ARGS, ...known]
     .map((word) => word.replace(/[\\\s;]/g, "\\$&")).join(" ");
   return {
@@ -163,7 +168,7 @@ function additionOf(
         : []),
       ...(hasFlag(words, "check") ? [`enable health ${serverId}`] : []),
       ...(mode === "maint" ? [] : [`set server ${serverId} state ${mode}`]),
-      // Earlier, the server would be down until its agent answers.
+      // This comes last, or the server would be down until its agent check has answered.
       ...(hasFlag(words, "agent-check") ? [`enable agent ${serverId}`] : []),
     ],
   };
@@ -205,9 +210,10 @@ function changesOf(
 }
 
 /**
- * The next step of a server that has left.
+ * Returns the commands for the next step in retiring a server: drain, maintenance, deletion.
  *
- * @param elapsedMs for how long it has been as it is now
+ * @param serverId `BACKEND/SERVER`
+ * @param elapsedMs how long the server has been draining, or idle in maintenance
  */
 export function retirementCommands(
   serverId: string,
@@ -241,7 +247,7 @@ export function versionProblem(
     : `HAProxy ${version} cannot add servers while it runs`;
 }
 
-/** What to do about `versionProblem`. */
+/** The remedy for a `versionProblem`. */
 export const VERSION_ADVICE =
   'Set "slots" to the largest number of servers that you expect';
 
@@ -250,7 +256,11 @@ export function versionIn(info: string): string {
   return /^Version: ([\d.]+)/m.exec(info)?.[1] ?? "";
 }
 
-/** @throws {PluginError} if HAProxy is away, is too old or does not know the backend */
+/**
+ * Reads the process id and the servers of a backend.
+ *
+ * @throws {PluginError} if HAProxy is unreachable, is too old or does not know the backend
+ */
 export async function askForBackend(
   { socket: path, backend, slots }: {
     readonly socket: string;
@@ -266,7 +276,7 @@ export async function askForBackend(
   const answer = await askHaproxy(path, [
     "show info",
     `show servers state ${backend}`,
-    // Only servers that leave need it, and HAProxy has it since 2.2.
+    // Only retiring servers need the connection counts, and HAProxy before 2.2 lacks the command.
     ...(slots === 0 ? [`show servers conn ${backend}`] : []),
   ]);
   const limit = versionProblem(versionIn(answer), slots);
@@ -288,7 +298,7 @@ export async function askForBackend(
 /**
  * Reads the output of "show servers state" and "show servers conn".
  *
- * @throws {SyntaxError} with the words of HAProxy if it is something else
+ * @throws {SyntaxError} with HAProxy's message if the output is something else
  */
 export function readRunningServers(output: string): Map<string, RunningServer> {
   const states = readTable(output, "be_id");
@@ -327,7 +337,11 @@ function isUp(row: Row): boolean {
 /** The cells of a row by the names of their columns. */
 export type Row = ReadonlyMap<string, string>;
 
-/** Rows under a heading. @param first the first word of the heading */
+/**
+ * Parses a table in HAProxy's output; `undefined` if it is not there.
+ *
+ * @param first the name of its first column
+ */
 function readTable(
   output: string,
   first: string,
@@ -351,7 +365,7 @@ function cellsOf(row: string, separator: string): string[] {
     .toArray();
 }
 
-/** What only the statistics tell, by the name of the server. */
+/** Reads the output of "show stat" for the servers of a backend, by the server's name. */
 export async function askForStatistics(
   path: string,
   backend: string,
@@ -361,7 +375,10 @@ export async function askForStatistics(
   return new Map(rows.map((row) => [row.get("svname") ?? "", row]));
 }
 
-/** Whether a server may have been made with these words, and with `DEFAULT_ARGS`. */
+/**
+ * Whether the visible state of a server is consistent with these arguments and `DEFAULT_ARGS`. It
+ * compares the cookie, connection reuse, `backup` and `maxconn`.
+ */
 export function matchesArguments(
   { reuses }: RunningServer,
   statistics: Row,
@@ -376,7 +393,7 @@ export function matchesArguments(
     (!hasLimit || statistics.get("slim") === limit);
 }
 
-/** The flags that `set server ... state` sets. Others have other causes. */
+/** Decodes only the flags that `set server ... state` sets. The other flags have other causes. */
 function modeOf(flags: number): Mode {
   if ((flags & 0x01) !== 0) return "maint";
   return (flags & 0x08) !== 0 ? "drain" : "ready";

@@ -1,5 +1,6 @@
 /**
- * Names of members in /etc/hosts, so that every program on this machine finds them.
+ * The plug-in `hosts`: writes the members into /etc/hosts, so that every program on this machine
+ * can resolve their names.
  *
  * The members are in a block between two comments. Everything else in the file belongs
  * to others, and their names are not given to members:
@@ -30,7 +31,7 @@ const SYSTEM_FILE = Deno.build.os === "windows"
 const RESOLVER_HINT = Deno.build.os === "linux"
   ? '. Does /etc/nsswitch.conf have "files" for hosts?'
   : "";
-/** How many names to look up: the file is read as a whole. */
+/** The most names that are verified. A sample is enough, because the file is read as a whole. */
 const LOOKUPS_MAX = 10;
 
 const OPTIONS = {
@@ -75,7 +76,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** Whether programs on this machine find names of a block. */
+/** Verifies that the system's resolver returns the addresses in the last lines of the block. */
 async function lookUp(lines: readonly string[]): Promise<Verdict> {
   for (const line of lines.slice(-LOOKUPS_MAX)) {
     const [address = "", name = ""] = line.split(" ");
@@ -95,7 +96,11 @@ interface HostsFile {
   readonly names: NameOptions;
 }
 
-/** @throws {PluginError} if the end of the block is missing */
+/**
+ * Returns the hosts file with the members in our block.
+ *
+ * @throws {PluginError} if the END marker of the block is missing
+ */
 export function renderHosts(
   members: readonly ViewMember[],
   { current, block, names }: HostsFile,
@@ -111,13 +116,13 @@ export function renderHosts(
   }
   const lines = hostsLines(members, names, namesIn(found.others));
   if (found.at !== undefined) return writeBlock(found, found.at, lines);
-  // A new block is the last thing in the file.
+  // A new block is appended to the file.
   const others = /(^|\n)$/.test(current) ? found.others : [...found.others, ""];
   const last = { ...found, others, indentation: "" };
   return writeBlock(last, others.length - 1, lines);
 }
 
-/** The names in lines of a hosts file, in small letters. */
+/** The names in the lines of a hosts file, in lower case. */
 function namesIn(lines: readonly string[]): Set<string> {
   return new Set(
     lines.flatMap((line) =>

@@ -1,14 +1,15 @@
 /**
- * Members as hosts of Nagios, with services by their tags.
+ * The plug-in `nagios`: defines the members as hosts of Nagios, with services chosen by their tags.
  *
- * A failed member stays, so that it raises an alarm, and one that left goes. Nagios hears
- * at once which hosts are down, and does not check them itself.
+ * A failed member stays in the file, so that it raises an alarm; a member that has left is removed.
+ * By default, we submit the state of each host as a passive check result, and Nagios does not check
+ * the hosts itself.
  *
  *     changed hosts ──▶ `nagios -v` ──▶ file ──▶ RESTART_PROGRAM ──▶ in its cache? done
  *     changed status ──▶ PROCESS_HOST_CHECK_RESULT ──▶ in its status file? done
  *
- * Nagios ends when it is restarted with a wrong configuration, so each one is checked
- * before.
+ * Nagios exits if it is restarted with an invalid configuration, so we verify the configuration
+ * before each restart.
  *
  * Source: Nagios Core 4, "Object Definitions", "Custom Object Variables", "Main
  * Configuration File Options" and "External Commands"; tried with 4.4.6.
@@ -39,11 +40,11 @@ import { checksum, safeNames } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
 
 const HEADING = "# Written by the Serf agent; changes are lost";
-/** Longest time until Nagios has read its configuration, and the pause between looks, ms. */
+/** How long Nagios may take to load its configuration, and how often we poll meanwhile, ms. */
 const LOADING = { msMax: 30_000, everyMs: 100 };
-/** The same for the time during which Nagios leaves the pipe for commands full. */
+/** How long we retry while Nagios' command pipe is full, and how often, ms. */
 const FULL_PIPE = { msMax: 10_000, everyMs: 50 };
-/** How long Nagios may take from a command to a new state, ms. */
+/** How long Nagios may take to process a command, ms. */
 const COMMAND_DELAY_MS = 2_000;
 
 const OPTIONS = {
@@ -87,24 +88,32 @@ class Nagios implements OwnFilePlugin {
   readonly mode = "ownFile";
   readonly file: string;
   readonly heading = HEADING;
-  /** Somebody may have restarted it. */
+  /** Polling notices a restart of Nagios, after which it needs the states again. */
   readonly pollMs = 10_000;
-  /** It checks nothing during a restart. */
+  /** Restarts are spaced out, because Nagios monitors nothing during a restart. */
   readonly applyEveryMs = 2_000;
   readonly #options: Options;
   readonly #services: readonly ServiceRule[];
-  /** What the file has. */
+  /** The hosts of the last `render`. */
   #hosts: readonly Host[] = [];
-  /** The name that shows in Nagios' cache when it has loaded the file. */
+  /**
+   * The name of a dummy command with a checksum. Nagios' object cache shows it once the file is
+   * loaded.
+   */
   #version = "";
-  /** Names of other hosts. Only renewed when one is in the way, so that they stay. */
+  /**
+   * The names of hosts that are not members. They are read only after a collision, to keep names
+   * stable.
+   */
   #taken: ReadonlySet<string> = new Set();
   /**
-   * Whether each host is down for Nagios: what it was told since its start, or what its
-   * status file says since then.
+   * Whether Nagios has each host as down, according to our commands or to its newer status file.
    */
   #knownStates: ReadonlyMap<string, boolean> = new Map();
-  /** Wall clock, ms. */
+  /**
+   * When we last sent states, or noticed a restart, on the wall clock. Older status files are
+   * ignored.
+   */
   #reportedMs = -Infinity;
   /** When Nagios wrote its cache, which it does at each start. */
   #startedMs: number | undefined;
@@ -150,11 +159,15 @@ class Nagios implements OwnFilePlugin {
     await this.#checkWith(candidate, config);
   }
 
-  /** @throws {PluginError} if Nagios would end after a restart with this file */
+  /**
+   * Runs `nagios -v` on a copy of the main configuration that includes this file.
+   *
+   * @throws {PluginError} if Nagios would exit after a restart with this file
+   */
   async #checkWith(file: string, config: readonly string[]): Promise<void> {
     const folder = folderOf(file);
     const lines = config.filter((line) => line !== this.#ownLine)
-      // The check wants to write to these folders, which only the user of Nagios may.
+      // The check needs writable folders here, and only Nagios' user may write the real ones.
       .map((line) =>
         line.replace(
           /^\s*(check_result_path|temp_path)\s*=.*/,
@@ -194,7 +207,7 @@ class Nagios implements OwnFilePlugin {
             this.#ownLine,
         );
       }
-      // Somebody may have changed it since our file was checked.
+      // Somebody may have changed the main configuration since our file was checked.
       await this.#checkWith(this.file, config);
       await sendCommands(commands, ["RESTART_PROGRAM"]);
       if (!await pollUntil(() => this.#isLoaded(), LOADING)) {
@@ -227,14 +240,14 @@ class Nagios implements OwnFilePlugin {
   /**
    * Reads the states that Nagios writes every 10 s.
    *
-   * @returns why they are not known; `undefined` if they are
+   * @returns the verdict "unknown" if the states could not be read; otherwise `undefined`
    */
   async #readStates(): Promise<Verdict | undefined> {
     if (!this.#options.report) return undefined;
     try {
       const text = await readTarget(await this.#setting("status_file")) ?? "";
       const createdMs = Number(/^\tcreated=(\d+)$/m.exec(text)?.[1]) * 1_000;
-      // It is older than our last commands. The next look will tell.
+      // The file may not reflect our last commands yet. A later cycle will read it again.
       if (!(createdMs > this.#reportedMs + COMMAND_DELAY_MS)) {
         return { is: "unknown" };
       }
@@ -245,9 +258,10 @@ class Nagios implements OwnFilePlugin {
     }
   }
 
+  /** Whether Nagios has loaded the last rendering. This also detects restarts of Nagios. */
   async #isLoaded(): Promise<boolean> {
     const path = await this.#setting("object_cache_file");
-    // There is none if Nagios does not run, or is just starting.
+    // There is no cache if Nagios is not running, or is just starting.
     const { mtime } = await Deno.stat(path).catch(() => ({ mtime: undefined }));
     if (mtime === undefined) return false;
     if (mtime?.getTime() !== this.#startedMs) {
@@ -280,6 +294,7 @@ class Nagios implements OwnFilePlugin {
     );
   }
 
+  /** Reads a setting of the main configuration whose value is an absolute path. */
   async #setting(key: string): Promise<string> {
     const pattern = new RegExp(`^\\s*${key}\\s*=\\s*(/.*?)\\s*$`, "m");
     const value = pattern.exec((await this.#readConfig()).join("\n"))?.[1];
@@ -290,7 +305,7 @@ class Nagios implements OwnFilePlugin {
   }
 }
 
-/** Whether each host is down, in the text of a status file; without those that are pending. */
+/** Reads from a status file whether each host is down. Hosts without a result are left out. */
 function statesIn(text: string): Map<string, boolean> {
   const hosts = text.matchAll(/^hoststatus \{\n(.*?)^\t\}$/gms);
   return new Map(hosts.flatMap(([, fields = ""]) => {
@@ -301,7 +316,7 @@ function statesIn(text: string): Map<string, boolean> {
   }));
 }
 
-/** The errors in an output that is mostly advice. */
+/** Extracts the errors from the output of `nagios -v`, which is mostly advice. */
 function reasonIn(output: string): string {
   const errors = output.split("\n").map((line) => line.trim())
     .filter((line) => /^(Error|Unable)/.test(line));
@@ -317,23 +332,23 @@ interface ServiceRule {
 }
 
 interface Host {
-  /** `host_name`. */
+  /** The value of `host_name`. */
   readonly name: string;
   readonly member: ViewMember;
-  /** Whether it has failed, even if the view holds that back. */
+  /** Whether the member has failed, even if a held view still lists it as alive. */
   readonly isDown: boolean;
 }
 
 const TEMPLATE = /^\w[\w.:@/-]*$/;
-/** "null" means that the name is not given. */
+/** The name "null" is excluded, because Nagios reads it as "no value". */
 const HOST_NAME = /^(?!null$)\w[\w.-]{0,127}$/;
 /**
- * Nagios puts values of tags into command lines of a shell, so others are left out. There
- * are no blanks and no "-" at the beginning, since a value could become further flags.
+ * Nagios puts the values of tags into shell command lines, so we write only tags whose value
+ * matches this. Spaces and a leading "-" are excluded, because they could add flags.
  */
 const HARMLESS_VALUE = /^\w[\w.,:@/+=-]*$/;
 
-/** @throws {SyntaxError} */
+/** Throws a `SyntaxError` unless the option's value is a valid name of a template. */
 function checkTemplate(key: string, name: string): void {
   if (TEMPLATE.test(name)) return;
   throw new SyntaxError(
@@ -342,8 +357,9 @@ function checkTemplate(key: string, name: string): void {
 }
 
 /**
- * @param text "TEMPLATE" or "TAG=VALUE TEMPLATE"
- * @throws {SyntaxError}
+ * Parses an item of the option `services`: "TEMPLATE" or "TAG=VALUE TEMPLATE".
+ *
+ * @throws {SyntaxError} if the name of the template is invalid
  */
 function readServiceRule(text: string): ServiceRule {
   const [, tag, value = "", template = ""] =
@@ -386,7 +402,7 @@ function objectsOf(
   { host, report }: Options,
   services: readonly ServiceRule[],
 ): string[] {
-  // As long as a member drains, its end is expected.
+  // A draining member is expected to go down, so it must not notify anyone.
   const quiet = service.isDraining ? ["  notifications_enabled 0"] : [];
   return [
     "define host {",
@@ -411,6 +427,7 @@ function objectsOf(
   ];
 }
 
+/** Formats the harmless tags as custom variables of a host. */
 function variablesOf(tags: ReadonlyMap<string, string>): string[] {
   const variables = new Map<string, string>();
   for (const [tag, value] of [...tags].sort()) {
@@ -423,8 +440,8 @@ function variablesOf(tags: ReadonlyMap<string, string>): string[] {
 // --- Hosts of others ----------------------------------------------------------
 
 /**
- * The hosts that Nagios watches besides the members. It refuses a configuration in which
- * two hosts have one name, so such a member would keep all others from being watched.
+ * Finds the hosts that Nagios monitors besides the members. Nagios refuses a configuration with two
+ * hosts of one name, so one colliding member would block the whole file.
  *
  * @param config lines of the main configuration, with absolute paths
  * @param own the file with the members, which does not count
@@ -450,7 +467,7 @@ async function hostsOfOthers(
   return names;
 }
 
-/** The files that Nagios reads from a folder, and from those in it. */
+/** Lists the configuration files in a folder, recursively, as Nagios does. */
 async function filesIn(folder: string): Promise<string[]> {
   const files: string[] = [];
   try {
@@ -468,8 +485,8 @@ async function filesIn(folder: string): Promise<string[]> {
 // --- Commands -----------------------------------------------------------------
 
 /**
- * Sends commands, each a line without its time, through Nagios' command file, which is a
- * pipe. Without any, it only finds out whether Nagios runs.
+ * Writes external commands into Nagios' command pipe, each with a timestamp. An empty list only
+ * tests whether Nagios is running.
  *
  * @throws {PluginError} if Nagios does not run or does not read them
  */
@@ -480,7 +497,7 @@ async function sendCommands(
   const { closeSync, constants, openSync, writeSync } = await import("node:fs");
   let file: number;
   try {
-    // Without waiting: a pipe that nobody reads would stop us for as long as Nagios is down.
+    // The pipe is opened without blocking, because otherwise we would hang while Nagios is down.
     file = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK);
   } catch (cause) {
     const isAway = ["ENXIO", "ENOENT"].some((code) =>

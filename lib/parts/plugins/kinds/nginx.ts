@@ -1,15 +1,15 @@
 /**
- * Servers of an nginx upstream.
+ * The plug-in `nginx`: writes the servers of an upstream into a file that nginx includes.
  *
  *     upstream web {
  *         include /etc/nginx/serf.servers;
  *     }
  *
- * nginx reads its files only on a reload. Each reload starts new workers while the old
- * ones finish their requests, so reloads keep a distance.
+ * nginx reads its files only on a reload. Each reload starts new workers while the old ones finish
+ * their requests, so reloads are rate-limited.
  *
- * nginx does not tell what its workers serve. But `nginx -T` lists the files that it reads,
- * and workers that are younger than our file have read it.
+ * nginx cannot be asked which servers it uses. So we verify two things instead: `nginx -T` lists
+ * our file, and all active workers started after the file was last changed.
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
@@ -46,12 +46,12 @@ import {
 import { checkWithTempFile } from "../target_file.ts";
 
 /**
- * nginx refuses an upstream without servers, or with backups only. This one is never
- * asked, so clients get a 502.
+ * nginx refuses an upstream without servers, or with only backups, so such an upstream gets this
+ * line. The server is marked down and never contacted.
  */
 const PLACEHOLDER_SERVER = "server 127.0.0.1:9 down;";
 
-/** Where Debian has the configuration. */
+/** The locations of nginx's configuration on Debian. */
 const CONFIG = [
   "/etc/nginx/nginx.conf",
   "/etc/nginx/conf.d",
@@ -101,7 +101,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   open: (options) => new Nginx(options),
 };
 
-/** Prints the whole configuration, if it is right. */
+/** The command that checks the whole configuration, and prints it. */
 function configCommand({ nginx }: Options): string[] {
   return [...nginx, "-T"];
 }
@@ -110,32 +110,32 @@ function reloadCommand({ nginx, reload }: Options): readonly string[] {
   return reload ?? [...nginx, "-s", "reload"];
 }
 
-/** Where nginx notes its process unless its configuration says otherwise, in Debian. */
+/** Debian's default path of nginx's pid file. */
 const PID_FILE = "/run/nginx.pid";
-/** Largest configuration that is read, bytes. */
+/** The most output of `nginx -T` that is read, bytes. */
 const CONFIG_BYTES_MAX = 16 * 1_024 * 1_024;
-/** Longest list of the arguments with which nginx was built, bytes. */
+/** The most output of `nginx -V`, the build options, that is read, bytes. */
 const BUILD_BYTES_MAX = 65_536;
 /**
- * Largest weight. With `hash ... consistent`, nginx makes 160 points per weight for each
- * server, and again for each check.
+ * Weights are scaled down to this. With `hash ... consistent`, nginx computes 160 points for each
+ * unit of weight, at each reload and each check.
  */
 const WEIGHT_MAX = 100;
-/** Longest time until new workers run, and the pause between looks, ms. */
+/** How long new workers may take to start, and how often we poll meanwhile, ms. */
 const STARTING = { msMax: 10_000, everyMs: 20 };
 
 class Nginx implements OwnFilePlugin {
   readonly mode = "ownFile";
   readonly file: string;
   readonly applyEveryMs: number;
-  /** Somebody may have ended it. */
+  /** Polling notices that nginx has been stopped. */
   readonly pollMs = 5_000;
   readonly rootWrite: RootWrite;
   #warnings: readonly string[] = [];
   readonly #options: Options;
-  /** Where nginx notes its process; `undefined` until its configuration was read. */
+  /** The path of nginx's pid file; `undefined` until its configuration has been read. */
   #pidFile: string | undefined;
-  /** Servers that stand beside ours in an upstream: `10.0.0.1:80`. */
+  /** The addresses of hand-written servers in the upstreams that include our file. */
   #listed: ReadonlySet<string> = new Set();
   /** Whether the upstream can have backups: not with `hash`, `ip_hash` and `random`. */
   #hasBackups = true;
@@ -185,8 +185,8 @@ class Nginx implements OwnFilePlugin {
   ): string {
     const { server_args: args } = this.#options;
     const { isBackup } = member.service;
-    // nginx has no word for a server that only finishes what it has. And it refuses the word
-    // `backup` with some methods of balancing.
+    // nginx has no state for draining, so such a server is marked down. So is a standby server if
+    // the balancing method does not allow `backup`.
     const isDown = state !== "ready" || isStandby && !this.#hasBackups;
     const words = [
       "server",
@@ -199,7 +199,9 @@ class Nginx implements OwnFilePlugin {
     return `${words.join(" ")}; # ${name}`;
   }
 
-  /** Checks the servers alone, because the real configuration has their old file. */
+  /**
+   * Checks the candidate in a minimal configuration, because the real one includes the old file.
+   */
   async check(candidate: string): Promise<void> {
     const { nginx: [program = "nginx"] } = this.#options;
     await checkWithTempFile(
@@ -216,7 +218,8 @@ class Nginx implements OwnFilePlugin {
       await runCommand(reloadCommand(this.#options));
     } catch (cause) {
       if (await this.#pid() !== undefined) throw cause;
-      // nginx itself says no more; the user's command may have tried to start it.
+      // nginx's own error adds nothing, but that of the user's command may: it may have tried a
+      // start.
       const more = this.#options.reload && `. ${(cause as Error).message}`;
       throw new PluginError(NOT_RUNNING + (more ?? ""), { cause });
     }
@@ -231,9 +234,9 @@ class Nginx implements OwnFilePlugin {
     this.#pidFile ??= await this.#readConfig();
     const changedMs = (await Deno.stat(this.file)).mtime?.getTime() ?? 0;
     const pid = await this.#pid();
-    // The user's command to reload it may also start it.
+    // This is a difference and not an error, because the user's reload command may start nginx.
     if (pid === undefined) return { is: "different", text: NOT_RUNNING };
-    // Old workers take requests for another moment.
+    // The oldest worker counts, because old workers accept requests for a moment after a reload.
     const startedMs = await oldestWorkerMs(pid);
     if (startedMs === undefined) return { is: "unknown" };
     return startedMs >= changedMs
@@ -241,7 +244,9 @@ class Nginx implements OwnFilePlugin {
       : { is: "different", text: `nginx has not read ${this.file} yet` };
   }
 
-  /** Its process, unless that has ended. If it was killed, its file is still there. */
+  /**
+   * The id of nginx's master process, if it is running. A killed nginx leaves its pid file behind.
+   */
   async #pid(): Promise<number | undefined> {
     const path = this.#pidFile ?? PID_FILE;
     const pid = await readPid(path).catch(() => undefined);
@@ -249,8 +254,10 @@ class Nginx implements OwnFilePlugin {
   }
 
   /**
-   * @returns the path at which nginx notes its process
-   * @throws {PluginError} if nginx would refuse its configuration, or does not read our file
+   * Runs `nginx -T`, and notes the hand-written servers and whether `backup` is allowed.
+   *
+   * @returns the path of nginx's pid file
+   * @throws {PluginError} if nginx would refuse its configuration, or does not include our file
    */
   async #readConfig(): Promise<string> {
     const { reload } = this.#options;
@@ -259,14 +266,14 @@ class Nginx implements OwnFilePlugin {
     });
     const name = fileNameOf(this.file);
     if (code !== 0) {
-      // Only root may check the whole configuration. The user's command can do more.
+      // The check needs root. The user's reload command may have more privileges, so we go on.
       if (reload !== undefined && output.includes("(13: Permission denied)")) {
         return PID_FILE;
       }
       if (output.includes('does not support parameter "backup"')) {
         this.#hasBackups = false;
       }
-      // A mistake in another file is no reason to take this one back.
+      // A mistake in another file is no reason to roll back our file.
       throw new PluginError(output, { isRefusal: output.includes(`${name}:`) });
     }
     if (!output.includes(`/${name}:\n`)) {
@@ -278,7 +285,7 @@ class Nginx implements OwnFilePlugin {
     return await this.#pidFileIn(output);
   }
 
-  /** Reads the directive `pid`. What it leaves open was decided when nginx was built. */
+  /** Finds the pid file from the directive `pid`, or else from nginx's build options. */
   async #pidFileIn(config: string): Promise<string> {
     const { nginx } = this.#options;
     const given = /^\s*pid\s+([^\s;]+)/m.exec(config)?.[1];
@@ -311,21 +318,23 @@ function serversBeside(config: string, file: string): ReadonlySet<string> {
 // --- When the workers have started --------------------------------------------
 // Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`.
 
-/** The unit of `starttime`, ms, for all programs and whatever the kernel uses. */
+/**
+ * The unit of `starttime`, ms. It is fixed for user programs, whatever the kernel's own tick is.
+ */
 const TICK_MS = 10;
-/** How exact the difference of two such times is. */
+/** The largest error in the difference of two such times, in ticks. */
 const PRECISION = 2;
-/** The place of `starttime` after the name. */
+/** The index of `starttime` among the fields that follow the name of the process. */
 const START_FIELD = 19;
 
 /**
- * When the oldest worker has started that does not only finish its work, wall clock; up to
- * 20 ms too early.
+ * Returns the wall-clock start time of the oldest worker that is not shutting down. The result may
+ * be up to 20 ms too early.
  *
- * @returns `undefined` if there is none, or if this system does not tell
+ * @returns `undefined` if there is no worker, or if the system has no `/proc`
  */
 async function oldestWorkerMs(pid: number): Promise<number | undefined> {
-  // Before the first look, so that no child seems younger than it is.
+  // The clock is read before `/proc`, so that no worker seems younger than it is.
   const nowMs = wallMs();
   const children = `/proc/${pid}/task/${pid}/children`;
   const first = await contentsOf("/proc/uptime", children);
@@ -336,7 +345,7 @@ async function oldestWorkerMs(pid: number): Promise<number | undefined> {
   );
   const starts = folders
     .filter((each) => {
-      // One that has ended since `stat` was read has no command line any more.
+      // A worker that has just ended has an empty command line.
       const line = files.get(`${each}/cmdline`) ?? "";
       return line !== "" && !line.includes("is shutting down");
     })
@@ -352,7 +361,9 @@ async function oldestWorkerMs(pid: number): Promise<number | undefined> {
   return nowMs - upMs + startMs;
 }
 
-/** Our executables may not read these files themselves. */
+/**
+ * Reads files in `/proc` through `head`, because Deno's permissions deny them to our executable.
+ */
 async function contentsOf(
   ...paths: readonly string[]
 ): Promise<ReadonlyMap<string, string>> {

@@ -1,11 +1,12 @@
 /**
- * Members as targets of Prometheus, in a file that it follows (`file_sd`).
+ * The plug-in `prometheus`: writes the members as scrape targets into a file that Prometheus
+ * watches (`file_sd`).
  *
- * A failed member stays, so that an alarm on `up == 0` sees it. One that left goes. If
- * Prometheus can reach the agent, `/v1/sd/prometheus` does the same without a file.
+ * A failed member stays in the file, so that an alert on `up == 0` fires; a member that has left is
+ * removed. If Prometheus can reach the agent, `/v1/sd/prometheus` does the same without a file.
  *
- * Its own metrics tell which version of the file it has read. It can miss a change while it
- * starts, and notices the next one, so the file is then written once more.
+ * Prometheus' own metrics show which version of the file it has read. It can miss a change while it
+ * starts, so `apply` rewrites the file if it has not been read in time.
  *
  * Source: Prometheus, `file_sd_config` and `discovery/file/file.go`
  * (`prometheus_sd_file_mtime_seconds`); tried with 2.42.
@@ -22,13 +23,13 @@ import { PluginError, type PluginKind, type Verdict } from "../plugin.ts";
 import { PORT } from "../servers.ts";
 import { writeTarget } from "../target_file.ts";
 
-/** How long Prometheus may take to read the file, and the pause between looks, ms. */
+/** How long Prometheus may take to read the file, and how often we poll meanwhile, ms. */
 const READING = { msMax: 3_000, everyMs: 200 };
-/** Time for its metrics, ms. */
+/** The time limit for fetching Prometheus' metrics, ms. */
 const ANSWER_MS = 5_000;
-/** Most of its metrics that we read, bytes. */
+/** The most bytes of these metrics that we read. */
 const METRICS_BYTES_MAX = 64 * 1_024 * 1_024;
-/** The time of each file that Prometheus has read, s. */
+/** Matches the modification time, in seconds, of each file that Prometheus has read. */
 const READ_TIMES =
   /^prometheus_sd_file_mtime_seconds\{filename="(.*)"\} (\S+)$/gm;
 
@@ -78,13 +79,15 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const url = given.replace(/\/$/, "");
     let text = "";
     const verify = () => verifyFileIsRead(file, url);
-    /** Waits a moment for it. @returns whether it has, as far as it tells */
+    /**
+     * Waits for Prometheus to read the file. Returns false only if it is known not to have done so.
+     */
     const hasRead = () =>
       pollUntil(async () => (await verify()).is !== "different", READING);
     return {
       mode: "ownFile",
       file,
-      // Somebody may have ended it.
+      // Polling notices that Prometheus has been stopped.
       pollMs: 10_000,
       render(members, current) {
         if (current?.trim() && !isOurs(current)) {
@@ -120,7 +123,7 @@ async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
       'If it runs elsewhere, set "url"';
     return { is: "unknown", text };
   }
-  // In a container it may have another folder, so only the name counts.
+  // Only the file name is compared, because a container may mount the folder elsewhere.
   const name = fileNameOf(file);
   const [, , readSeconds] = metrics.matchAll(READ_TIMES)
     .find(([, path = ""]) => fileNameOf(path) === name) ?? [];
@@ -135,7 +138,7 @@ async function verifyFileIsRead(file: string, url: string): Promise<Verdict> {
     : { is: "different", text: `Prometheus has not read ${file} again` };
 }
 
-/** Whether all targets of a file are members. */
+/** Whether all targets in a file have our label, so that the file may be overwritten. */
 function isOurs(text: string): boolean {
   try {
     return JSON.parse(text).every((group: { labels?: object }) =>

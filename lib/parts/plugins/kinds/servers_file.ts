@@ -1,5 +1,6 @@
 /**
- * A file with the present servers, for applications that read one.
+ * The plug-in `servers-file`: writes the servers that should get traffic into a file for an
+ * application, in one of three formats:
  *
  *     json    [
  *               {"name":"web1","address":"10.0.0.7","port":8080,"weight":1,"tags":{...}}
@@ -7,7 +8,8 @@
  *     yaml    - {"name":"web1","address":"10.0.0.7","port":8080,"weight":1,"tags":{...}}
  *     lines   10.0.0.7:8080
  *
- * Afterwards the application gets a signal, or a command runs, if the entry says so.
+ * After each change it runs the command `reload` and signals the process in `pid_file`, if these
+ * options are set.
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";

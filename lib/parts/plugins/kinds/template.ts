@@ -1,5 +1,6 @@
 /**
- * A file that the user describes by a template, for programs without a kind of their own.
+ * The plug-in `template`: renders a file from the user's template, for programs that have no
+ * plug-in of their own.
  *
  *     {% for server in servers %}
  *     backend {{ server.name }} {{ server.addr }}:{{ server.port }}
@@ -9,9 +10,9 @@
  * declared format (`escape.ts`), and there is no filter that prevents it: no member can
  * write configuration by its name or tags.
  *
- * The template is read again in each cycle, so a change of it takes effect by itself. One
- * that cannot be meant, such as an empty one or one with a name that does not exist, changes
- * nothing. One that only has something without effect is used, with a warning.
+ * The template is read again in each cycle, so an edit takes effect without a reload. A template
+ * that is clearly wrong, because it is empty or uses an unknown name, leaves the file unchanged. A
+ * template with a construct that merely has no effect is used, with a warning.
  */
 
 import { Liquid, type LiquidError, type Template } from "liquidjs";
@@ -40,15 +41,15 @@ import { PORT, serversOf } from "../servers.ts";
 import { escapeJoinedItems } from "../template_join.ts";
 import { checkNames } from "../template_names.ts";
 
-/** Longest template, characters. */
+/** The longest template, in characters. */
 const TEMPLATE_MAX = 1_000_000;
 /**
- * Longest time for one rendering, ms, and for each member. Nothing else runs meanwhile, but a
- * busy machine needs several times as long as a calm one.
+ * The time limit of one rendering, ms: a base, and an addition for each member. Rendering blocks
+ * the agent, but the limit must allow for a busy machine that is several times slower.
  */
 const RENDER_MS_MAX = 1_000;
 const MEMBER_MS_MAX = 0.5;
-/** Most values that a rendering may hold, as Liquid counts them. */
+/** The memory limit of one rendering, in Liquid's own units. */
 const MEMORY_MAX = 50_000_000;
 
 const OPTIONS = {
@@ -94,11 +95,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       parseLimit: TEMPLATE_MAX,
       memoryLimit: MEMORY_MAX,
     });
-    // It would print a value without escaping it.
+    // The filter `raw` would print a value without escaping it.
     delete liquid.filters.raw;
     let source: string | undefined;
     let parsed: Template[] = [];
-    /** Why nobody can have meant the template. */
+    /** The mistake that makes the present template unusable, if it has one. */
     let renderError: PluginError | undefined;
     let doubts: readonly string[] = [];
     const errorOf = (cause: unknown) =>
@@ -169,7 +170,8 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         }
         const isEmptied = text.trim() === "" && current.trim() !== "";
         const count = values.servers.length;
-        // A list of failed members may well become empty.
+        // An empty result is an error only if the template lists servers. A list of failed members,
+        // for example, may well be empty.
         const isForServers = source?.includes("servers") === true;
         if (!isEmptied || !isForServers || count === 0) return text;
         throw new PluginError(
@@ -183,7 +185,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         try {
           await runCommand(reload);
         } catch (cause) {
-          // Without a check, the content may be the reason.
+          // Without a check, the new content may be the cause, so it is rolled back.
           const isRefusal = check === undefined;
           throw new PluginError((cause as Error).message, { cause, isRefusal });
         }
@@ -192,10 +194,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** Most doubts that are named. */
+/** The most doubts that are reported for one template. */
 const DOUBTS_MAX = 5;
 
-/** Finds a mistake that spoils the file, or else doubts, in a template that Liquid accepts. */
+/** Checks a template that Liquid has parsed. Returns the first real mistake, or else the doubts. */
 function findingsIn(
   text: string,
   parsed: readonly Template[],
@@ -260,7 +262,10 @@ const REACHABLE_EXAMPLE = valuesOf([{
   flapping: "failed 3 times within 10 min",
 }], "");
 
-/** Has every name that a template may use. No real member has all: an unreachable one is no server. */
+/**
+ * Has every name that a template may use. `unreachable` is added afterwards, because an unreachable
+ * member would be missing from `servers`.
+ */
 const EXAMPLE = {
   ...REACHABLE_EXAMPLE,
   members: REACHABLE_EXAMPLE.members.map((each) => ({
@@ -269,13 +274,16 @@ const EXAMPLE = {
   })),
 };
 
-/** `{{ .Name }}`, `{{ $x }}`, `{{ key "a" }}`, `{{ range service "web" }}`. */
+/**
+ * Matches Go's template syntax: `{{ .Name }}`, `{{ $x }}`, `{{ key "a" }}`,
+ * `{{ range service "web" }}`.
+ */
 const GO_TEMPLATE =
   /\{\{-?\s*(?:[.$]|\w+\s+["$.(]|(?:range|with|if)\s+\w+\s+["$.(])/;
 
 const SMART_QUOTES = /[\u2018-\u201f]/;
 
-/** Finds the cause of a mistake that Liquid describes by its consequence. */
+/** Explains two common causes that Liquid's messages hide: Go's syntax, and typographic quotes. */
 function withLikelyCause(mistake: TextMistake, text: string): TextMistake {
   const { message, line, column } = mistake;
   if (GO_TEMPLATE.test(text)) {
@@ -292,11 +300,15 @@ function withLikelyCause(mistake: TextMistake, text: string): TextMistake {
   return new TextMistake(message, line, column, remedy);
 }
 
-/** Liquid appends the place to its messages. @throws {unknown} any other error */
+/**
+ * Converts an error of Liquid into a mistake with a line, a column and a remedy.
+ *
+ * @throws {unknown} the error itself if it is not from Liquid
+ */
 function mistakeOf(cause: unknown): TextMistake {
   if (cause instanceof TextMistake) return cause;
   const { name, message, token } = cause as LiquidError;
-  // Limits have no place.
+  // Liquid reports an exceeded limit as an `AssertionError`, without a position.
   if (token === undefined && name !== "AssertionError") throw cause;
   const [line = 1, column = 1] = token?.getPosition() ?? [];
   const text = message.replace(/(, file:.*)?, line:\d+, col:\d+$/, "");

@@ -1,17 +1,19 @@
 /**
- * Servers of a twemproxy pool, for memcached and Redis.
+ * The plug-in `twemproxy`: keeps the servers of a twemproxy pool up to date, for memcached and
+ * Redis.
  *
- * twemproxy cannot reload. On a Unix socket, a new process takes the path over and the
- * old one serves its clients for a while, so nobody is refused:
+ * twemproxy cannot reload, so each change needs a restart. By default the agent runs twemproxy
+ * itself. On a Unix socket, a new process takes over the path while the old process still serves
+ * its clients, so no connection is refused:
  *
  *     old   ────────────────────────────────10 s──▶ SIGTERM
  *     new            start ── takes the path ─────────────────▶
  *
- * On TCP the old process has to end first. Either way a restart is felt, so they keep a
- * distance, and failed members cause none.
+ * On TCP the old process has to exit first. Either way clients notice a restart, so restarts are
+ * rate-limited, and the failure of a member does not cause one.
  *
- * If twemproxy belongs to somebody else, its statistics tell what it has: the names of the
- * servers, and when it has started.
+ * With the option `restart`, somebody else runs twemproxy. We then verify it by its statistics,
+ * which show the names of its servers and its start time.
  */
 
 import { splitHostPort } from "../../../kit/address.ts";
@@ -49,9 +51,9 @@ import {
 
 /** How long a replaced process serves its clients, ms. */
 const DRAIN_MS = 10_000;
-/** Longest wait for a process to start or to end, and the pause between looks, ms. */
+/** How long a process may take to start or to exit, and how often we poll meanwhile, ms. */
 const PROCESS_WAIT = { msMax: 20_000, everyMs: 10 };
-/** Errors and warnings. At higher levels, each failure of a server is a line. */
+/** This log level has errors and warnings. Higher levels log every failure of a server. */
 const VERBOSITY = "4";
 
 const OPTIONS = {
@@ -113,7 +115,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const own = new OwnTwemproxy(options);
     /** Whether the file was written since the last restart. */
     let isNew = false;
-    /** What is in the file. */
+    /** The lines of our block in the last `render`. */
     let lines: readonly string[] = [];
     const checkFile = (path: string) =>
       runCommand([...options.nutcracker, "-t", "-c", path]);
@@ -149,21 +151,22 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         isNew ||= written !== current;
         return written;
       },
-      // This pool alone: twemproxy refuses a pool without servers, and another one may still
-      // wait for its first ones.
+      // Only this pool is checked. twemproxy refuses a pool without servers, and another pool in
+      // the file may still be waiting for its first ones.
       async check(candidate) {
         const text = await readTarget(candidate) ?? "";
         const section = sectionOf(text.split("\n"), pool);
         await checkWithTempFile(candidate, section, checkFile);
       },
       async apply() {
-        // The running process stays if a new one would not start.
+        // The whole file is checked first, so that a running process is not replaced by one that
+        // fails.
         await checkFile(file);
         if (restart === undefined) {
           await own.use(file);
           return;
         }
-        // A restart costs connections, so there is none without a reason.
+        // A restart breaks connections, so it happens only if something has changed.
         const before = await verify();
         if (!isNew && before.is !== "different") return;
         await runCommand(restart);
@@ -178,7 +181,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         throw new PluginError(text);
       },
       verify,
-      // The newest process goes on.
+      // Only a replaced process is ended. The newest one outlives the agent.
       close: () => Promise.resolve(own.endReplaced()),
     };
   },
@@ -199,8 +202,8 @@ const PLACEHOLDER_SERVER = "  - 127.0.0.1:9:1 nowhere";
  *       - 10.0.0.1:11211:1 cache1
  *       - 10.0.0.9:11211:1 cache2     a new machine in the slot of an old one
  *
- * twemproxy spreads the keys by the names of the servers. A member that takes over the
- * slot of another one gets its name, and so its keys. All other keys stay where they are.
+ * twemproxy distributes the keys by the names of the servers. A member with the tag `slot` is named
+ * after its slot, so it inherits the keys of the slot's previous member. No other key moves.
  *
  * Members that are down or drain stay, since their keys would move to others and back.
  * twemproxy itself leaves out a server that does not answer (`auto_eject_hosts`).
@@ -226,10 +229,10 @@ function slotOf({ name, service }: ViewMember): string {
   return service.slot ?? name;
 }
 
-/** From the best to the worst. */
+/** The states of a server, from best to worst. */
 const STATES: readonly ServerState[] = ["ready", "draining", "down"];
 
-/** Of several members with one slot, the one that is most alive has it. */
+/** Chooses one member for each slot: the one in the best state. */
 function ownersOfSlots(
   members: readonly ViewMember[],
   port: string,
@@ -272,7 +275,9 @@ function sectionOf(lines: readonly string[], pool: string): string {
 
 // --- The twemproxy of somebody else -------------------------------------------
 
-/** Finds out what twemproxy has of the lines in the file. */
+/**
+ * Verifies by twemproxy's statistics that it has our servers, and started after the last change.
+ */
 async function readStatistics(
   lines: readonly string[],
   { file, pool, stats_port: port }: Options,
@@ -296,7 +301,7 @@ async function readStatistics(
     return { is: "different", text: `twemproxy has no server ${missing}` };
   }
   const { mtime } = await Deno.stat(file);
-  // It tells whole seconds.
+  // The statistics have whole seconds, so the start time is rounded up.
   const startedMs = (statistics.timestamp - statistics.uptime + 1) * 1_000;
   return startedMs >= (mtime?.getTime() ?? 0)
     ? { is: "same" }
@@ -305,6 +310,7 @@ async function readStatistics(
 
 // --- The twemproxy that the agent runs ----------------------------------------
 
+/** The pid file and statistics port of one process. Two instances alternate. */
 interface Instance {
   readonly pidFile: string;
   readonly statsPort: number;
@@ -312,23 +318,23 @@ interface Instance {
 
 interface Process extends Instance {
   readonly pid: number;
-  /** Wall clock. */
+  /** The start time on the wall clock. */
   readonly startedMs: number;
 }
 
 /**
- * There is one process, and for a while two. They are daemons, so they outlive the agent.
- * Each has a place, and an agent that starts finds them there:
+ * Runs twemproxy for the agent. There is one process, and two during a takeover. They are daemons,
+ * so they outlive the agent, and a restarted agent finds them by their pid files:
  *
  *     instance 1    PID_FILE      statsPort
  *     instance 2    PID_FILE.2    statsPort + 1
  *
- * Beside that file are the log and the configuration that the process has read.
+ * Beside each pid file lie the process's log (`.log`) and a copy of its configuration (`.yml`).
  */
 class OwnTwemproxy {
   readonly #program: readonly string[];
   readonly #instances: readonly [Instance, Instance];
-  /** Serves its last clients until the timer ends it. */
+  /** The old process, which serves its last clients until the timer ends it. */
   #replaced: Process | undefined;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
@@ -350,9 +356,9 @@ class OwnTwemproxy {
         withNextPaths(configuration);
   }
 
-  /** Runs a process with the configuration in a file, unless there is one. */
+  /** Starts a process with the configuration in a file, unless one already runs with it. */
   async use(file: string): Promise<void> {
-    // Plug-ins for other pools of the file have the same process.
+    // This is exclusive because plug-ins for other pools of the file share the process.
     await runExclusive(this.#instances[0].pidFile, async () => {
       const text = await readTarget(file) ?? "";
       if (!await this.hasRead(text)) await this.#replace(text);
@@ -368,14 +374,14 @@ class OwnTwemproxy {
   /**
    * Starts a process with a configuration, and ends the old one.
    *
-   * @throws {PluginError} with the reason in its log if it does not start; an old one on
-   * Unix sockets goes on then
+   * @throws {PluginError} with the reason from its log if it does not start. An old process on Unix
+   * sockets then keeps running
    */
   async #replace(configuration: string): Promise<void> {
     this.endReplaced();
     const [old, ...older] = await this.#running();
     for (const each of older) endProcess(each);
-    /** Paths and `IP:PORT`. */
+    /** Where the pools listen: paths of Unix sockets, or `IP:PORT`. */
     const listeners = [...configuration.matchAll(LISTEN)]
       .map(([, , at = ""]) => at);
     const isOnPaths = listeners.every(isPath);
@@ -415,7 +421,7 @@ class OwnTwemproxy {
     await runCommand([...this.#program, ...files, ...options]);
   }
 
-  /** The newest first. */
+  /** Finds the running processes, newest first. */
   async #running(): Promise<Process[]> {
     const found: Process[] = [];
     for (const instance of this.#instances) {
@@ -433,11 +439,11 @@ class OwnTwemproxy {
 }
 
 /**
- * Ends the path at which a new process listens first. Its socket is then moved over the
- * old one, so there is no moment without any.
+ * The suffix of the path at which a new process listens first. Its socket is then renamed over the
+ * old one, so the path always has a listener.
  */
 const NEXT = ".next";
-/** Where pools listen, as in `listen: /run/cache.sock 0666`. */
+/** Matches the address of a pool, as in `listen: /run/cache.sock 0666`. */
 const LISTEN = /^(\s+listen:\s*["']?)([^\s"'#]+)/gm;
 
 function withNextPaths(configuration: string): string {
@@ -451,7 +457,11 @@ function isPath(listener: string): boolean {
   return listener.startsWith("/");
 }
 
-/** @throws {PluginError} with the reason that is in the log */
+/**
+ * Waits until a new process accepts connections.
+ *
+ * @throws {PluginError} with the reason from its log if it exits or takes too long
+ */
 async function untilListening(
   listener: string,
   { pidFile }: Instance,
@@ -459,7 +469,7 @@ async function untilListening(
   const log = () => Deno.readTextFileSync(`${pidFile}.log`).trim();
   const isReady = async () => {
     if (await isListening(listener)) return true;
-    // Its last words, whatever the reason.
+    // twemproxy logs this line whenever it exits.
     if (log().includes("done, rabbit done")) throw new PluginError(problem());
     return false;
   };
@@ -486,7 +496,7 @@ async function isListening(listener: string): Promise<boolean> {
 
 function isAlive(pid: number): boolean {
   try {
-    // Continues a process that is not stopped, which does nothing.
+    // Deno cannot send signal 0. SIGCONT has no effect on a process that is running.
     Deno.kill(pid, "SIGCONT");
     return true;
   } catch {
@@ -494,7 +504,10 @@ function isAlive(pid: number): boolean {
   }
 }
 
-/** twemproxy leaves its pid file behind, and the number may soon be that of another. */
+/**
+ * Sends SIGTERM and removes the pid file. twemproxy would leave the file behind, and another
+ * process might soon get the same id.
+ */
 function endProcess({ pid, pidFile }: Process): void {
   try {
     Deno.kill(pid, "SIGTERM");
@@ -503,7 +516,7 @@ function endProcess({ pid, pidFile }: Process): void {
   }
   try {
     const noted = Deno.readTextFileSync(pidFile).trim();
-    // The place may belong to a new process by now.
+    // The pid file may belong to a new process by now.
     if (noted === `${pid}`) Deno.removeSync(pidFile);
   } catch {
     // Somebody has removed it.

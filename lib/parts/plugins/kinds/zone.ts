@@ -1,5 +1,5 @@
 /**
- * Members as a zone of a BIND server, which answers for the whole network.
+ * The plug-in `zone`: serves the names of members to the whole network as a zone of BIND.
  *
  *     file ──▶ `rndc reload` ──▶ has it the serial? ──▶ does it answer so by DNS?
  *
@@ -13,10 +13,10 @@
  * The serial changes with the records, and only then. It is the time in seconds, so that
  * it grows even if the file was lost. For that, the file changes at most once a second.
  *
- * BIND refuses a zone in which a name has more than 100 records of a type, unless
- * `max-records-per-type` says otherwise, and only its log tells. So all members get the
- * shared name first, and a hundred of them if BIND has refused that. It has no room for more than
- * 64 KB of records of a type with one name, as DNS has none in an answer.
+ * BIND refuses a zone in which one name has more than 100 records of a type, unless
+ * `max-records-per-type` allows more, and it says so only in its log. So we first list all members
+ * under the shared name, and fall back to 100 if BIND does not load the zone. In any case, the
+ * records of one name and type must fit into a DNS answer of 64 KB.
  *
  * Source: RFC 1035, section 5; RFC 1982 (serials); rndc(8); BIND's reference,
  * `max-records-per-type`; tried with BIND 9.18.
@@ -47,13 +47,13 @@ import {
 import { NameServer, nameTableOf, SERVER } from "../name_server.ts";
 import { readTarget } from "../target_file.ts";
 
-/** Longest time until BIND has loaded a zone, and the pause between questions, ms. */
+/** How long BIND may take to load a zone, and how often we poll meanwhile, ms. */
 const LOADING = { msMax: 10_000, everyMs: 100 };
-/** The same until it answers with a zone that it has loaded. */
+/** How long BIND may then take to sign the zone and answer from it, and how often we poll, ms. */
 const SIGNING = { msMax: 3_000, everyMs: 100 };
-/** BIND's own limit to records of a type with one name. */
+/** BIND's default limit for the records of one name and type. */
 const RECORDS_MAX = 100;
-/** BIND's room for them, bytes, and for what it adds to an answer. */
+/** The most bytes of such records. It leaves space for the remainder of a DNS answer. */
 const RECORD_BYTES_MAX = 64_000;
 /** Length of an SRV record in an answer, without the name of the server. */
 const SRV_BYTES = 20;
@@ -81,7 +81,7 @@ const OPTIONS = {
   server: SERVER,
 };
 type Options = OptionsOf<typeof OPTIONS>;
-/** Its names have small letters, and no dot at the end. */
+/** The validated options. All names are in lower case, without a trailing dot. */
 export type Zone = Pick<
   Options,
   "zone" | "shared_name" | "name_servers" | "ttl"
@@ -112,11 +112,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const names = readZone(options);
     const { zone, shared_name: sharedName } = names;
     const server = new NameServer("BIND", options.server);
-    /** Most members with the shared name. */
+    /** The most members under the shared name. It drops to 100 after BIND has refused more. */
     let sharedMax = Infinity;
-    /** How many should have it, and how many BIND has room for. */
+    /** How many members should be under the shared name, and how many fit into an answer. */
     let shared = { count: 0, capacity: Infinity };
-    // Without views, there is one without a name.
+    // These are the arguments of `rndc` for each of BIND's views. Without views, it is called once.
     const viewArgLists = views.length === 0
       ? [[]]
       : views.map((view) => ["IN", view]);
@@ -128,7 +128,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         `BIND has ${zone} in several views. Set "views" to those that read ${file}`,
       );
     };
-    /** Whether all views have the serial of the file. If BIND is away, `apply` finds out why. */
+    /** Whether all views have the file's serial. If BIND is down, `apply` reports the reason. */
     const isLoaded = async () => {
       const serial = serialOf(await readTarget(file) ?? "");
       for (const viewArgs of viewArgLists) {
@@ -153,7 +153,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       mode: "ownFile",
       file,
       heading: HEADING,
-      // Somebody may have restarted it.
+      // Polling notices a restart of BIND.
       pollMs: 30_000,
       // With more than one change in a second, the serial would run ahead of the clock.
       applyEveryMs: 1_000,
@@ -244,7 +244,11 @@ async function viewsFinding(zone: string): Promise<Finding> {
     };
 }
 
-/** @throws {SyntaxError} */
+/**
+ * Validates the names in the options.
+ *
+ * @throws {SyntaxError} if a name is invalid, or a name server lies inside the zone
+ */
 function readZone(options: Options): Zone {
   const nameOf = (key: string, value: string) =>
     readHostName(key, value).toLowerCase();
@@ -277,13 +281,17 @@ function readZone(options: Options): Zone {
   return { ...names, ttl: options.ttl };
 }
 
-/** @param current the present zone file; it is returned if the records are the same */
+/**
+ * Returns the zone file. The serial advances only if the content has changed.
+ *
+ * @param current the present zone file
+ */
 export function renderZone(
   zone: Zone,
   records: readonly string[],
   { current, nowSeconds }: {
     readonly current: string;
-    /** Wall clock. */
+    /** The time on the wall clock. */
     readonly nowSeconds: number;
   },
 ): string {
@@ -295,13 +303,13 @@ export function renderZone(
   return text === current ? text : textWith(nextSerial(old, nowSeconds));
 }
 
-/** The larger one of the time and the next number, in the circle of RFC 1982. */
+/** Returns the time or the old serial plus one, whichever is later in RFC 1982's arithmetic. */
 function nextSerial(old: number, nowSeconds: number): number {
   const isLater = ((nowSeconds - old) | 0) > 0;
   return isLater ? nowSeconds >>> 0 : (old + 1) >>> 0;
 }
 
-/** @returns NaN if the text is no zone file of ours */
+/** Reads the serial of a zone file. Returns NaN if we did not write the file. */
 function serialOf(text: string): number {
   return Number(/^ {2}(\d+) +; serial$/m.exec(text)?.[1]);
 }
@@ -315,7 +323,7 @@ function headOf(
     `$TTL ${Math.ceil(ttl / 1_000)}`,
     `@ SOA ${nameServers[0]}. hostmaster.${zone}. (`,
     `  ${serial} ; serial`,
-    // Secondaries hear of changes by NOTIFY; this is for lost ones.
+    // Secondaries learn of changes by NOTIFY. The refresh covers a lost NOTIFY.
     "  60 ; refresh",
     "  10 ; retry",
     "  604800 ; expire",
@@ -326,14 +334,18 @@ function headOf(
   ];
 }
 
-/** @param sharedMax most members with the shared name */
+/**
+ * Builds the address records of the members, and the address and SRV records of the shared name.
+ *
+ * @param sharedMax the most members under the shared name
+ */
 export function recordsOf(
   members: readonly ViewMember[],
   { zone, shared_name: sharedName }: Zone,
   sharedMax = Infinity,
 ): {
   readonly records: readonly string[];
-  /** The members that should have the shared name, and how many of them BIND has room for. */
+  /** How many members should be under the shared name, and how many fit into an answer. */
   readonly shared: { readonly count: number; readonly capacity: number };
 } {
   const hosts = hostsOf(members, zone, [sharedName]);
