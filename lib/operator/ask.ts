@@ -1,12 +1,14 @@
 /**
- * Asks members what they answer by themselves (`lib/parts/questions.ts`).
+ * Sends a query that agents answer themselves (`lib/parts/questions.ts`), and collects the answers
+ * of certain members.
  *
  *     names ──▶ a query to each group ──▶ answers
  *                 ▲                          │
  *                 └────── silent ones ◀──────┘
  *
- * A query has room for some names only, so one to all members may be cheaper. Members that do
- * not know the question only confirm it: those of earlier releases, and HashiCorp's.
+ * The filter of a query has space for only a few names, so the names are split into groups. One
+ * query to all members may then be cheaper. HashiCorp's agents and earlier releases do not know the
+ * question, and only send an ack.
  */
 
 import type { RpcClient } from "../api/rpc_client.ts";
@@ -14,22 +16,27 @@ import { groupsOf, NAMES_BYTES } from "../kit/name_groups.ts";
 import type { Question } from "../parts/questions.ts";
 
 export interface AskOptions {
-  /** Names of the members that must answer. The question ends when they have. */
+  /** Names of the members that must answer. The wait ends as soon as all of them have. */
   readonly of: readonly string[];
-  /** Whether one query asks all members, instead of several; `ifMany` saves queries. */
+  /** Sends one query to all members instead: always, or if the names need several groups. */
   readonly toAll?: "always" | "ifMany";
-  /** How often members are asked that do not answer, since packets get lost; default 1. */
+  /** How many times a silent member is asked, because packets get lost. The default is 1. */
   readonly rounds?: number;
-  /** How long each round takes at most, ms; by default as long as any query. */
+  /** The timeout of each round, ms. The default is the agent's timeout for queries. */
   readonly timeoutMs?: number;
 }
 
 export interface Answers<Answer> {
-  /** Members that have confirmed the question. */
+  /** The members that have acknowledged the query. */
   readonly acks: ReadonlySet<string>;
   readonly answers: ReadonlyMap<string, Answer>;
 }
 
+/**
+ * Asks the members in `of`. A member that stays silent is missing from the result.
+ *
+ * @param asked the content of the question, which `question` encodes
+ */
 export async function ask<Asked, Answer>(
   client: Pick<RpcClient, "query">,
   question: Question<Asked, Answer>,
@@ -45,7 +52,8 @@ export async function ask<Asked, Answer>(
   const askGroup = async (names: readonly string[], isForAll: boolean) => {
     const awaited = new Set(names);
     const replies = await client.query(name, {
-      ...{ payload, timeoutMs },
+      payload,
+      timeoutMs,
       ...(question.acks && { acks: true }),
       ...(question.isReliable && { isReliable: true }),
       ...(question.relays && { relayFactor: question.relays }),

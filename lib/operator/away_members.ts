@@ -1,26 +1,28 @@
 /**
- * Finds the members that a change of the keys cannot reach, and that may come back.
+ * Finds the members that a key rotation cannot reach, and that may come back.
  *
- * The list of our own agent is not enough. It lacks the members that went away before the agent
- * started, and it says neither when a member has left nor whether it was forced to. So all
- * members tell whom they miss (`AwayMembers`), and a member is away if any of them says so.
+ * The member list of our own agent is not enough. It lacks members that went away before the agent
+ * started, and it shows neither when a member left nor whether it was forced to. So all members
+ * report which members they miss (`AwayMembers`), and one report is enough.
  */
 
 import type { AwayMembers } from "../serf/query/key_record.ts";
 
 export interface Absences {
   readonly failed: readonly string[];
-  /** By name, when a member has left, ms. Members that were forced to leave are not here. */
+  /** When each member left, by name, ms. Members that were forced to leave are not included. */
   readonly left: ReadonlyMap<string, number>;
-  /** The names of all members that are not alive, whether or not they may come back; sorted. */
+  /** The sorted names of all members that are not alive, whether or not they may come back. */
   readonly unreached: readonly string[];
 }
 
 /**
- * @param members the list of our own agent
- * @param reported what the members have answered just now; earlier releases and HashiCorp's tell nothing
- * @param before `left` of the previous call. If no member tells the time of a leave, it counts
- * from the call that saw it first.
+ * Merges the reports of the members with our own list. A member that we see alive is not away.
+ *
+ * @param members the member list of our own agent
+ * @param reported the current reports; HashiCorp's agents and earlier releases send none
+ * @param before `left` from the previous call. Without reports, a leave counts from the call that
+ *   first saw it.
  */
 export function findAbsences(
   members: readonly { readonly name: string; readonly status: string }[],

@@ -1,74 +1,77 @@
 /**
- * Finds out whether load balancers treat some members as drained, or as working again.
+ * Finds out whether all load balancers have seen that members are drained, or get traffic again.
  *
- * Agents with plug-ins look at their own ones (`lib/parts/rollout/rollout.ts`). So a check costs
- * one query to all, in which they are found, and further ones to those that are late, or
- * have plug-ins and were not asked for all names yet. HashiCorp's members have none. They
- * only acknowledge.
+ * Each agent checks its own plug-ins (`lib/parts/rollout/rollout.ts`). The first query goes to all
+ * members, and finds the agents with plug-ins. Further queries go only to agents that are late, or
+ * that have plug-ins and were not yet asked about all names. HashiCorp's agents have no plug-ins,
+ * and only send an ack.
  */
 
 import { groupsOf } from "../kit/name_groups.ts";
 import type { RolloutCluster } from "./rollout_cluster.ts";
 
-/** Bytes of names in the payload of one query. */
+/** The space for names in the payload of one query, bytes. */
 const NAMES_BYTES = 400;
 /**
- * Requests that a member acknowledges without an answer until it counts as HashiCorp's.
- * More than for other requests, since a load balancer whose answers got lost must not.
+ * A member counts as HashiCorp's after this many acks without an answer. The number is higher than
+ * for other requests, because we must not overlook a load balancer whose answers got lost.
  */
 const ACKS_MAX = 5;
 
-/** A server that the list of a plug-in cannot do without. */
+/** A member that is the last server in the list of a plug-in at an agent. */
 export interface NeededServer {
   readonly node: string;
   readonly plugin: string;
   readonly agent: string;
 }
 
-/** The agents with plug-ins, as one command has found them. */
+/** What one command has learned about the agents with plug-ins. */
 export class Balancers {
-  /** How many requests a member has acknowledged without ever answering one. */
+  /** How many requests each member has only acknowledged. It is -Infinity once it has answered. */
   readonly #acksOnly = new Map<string, number>();
-  /** For each agent that has answered, whether it has plug-ins that follow members. */
+  /** For each agent that has answered, whether it has plug-ins that keep a list of members. */
   readonly #hasLists = new Map<string, boolean>();
 
-  /** By agent, the members that its load balancers had down at its last answer. */
+  /** For each agent, the members that its load balancers had marked down at its last answer. */
   readonly #down = new Map<string, readonly string[]>();
 
-  /** @param isAwaited whether to wait for an agent with lists that has gone away */
+  /** @param isAwaited whether to wait for an agent with such plug-ins while it is away */
   constructor(
     private readonly cluster: RolloutCluster,
     private readonly isAwaited: (agent: string) => boolean,
   ) {}
 
-  /** Members that a load balancer has down by its own checks. */
+  /** The members that any load balancer has marked down by its own health checks. */
   get down(): ReadonlySet<string> {
     return new Set([...this.#down.values()].flat());
   }
 
-  /** Whether an agent has said that no plug-in of it follows members. */
+  /** Whether an agent has reported that none of its plug-ins keeps a list of members. */
   hasNoLists(agent: string): boolean {
     return this.#hasLists.get(agent) === false;
   }
 
   /**
-   * @param isDraining whether members are to be drained, or to work again
-   * @returns asks all live agents that were not ready the last time. It takes the members in
-   * question; later calls may have fewer, and without any, it only finds the agents that have
-   * plug-ins. It gives an agent that is not ready, and why; `undefined` if all are.
+   * Starts a check, and returns a function that polls it.
+   *
+   * Each call of that function asks the live agents that have not confirmed yet. It takes the
+   * members in question; later calls may pass fewer. Without members, it only discovers the agents
+   * with plug-ins. It returns why an agent is not ready, or `undefined` if all are.
+   *
+   * @param isDraining whether the members should be drained, or get traffic again
    */
   check(
     isDraining: boolean,
   ): (nodes: readonly string[]) => Promise<string | undefined> {
     const acksOnly = this.#acksOnly;
-    /** Agents whose plug-ins have the change. */
+    /** The agents whose plug-ins have confirmed the change. */
     const ready = new Set<string>();
     return async (nodes) => {
       const alive = await this.cluster.alive();
       let asked = alive.filter((agent) =>
         !ready.has(agent) && (acksOnly.get(agent) ?? 0) < ACKS_MAX
       );
-      // Its load balancer probably goes on, with the list that it had.
+      // The load balancer of an absent agent probably still runs, with its old list.
       const away = this.#withLists().find((agent) =>
         !ready.has(agent) && !alive.includes(agent) && this.isAwaited(agent)
       );
@@ -108,11 +111,11 @@ export class Balancers {
   }
 
   /**
-   * Asks whether the drain of some members would leave the list of a plug-in without a server.
-   * Agents of earlier releases do not tell. A wave with more names than fit into one query is
-   * judged in parts.
+   * Asks whether draining some members would leave the list of a plug-in without a server. Agents
+   * of earlier releases do not report this. If the names do not fit into one query, each group is
+   * judged separately.
    *
-   * @param isDraining whether the rollout has drained them already
+   * @param isDraining whether the rollout has already drained these members
    */
   async neededServer(
     nodes: readonly string[],

@@ -1,4 +1,7 @@
-/** Takes a member out of the load balancers, or ends that (`lib/parts/rollout/drain.ts`). */
+/**
+ * The client side of `serf drain`, which takes a member out of the load balancers or puts it back.
+ * `lib/parts/rollout/drain.ts` describes the queries.
+ */
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
@@ -15,16 +18,16 @@ import { roleOfMember } from "../views/member.ts";
 import { ask } from "./ask.ts";
 import { listMembers } from "./members.ts";
 
-/** Longest wait for another member, which must tell the cluster first, ms. */
+/** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;
-/** Longest wait for its report, in each of two rounds, ms. Earlier releases send none. */
+/** Timeout for its report, in each of two rounds, ms. Earlier releases send no report. */
 const REPORT_MS_MAX = 2_000;
 
 export interface DrainOrder {
-  /** By default the member of the client's agent. */
+  /** The member to drain. The default is the member of the agent that the client talks to. */
   readonly node: string | undefined;
   readonly isDraining: boolean;
-  /** May be empty. */
+  /** Why the member is drained. It may be empty. */
   readonly reason: string;
 }
 
@@ -32,11 +35,15 @@ export interface DrainOutcome {
   readonly node: string;
   /** Whether a rollout keeps the member drained, although the operator's drain has ended. */
   readonly isHeldByRollout: boolean;
-  /** Parts of sentences, each one line. */
+  /** Warnings for the operator, each one line without a period. */
   readonly warnings: readonly string[];
 }
 
-/** @throws {Error} unless the member has done it */
+/**
+ * Drains a member, or ends its drain. Draining the last server of a role only causes a warning.
+ *
+ * @throws {Error} if the member refuses or does not answer
+ */
 export async function drain(
   client: RpcClient,
   order: DrainOrder,
@@ -62,7 +69,7 @@ export async function drain(
   return { node, isHeldByRollout, warnings };
 }
 
-/** The role of a member, if it is the last server of that role that gets traffic. */
+/** Returns a member's role if the member is the last server of that role that gets traffic. */
 export async function roleThatNeeds(
   client: RpcClient,
   node: string,
@@ -82,7 +89,7 @@ export function lastServerWarning(node: string, role: string): string {
   );
 }
 
-/** @returns `undefined` if the agent is not drained, or is of an earlier release */
+/** Returns `undefined` if the agent is not drained, or if its release has no such report. */
 export async function ownDrainReport(
   client: RpcClient,
 ): Promise<DrainReport | undefined> {
@@ -91,9 +98,9 @@ export async function ownDrainReport(
 }
 
 /**
- * What the operator should know after a change of the drain.
+ * Returns what the operator should know after a change of the drain.
  *
- * @param isExpected whether the operator knows that the member is drained now
+ * @param isExpected whether the operator already knows that the member is now drained
  */
 export function drainWarnings(
   { rollout, warning, refused }: DrainReport,
@@ -110,7 +117,12 @@ export function drainWarnings(
   return warnings.map(oneLine);
 }
 
-/** @param hasReason whether there is a reason to delete, which earlier releases would keep */
+/**
+ * Changes the tags of the client's own agent.
+ *
+ * @param hasReason whether the member has a reason tag, which earlier releases do not delete by
+ *   themselves
+ */
 async function drainOwn(
   client: RpcClient,
   { isDraining, reason }: DrainOrder,
@@ -122,6 +134,7 @@ async function drainOwn(
   return await ownDrainReport(client);
 }
 
+/** Asks another member to change its drain, and then sends the reason and asks for its report. */
 async function drainOther(
   client: RpcClient,
   node: string,
@@ -143,7 +156,7 @@ async function drainOther(
     const briefly = { of, rounds: 2, timeoutMs: REPORT_MS_MAX };
     return (await ask(client, DRAIN_NOTE, reason, briefly)).answers.get(node);
   } catch {
-    // The drain is done. At an agent of an earlier release, a token may not allow this query.
+    // The drain has succeeded. An agent of an earlier release may refuse this query to a token.
     return undefined;
   }
 }

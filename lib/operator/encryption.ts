@@ -1,12 +1,12 @@
 /**
- * Turns on encryption in a running cluster, with a proof for each step.
+ * The client side of `serf keys -encrypt`, which turns on encryption in a running cluster.
  *
- *     look ──▶ prepared ──▶ sending ──▶ encrypted         `lib/parts/keys/encryption_stages.ts`
- *                                └──somebody cannot follow yet: stop here
+ *     survey ──▶ prepared ──▶ sending ──▶ encrypted      `lib/parts/keys/encryption_stages.ts`
+ *                                └──a member cannot follow yet: stop here
  *
- * Each step follows from what the members answer now, so it can be continued at any time and at
- * any of our agents. Members with HashiCorp's agent cannot take a key while they run. The
- * others understand them with and without it, until all members have it.
+ * Each step follows from the members' current answers, so the command can be repeated at any time
+ * and at any of our agents. HashiCorp's agents cannot take a key while they run. Until they are
+ * restarted with it, our members talk to them in plaintext.
  */
 
 import type { RpcClient } from "../api/rpc_client.ts";
@@ -16,18 +16,19 @@ import {
   stageOf,
   STAGES,
 } from "../parts/keys/encryption_stages.ts";
-import { KEEP_LEFT_MS, SETTLE_MS } from "../parts/keys/rotation.ts";
+import { SETTLE_MS } from "../parts/keys/rotation.ts";
 import type { StepAnswer } from "../parts/keys/steps.ts";
 import { STEP } from "../parts/questions.ts";
+import { LEFT_LATELY_MS } from "../serf/limits.ts";
 import { ask } from "./ask.ts";
 import { KeyOperator, type KeySurvey } from "./keys.ts";
 
-/** How often members are asked to take a step. Answers may get lost. */
+/** How many times a step is tried before the command gives up. */
 const ATTEMPTS_MAX = 8;
 const RETRY_MS = 1_000;
-/** How often members are asked that do not answer. */
+/** How many times a silent member is asked within one try, because answers get lost. */
 const ROUNDS = 3;
-/** HashiCorp's agents have no such switches. */
+/** HashiCorp's agents have no stages: with a key, they encrypt and refuse plaintext. */
 const HASHICORP_HABITS = { isEncrypting: true, acceptsPlaintext: false };
 
 const HASHICORP_REMEDY =
@@ -35,25 +36,26 @@ const HASHICORP_REMEDY =
 const EARLIER_RELEASE_REMEDY =
   "has an earlier release: restart it with this one, and with the key";
 
-/** A live member. Its key is the one that it uses, or will use; empty for none. */
+/** The stage of a live member, and the fingerprint of the key that it uses or will use. */
 export interface MemberStage extends StepAnswer {
-  /** What has to be done by hand; absent if it takes steps. */
+  /** What the operator must do by hand. Absent if the member can take steps. */
   readonly remedy?: string;
 }
 
 export interface StageSurvey extends KeySurvey {
-  /** By name, in its order. */
+  /** All live members, sorted by name. */
   readonly members: ReadonlyMap<string, MemberStage>;
 }
 
 export interface EncryptionStep {
   readonly stage: Stage;
-  /** Names of the members that can take it, and have not. */
+  /** Names of the members that can take this step, and have not yet. */
   readonly members: readonly string[];
-  /** Who must do something before, and what, by name. */
+  /** The members that block this step, each with what the operator must do about it. */
   readonly late: ReadonlyMap<string, string>;
 }
 
+/** Asks all live members for their keys and their stages. */
 export async function surveyStages(client: RpcClient): Promise<StageSurvey> {
   const keys = await new KeyOperator(client).survey();
   const { keyrings, unknown, habits } = keys;
@@ -87,7 +89,7 @@ async function askForStep(
   return (await ask(client, STEP, { stage }, options)).answers;
 }
 
-/** Why it cannot begin, by name of the member. */
+/** Returns the members that keep the command from starting, each with the reason. */
 export function obstacles(
   { members }: Pick<StageSurvey, "members">,
 ): ReadonlyMap<string, string> {
@@ -101,13 +103,18 @@ export function obstacles(
   );
 }
 
-/** @returns `undefined` when all members refuse plaintext */
+/**
+ * Returns the lowest stage that a member still has to reach. Only the last stage can be blocked: it
+ * would cut off members that are away or must be restarted by hand.
+ *
+ * @returns `undefined` if all members that can take steps refuse plaintext
+ */
 export function nextStep(
   { members, failed, left }: Pick<StageSurvey, "members" | "failed" | "left">,
   nowMs: number = wallMs(),
 ): EncryptionStep | undefined {
   const leftLately = [...left].filter(([, leftMs]) =>
-    nowMs < leftMs + KEEP_LEFT_MS
+    nowMs < leftMs + LEFT_LATELY_MS
   )
     .map(([name]) => name);
   for (const [rank, stage] of STAGES.entries()) {
@@ -132,10 +139,11 @@ const AWAY_REMEDY =
   "is away: wait until it is back, or remove it with `serf force-leave`";
 
 /**
- * Takes all steps that are left, and calls `onStep` before each.
+ * Takes all remaining steps, and calls `onStep` before each.
  *
- * @returns where the members are then; if it has stopped before the end, also why, by name
- * of the member, and whether these are `late` for the last step
+ * @returns the members' stages at the end. If it stopped early, `stuck` has the reason for each
+ *   member. `isLate` is then true if those members block the last step, and absent if a step
+ *   failed.
  */
 export async function encryptAll(
   client: RpcClient,
@@ -155,7 +163,7 @@ export async function encryptAll(
     const { stage, late } = step;
     if (late.size > 0) return { members, stuck: late, isLate: true };
     if (stage !== shown) {
-      // An exchange of state that began in plaintext lasts no longer.
+      // Wait until any push/pull that began in plaintext has ended.
       if (stage === "encrypted") await pause(SETTLE_MS);
       onStep(step);
       shown = stage;

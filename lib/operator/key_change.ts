@@ -1,32 +1,34 @@
-/** Decides which change of the key to carry out: a new one, the rest of one, or the way back. */
+/** Plans a key rotation: a new one, the remainder of an interrupted one, or its reversal. */
 
 import { shortList } from "../kit/visible.ts";
 import { wallMs } from "../net/clock.ts";
 import { OLD_KEYS_MAX, type RotationRecord } from "../serf/query/key_record.ts";
 import type { KeyOperator, KeySurvey } from "./keys.ts";
 
-/** For AES-256. */
+/** The size of a generated key, for AES-256. */
 const NEW_KEY_BYTES = 32;
 
-/** How long members that are away keep the old keys alive. */
+/** How long the old keys stay installed for members that are away. */
 export type KeyWaits = Pick<RotationRecord, "keepOldMs" | "keepLeftMs">;
 
 export type KeyTask =
   | {
     readonly kind: "new";
-    /** In base64; by default a random one. */
+    /** The new key in base64. The default is a random key. */
     readonly key: string | undefined;
     readonly waits: KeyWaits;
   }
   | {
     readonly kind: "resume" | "abort";
-    /** By default those with which the change began. */
+    /** The default is the waits with which the rotation began. */
     readonly waits: KeyWaits | undefined;
   };
 
 /**
- * @param survey has the keys of all live members
- * @throws {Error} with the reason, for the user
+ * Returns the record of the rotation to carry out.
+ *
+ * @param survey the keys of all live members
+ * @throws {Error} with a message for the user
  */
 export async function planChange(
   operator: KeyOperator,
@@ -36,7 +38,7 @@ export async function planChange(
   const known = survey.record;
   const running = known?.isDone === false ? known : undefined;
   if (task.kind === "new") {
-    // A change that only waits to remove old keys leaves them to the next one.
+    // If the running rotation only waits to remove old keys, the new one removes them, too.
     const isFree = running === undefined ||
       [...survey.keyrings.values()].every(([primary]) =>
         primary === running.to
@@ -71,14 +73,12 @@ function newChange(
   { keyrings, habits, record: known }: KeySurvey,
 ): RotationRecord {
   const withoutFile = [...habits].filter(([, { savesKeys }]) => !savesKeys)
-    .map(([name]) => name);
+    .map(([name]) => name).sort();
   if (key === undefined && withoutFile.length > 0) {
+    const names = shortList(withoutFile);
     throw new Error(
-      "without -keyring-file, these members lose a new key when they " +
-        `restart: ${
-          shortList(withoutFile.sort())
-        }. Give the key with -new, and ` +
-        "write it into their configuration",
+      `without -keyring-file, these members lose a new key when they restart: ${names}. ` +
+        "Give the key with -new, and write it into their configuration",
     );
   }
   const to = operator.learn(
@@ -96,13 +96,14 @@ function newChange(
   return { revision, to, from, startedMs, ...waits, isDone: false };
 }
 
+/** Reverses a rotation: the previous primary key becomes its target. */
 function undone(record: RotationRecord): RotationRecord {
   const [to = record.to, ...others] = record.from;
   const from = [record.to, ...others].filter((key) => key !== to);
   return { ...record, to, from };
 }
 
-/** All keys but one, the most common primary first. */
+/** Returns all keys except `to`. The key that most members use as their primary comes first. */
 function oldKeys(keyrings: KeySurvey["keyrings"], to: string): string[] {
   const uses = new Map<string, number>();
   for (const [primary, ...others] of keyrings.values()) {

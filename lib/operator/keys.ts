@@ -1,10 +1,10 @@
 /**
- * Changes the key of a running cluster, as `lib/parts/keys/rotation.ts` decides.
+ * Rotates the key of a running cluster, by the steps that `lib/parts/keys/rotation.ts` decides.
  *
- *     look at the keys of all members ──▶ take the next step ──▶ look again ... ──▶ done
+ *     survey the keys of all members ──▶ take the next step ──▶ survey again ... ──▶ done
  *
- * A request that misses a member is repeated. Keys are known here only to hand them on;
- * whatever leaves this file names them by fingerprint.
+ * A step that misses a member is repeated. This file holds the keys only to send them in requests.
+ * Its results name keys by fingerprint.
  */
 
 import { KeyError, type RpcClient } from "../api/rpc_client.ts";
@@ -25,7 +25,7 @@ import {
 } from "../serf/query/key_record.ts";
 import { type Absences, findAbsences } from "./away_members.ts";
 
-/** The part of a client that is used; simulations have their own. */
+/** The methods of the client that a rotation uses. The simulator implements them, too. */
 export type KeyClient = Pick<
   RpcClient,
   | "installKey"
@@ -36,58 +36,59 @@ export type KeyClient = Pick<
   | "useKey"
 >;
 
+/** What one survey has found out about the keys of the cluster. */
 export interface KeySurvey extends ClusterKeys, Absences {
   readonly left: Absences["left"];
   readonly files: ReadonlyMap<string, SavedKeyring>;
-  /** By name of the member; HashiCorp's tell nothing. */
+  /** How each member stores and uses its keys, by name. HashiCorp's agents do not report it. */
   readonly habits: ReadonlyMap<string, KeyHabits>;
-  /** The newest record that one of them has. */
+  /** The newest record of a rotation that any member has. */
   readonly record: RotationRecord | undefined;
 }
 
 export interface RotationEnd {
   readonly keys: KeySurvey;
-  /** Why it has stopped before the end, and the members that it concerns. */
+  /** The step that made no progress, and the reason for each member. Absent after a success. */
   readonly stuck?: {
     readonly step: RotationStep["kind"];
     readonly why: ReadonlyMap<string, string>;
   };
-  /** The change to another key for which it has stopped. */
+  /** A newer rotation to another key, if this one has stopped because of it. */
   readonly replacedBy?: RotationRecord;
 }
 
-/** Tries of a step that brings no progress, before we give up. */
+/** How many times a step is tried without progress before we give up. */
 const ATTEMPTS_MAX = 8;
 const RETRY_MS = 1_000;
-/** How often members that have not answered are asked in one look. */
+/** The most times that one survey repeats a question while a member is silent. */
 const QUESTIONS_MAX = 5;
-/** Time between looks at the members while they need time, ms. */
+/** The interval between surveys while the rotation waits, ms. */
 const POLL_INTERVAL_MS = 5_000;
-/** Why the keys of a member are unknown, if it has not said why itself. */
+/** The reason that is shown for a member that has given none. */
 export const NO_ANSWER = "no answer";
-/** Begins the complaint of a member that has a key only in memory. */
+/** The start of the error of a member that has a key only in memory. */
 const NOT_SAVED = "Failed to write keyring file";
 
 export class KeyOperator {
-  /** Keys in base64 by fingerprint. */
+  /** The keys in base64, by fingerprint. */
   readonly #keys = new Map<string, string>();
-  /** What members had against our last request; absent before the first one. */
+  /** The members' errors from our last request, by name. Undefined before the first request. */
   #errors: ReadonlyMap<string, string> | undefined;
-  /** Names of the members that tell what their files have. */
+  /** Names of the members that have ever reported the contents of their keyring files. */
   readonly #fileReporters = new Set<string>();
-  /** Names of the members that tell their habits at all. */
+  /** Names of the members that have ever reported their habits. */
   readonly #habitReporters = new Set<string>();
-  /** What the previous look has found. */
+  /** When members left, as the previous survey found it. */
   #left: Absences["left"] | undefined;
 
-  /** @param clock in ms since 1970 */
+  /** @param clock gives the time in ms since 1970, and waits */
   constructor(
     private readonly client: KeyClient,
     private readonly clock = { nowMs: wallMs, pause },
   ) {}
 
   /**
-   * Makes a key known.
+   * Remembers a key, so that later requests can send it.
    *
    * @returns its fingerprint
    * @throws {SyntaxError} if it is not base64
@@ -102,7 +103,7 @@ export class KeyOperator {
     return this.#keys.has(fingerprint);
   }
 
-  /** Asks all members for their keys, and what they do with them. */
+  /** Asks all members for their keys, and for how they store and use them. */
   async survey(): Promise<KeySurvey> {
     const reported = new Map<string, readonly string[]>();
     const errors = new Map<string, string>();
@@ -112,8 +113,7 @@ export class KeyOperator {
       for (const [name, text] of messages) errors.set(name, text);
     }, (name) => reported.has(name) || errors.has(name));
     const habits = new Map<string, KeyHabits>();
-    // HashiCorp's never tell their habits, so nobody waits for those of a member that has
-    // told none yet.
+    // HashiCorp's agents never report habits, so we wait only for members that have before.
     const members = await this.#askAll(async () => {
       for (const [name, habit] of await this.#ask()) habits.set(name, habit);
     }, (name) => habits.has(name) || !this.#habitReporters.has(name));
@@ -134,7 +134,7 @@ export class KeyOperator {
         keyrings.set(name, keyring);
         if (file !== undefined) files.set(name, file);
       } catch {
-        unknown.set(name, "it has told keys that are not base64");
+        unknown.set(name, "it has reported keys that are not base64");
       }
     }
     const away = [...habits.values()].flatMap(({ away }) => away ?? []);
@@ -153,10 +153,10 @@ export class KeyOperator {
   }
 
   /**
-   * Installs every key with which a member encrypts on all members, if one lacks it.
+   * Installs the primary key of each member on all members, if any member lacks it.
    *
-   * After changes on both sides of a network cut, HashiCorp's agents answer only with the key of
-   * their side. Our agent needs that key before it can hear them.
+   * After rotations on both sides of a partition, HashiCorp's agents answer only with the key of
+   * their side. Our agent needs that key to decrypt their answers.
    *
    * @returns whether a key was missing
    */
@@ -169,8 +169,10 @@ export class KeyOperator {
   }
 
   /**
-   * Asks again while live members are missing. Each answer is a single packet, so some are
-   * always lost in a large cluster.
+   * Repeats a question until all live members have answered, at most `QUESTIONS_MAX` times. Each
+   * answer is a single packet, so a large cluster always loses some.
+   *
+   * @returns the current member list
    */
   async #askAll(
     ask: () => Promise<void>,
@@ -187,10 +189,11 @@ export class KeyOperator {
   }
 
   /**
-   * What the keyring file of a member has, if that is not what it has in memory.
+   * Returns what a member's keyring file holds, if it may differ from the keys in memory.
    *
-   * HashiCorp's agents and those of earlier releases do not tell. But a request to install a
-   * key makes them write all keys, and they complain if they cannot.
+   * HashiCorp's agents and earlier releases do not report their files. But a request to install a
+   * key makes them write all keys, and they return an error if they cannot. So their files count as
+   * empty until one request has succeeded.
    */
   #fileOf(
     name: string,
@@ -211,7 +214,7 @@ export class KeyOperator {
       : undefined;
   }
 
-  /** Gives the members a record. @returns whether one of them has it now */
+  /** Sends the record of a rotation to the members. Returns whether any of them now has it. */
   async note(record: RotationRecord): Promise<boolean> {
     const habits = await this.#ask(encodeRecord(record));
     return [...habits.values()].some((habit) =>
@@ -219,6 +222,7 @@ export class KeyOperator {
     );
   }
 
+  /** Asks the members for their habits, and sends them a record if one is given. */
   async #ask(record = ""): Promise<ReadonlyMap<string, KeyHabits>> {
     const habits = new Map<string, KeyHabits>();
     for (const [name, text] of await this.client.keyHabits(record)) {
@@ -232,8 +236,8 @@ export class KeyOperator {
   }
 
   /**
-   * Takes all steps that are left. Stops if the members have a newer record for another key,
-   * because two commands that each remove the key of the other would split the cluster.
+   * Takes all remaining steps. It stops if the members have a newer record for another key, because
+   * two commands that each remove the other's key would split the cluster.
    *
    * @param onStep called before the first try of each step
    */
@@ -262,11 +266,11 @@ export class KeyOperator {
       const isWaitOver = wasKept && step.kind === "remove";
       wasKept = step.kind === "keep";
       if (isWaitOver) {
-        // A member may be back at the others, and not yet in the list of our agent.
+        // A member may have rejoined, and not yet be in our agent's list. Survey once more.
         await this.clock.pause(RETRY_MS);
         continue;
       }
-      // A member that was missed once is asked again without a word.
+      // Asking again is routine, so the step `ask` is not reported.
       if (step.kind !== "ask" && step.kind !== shown) {
         shown = step.kind;
         onStep(step, keys);
@@ -301,7 +305,10 @@ export class KeyOperator {
     }
   }
 
-  /** Failures only leave complaints, because the next look shows what was done. */
+  /**
+   * Sends a key request to all members. It only records their errors, because the next survey shows
+   * what has changed.
+   */
   async #request(
     kind: "install" | "use" | "remove",
     fingerprint: string,

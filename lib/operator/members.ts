@@ -1,4 +1,4 @@
-/** The members of an agent in the form that the rule for traffic takes. */
+/** Lists an agent's members over RPC, in the form that `lib/parts/views/traffic.ts` takes. */
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import type { Member } from "../serf/member/member.ts";
@@ -6,8 +6,9 @@ import { MISSING_SECTION } from "../parts/away.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
- * @param tags expressions that the tags of the members must match; all members by default
- * @returns members in any status, without their addresses and times
+ * Lists the members in any status. Their addresses and times are left empty.
+ *
+ * @param tags regular expressions that their tags must match; all members by default
  */
 export async function listMembers(
   client: Pick<RpcClient, "members">,
@@ -23,7 +24,7 @@ export async function listMembers(
   );
 }
 
-/** The names of the members that only the agent's snapshot knows; see `missingSection`. */
+/** Returns the names of the members that only the agent's snapshot knows; see `missingSection`. */
 export async function unlistedMembers(
   client: Pick<RpcClient, "stats">,
 ): Promise<readonly string[]> {

@@ -1,13 +1,16 @@
-/** Waits for members that are at work. */
+/** Polls with a backoff, for commands that wait for members. */
 
 import { monotonicMs, pause } from "../net/clock.ts";
 
-/** First and longest pause between two looks, ms. */
+/** The first and the longest interval between two polls, ms. */
 const POLL_MS_MIN = 200;
 export const POLL_MS_MAX = 2_000;
 
 /**
- * Looks again and again until nothing is left, or the time is over. @returns what is left
+ * Polls until there is no obstacle, or until `limitMs` is over. It polls at least once.
+ *
+ * @param poll returns what we are still waiting for, or `undefined` if nothing
+ * @returns the result of the last poll, so `undefined` means success
  */
 export async function pollUntilClear<Obstacle>(
   limitMs: number,

@@ -1,9 +1,9 @@
 /**
- * Pushed files of a cluster: which member has which version, what the members do with a new
- * one, and the content of earlier ones.
+ * The client side of `serf config`. It finds out which member has which version of a config, waits
+ * until members use a new version, and reads earlier versions.
  *
- * Members of earlier releases do not tell whether they have a plug-in for a file, so they count
- * as ready after a while.
+ * Members of earlier releases do not report whether they have a plug-in for a config. They count as
+ * ready if they have not refused it after 5 s.
  */
 
 import { digestOf, sendInParts } from "../api/event_parts.ts";
@@ -31,23 +31,23 @@ import { pollUntilClear } from "./polling.ts";
 /** How long a member of an earlier release may take to refuse a version, ms. */
 const EARLIER_MS = 5_000;
 
-/** A member and a pushed file. */
+/** The status of one config at one member. */
 export interface NodeStatus extends Omit<PushedStatus, "state"> {
   readonly node: string;
-  /** `silent`: no answer; `unable`: the member takes no files. */
+  /** Besides the reported states, `silent` means no answer, and `unable` no `bodies_dir`. */
   readonly state: PushedStatus["state"] | "silent" | "unable";
-  /** Whether it has the newest version. */
+  /** Whether the member has the newest version. */
   readonly isNewest: boolean;
 }
 
 export interface PushedOverview {
   readonly name: string;
-  /** The newest version that was pushed to all; absent if there is none. */
+  /** The newest version that was pushed to all members, if there is one. */
   readonly newest: PushedStatus | undefined;
   readonly nodes: readonly NodeStatus[];
 }
 
-/** Names of the members that take files. */
+/** Returns the names of the members that receive files, because they have `bodies_dir`. */
 export function fileReceivers(
   members: readonly RpcMember[],
 ): readonly string[] {
@@ -56,8 +56,8 @@ export function fileReceivers(
 }
 
 /**
- * Names of the members that take files, but cannot be asked now. Those that have left count,
- * because an agent also leaves when its service restarts.
+ * Returns the names of the members that receive files, but are not alive now. Members that have
+ * left count, because an agent also leaves when its service restarts.
  */
 export function awayFileReceivers(
   members: readonly RpcMember[],
@@ -69,6 +69,7 @@ export function isAlive({ status }: RpcMember): boolean {
   return status === "alive";
 }
 
+/** Asks members for their status of a config. Silent members are missing from the result. */
 export async function versionsAt(
   client: RpcClient,
   name: string,
@@ -79,13 +80,13 @@ export async function versionsAt(
   return (await ask(client, PUSHED, name, options)).answers;
 }
 
-/** Members of releases that can try a version before it is pushed to all. */
+/** Returns the live members whose release can try a version before it is pushed to all. */
 export async function membersWithTrials(
   client: RpcClient,
   name: string,
 ): Promise<ReadonlySet<string>> {
   const nodes = fileReceivers(await client.members({ status: "alive" }));
-  // An answer may get lost, and the member would get the file untried.
+  // Ask three times, because a member whose answer is lost would get the file without a trial.
   const answers = await versionsAt(client, name, nodes, 3);
   return new Set(
     [...answers].filter(([, { isTrial }]) => isTrial !== undefined)
@@ -94,8 +95,8 @@ export async function membersWithTrials(
 }
 
 /**
- * Gives the agent a file that members shall try in waves. The payload of the rollout is what
- * they need to fetch it.
+ * Uploads a config to the agent, and returns the plan of a staged push. The payload of the plan is
+ * the file reference, by which members fetch the config.
  */
 export async function planWaves(
   client: RpcClient,
@@ -114,13 +115,21 @@ export async function planWaves(
   );
   const where = { [FILES_TAG]: "\\d+" };
   return {
-    ...{ name: pushEventName(name), payload, where },
-    ...{ batch, canary, maxFailed: 0 },
+    name: pushEventName(name),
+    payload,
+    where,
+    batch,
+    canary,
+    maxFailed: 0,
     ...times,
   };
 }
 
-/** Waits until members have the version before. @returns those that still try the other */
+/**
+ * Waits until members have ended a trial, and use the previous version again.
+ *
+ * @returns the members that have not confirmed this within `limitMs`
+ */
 export async function awaitReturn(
   client: RpcClient,
   name: string,
@@ -132,7 +141,7 @@ export async function awaitReturn(
     const answers = await versionsAt(client, name, pending);
     pending = pending.filter((node) => {
       const { isTrial = true, hasPlugin = false } = answers.get(node) ?? {};
-      // With `hasPlugin`, a plug-in has not written the version before yet.
+      // `hasPlugin` means that a plug-in has not yet written the previous version back.
       return isTrial || hasPlugin;
     });
     return pending.length === 0 ? undefined : pending;
@@ -140,6 +149,7 @@ export async function awaitReturn(
   return late ?? [];
 }
 
+/** Combines the members' answers into an overview, with one entry for each member. */
 export function statusOf(
   name: string,
   members: readonly Pick<RpcMember, "name" | "tags">[],
@@ -158,19 +168,23 @@ export function statusOf(
   return { name, newest, nodes };
 }
 
+/** Whether a member has the newest version and has not refused it, or receives no files at all. */
 export function isFine({ state, isNewest }: NodeStatus): boolean {
   return state === "unable" || (isNewest && state !== "refused");
 }
 
-/** What has become of a push. Each member that takes files is in `nodes` or in `away`. */
+/** The outcome of a push. Each member that receives files is in `nodes` or in `away`. */
 export interface PushedUse {
   readonly nodes: readonly NodeStatus[];
   readonly away: readonly string[];
-  /** The digest of a version that somebody has pushed after ours. */
+  /** The digest of a version that somebody else has pushed after ours, if any. */
   readonly successor: string | undefined;
 }
 
-/** Waits until the members use a file that was just pushed. */
+/**
+ * Waits until each member uses or has refused a config that was just pushed. A member that has the
+ * file, but does not use it within `timeoutMs`, counts as refusing it.
+ */
 export async function awaitUse(
   client: RpcClient,
   name: string,
@@ -178,12 +192,12 @@ export async function awaitUse(
   timeoutMs: number,
 ): Promise<PushedUse> {
   const sha256 = await digestOf(content);
-  // Absent if the agent does not tell it.
+  // If the agent does not list its versions, the time of our push is unknown, and counts as 0.
   const versions = await client.call(configVersions, { name }).catch(() => []);
   const ours = versions.find((each) => each.sha256 === sha256);
   const pushedMs = ours?.pushedMs ?? 0;
   const unlisted = await unlistedMembers(client);
-  // One list for both, or a member that returns meanwhile would be in neither.
+  // Live and absent members come from one list, or a returning member could be in neither.
   const all = await client.members();
   const members = all.filter(isAlive);
   const answers = new Map<string, PushedStatus>();
@@ -227,25 +241,26 @@ export async function awaitUse(
 }
 
 /**
- * Whether a member uses the newest version or has refused it, or cannot get it for now.
+ * Whether we can stop waiting for a member: it uses the newest version, has refused it, has no
+ * plug-in for it, or cannot store it for now.
  *
- * @param waitedMs since the push
+ * @param waitedMs the time since the push
  */
 function hasDecided(
   { state, isNewest, problem, hasPlugin }: NodeStatus,
   waitedMs: number,
 ): boolean {
-  // It tries again, but not so soon.
+  // A member that could not store the file tries again, but only after about 30 s.
   if (!isNewest) return state === "fetching" && problem !== undefined;
   return state === "used" || state === "refused" ||
     state === "kept" && !(hasPlugin ?? waitedMs < EARLIER_MS);
 }
 
 /**
- * Reads an earlier version.
+ * Reads a version of a config by its position in the history.
  *
- * @param number 1 for the newest one
- * @throws {Error} with the text for the user
+ * @param number 1 for the newest version
+ * @throws {Error} with a message for the user
  */
 export async function readEarlier(
   client: RpcClient,
@@ -265,7 +280,11 @@ export async function readEarlier(
   );
 }
 
-/** @throws {Error} if no member has it any more */
+/**
+ * Downloads a version of a config from the agent, and verifies its digest.
+ *
+ * @throws {Error} if no member has the file any more, or if it is damaged
+ */
 export async function readVersion(
   client: RpcClient,
   name: string,

@@ -1,6 +1,6 @@
 /**
- * Finds the members that a rollout cannot reach, and that are expected back: those that have
- * failed, and those that have left lately, since a service that restarts leaves first.
+ * Finds the members that a rollout cannot reach, but that are expected back. These are failed
+ * members, and members that have left recently, because an agent leaves when it restarts.
  */
 
 import type { ViewMember } from "../views/member.ts";
@@ -8,7 +8,7 @@ import type { RolloutCluster } from "./rollout_cluster.ts";
 import type { Rollout } from "./rollout_state.ts";
 import type { Census } from "./rollout_waves.ts";
 
-/** The members that are alive or expected back, and which of them match some tags. */
+/** Lists the members that are alive or expected back, and which of them match `where`. */
 export async function takeCensus(
   cluster: RolloutCluster,
   where: Readonly<Record<string, string>>,
@@ -27,10 +27,10 @@ export async function takeCensus(
 }
 
 /**
- * Members that the tags of a rollout match, and that are not in it: they are away, or have
- * come since it began.
+ * Finds the members that match the tags of a rollout, but are not in it. They are away, or have
+ * joined since it began.
  *
- * @returns their statuses by name, sorted
+ * @returns their statuses, sorted by name
  */
 export function missedMembers(
   { members, matching }: Census,
@@ -42,10 +42,10 @@ export function missedMembers(
 }
 
 /**
- * Members outside of a rollout that are away. Only a live agent can say whether it has
- * plug-ins, so each of them may have a load balancer that goes on without hearing of drains.
+ * Finds the members outside a rollout that are away. Only a live agent can report whether it has
+ * plug-ins, so each of them may run a load balancer that does not hear of drains.
  *
- * @returns their statuses by name, sorted
+ * @returns their statuses, sorted by name
  */
 export function awayOthers(
   { members, matching }: Census,

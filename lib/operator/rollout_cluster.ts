@@ -1,4 +1,4 @@
-/** The cluster as a rollout needs it, reached through the control port of any agent. */
+/** The operations on a cluster that a rollout needs, over the RPC port of any agent. */
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -14,29 +14,30 @@ import { type Answers, ask, type AskOptions } from "./ask.ts";
 import { listMembers, unlistedMembers } from "./members.ts";
 
 /**
- * Longest wait for answers that come immediately, ms. It doubles when some members have
- * not even received a request, up to the second number, since the machine may be busy.
+ * The timeout for answers that agents give at once, ms. It doubles, up to the maximum, while some
+ * members do not even send an ack, because their machines may be busy.
  */
 const ANSWER_MS_MIN = 2_000;
 const ANSWER_MS_MAX = 8_000;
-/** Bytes of names in a request whose answer may repeat them. */
+/** The space for names in a request whose answer may repeat them, bytes. */
 const NAMES_BYTES = 400;
 
-/** Without what is private, so that tests can have a cluster of their own. */
+/** The public members of `ClientCluster`, so that tests can supply a fake cluster. */
 export type RolloutCluster = Pick<ClientCluster, keyof ClientCluster>;
 
 export class ClientCluster {
   #answerMs = ANSWER_MS_MIN;
-  /** Members that have left, and are not expected back. */
+  /** The members that have left and are not expected back. */
   readonly #longGone = new Set<string>();
+  /** Becomes false once our agent fails to report which members have left recently. */
   #agentReportsLeaves = true;
   readonly now = monotonicMs;
   readonly pause: (ms: number, signal?: AbortSignal) => Promise<unknown> =
     pause;
 
   /**
-   * @param name of the rollout, for which the agent checks our rights; empty for any
-   * @param able the members that tags may select; all by default
+   * @param name the name of the rollout, by which the agent checks our rights; empty for any
+   * @param able the only members that tags may select; all members by default
    */
   constructor(
     private readonly client: RpcClient,
@@ -44,7 +45,7 @@ export class ClientCluster {
     private readonly able?: ReadonlySet<string>,
   ) {}
 
-  /** Names of live members, of those with matching tags if some are given. */
+  /** Returns the names of the live members. With `tags`, only those that match are returned. */
   async alive(
     tags?: Readonly<Record<string, string>>,
   ): Promise<readonly string[]> {
@@ -55,7 +56,7 @@ export class ClientCluster {
     return able ? names.filter((name) => able.has(name)) : names;
   }
 
-  /** Members in any status, those with matching tags if some are given. */
+  /** Returns the members in any status. With `tags`, only those that match are returned. */
   async members(
     tags?: Readonly<Record<string, string>>,
   ): Promise<readonly ViewMember[]> {
@@ -67,8 +68,8 @@ export class ClientCluster {
   }
 
   /**
-   * Of some members that have left, those that did so lately and were not forced to. If our
-   * agent does not tell, as one of an earlier release, all of them count.
+   * Filters members that have left, and keeps those that did so recently and were not forced to. If
+   * our agent cannot report this, as in earlier releases, it keeps all of them.
    */
   async leftLately(names: readonly string[]): Promise<readonly string[]> {
     const unknown = names.filter((name) => !this.#longGone.has(name));
@@ -81,7 +82,7 @@ export class ClientCluster {
         { of: [own] },
       ).then(
         ({ answers }) => answers.get(own)?.away,
-        // A token may only allow to look at a rollout.
+        // The token may only allow reading the status of a rollout.
         () => undefined,
       );
       this.#agentReportsLeaves = away !== undefined;
@@ -97,7 +98,7 @@ export class ClientCluster {
     return unlistedMembers(this.client);
   }
 
-  /** Sends a request. Waits for answers for some seconds. */
+  /** Sends a request, and waits a few seconds for the answers of the members in `options.of`. */
   async ask(
     request: RolloutRequest,
     options: Pick<AskOptions, "of" | "rounds" | "toAll">,
@@ -115,31 +116,31 @@ export class ClientCluster {
     return replies;
   }
 
-  /** Sends a request to all that has no answer. */
+  /** Sends a request to all members, and does not wait for answers. */
   async broadcast(request: RolloutRequest): Promise<void> {
     const payload = ROLLOUT.encode(this.#named(request));
     (await this.client.query(ROLLOUT.name, { payload })).end();
   }
 
   /**
-   * Sends an ordinary query, which the handlers of HashiCorp's members answer when they
-   * have succeeded.
+   * Sends an ordinary query. This is how members with HashiCorp's agent are deployed: they answer
+   * when their handler has succeeded.
    *
-   * @returns answers by member
+   * @returns the answers, by the name of the member
    */
   async query(
     name: string,
     payload: string,
     options: { readonly of: readonly string[]; readonly timeoutMs: number },
   ): Promise<ReadonlyMap<string, string>> {
-    // They send each answer only once, so others pass it on.
+    // These agents send each answer only once, so two other members relay a copy.
     const handlers = { name, encode: utf8Bytes, decode: utf8Text };
     const question = { ...handlers, relays: 2 };
     return (await ask(this.client, question, payload, options)).answers;
   }
 
   #named(request: RolloutRequest): RolloutRequest {
-    // Its plan has the name, and little room is left beside it.
+    // `begin` has the name in its plan, and no space to repeat it.
     return this.name === "" || request.do === "begin"
       ? request
       : { ...request, name: this.name };

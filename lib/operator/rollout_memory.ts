@@ -1,4 +1,4 @@
-/** What the members remember about a rollout, and how they are asked for it. */
+/** Reads the state of a rollout from the members, which all remember it, and aborts rollouts. */
 
 import { newRunId } from "../net/entropy.ts";
 import type {
@@ -14,12 +14,12 @@ import {
   RolloutError,
 } from "./rollout_state.ts";
 
-/** How often members that do not answer are asked before they count as HashiCorp's. */
+/** A member that sends only acks in this many rounds counts as one with HashiCorp's agent. */
 const ROUNDS = 3;
-/** How long members are asked that have not even received the request, ms. */
+/** How long we keep asking a required member that does not even send an ack, ms. */
 const REACH_MS = 30_000;
 
-/** States in notes, in the order in which they follow each other. */
+/** The states that a note can have, in the order in which they follow each other. */
 const NOTED_STATES: readonly MemberState[] = [
   "waiting",
   "unknown",
@@ -29,7 +29,7 @@ const NOTED_STATES: readonly MemberState[] = [
 ];
 
 /**
- * Finds the newest rollout of a name, or of any if it is empty.
+ * Finds the newest rollout with a name, or with any name if `name` is empty.
  *
  * @throws {RolloutError} if no member remembers one
  */
@@ -46,7 +46,7 @@ export async function findRollout(
   const remembered = [...answers.values()]
     .filter(({ plan }) => plan !== undefined)
     .sort(byTime);
-  // The clock of a member may be years ahead, or in 1970.
+  // A member's clock may be far off, so each rollout counts with the median of its start times.
   const newest = [...Map.groupBy(remembered, ({ id }) => id).values()]
     .map((some) => some[Math.floor((some.length - 1) / 2)] as RolloutAnswer)
     .sort(byTime).at(-1);
@@ -61,7 +61,11 @@ function byTime(a: RolloutAnswer, b: RolloutAnswer): number {
   return (a.begunMs ?? 0) - (b.begunMs ?? 0);
 }
 
-/** How a rollout has gone so far. @throws {RolloutError} if no member remembers one */
+/**
+ * Reads how far the newest rollout with a name has got, for `-status`.
+ *
+ * @throws {RolloutError} if no member remembers one
+ */
 export async function readRollout(
   cluster: RolloutCluster,
   name: string,
@@ -80,6 +84,7 @@ export async function readRollout(
   return { id, plan, members, gone: goneCount(plan, selected) };
 }
 
+/** Returns by how many members a rollout has shrunk since it began. */
 export function goneCount(
   { total = 0 }: RolloutPlan,
   selected: readonly string[],
@@ -88,10 +93,10 @@ export function goneCount(
 }
 
 /**
- * Asks all live members, and those again that have not answered. Answers may get lost.
+ * Sends a request to all live members, and repeats it while some have not answered.
  *
- * @param needed who must at least have received the request
- * @throws {RolloutError} if one of them has not
+ * @param needed the members that must at least send an ack
+ * @throws {RolloutError} if one of them has not within `REACH_MS`
  */
 export async function askEverybody(
   cluster: RolloutCluster,
@@ -115,7 +120,7 @@ export async function askEverybody(
   throw new RolloutError(`No answer from ${lost.join(", ")}`);
 }
 
-/** Members in groups whose states fit into one message. */
+/** Splits members into groups whose states fit into one message. */
 export function* groupsOfTen(
   nodes: readonly string[],
 ): Generator<readonly string[]> {
@@ -123,8 +128,9 @@ export function* groupsOfTen(
 }
 
 /**
- * What members have noted about HashiCorp's.
+ * Reads the states that our members have noted for members with HashiCorp's agent.
  *
+ * @param nodes the members whose states are wanted
  * @param recorders the members that remember rollouts
  */
 export async function recallStates(
@@ -141,7 +147,7 @@ export async function recallStates(
     );
     for (const { notes = {} } of answers.values()) {
       for (const [node, state] of Object.entries(notes)) {
-        // Some may have missed the later notes.
+        // A member may have missed later notes, so the most advanced state wins.
         const before = NOTED_STATES.indexOf(known.get(node) ?? "waiting");
         if (NOTED_STATES.indexOf(state) >= before) known.set(node, state);
       }
@@ -150,7 +156,7 @@ export async function recallStates(
   return known;
 }
 
-/** A handler whose answer was not seen may have done its work. */
+/** Converts a note into a report. A handler noted as `running` may have finished unseen. */
 export function notedReport(state: MemberState): MemberReport {
   return state === "running"
     ? { state: "unknown", text: "its answer was not seen" }
@@ -158,10 +164,10 @@ export function notedReport(state: MemberState): MemberReport {
 }
 
 /**
- * Ends the rollouts of a name at all members, whoever steers them.
+ * Ends the rollouts with a name at all members, whichever command runs them.
  *
- * @returns the members that took part in a rollout until now. Agents of earlier releases
- * cannot abort, so theirs may still be `draining` or `running`.
+ * @returns the states of the members that took part. Agents of earlier releases cannot abort, so
+ *   they may still be `draining` or `running`.
  * @throws {RolloutError} if a live member cannot be reached
  */
 export async function abortRollouts(
@@ -183,7 +189,7 @@ export async function abortRollouts(
       reports.set(node, { state, text });
     }
   }
-  // All members remember the rollout, also those that its tags do not select.
+  // All members remember a rollout, so drop those that its tags do not select.
   const waiting = [...answers.values()].find(({ id, state }) =>
     id !== "" && state === "waiting"
   );

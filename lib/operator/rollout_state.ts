@@ -1,4 +1,4 @@
-/** A rollout as a command knows it, and whether it may go on. */
+/** The command's view of a rollout, and the rule for when too many members have failed. */
 
 import { oneLine, shortList } from "../kit/visible.ts";
 import type {
@@ -15,15 +15,15 @@ export type MemberReport = Pick<
 export interface Rollout {
   readonly id: string;
   readonly plan: RolloutPlan;
-  /** All selected members. */
+  /** The state of each member that the rollout has selected, by name. */
   readonly members: ReadonlyMap<string, MemberReport>;
-  /** How many members were in it when it began, and have left the cluster. */
+  /** How many of its original members are no longer alive. They count as failed. */
   readonly gone: number;
 }
 
 /**
- * The rollout cannot begin, or it has stopped. The message is for the user. It has a line
- * for each text, which may contain names and reasons of members.
+ * A rollout cannot begin, or has stopped. The message is for the user. Each argument becomes
+ * exactly one line, because it may contain names and texts from other members.
  */
 export class RolloutError extends Error {
   override name = "RolloutError";
@@ -33,23 +33,24 @@ export class RolloutError extends Error {
   }
 }
 
-/** The rollout has stopped, because it would leave no server. `-force` goes on. */
+/** The rollout has stopped, because its next step would leave no server. `-force` overrides it. */
 export class LastServerError extends RolloutError {
   override name = "LastServerError";
 }
 
-/** `web3 (failed), web4 (left)`. */
+/** Formats statuses as `web3 (failed), web4 (left)`. */
 export function statusList(statuses: ReadonlyMap<string, string>): string {
   return shortList(
     [...statuses].map(([name, status]) => `${name} (${status})`),
   );
 }
 
-/** Whether nothing more will happen at a member. */
+/** Whether a member has reached a final state. */
 export function hasEnded({ state }: MemberReport): boolean {
   return state === "ok" || state === "failed" || state === "unknown";
 }
 
+/** Returns the names of the members that are in one of these states. */
 export function namesIn(
   members: Rollout["members"],
   ...states: readonly MemberState[]
@@ -58,12 +59,15 @@ export function namesIn(
     .map(([node]) => node);
 }
 
-/** How many members have not succeeded, those that are gone included. */
+/** Counts the members that have failed, are in an unknown state, or are gone. */
 export function failedCount({ members, gone }: Rollout): number {
   return namesIn(members, "failed", "unknown").length + gone;
 }
 
-/** Who has failed, if no further wave may begin. */
+/**
+ * Returns who has failed, `the canary` or a number, if no further wave may begin. Otherwise it
+ * returns `undefined`.
+ */
 export function stopReason(rollout: Rollout): string | undefined {
   const { members, plan: { canary, maxFailed } } = rollout;
   const failed = failedCount(rollout);

@@ -1,6 +1,6 @@
 /**
- * Looks after the traffic during a rollout: chooses waves that leave a server, and waits for
- * load balancers.
+ * Protects the traffic during a rollout. It chooses waves that leave at least one server, and waits
+ * for the load balancers. A server is a member that is healthy and gets traffic.
  *
  * | The rollout          | A wave that would leave no server                                  |
  * | -------------------- | ------------------------------------------------------------------ |
@@ -9,9 +9,9 @@
  * | is forced            | runs as planned, with a warning                                    |
  * | brings a config      | runs as planned: plug-ins check a file, and go back by themselves  |
  *
- * Without a drain, we cannot know whether the handlers stop the service, so nothing is refused.
+ * Without a drain, we cannot know whether the handlers stop the service, so no wave is refused.
  *
- * Not for: the rules of a wave (`rollout_waves.ts`), and running it (`steering.ts`).
+ * `rollout_waves.ts` has the pure rules for choosing a wave, and `steering.ts` runs the waves.
  */
 
 import { formatDuration } from "../kit/duration.ts";
@@ -32,25 +32,23 @@ import {
 } from "./rollout_state.ts";
 import { type Census, Roles, type Wave } from "./rollout_waves.ts";
 
-/** Longest wait until all load balancers have a drain, or its end, ms. */
+/** The longest wait until all load balancers have seen a drain, or its end, ms. */
 const BALANCERS_MS = 60_000;
-/** Longest wait for another server before a rollout stops, ms. Its agent may be restarting. */
+/** How long a rollout waits for another server before it stops, ms. An agent may be restarting. */
 const OTHER_SERVER_MS = 10_000;
-/** Time for which a check must stay critical after a deploy until the member has failed, ms. */
+/** A deployed member has failed if one of its checks stays critical for this long, ms. */
 const CRITICAL_MS = 20_000;
 
 export class RolloutTraffic {
   readonly #balancers: Balancers;
   readonly #isConfig: boolean;
   #census: Census = { members: [], matching: new Set() };
-  /** Members that were drained before their wave began. */
+  /** The members that were already drained before the current wave began. */
   #drainedBefore: ReadonlySet<string> = new Set();
-  /** What `missed` gave at the beginning. */
-  missedAtFirst: ReadonlyMap<string, string> = new Map();
-  /** By name, the statuses of members that may have load balancers, and were away. */
-  readonly unconfirmed = new Map<string, string>();
+  #missedAtFirst: ReadonlyMap<string, string> = new Map();
+  readonly #unconfirmed = new Map<string, string>();
 
-  /** @param warn gets a sentence without its period */
+  /** @param warn receives each warning, as a sentence without its period */
   constructor(
     private readonly cluster: RolloutCluster,
     private readonly rollout: Rollout,
@@ -64,13 +62,23 @@ export class RolloutTraffic {
     );
   }
 
+  /** The result of `missed` when the rollout began. */
+  get missedAtFirst(): ReadonlyMap<string, string> {
+    return this.#missedAtFirst;
+  }
+
+  /** The statuses of members that were away during a drain, and may have load balancers. */
+  get unconfirmed(): ReadonlyMap<string, string> {
+    return this.#unconfirmed;
+  }
+
   get #drains(): boolean {
     return this.rollout.plan.drainMs !== undefined;
   }
 
-  /** Names the members that are away, and finds the load balancers before anybody is drained. */
+  /** Warns of members that are away, and discovers the load balancers before the first drain. */
   async begin(): Promise<void> {
-    this.missedAtFirst = await this.missed();
+    this.#missedAtFirst = await this.missed();
     if (this.missedAtFirst.size > 0) {
       this.warn(`away, and not deployed: ${statusList(this.missedAtFirst)}`);
     }
@@ -79,7 +87,10 @@ export class RolloutTraffic {
     await this.awaitReturn([]);
   }
 
-  /** See `missedMembers`. `serf config push` names them by itself. */
+  /**
+   * Returns the statuses of the members that the rollout should have reached, but has not. It is
+   * empty for a staged push, because `serf config push` reports them itself.
+   */
   async missed(): Promise<ReadonlyMap<string, string>> {
     if (this.#isConfig) return new Map();
     const { members } = this.rollout;
@@ -97,12 +108,14 @@ export class RolloutTraffic {
   }
 
   /**
+   * Chooses the next wave. The canary goes first, and alone.
+   *
    * @returns at least one member
-   * @throws {LastServerError} if only last servers are waiting
+   * @throws {LastServerError} if each waiting member is the last server of its role or list
    */
   async nextWave(waiting: readonly string[]): Promise<readonly string[]> {
     const { plan: { batch, canary, total }, members } = this.rollout;
-    // The total is that of the beginning, so that a resumed rollout has equal waves.
+    // The total is from the start, so that a resumed rollout keeps the size of its waves.
     const all = total ?? members.size;
     const size = batchSize(batch, all);
     const candidates = waiting.includes(canary) ? [canary] : waiting;
@@ -130,10 +143,10 @@ export class RolloutTraffic {
   }
 
   /**
-   * Looks whether the other servers are still there.
+   * Checks that other servers still get traffic while a wave is drained.
    *
-   * @param drained members of a wave whose handlers have not begun
-   * @throws {LastServerError} if the wave must give its drain back
+   * @param drained the members of the wave whose handlers have not started
+   * @throws {LastServerError} if the wave must end its drain, because no other server is left
    */
   async requireOthers(drained: readonly string[]): Promise<void> {
     const ours = drained.filter((node) => !this.wasDrained(node));
@@ -157,7 +170,10 @@ export class RolloutTraffic {
     return this.#balancers.check(true);
   }
 
-  /** Waits until all load balancers use deployed members again, unless these stay drained. */
+  /**
+   * Waits until all load balancers send traffic to deployed members again. Members that stay
+   * drained, such as by an operator, are left out.
+   */
   async awaitReturn(nodes: readonly string[]): Promise<void> {
     const check = this.#balancers.check(false);
     await this.awaitBalancers(async () => {
@@ -165,16 +181,20 @@ export class RolloutTraffic {
       const answers = await this.#askAbout(alive.filter(isDrained));
       const unheard = [...answers].find(([, each]) => each.isDrained === false);
       if (unheard !== undefined) {
-        return `this agent has not heard that the drain of ${
-          unheard[0]
-        } has ended`;
+        const [node] = unheard;
+        return `this agent has not heard that the drain of ${node} has ended`;
       }
       const names = alive.map(({ name }) => name);
       return await check(names.filter((name) => !answers.get(name)?.isDrained));
     });
   }
 
-  /** @param lateText looks once; gives the reason to wait, if there is one */
+  /**
+   * Polls until the load balancers are ready.
+   *
+   * @param lateText polls once, and returns the reason to keep waiting, if any
+   * @throws {RolloutError} if there is still a reason after `BALANCERS_MS`
+   */
   async awaitBalancers(
     lateText: () => Promise<string | undefined>,
   ): Promise<void> {
@@ -185,10 +205,10 @@ export class RolloutTraffic {
   }
 
   /**
-   * Finds deployed members whose checks fail. A release may break after its first check, and
-   * agents of earlier releases end their drain without one.
+   * Finds deployed members whose checks stay critical. A release may break after its first check,
+   * and agents of earlier releases end their drain without any check.
    *
-   * @returns why, by name
+   * @returns the reason for each such member, by name
    */
   async unhealthy(
     nodes: readonly string[],
@@ -198,7 +218,7 @@ export class RolloutTraffic {
       const critical = (await this.#alive(pending)).filter((member) =>
         !isDrained(member) && healthOf(member).state === "critical"
       );
-      // Others still go by a check that passes again, if it has failed often.
+      // Ask the member itself: the tag of a flapping check stays critical after it passes again.
       const answers = await this.#askAbout(critical);
       const failing = critical
         .filter(({ name }) => answers.get(name)?.isHealthy !== true);
@@ -211,7 +231,11 @@ export class RolloutTraffic {
     }, this.cluster) ?? new Map();
   }
 
-  /** @param lists gets the servers that the list of a plug-in needs, with words for that list */
+  /**
+   * Chooses a wave, and shrinks it while it would take the last server of a plug-in's list.
+   *
+   * @param lists receives each server that was spared for this reason, with the name of the list
+   */
   async #choose(
     roles: Roles,
     candidates: readonly string[],
@@ -234,7 +258,7 @@ export class RolloutTraffic {
         return roles.nextWave(candidates, { size, mayTakeLast: true });
       }
       if (!this.#drains || mayTakeLast) return wave;
-      // A plug-in may follow a part of a role, such as that in one data centre.
+      // A plug-in may list only a part of a role, such as the members in one data centre.
       const needed = await this.#balancers
         .neededServer(
           wave.nodes.filter((node) => !roles.isSingle(node)),
@@ -256,6 +280,7 @@ export class RolloutTraffic {
     );
   }
 
+  /** Warns once of each absent member that may run a load balancer. */
   #warnOfAwayBalancers(): void {
     const fresh = new Map(
       [...awayOthers(this.#census)].filter(([name]) =>
@@ -263,7 +288,7 @@ export class RolloutTraffic {
       ),
     );
     if (fresh.size === 0) return;
-    for (const [name, status] of fresh) this.unconfirmed.set(name, status);
+    for (const [name, status] of fresh) this.#unconfirmed.set(name, status);
     this.warn(
       `a load balancer at ${shortList([...fresh.keys()])} would not hear ` +
         "of drains, because its agent is away",
@@ -282,7 +307,7 @@ export class RolloutTraffic {
       .filter(({ name, status }) => status === "alive" && names.has(name));
   }
 
-  /** Asks members themselves, since their tags reach us late. */
+  /** Asks members directly for their drain and health, because their tags reach us with a delay. */
   async #askAbout(
     members: readonly ViewMember[],
   ): Promise<ReadonlyMap<string, RolloutAnswer>> {
@@ -299,12 +324,12 @@ function isDrained({ service }: ViewMember): boolean {
   return service.isDraining;
 }
 
-/** To follow the word "server". */
+/** Names a plug-in's list, to follow the word "server" in a message. */
 function listText({ plugin, agent }: NeededServer): string {
   return ` of plug-in ${plugin} at ${agent}`;
 }
 
-/** To follow the word "server". */
+/** Names a role, to follow the word "server" in a message. */
 function roleText(role: string): string {
   return role === "" ? "" : ` of role ${role}`;
 }

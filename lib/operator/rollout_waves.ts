@@ -1,47 +1,48 @@
 /**
- * Chooses the members of the next wave, so that every role keeps a server.
+ * Chooses the members of the next wave, so that every role keeps a server: a member that is healthy
+ * and gets traffic.
  *
- * Members without traffic go first: they cost nothing, and a deploy may repair them. A server
- * whose turn would leave its role without one waits for a later wave. Members of the role count
- * whether or not the rollout is about them. Members without a role count as one role if the
- * rollout is about them.
+ * Members without traffic go first, because deploying them costs no capacity and may repair them.
+ * The last server of a role waits for a later wave. All members of a role count, even if the
+ * rollout does not select them. Selected members without a role count as one role.
  */
 
 import { neededServer, serversOf } from "../parts/rollout/servers.ts";
 import { roleOfMember, type ViewMember } from "../views/member.ts";
 
-/** The cluster at one moment. */
+/** The members of the cluster at one moment. */
 export interface Census {
   /** Members that are alive, or expected back. */
   readonly members: readonly ViewMember[];
-  /** The names of those that the tags of the rollout match. */
+  /** The names of the members that match the tags of the rollout. */
   readonly matching: ReadonlySet<string>;
 }
 
 export interface WaveRules {
-  /** Most members in the wave. */
+  /** The most members in the wave. */
   readonly size: number;
   /** Whether a wave may leave a role without a server. */
   readonly mayTakeLast: boolean;
-  /** Servers that must stay for another reason. */
+  /** Servers that must wait in any case, because the list of a plug-in needs them. */
   readonly kept?: ReadonlySet<string>;
-  /** Members that a load balancer has down by its own checks. They go first, too. */
+  /** Members that a load balancer has marked down. They go first, like others without traffic. */
   readonly down?: ReadonlySet<string>;
 }
 
 export interface Wave {
-  /** Sorted. Empty if only last servers are waiting. */
+  /** The members of the wave, sorted. It is empty if only last servers are waiting. */
   readonly nodes: readonly string[];
-  /** Servers that must wait, because no other one would be left. */
+  /** The servers that must wait, because no other server would be left. */
   readonly deferred: readonly string[];
-  /** For each role that the wave leaves without a server, the member that does so. */
+  /** The members of the wave that are the last servers of their roles. */
   readonly last: readonly string[];
 }
 
+/** The members of a census, grouped by role. */
 export class Roles {
   readonly #census: Census;
   readonly #alive: ReadonlySet<string>;
-  /** By name of a member, the members that can replace it, itself included. */
+  /** For each member by name, all members of its role, including itself. */
   readonly #peers = new Map<string, readonly ViewMember[]>();
 
   constructor(census: Census) {
@@ -60,15 +61,15 @@ export class Roles {
     }
   }
 
-  /** Empty if the member has no role. */
+  /** Returns a member's role, or an empty text if it has none. */
   roleOf(node: string): string {
     const [peer] = this.#peersOf(node);
     return peer === undefined ? "" : roleOfMember(peer);
   }
 
   /**
-   * Whether a member is alone in its role, or the only one that the operator has asked for.
-   * Waiting would not help it, so its wave only causes a warning.
+   * Whether a member is alone in its role, or the only member that the rollout selects. Deferring
+   * it would not help, so its wave only causes a warning.
    */
   isSingle(node: string): boolean {
     return this.#census.matching.size === 1 || this.#peersOf(node).length === 1;
@@ -78,7 +79,7 @@ export class Roles {
     waiting: readonly string[],
     { size, mayTakeLast, kept, down }: WaveRules,
   ): Wave {
-    /** The servers of each role that the wave has left so far. */
+    /** For each role, the servers that this wave has not taken yet. */
     const remaining = new Map<readonly ViewMember[], Set<string>>();
     const serversLeft = (node: string) => {
       const peers = this.#peersOf(node);
@@ -98,7 +99,7 @@ export class Roles {
     const nodes = new Set<string>();
     const deferred: string[] = [];
     const last: string[] = [];
-    // A member that has gone away since the beginning may be back by its turn.
+    // Members that are away come last, because they may be back by then.
     for (const node of [...idle, ...busy, ...away]) {
       if (nodes.size === size) break;
       const peers = this.#peersOf(node);
@@ -121,9 +122,10 @@ export class Roles {
   }
 
   /**
-   * A member whose role has no server, but would have one without the drain of a wave.
+   * Finds a drained member whose role has no server now, but would have one if the wave ended its
+   * drain.
    *
-   * @param drained the members that would get traffic again if the wave gave its drain back
+   * @param drained the members that would get traffic again if the wave ended its drain
    */
   missedServer(drained: readonly string[]): string | undefined {
     const names = new Set(drained);

@@ -1,5 +1,5 @@
 /**
- * Steers a rollout: begins or resumes it, and runs one wave after the other.
+ * The main loop of `serf rollout`. It begins or resumes a rollout, and runs one wave after another.
  *
  *     begin at all members ──refused──▶ end
  *        │
@@ -9,18 +9,19 @@
  *
  * With a drain, a wave has three steps, so that no request fails:
  *
- *     drain ──all load balancers have it──▶ run ──▶ settle ──all have it back──▶ next wave
+ *     drain ──load balancers confirm──▶ run ──▶ settle ──they confirm its end──▶ next wave
  *
- * Before each wave and until its handlers begin, it makes sure that a server is left
- * (`rollout_traffic.ts`).
+ * Before each wave, and until its handlers start, `rollout_traffic.ts` checks that a server is
+ * left.
  *
- * The members do the work and remember it (`lib/parts/rollout/ledger.ts`). This side only asks
- * them, again and again, so it may be killed at any time, and lost packets do no harm.
+ * The members do the work and remember their states (`lib/parts/rollout/ledger.ts`). The command
+ * only polls them with idempotent requests. So it may be killed at any time, and lost packets do no
+ * harm.
  *
- * HashiCorp's members get an ordinary query once, since nothing keeps them from running
- * twice. The others take a note before and after it. They also note at the beginning who
- * has HashiCorp's agent, so that a resumed rollout does not take a member for one only
- * because its answers got lost.
+ * A member with HashiCorp's agent gets an ordinary query, and only once, because nothing would stop
+ * it from running twice. Our members store a note about it before and after that query. At the
+ * start they also note which members have HashiCorp's agent. So a resumed rollout does not mistake
+ * one of our members for one of those when its answers get lost.
  */
 
 import { formatDuration } from "../kit/duration.ts";
@@ -53,24 +54,25 @@ import {
 } from "./rollout_state.ts";
 import { RolloutTraffic } from "./rollout_traffic.ts";
 
+/** Shows the progress of a rollout to the user. */
 export interface RolloutScreen {
   begun(rollout: Rollout): void;
   waveBegun(nodes: readonly string[]): void;
   changed(node: string, report: MemberReport): void;
   settling(ms: number): void;
-  /** Something to know about a member, besides its state. */
+  /** Shows a remark about a member that does not change its state. */
   remark(node: string, text: string): void;
 }
 
 export interface SteeringOptions {
   readonly screen?: RolloutScreen | undefined;
-  /** Gets each warning, as a sentence without its period. */
+  /** Receives each warning, as a sentence without its period. */
   readonly warn?: (text: string) => void;
-  /** Whether waves may leave no server. Members do not remember it. */
+  /** Whether a wave may leave no server. It is not in the plan, so `-resume` needs it again. */
   readonly isForced?: boolean;
 }
 
-/** What to do: a new rollout, or the rest of an old one. */
+/** Either a new rollout, or the remainder of an earlier one. */
 export type Task =
   | { readonly kind: "new"; readonly plan: RolloutPlan }
   | {
@@ -80,61 +82,89 @@ export type Task =
     readonly retries: boolean;
   };
 
+/** Runs one rollout. After `run`, its getters describe the outcome, even if `run` has thrown. */
 export class Steering {
+  /** The id of this command, under which it holds the lease. */
   readonly #by = newRunId();
   readonly #members = new Map<string, MemberReport>();
-  /** Members whose wait for a check has been shown. */
+  /** The members whose wait for a check has already been shown. */
   readonly #waitShown = new Set<string>();
-  /** Members that remember rollouts, live ones outside of this one included. */
+  /** The members that remember rollouts, including those that this rollout does not select. */
   #recorders: readonly string[] = [];
   #id = "";
-  /** Aborted when this command has stopped steering. */
+  /** Aborted by `end`, which stops the renewal of the lease. */
   readonly #ended = new AbortController();
-  /** Absent until it has begun. */
-  rollout: Rollout | undefined;
-  /** Members whose handlers still run after their time. */
-  readonly late: string[] = [];
-  /** Whether it has stopped to keep a server. */
-  needsForce = false;
-  /** Statuses of members that match, and were away. */
-  missed: ReadonlyMap<string, string> = new Map();
-  /** Statuses of members that were away, and may have load balancers. */
-  unconfirmed: ReadonlyMap<string, string> = new Map();
+  #rollout: Rollout | undefined;
+  #traffic: RolloutTraffic | undefined;
+  readonly #late: string[] = [];
+  #needsForce = false;
+  #missed: ReadonlyMap<string, string> = new Map();
 
   constructor(
     private readonly cluster: RolloutCluster,
     private readonly options: SteeringOptions = {},
   ) {}
 
+  /** The rollout with the current states of its members. Undefined until it has begun. */
+  get rollout(): Rollout | undefined {
+    return this.#rollout;
+  }
+
+  /** The members whose handlers were still running when their time was up. */
+  get late(): readonly string[] {
+    return this.#late;
+  }
+
+  /** Whether the rollout has stopped to keep a last server, so that `-force` would go on. */
+  get needsForce(): boolean {
+    return this.#needsForce;
+  }
+
+  /** The statuses of members that match the tags, but were away. */
+  get missed(): ReadonlyMap<string, string> {
+    return this.#missed;
+  }
+
+  /** The statuses of members that were away during a drain, and may have load balancers. */
+  get unconfirmed(): ReadonlyMap<string, string> {
+    return this.#traffic?.unconfirmed ?? new Map();
+  }
+
   /**
-   * @param conclude called after the last wave, while the members still wait for us
-   * @throws {RolloutError} if it cannot begin, or stops before the end
+   * Runs the rollout to its end, and releases the lease in any case.
+   *
+   * @param conclude called after the last wave, while we still hold the lease
+   * @throws {RolloutError} if the rollout cannot begin, stops early, or fails at a member
    */
   async run(
     task: Task,
     conclude?: (plan: RolloutPlan) => Promise<void>,
   ): Promise<void> {
     const rollout = await this.#begin(task);
-    this.rollout = rollout;
+    this.#rollout = rollout;
     const { isForced = false, warn = () => {} } = this.options;
     const traffic = new RolloutTraffic(this.cluster, rollout, isForced, warn);
-    this.unconfirmed = traffic.unconfirmed;
+    this.#traffic = traffic;
     try {
       this.#renewLease().catch(reportError);
       this.screen?.begun(rollout);
       await this.#runWaves(rollout, traffic);
       await conclude?.(rollout.plan);
     } catch (error) {
-      this.needsForce = error instanceof LastServerError;
+      this.#needsForce = error instanceof LastServerError;
       throw error;
     } finally {
       await this.end();
-      // A connection that has ended is reported by the step that it has stopped.
-      this.missed = await traffic.missed().catch(() => traffic.missedAtFirst);
+      // If the connection has ended, the step that it interrupted reports the error.
+      this.#missed = await traffic.missed().catch(() => traffic.missedAtFirst);
     }
   }
 
-  /** Lets other commands begin or resume. */
+  /**
+   * Releases the lease, so that other commands can begin or resume.
+   *
+   * @param isCancelled whether the members should forget the rollout, because nothing was deployed
+   */
   async end(isCancelled = false): Promise<void> {
     if (this.#ended.signal.aborted || this.#id === "") return;
     this.#ended.abort();
@@ -144,7 +174,7 @@ export class Steering {
       ...(isCancelled && { isCancelled }),
       ...(this.needsForce && { givesBack: true }),
     }, this.needsForce ? 3 : 1);
-    // Members that were only drained take work again, and wait for the next command.
+    // Members that were only drained get traffic again, and return to `waiting`.
     for (const node of namesIn(this.#members, "draining")) {
       const answer = answers.get(node);
       if (answer !== undefined) this.#members.set(node, answer);
@@ -177,7 +207,7 @@ export class Steering {
       ...(isResumed && { isResumed, retries }),
     } as const;
     let answers: ReadonlyMap<string, RolloutAnswer> = new Map();
-    // Members at which a killed command still holds its lease refuse at first.
+    // When resuming, wait until the lease of a killed command has expired.
     const refusal = await pollUntilClear(
       isResumed ? LEASE_MS + POLL_MS_MAX : 0,
       async () => {
@@ -202,8 +232,9 @@ export class Steering {
   }
 
   /**
-   * Finds out what has happened at each member. One whose answers got lost was taken for
-   * HashiCorp's, so notes also count for members that remember nothing.
+   * Determines the state of each selected member from its answer and from the notes. One of our
+   * members may have been deployed like HashiCorp's because its answers got lost. So a note also
+   * counts for a member that says that it is still waiting.
    */
   async #readStates(
     selected: readonly string[],
@@ -229,12 +260,13 @@ export class Steering {
         node,
         isKnown ? notedReport(noted) : answers.get(node) ??
           (isResumed && (noted ?? "unknown") === "unknown"
-            // It may have been deployed: HashiCorp's members have a note.
+            // HashiCorp's members have a note, so this is one of ours, and may be deployed.
             ? { state: "unknown", text: "it does not answer" }
             : { state: "waiting" }),
       );
     }
-    // Those that were taken for HashiCorp's must not be again.
+    // A new rollout notes the silent members as HashiCorp's. A resumed rollout withdraws that note
+    // from members that answer now.
     const isNoted = await this.#note(
       selected.filter((node) =>
         isResumed
@@ -251,10 +283,10 @@ export class Steering {
   async #runWaves(rollout: Rollout, traffic: RolloutTraffic): Promise<void> {
     const { members } = rollout;
     await traffic.begin();
-    // Members that were at work when the last command was killed.
+    // First finish the members that were being deployed when the last command was killed.
     const busy = namesIn(members, "draining", "running");
     if (busy.length > 0) await this.#runWave(rollout, traffic, busy);
-    // The pause after the last wave may have been cut short.
+    // Otherwise repeat the settle time, which the kill may have cut short.
     else await this.#endWave(rollout, traffic, namesIn(members, "ok"));
     while (true) {
       const reason = stopReason(rollout);
@@ -286,6 +318,10 @@ export class Steering {
     await this.#endWave(rollout, traffic, wave);
   }
 
+  /**
+   * Waits for the settle time, and marks members as failed if they have since disappeared or, with
+   * a drain, become unhealthy. Then it waits until the load balancers use the others again.
+   */
   async #endWave(
     rollout: Rollout,
     traffic: RolloutTraffic,
@@ -317,7 +353,7 @@ export class Steering {
   /**
    * Drains members, and waits until no load balancer sends them new requests.
    *
-   * @returns those that are still to be deployed
+   * @returns the members that are still to be deployed
    */
   async #drain(
     traffic: RolloutTraffic,
@@ -342,6 +378,7 @@ export class Steering {
     return pending;
   }
 
+  /** Deploys members that run our agent, and polls them until they have ended or the time is up. */
   async #runOurs(
     { drainMs, timeoutMs }: RolloutPlan,
     traffic: RolloutTraffic,
@@ -368,15 +405,15 @@ export class Steering {
     }
     const text = `not finished within ${formatDuration(timeoutMs)}`;
     for (const node of late ?? []) {
-      this.late.push(node);
+      this.#late.push(node);
       this.#change(node, { state: "unknown", text });
     }
   }
 
   /**
-   * Sends a request to members of a wave, and notes their states.
+   * Sends a request to members of a wave, and records their states.
    *
-   * @returns those that have not ended
+   * @returns the live members that have not reached a final state
    */
   async #askWave(
     request: "drain" | "run",
@@ -411,12 +448,13 @@ export class Steering {
     return pending.filter((node) => alive.has(node));
   }
 
+  /** Deploys members that run HashiCorp's agent, with a single ordinary query. */
   async #runHashiCorp(
     { name, payload, timeoutMs }: RolloutPlan,
     nodes: readonly string[],
   ): Promise<void> {
     if (nodes.length === 0) return;
-    // If nobody has the note, a second command could deploy them again.
+    // Without a stored note, a second command could deploy these members again.
     if (!await this.#note(nodes, "running")) {
       throw new RolloutError("No member answers any more");
     }
@@ -439,7 +477,9 @@ export class Steering {
     await this.#note(nodes.filter((node) => !hasAnswered(node)), "failed");
   }
 
-  /** @returns whether a member has taken the note */
+  /**
+   * Stores a state for HashiCorp's members at our members. Returns whether each note was stored.
+   */
   async #note(nodes: readonly string[], state: MemberState): Promise<boolean> {
     let isTaken = true;
     for (const some of groupsOfTen(nodes)) {
@@ -484,7 +524,7 @@ export class Steering {
     return await this.cluster.ask(request, options);
   }
 
-  /** Renews the lease until the end. */
+  /** Renews the lease until `end` is called. */
   async #renewLease(): Promise<void> {
     const { signal } = this.#ended;
     while (!signal.aborted) {
@@ -499,7 +539,11 @@ export class Steering {
   }
 }
 
-/** @throws {RolloutError} unless all selected members can take part */
+/**
+ * Checks that all selected members can take part.
+ *
+ * @throws {RolloutError} with one line for each member that cannot
+ */
 function refuseUnable(
   { drainMs }: RolloutPlan,
   selected: readonly string[],

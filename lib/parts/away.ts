@@ -1,9 +1,8 @@
 /** The members that an agent expects back, although they are not failed members of its list. */
 
 import type { SerfView } from "../serf/engine.ts";
+import { LEFT_LATELY_MS } from "../serf/limits.ts";
 
-/** A member that has left is expected back for this long, as after a reboot, ms. */
-const LEFT_LATELY_MS = 3_600_000;
 /** Most names in the section of `serf info`. */
 const MISSING_MAX = 256;
 

@@ -40,3 +40,10 @@ export const SERF_LIMITS: SerfLimits = {
   expressionsPerPacket: 64,
   farLTime: FAR_LTIME,
 };
+
+/**
+ * How long a member that has left is expected back, ms. Rollouts, pushes and key rotations count
+ * it as away for this long. An hour is enough for a reboot or an upgrade, and a cluster that has
+ * scaled down does not wait for a whole day.
+ */
+export const LEFT_LATELY_MS = 3_600_000;

@@ -47,7 +47,7 @@ function version(digit: string, pushedMs: number): PushedVersion {
   return { name: "app", sha256: digit.repeat(64), size: 1, pushedMs };
 }
 
-Deno.test("a push that is not to be had does not hide the one before", async () => {
+Deno.test("a push that is not available does not hide the one before", async () => {
   const { keeper, there } = bench();
   const [first, lost] = [version("1", 1), version("2", 2)];
   there.add(first.sha256);

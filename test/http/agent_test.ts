@@ -133,7 +133,7 @@ Deno.test("a mistake of the agent is logged, and not shown", async () => {
   });
   await using port = await servePort(target);
   const problem = await problemOf(await fetch(`${port.url}/v1/agent`));
-  assert.equal(problem, "500 The agent has made a mistake; see its log");
+  assert.equal(problem, "500 Internal error; see the agent's log");
   assert.match(log[0] ?? "", /^ERR agent\.http: Failed to answer .*secret/);
   assert.equal(port.metrics.failures.value, 1);
 });

@@ -23,11 +23,11 @@ POST /v1/events {"name": ""} | 400 name is empty
 POST /v1/events {"name": 1} | 400 name must be a text, not a whole number
 POST /v1/events {"name": "a", "nmae": "b"} | 400 nmae is unknown; did you mean name?
 POST /v1/events [] | 400 The body must be an object, not a list
-POST /v1/events { | 400 The body is no JSON
-POST /v1/events {"name": "a", "name": "b"} | 400 The body is no JSON: the key "name" stands twice
+POST /v1/events { | 400 The body is not valid JSON
+POST /v1/events {"name": "a", "name": "b"} | 400 The body is not valid JSON: the key "name" stands twice
 POST /v1/events "é" | 400 The body is not in UTF-8
 POST /v1/events {"name": "a", "payload": "", "payload_base64": ""} | 400 Send payload or payload_base64, not both
-POST /v1/events {"name": "a", "payload_base64": "?"} | 400 payload_base64 is no base64
+POST /v1/events {"name": "a", "payload_base64": "?"} | 400 payload_base64 is not valid base64
 POST /v1/events {"name": "a"} | 400 user event exceeds limit
 
 POST /v1/queries {"name": "x", "tags": {"a": "("}} | 400 error parsing regexp: missing closing )

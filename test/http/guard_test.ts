@@ -305,7 +305,7 @@ Deno.test("allowedHost() reads names as browsers ask for them", () => {
       ...["", "a.example.com/ui", " a"],
     ]
   ) {
-    const message = `'${text}' is no name of a host`;
+    const message = `'${text}' is not a host name`;
     assert.throws(() => allowedHost(text), { name: "SyntaxError", message });
   }
 });

@@ -7,7 +7,7 @@ import {
   obstacles,
 } from "../../lib/operator/encryption.ts";
 import type { Stage } from "../../lib/parts/keys/encryption_stages.ts";
-import { KEEP_LEFT_MS } from "../../lib/parts/keys/rotation.ts";
+import { LEFT_LATELY_MS } from "../../lib/serf/limits.ts";
 
 function survey(
   members: Readonly<Record<string, MemberStage>>,
@@ -65,8 +65,8 @@ Deno.test("nextStep() accepts plaintext while a member may be restarting", () =>
   const lateAt = (
     nowMs: number,
   ) => [...nextStep(found, nowMs)?.late.keys() ?? []];
-  assert.deepEqual(lateAt(KEEP_LEFT_MS - 1), ["b"]);
-  assert.deepEqual(lateAt(KEEP_LEFT_MS), []);
+  assert.deepEqual(lateAt(LEFT_LATELY_MS - 1), ["b"]);
+  assert.deepEqual(lateAt(LEFT_LATELY_MS), []);
 });
 
 Deno.test("obstacles() finds members without a key, or with another one", () => {

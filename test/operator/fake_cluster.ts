@@ -328,7 +328,7 @@ export class FakeCluster {
     if (plan.drainMs !== undefined) {
       await this.clock.pause(plan.drainMs);
       if (member.ledger !== ledger || isStopped) return;
-      rollout.state = "running";
+      rollout.started();
       for (const { drained } of this.balancers.values()) {
         if (!drained.has(name)) this.inUse.push(name);
       }

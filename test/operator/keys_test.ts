@@ -27,6 +27,6 @@ Deno.test("survey() names a member whose keys cannot be read", async () => {
   assert.deepEqual([...keyrings.keys()], ["good"]);
   assert.deepEqual([...unknown], [[
     "odd",
-    "it has told keys that are not base64",
+    "it has reported keys that are not base64",
   ]]);
 });

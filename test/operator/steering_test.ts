@@ -196,7 +196,7 @@ Deno.test("a hung handler delays only its member, and an abort ends it", async (
   const all = await finish(cluster, begin(plan));
   assert.match(
     all.error,
-    /^Not all members can take part:\nn0: it is still at work on rollout \w+ of deploy; 'serf rollout -abort deploy' ends that$/,
+    /^Not all members can take part:\nn0: it is still busy with rollout \w+ of deploy; 'serf rollout -abort deploy' ends that$/,
   );
   assert.deepEqual(await abort(cluster), { n0: "failed" });
   assert.deepEqual(await abort(cluster), {});

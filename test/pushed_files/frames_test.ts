@@ -82,16 +82,16 @@ function sealer(key: Uint8Array = new Uint8Array(32).fill(7)) {
   return { keyring: new Keyring([key]), nextNonce: () => bytes(12) };
 }
 
-Deno.test("a sealed frame counts only at its place in its connection", () => {
+Deno.test("a sealed frame counts only at its position in its connection", () => {
   const content = bytes(100);
   const packer = new FrameCodec(sealer());
-  packer.session = session;
+  packer.setSession(session);
   const [first, second] = [packer.pack(content), packer.pack(content)]
     .map((frame) => frame.subarray(LENGTH_BYTES));
   assert.ok(first !== undefined && second !== undefined);
   const open = (frame: Uint8Array, at = session, key?: Uint8Array) => {
     const opener = new FrameCodec(sealer(key));
-    opener.session = at;
+    opener.setSession(at);
     return opener.open(frame);
   };
   assert.deepEqual(open(first), content);

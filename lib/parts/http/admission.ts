@@ -1,14 +1,14 @@
 /**
- * Who may stay at the HTTP port.
+ * Admission control of the HTTP port: it limits connections, streams and buffered answers.
  *
- * - A client that sends or accepts nothing for too long loses its connection.
- * - A connection that waits for its client, to send or to read, may be closed for a newcomer,
- *   the oldest of the source with the most of them first. One that waits for the agent, or has
- *   a stream, keeps its place.
- * - A stream that finds no place is refused. One source gets at most half of them, except for
+ * - A client that sends or reads nothing for too long loses its connection.
+ * - When all slots are taken, a new connection may evict one that is waiting for its client. The
+ *   victim is the oldest of the source with the most such connections. A connection that is waiting
+ *   for the agent, or has a stream, is never evicted.
+ * - A stream beyond the limit is refused. One source gets at most half of the streams, unless it is
  *   this machine, where a proxy may run.
- * - If the answers that are being sent take too much memory, the readers that have been at it
- *   for longest lose their connections.
+ * - If the answers being sent take too much memory, the connections with the oldest answers are
+ *   closed.
  */
 
 import type { Caller } from "../../access/rights.ts";
@@ -20,39 +20,40 @@ import type { HttpPeer, Pieces } from "./message.ts";
 import type { HttpMetrics } from "./metrics.ts";
 import { Problem } from "./problem.ts";
 
-/** Time between searches for overdue connections, ms. */
+/** The interval between two scans for connections that have passed their deadlines, ms. */
 const SWEEP_INTERVAL_MS = 1_000;
-/** How long the port waits for answers when it closes, ms. */
+/** How long a closing port waits for the last answers to be sent, ms. */
 const CLOSE_LIMIT_MS = 1_000;
-/** What clients wait before they ask for a stream again, s. */
+/** How long a refused client should wait before it asks for a stream again, s. */
 const RETRY_AFTER = "10";
 
-/** The part of the connections that may be streams if the process may open few files. */
+/** The share of the slots that streams may take, if the limit on open files reduces the slots. */
 const STREAMS_SHARE = 0.75;
 
-/** A connection; see `connection.ts`. */
+/** What admission control needs from a connection; see `connection.ts`. */
 export interface Client {
-  /** When it exceeds the limit of its present phase; `Infinity` if it has none. */
-  deadlineMs: number;
-  /** Ends it after the answer that is being sent. */
+  /** When its current phase times out; `Infinity` if the phase has no timeout. */
+  readonly deadlineMs: number;
+  /** Moves the deadline later. */
+  extendDeadline(ms: number): void;
+  /** Closes the connection after the current answer. */
   end(): void;
-  /** Ends it immediately. */
+  /** Closes the connection immediately. */
   drop(): void;
 }
 
 export class Admission {
   readonly #slots: ClientSlots<Client>;
   readonly #fit: Fit;
-  /** Streams and waiting requests, by a function that ends each; the value is its source. */
+  /** The open streams and long polls. The key is a function that ends one, the value its source. */
   readonly #streams = new Map<(reason: string) => void, string>();
-  /** What each connection is being sent; the answer that was begun first at the front. */
+  /** The answer that each connection is sending, the oldest first. */
   readonly #answers = new Map<Client, Pieces>();
-  /** How many of these answers have a piece. */
+  /** For each buffer, how many pieces of these answers refer to it. */
   readonly #uses = new Map<ArrayBufferLike, number>();
-  /** The memory of all answers that are being sent; what several share counts once. */
-  answerBytes = 0;
+  #answerBytes = 0;
   readonly #sweeper: ReturnType<typeof setInterval>;
-  /** When the last search for overdue connections was. */
+  /** When the last scan for overdue connections ran. */
   #sweptMs = monotonicMs();
   #onEmpty = () => {};
 
@@ -67,7 +68,12 @@ export class Admission {
     this.#sweeper = setInterval(() => this.#sweep(), SWEEP_INTERVAL_MS);
   }
 
-  /** @returns whether the connection has got a place, perhaps that of another one */
+  /** The memory of all answers that are being sent. A shared buffer counts once. */
+  get answerBytes(): number {
+    return this.#answerBytes;
+  }
+
+  /** Gives a connection a slot, if necessary by evicting another. Otherwise it drops it. */
   admit(connection: Client, source: string): boolean {
     const outcome = this.#slots.allocate(connection, source);
     const isPlaced = outcome.kind === "placed";
@@ -80,13 +86,20 @@ export class Admission {
     return isPlaced;
   }
 
-  /** The agent has work to do for the client, or only waits for it. */
+  /**
+   * A busy connection is waiting for the agent rather than for its client, and is never evicted.
+   */
   setBusy(connection: Client, isBusy: boolean): void {
     if (isBusy) this.#slots.hold(connection);
     else this.#slots.release(connection);
   }
 
-  /** @param pieces the answer that is being sent, unless it is a stream; none after its end */
+  /**
+   * Accounts for the answer that a connection is sending. If answers then take too much memory, it
+   * drops the connections with the oldest ones. Streams are not counted.
+   *
+   * @param pieces the bytes of the answer; empty when it has been sent
+   */
   setAnswer(connection: Client, pieces: Pieces): void {
     this.#count(this.#answers.get(connection) ?? [], -1);
     this.#answers.delete(connection);
@@ -108,11 +121,11 @@ export class Admission {
       if (uses === 0) this.#uses.delete(buffer);
       else this.#uses.set(buffer, uses);
       const isFirstOrLast = uses === (change === 1 ? 1 : 0);
-      if (isFirstOrLast) this.answerBytes += change * buffer.byteLength;
+      if (isFirstOrLast) this.#answerBytes += change * buffer.byteLength;
     }
   }
 
-  /** The connection has ended. */
+  /** Frees the slot of a connection that has closed. */
   remove(connection: Client): void {
     this.setAnswer(connection, []);
     this.#slots.remove(connection);
@@ -125,8 +138,8 @@ export class Admission {
     const lateMs = Math.max(0, nowMs - this.#sweptMs - SWEEP_INTERVAL_MS);
     this.#sweptMs = nowMs;
     for (const connection of this.#slots.all()) {
-      // The time in which this process did not run is not that of its clients.
-      connection.deadlineMs += lateMs;
+      // If this process was paused, that time must not count against its clients.
+      connection.extendDeadline(lateMs);
       if (nowMs <= connection.deadlineMs) continue;
       this.metrics.timeouts.add();
       connection.drop();
@@ -140,7 +153,7 @@ export class Admission {
     end: (reason: string) => void,
   ): () => void {
     const { connectionsMax, streamsMax: wanted } = this.limits;
-    // Streams keep their places, so a smaller table still needs room for other requests.
+    // Streams are never evicted, so with fewer slots some must stay free for other requests.
     const slots = this.#fit(connectionsMax);
     const streamsMax = slots < connectionsMax
       ? Math.min(wanted, Math.floor(slots * STREAMS_SHARE))
@@ -167,7 +180,7 @@ export class Admission {
     };
   }
 
-  /** Ends all streams and waiting requests, then the connections after their answers. */
+  /** Ends all streams and long polls, and closes each connection after its answer or after 1 s. */
   async close(): Promise<void> {
     clearInterval(this.#sweeper);
     for (const end of [...this.#streams.keys()]) end("This port closes");

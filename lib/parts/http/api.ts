@@ -1,4 +1,4 @@
-/** All endpoints of the HTTP port. */
+/** Builds the router of the HTTP port with all its endpoints. */
 
 import type { Admission } from "./admission.ts";
 import { App } from "./app.ts";
@@ -21,8 +21,8 @@ import { addQueries } from "./routes/queries.ts";
 import { addWhy } from "./routes/why.ts";
 
 /**
- * @param hosts names of this agent; see `browser_guard.ts`
- * @param parts their own endpoints
+ * @param hosts the host names of this agent; see `browser_guard.ts`
+ * @param parts the endpoints that optional parts of the agent add
  */
 export function makeApi(
   agent: HttpTarget,

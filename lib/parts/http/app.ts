@@ -1,12 +1,13 @@
 /**
- * Finds the endpoint of a request, checks the request, and turns errors into answers.
+ * The router of the HTTP port. It finds the endpoint of a request, checks the caller and the input,
+ * and turns errors into answers.
  *
  *     request ─▶ host, origin ─▶ endpoint ─▶ caller ─▶ parameters, body ─▶ rights
  *                                                                            │
- *                      answer ◀── log of changes ◀── endpoint's function ◀───┘
+ *                          answer ◀── audit log ◀── endpoint's function ◀───┘
  *
- * Our own router because thirty paths need little: most of this file checks rights and
- * input, which a library such as hono would leave to us.
+ * We have our own router because thirty paths need little routing. Most of this file checks rights
+ * and input, which a library such as hono would leave to us.
  */
 
 import {
@@ -51,7 +52,7 @@ import {
   suggestion,
 } from "../../kit/schema.ts";
 
-/** Sent with every answer that does not say otherwise. */
+/** The default headers of every answer. An endpoint can override them. */
 const HEADERS = {
   "Cache-Control": "no-store",
   "Cross-Origin-Resource-Policy": "same-origin",
@@ -60,22 +61,25 @@ const HEADERS = {
 const JSON_TYPE = { "Content-Type": "application/json" };
 
 export class App {
-  readonly endpoints: Endpoint[] = [];
+  readonly #endpoints: Endpoint[] = [];
 
-  /** @param hosts names of this agent; see `browser_guard.ts` */
+  /** @param hosts the host names of this agent; see `browser_guard.ts` */
   constructor(
     readonly agent: HttpTarget,
     readonly admission: Admission,
     readonly hosts: ReadonlySet<string>,
   ) {}
 
+  get endpoints(): readonly Endpoint[] {
+    return this.#endpoints;
+  }
+
   /**
    * Adds an endpoint.
    *
-   * @param paths one path, or several that mean the same. They may have names in braces:
-   * `/v1/members/{name}`
-   * @param handle gets what passes the request on to the agent, if the endpoint does that. By
-   * default, it does only that, and the answer is empty
+   * @param paths a path, or several aliases. Parameters stand in braces: `/v1/members/{name}`
+   * @param handle makes the answer. Its second argument sends the request in `spec.forwards` to the
+   *   agent. The default only does that, and answers 204.
    */
   add<
     const P extends string,
@@ -92,7 +96,7 @@ export class App {
     const { forwards } = spec;
     const argsOf = (call: Call<P, Q, B>) => spec.args?.(call) as ArgsOf<R>;
     for (const path of [paths].flat()) {
-      this.endpoints.push({
+      this.#endpoints.push({
         method,
         path,
         pattern: patternOf(path),
@@ -108,7 +112,11 @@ export class App {
     }
   }
 
-  /** Answers a request. @throws {ClientGone} */
+  /**
+   * Answers a request. Errors become problem documents, and unexpected ones are also logged.
+   *
+   * @throws {ClientGone} if the client disconnects while its body is read
+   */
   async answer(request: HttpRequest): Promise<HttpAnswer> {
     const metrics = this.agent.metrics.of(HTTP_METRICS);
     const startMs = monotonicMs();
@@ -124,9 +132,11 @@ export class App {
       let problem = error as Problem;
       if (!(error instanceof Problem)) {
         const { stack = error } = error as Error;
-        const text = `Failed to answer ${pathOf(request)}: ${stack}`;
-        this.agent.log("ERR", `agent.http: ${text}`);
-        problem = new Problem(500, "The agent has made a mistake; see its log");
+        this.agent.log(
+          "ERR",
+          `agent.http: Failed to answer ${pathOf(request)}: ${stack}`,
+        );
+        problem = new Problem(500, "Internal error; see the agent's log");
       }
       (problem.status < 500 ? metrics.problems : metrics.failures).add();
       answer = problem.toAnswer();
@@ -140,7 +150,8 @@ export class App {
     refuseForeignPages(request, this.hosts);
     const path = pathOf(request);
     if (request.method === "OPTIONS") {
-      // Health checks ask so by default. It lets no web page of others use the methods.
+      // Some health checks use OPTIONS by default. The answer has no CORS headers, so it allows
+      // nothing to other sites.
       const headers = { Allow: allowText(this.#methodsAt(path)) };
       return { status: 204, headers, body: "" };
     }
@@ -153,7 +164,7 @@ export class App {
     const hasToken = querySchema.properties?.token !== undefined;
     const parameter = hasToken ? parameters.get("token") : undefined;
     const caller = await this.#identify(request, tokenOf(request, parameter));
-    // Before the body, so that strangers cannot make us read one.
+    // Check rights before the body if possible, so that strangers cannot make us read one.
     if (typeof scope !== "function") {
       this.#requireRights(caller, scope, request);
     }
@@ -180,7 +191,7 @@ export class App {
     const answer = await this.#carryOut(endpoint, call);
     const { body } = answer;
     try {
-      // The request may have waited for minutes, and the token may have ended meanwhile.
+      // Check again: a long poll may have waited for minutes, and the token may have expired.
       if (body !== "") this.#requireRights(caller, scopes, request);
     } catch (error) {
       if (isByteStream(body)) body.close();
@@ -191,7 +202,7 @@ export class App {
       : answer;
   }
 
-  /** Calls the endpoint, and logs the change that it makes. */
+  /** Calls the endpoint. If it changes something, the change and its result go to the audit log. */
   async #carryOut(endpoint: Endpoint, call: AnyCall): Promise<HttpAnswer> {
     const change = endpoint.changeOf(call);
     let result = "ok";
@@ -207,6 +218,11 @@ export class App {
     }
   }
 
+  /**
+   * Finds the endpoint for a method and a path.
+   *
+   * @throws {Problem} 404 or 405 if there is none
+   */
   #find(method: string, path: string): Endpoint {
     const wanted = method === "HEAD" ? "GET" : method;
     const found = this.endpoints.find((endpoint) =>
@@ -219,7 +235,11 @@ export class App {
     });
   }
 
-  /** @throws {Problem} if there is no endpoint */
+  /**
+   * Returns the methods that a path supports.
+   *
+   * @throws {Problem} 404 with a suggestion if the path is unknown
+   */
   #methodsAt(path: string): readonly Method[] {
     const there = this.endpoints.filter(({ pattern }) =>
       path === "*" || pattern.test(path)
@@ -233,7 +253,7 @@ export class App {
     { headers, peer }: HttpRequest,
     token: string | undefined,
   ): Promise<Caller> {
-    // A proxy on this machine may pass on requests from elsewhere.
+    // A request from a local proxy may come from anywhere, so it must not count as local.
     const isForwarded = PROXY_HEADERS.some((name) => headers.has(name));
     const from = isForwarded ? `${PROXY_PREFIX}${peer.from}` : peer.from;
     const caller = await this.agent.access.identify(token, from);
@@ -241,7 +261,11 @@ export class App {
     return caller;
   }
 
-  /** @throws {Problem} unless the caller has all of the rights */
+  /**
+   * Checks that the caller has all of these rights.
+   *
+   * @throws {Problem} 403 if its token lacks one, and 401 if it has no token
+   */
   #requireRights(
     caller: Caller,
     scopes: Scope | readonly Scope[],
@@ -263,16 +287,16 @@ export class App {
 }
 
 /**
- * Carries out a request to the agent.
+ * Runs a call to the agent, and maps its errors to HTTP statuses.
  *
- * @throws {Problem} 400 for a mistake in the request, 409 if the agent cannot do it now,
- * 502 if it depends on other members that have not done it
+ * @throws {Problem} 400 for an invalid request, 409 if the agent's state does not allow it, and 502
+ *   for other failures, such as members that did not respond
  */
 export async function perform<T>(run: () => T | Promise<T>): Promise<T> {
   try {
     return await run();
   } catch (error) {
-    // Our own mistake; the log needs the whole error.
+    // A TypeError is our own bug, which `answer` logs with its stack.
     if (error instanceof TypeError || error instanceof Problem) throw error;
     const isMistake = error instanceof RangeError ||
       error instanceof SyntaxError;
@@ -282,9 +306,9 @@ export async function perform<T>(run: () => T | Promise<T>): Promise<T> {
 }
 
 /**
- * As `ask`, for a request that the agent refuses only if there is nothing of that name.
+ * Runs a request that the agent refuses only if the named thing does not exist.
  *
- * @throws {Problem} 404
+ * @throws {Problem} 404 for any error
  */
 export async function found<T>(ask: () => Promise<T>): Promise<T> {
   try {
@@ -309,20 +333,20 @@ const REFUSALS = {
   wrong: unauthorized("The token is not known here"),
 };
 
-/** Most requests have none, and to look for them takes a while. */
+/** Most requests have no parameters, and need not pay for a `URLSearchParams`. */
 const NO_PARAMETERS = new Map<string, string>();
 
-/** Headers by which a proxy says that it asks for somebody else. */
+/** The headers by which a proxy shows that it forwards another client's request. */
 const PROXY_HEADERS = ["forwarded", "via", "x-forwarded-for", "x-real-ip"];
 
-/** What a client sends that has neither a user nor a password, such as Prometheus 2.28. */
+/** An empty user and password, as clients such as Prometheus 2.28 send. */
 const NO_CREDENTIALS = /^Basic +Og==$/i;
 
 /**
- * The token of a request. Programs for Consul send theirs in `X-Consul-Token`, and old ones
- * in the parameter `token`; `Authorization` is then for a proxy on the way.
+ * Returns the token of a request. Consul's clients send it in `X-Consul-Token`, and old ones in the
+ * parameter `token`. Those take precedence, because `Authorization` may be meant for a proxy.
  *
- * @throws {Problem} if the only credentials are no token
+ * @throws {Problem} 401 if `Authorization` is the only credential, and is not a bearer token
  */
 function tokenOf(
   { headers }: HttpRequest,
@@ -337,12 +361,12 @@ function tokenOf(
   throw unauthorized("Authorization must be 'Bearer TOKEN'");
 }
 
-/** For the log: parameters may be secrets. */
+/** Returns the path without its query, which may contain a token and must not be logged. */
 function pathOf({ target }: HttpRequest): string {
   return target.replace(/\?.*/s, "");
 }
 
-/** The same stream, which ends when the caller loses the rights for it. */
+/** Wraps a stream so that it ends when the caller loses the rights to read it. */
 function endedWithRights(
   stream: ByteStream,
   access: AccessControl,
@@ -361,7 +385,7 @@ function endedWithRights(
   };
 }
 
-/** Source: RFC 9110, section 10.2.1. */
+/** Formats the header `Allow`. Source: RFC 9110, section 10.2.1. */
 function allowText(methods: readonly Method[]): string {
   const all = methods.flatMap((method) =>
     method === "GET" ? [method, "HEAD"] : method
@@ -369,7 +393,7 @@ function allowText(methods: readonly Method[]): string {
   return [...new Set([...all, "OPTIONS"])].join(", ");
 }
 
-/** Matches the paths of an endpoint. Its groups are the names in braces. */
+/** Compiles a path into a regular expression, with a named group for each parameter in braces. */
 function patternOf(path: string): RegExp {
   const source = path.replaceAll(".", "\\.")
     .replace(/\{\+(\w+)\}/, "(?<$1>.*)")
@@ -377,7 +401,7 @@ function patternOf(path: string): RegExp {
   return new RegExp(`^${source}$`);
 }
 
-/** The parts of a path that are in the braces of its endpoint, decoded. */
+/** Returns the decoded values of a path's parameters. */
 function partsOf({ pattern }: Endpoint, path: string): Record<string, string> {
   const { groups } = pattern.exec(path) ?? {};
   return groups === undefined ? {} : Object.fromEntries(
@@ -391,12 +415,16 @@ function partsOf({ pattern }: Endpoint, path: string): Record<string, string> {
   );
 }
 
-/** Converts the texts of parameters to the types of their schemas. */
+/**
+ * Converts query parameters to the types of their schemas, and validates them.
+ *
+ * @throws {Problem} 400 if one is unknown, repeated or invalid
+ */
 function readQuery(
   schema: JsonSchema,
   parameters: Iterable<[string, string]>,
 ): Record<string, unknown> {
-  // Without a prototype, so that every name is an ordinary one.
+  // The object has no prototype, so that names such as `__proto__` are ordinary keys.
   const values: Record<string, unknown> = Object.create(null);
   const { properties = {} } = schema;
   for (const [name, value] of parameters) {
@@ -415,7 +443,7 @@ function readQuery(
   return values;
 }
 
-/** The value of a text; the same text if it is of another type. */
+/** Parses a number or boolean. An invalid text is returned as it is, and fails the validation. */
 function converted(text: string, schema: JsonSchema | undefined): unknown {
   switch (schema?.type) {
     case "integer":
@@ -434,7 +462,7 @@ async function readBody(
   { isLenient = false }: { readonly isLenient?: boolean },
 ): Promise<unknown> {
   const type = request.headers.get("content-type");
-  // Web pages of others can send other types without asking.
+  // Other sites can make a browser send other content types without a CORS preflight.
   if (!isLenient && !/^application\/json *(;|$)/i.test(type ?? "")) {
     throw new Problem(
       415,
@@ -442,7 +470,7 @@ async function readBody(
         (type === undefined ? "" : `, not ${type}`),
     );
   }
-  // Some programs on Windows begin with a byte order mark.
+  // Some programs on Windows start the body with a byte order mark.
   const text = decodeText(await request.body())?.replace(/^\ufeff/, "");
   if (text === undefined) throw new Problem(400, "The body is not in UTF-8");
   let value: unknown;
@@ -450,7 +478,7 @@ async function readBody(
     value = parseJson(text);
     if (!isLenient) refuseRepeats(readJson(text));
   } catch (error) {
-    throw new Problem(400, `The body is no JSON: ${(error as Error).message}`);
+    throw new Problem(400, `The body is not valid JSON: ${(error as Error).message}`);
   }
   if (isLenient) value = withSchemaCase(value, schema);
   const mistake = mistakeIn(schema, value);
@@ -458,7 +486,7 @@ async function readBody(
   return value;
 }
 
-/** The same object with the keys as the schema writes them. */
+/** Rewrites the keys of an object in the case that the schema has, since Go ignores case. */
 function withSchemaCase(
   value: unknown,
   { properties = {} }: JsonSchema,

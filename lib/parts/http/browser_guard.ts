@@ -1,14 +1,13 @@
 /**
- * Protects the port from web pages of others, which a browser on this machine may show.
+ * Protects the port from web pages of other sites, which a browser near the agent may load.
  *
- * - A page can have its own name resolved to our address, and then read our answers as
- *   its own ("DNS rebinding"). So a request must name a host that is ours: any IP
- *   address, `localhost`, the machine's name, the one in the address of the port, or one
- *   in `http.allow_hosts`.
- * - A page can send requests without reading the answers. Browsers say where such a
- *   request comes from (`Origin`), so it must come from our own pages.
- * - For an image or a `no-cors` GET, browsers send no `Origin`, but `Sec-Fetch-Site`. They
- *   send that header only to HTTPS and loopback addresses.
+ * - A site can point its own name at our address, and then read our answers as its own (DNS
+ *   rebinding). So `Host` must be ours: any IP address, `localhost`, the machine's name, the name
+ *   in the address of the port, or a name in `http.allow_hosts`.
+ * - A page can send requests without reading the answers (cross-site request forgery). Browsers
+ *   then send `Origin`, which must be our own.
+ * - For an image or a `no-cors` GET, browsers send `Sec-Fetch-Site` instead of `Origin`. They send
+ *   it only to HTTPS and loopback addresses.
  *
  * Sources: Fetch standard, "Origin header"; W3C, "Fetch Metadata Request Headers".
  */
@@ -17,7 +16,12 @@ import { parseIp } from "../../kit/address.ts";
 import type { HttpRequest } from "./message.ts";
 import { Problem } from "./problem.ts";
 
-/** @param hosts names of this agent, in lower case and without ports */
+/**
+ * Refuses a request that a page of another site may have sent.
+ *
+ * @param hosts the host names of this agent, in lower case and without ports
+ * @throws {Problem} 421 for an unknown host, and 403 for another origin
+ */
 export function refuseForeignPages(
   request: HttpRequest,
   hosts: ReadonlySet<string>,
@@ -26,9 +30,9 @@ export function refuseForeignPages(
   const host = headers.get("host");
   const name = hostnameOf(host ?? "");
   const isOurs = hosts.has(name) || parseIp(name) !== undefined ||
-    // Every browser names the host; health checks of load balancers may not.
+    // Every browser sends `Host`, but the health checks of load balancers may not.
     host === undefined ||
-    // Browsers cannot open a Unix socket, and its clients send any name.
+    // Browsers cannot open a Unix socket, and other clients send an arbitrary name there.
     peer.source === "";
   if (!isOurs) {
     throw new Problem(
@@ -53,10 +57,13 @@ export function refuseForeignPages(
   );
 }
 
-/** The addresses at which a browser opens the dashboard. */
+/** The paths at which a browser opens the dashboard. */
 const DASHBOARD = /^\/(ui\/?)?(\?|$)/;
 
-/** Other pages may lead to the dashboard, and people may click a link to anything. */
+/**
+ * Judges a request without `Origin`. Other sites may navigate to the dashboard, and a user may
+ * follow a link to any path. Every other cross-site request is foreign.
+ */
 function isSentByForeignPage({ headers, target }: HttpRequest): boolean {
   const site = headers.get("sec-fetch-site");
   if (site !== "cross-site" && site !== "same-site") return false;
@@ -65,18 +72,18 @@ function isSentByForeignPage({ headers, target }: HttpRequest): boolean {
 }
 
 /**
- * Reads a name of `http.allow_hosts`, in the form that `refuseForeignPages` compares.
+ * Normalises a name from `http.allow_hosts` for `refuseForeignPages`.
  *
- * @throws {SyntaxError} if no browser could ask for it
+ * @throws {SyntaxError} if it is not a plain host name
  */
 export function allowedHost(text: string): string {
   const name = hostnameOf(text);
   const isWhole = name.length >= text.replace(/\.$/, "").length;
   if (isWhole && /^[\w-]+(\.[\w-]+)*$/.test(name)) return name;
-  throw new SyntaxError(`'${text}' is no name of a host`);
+  throw new SyntaxError(`'${text}' is not a host name`);
 }
 
-/** The name in `name:port`, or the address in `[v6]:port`. */
+/** Returns the name in `name:port` or the address in `[v6]:port`, in lower case. */
 function hostnameOf(host: string): string {
   const match = /^\[(.*)\](?::\d*)?$|^(.*?)\.?(?::\d*)?$/.exec(host);
   return (match?.[1] ?? match?.[2] ?? "").toLowerCase();

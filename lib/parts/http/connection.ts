@@ -1,17 +1,18 @@
 /**
- * One connection of the HTTP port.
+ * One connection of the HTTP port: it reads requests, and writes their answers in order.
  *
  *     waiting ──first byte──▶ receiving ──whole head──▶ answering ──▶ waiting
  *        │                        │                        │
- *        idle limit          request limit      stalled limit, client gone ──▶ closed
+ *     idle timeout        request timeout     stall timeout, client gone ──▶ closed
  *
- * Every phase but one has a limit: while an endpoint waits for something that it will
- * stream or return, the endpoint decides. `Admission` looks for overdue connections once
- * a second, which costs less than a timer for each request.
+ * Every phase has a timeout, except while an endpoint is making its answer or waiting for the next
+ * record of a stream. `Admission` scans for overdue connections once a second, which costs less
+ * than a timer for each request.
  *
- * Our own implementation of HTTP/1.1 because `node:http` takes 4 MB of memory more and opens
- * 100 ms later, and `Deno.serve` has no limit on the time for headers, on their size, or on
- * connections: strangers could use up the file descriptors that the agent needs for gossip.
+ * We implement HTTP/1.1 ourselves. `node:http` takes 4 MB more memory and opens 100 ms later.
+ * `Deno.serve` limits neither the time for headers, nor their size, nor the connections, so
+ * strangers could use up the file descriptors that the agent needs for gossip.
+ *
  * Source: RFC 9112.
  */
 
@@ -33,7 +34,7 @@ import {
 } from "./message.ts";
 import { Problem, STATUS_TEXTS } from "./problem.ts";
 
-/** A connection in the clear or with TLS. */
+/** A plaintext or TLS connection. */
 export interface HttpConn {
   read(into: Uint8Array): Promise<number | null>;
   write(bytes: Uint8Array): Promise<number>;
@@ -46,7 +47,7 @@ export interface HttpConnectionOptions {
   readonly peer: HttpPeer;
   readonly admission: Admission;
   readonly api: {
-    /** Answers a request. It fails only with `ClientGone`. */
+    /** Answers a request. The only error that it throws is `ClientGone`. */
     answer(request: HttpRequest): Promise<HttpAnswer>;
   };
 }
@@ -54,19 +55,19 @@ export interface HttpConnectionOptions {
 const CONTINUE = utf8Bytes("HTTP/1.1 100 Continue\r\n\r\n");
 const LINE_END = utf8Bytes("\r\n");
 const LAST_CHUNK = utf8Bytes("0\r\n\r\n");
-/** Bytes that are copied to be written at once. Longer ones stay where they are. */
+/** Pieces up to this total size are copied into one write, bytes. Larger answers are not copied. */
 const JOINED_BYTES_MAX = 32_768;
-/** How long a client may be silent before it ends its side, after we have ended ours, ms. */
+/** After we have closed our side, a client may be silent for this long before we drop it, ms. */
 const LINGER_MS = 2_000;
 
 export class HttpConnection implements Client {
   readonly #input: RequestInput;
-  deadlineMs = Infinity;
+  #deadlineMs = Infinity;
   #isAnswering = false;
   #isWatching = false;
   #isEnding = false;
   #isClosed = false;
-  /** Called when the client disconnects during an answer. */
+  /** The listeners to call if the client disconnects during the current answer. */
   #onGone: (() => void)[] = [];
 
   constructor(
@@ -76,6 +77,14 @@ export class HttpConnection implements Client {
     this.#input = new RequestInput((into) => conn.read(into));
     this.#setDeadline("requestMs");
     disableDelay(conn);
+  }
+
+  get deadlineMs(): number {
+    return this.#deadlineMs;
+  }
+
+  extendDeadline(ms: number): void {
+    this.#deadlineMs += ms;
   }
 
   /** Serves requests until the connection ends. */
@@ -102,7 +111,7 @@ export class HttpConnection implements Client {
     this.options.admission.remove(this);
   }
 
-  /** @returns whether another request may follow */
+  /** Reads and answers one request. Returns whether another request may follow. */
   async #serveOne(): Promise<boolean> {
     const { admission, peer } = this.options;
     let head: RequestHead;
@@ -121,20 +130,22 @@ export class HttpConnection implements Client {
       return false;
     }
     this.#isAnswering = true;
-    this.deadlineMs = Infinity;
+    this.#deadlineMs = Infinity;
     admission.setBusy(this, true);
     await takeTurn(peer.source);
     const isKeepAlive = await this.#answer(head);
     this.#isAnswering = false;
     this.#onGone = [];
-    // A stream has promised to keep the connection before `end` was called.
+    // A stream may have sent its keep-alive header before `end` was called, so check again.
     if (!isKeepAlive || this.#isEnding || this.#isClosed) return false;
     admission.setBusy(this, false);
     this.#setDeadline("idleMs");
     return true;
   }
 
-  /** @returns whether the connection can be used again */
+  /**
+   * Passes a request to the router, and sends the answer. Returns whether to keep the connection.
+   */
   async #answer(head: RequestHead): Promise<boolean> {
     let hasBody = head.bodyLength !== 0;
     const answer = await this.options.api.answer({
@@ -150,7 +161,7 @@ export class HttpConnection implements Client {
         this.#watchForDisconnect().catch(() => this.drop());
       },
     });
-    // The rest of a body would be taken for the next request.
+    // An unread body would be mistaken for the next request, so the connection must close.
     const isKeepAlive = head.isKeepAlive && !hasBody && !this.#isEnding;
     return await this.#send(answer, { ...head, isKeepAlive });
   }
@@ -167,17 +178,17 @@ export class HttpConnection implements Client {
       await this.#write(CONTINUE);
     }
     this.#setDeadline("requestMs");
-    // Anyone can announce a body and not send it.
+    // A client can announce a body and never send it, so it may be evicted meanwhile.
     admission.setBusy(this, false);
     const body = bodyLength === undefined
       ? await this.#input.chunks(bodyBytesMax)
       : await this.#input.readInto(new Uint8Array(bodyLength));
     admission.setBusy(this, true);
-    this.deadlineMs = Infinity;
+    this.#deadlineMs = Infinity;
     return body;
   }
 
-  /** @returns whether the connection can be used again */
+  /** Writes an answer. Returns whether to keep the connection. */
   async #send(answer: HttpAnswer, request: AnsweredRequest): Promise<boolean> {
     const { body, status = 200 } = answer;
     if (isByteStream(body)) {
@@ -191,7 +202,7 @@ export class HttpConnection implements Client {
     const head = headOf(answer, request, length);
     const isHeadOnly = isBodyless || request.method === "HEAD";
     const all = joined(isHeadOnly ? [head] : [head, ...pieces]);
-    // Nothing would tell the end.
+    // `drop` has already run, so nothing would release the memory that `setAnswer` counts.
     if (this.#isClosed) throw new ClientGone();
     this.options.admission.setAnswer(this, all);
     await this.#writeAll(all);
@@ -199,13 +210,13 @@ export class HttpConnection implements Client {
     return request.isKeepAlive;
   }
 
-  /** @returns whether the connection can be used again */
+  /** Writes a stream until it ends. Returns whether to keep the connection. */
   async #sendStream(
     answer: HttpAnswer,
     stream: ByteStream,
     { isKeepAlive, isHttp11, method }: AnsweredRequest,
   ): Promise<boolean> {
-    // Without chunks, the end of the connection is the end of the stream.
+    // HTTP/1.0 has no chunks, so only closing the connection can end the stream.
     const isReusable = isKeepAlive && isHttp11;
     const coding = isHttp11 ? "Transfer-Encoding: chunked\r\n" : "";
     try {
@@ -218,7 +229,7 @@ export class HttpConnection implements Client {
       while (true) {
         const read = await stream.read();
         if (read === undefined) break;
-        // A change wakes all readers of a stream.
+        // One change wakes all readers of a stream, so let other work run between them.
         await takeTurn(this.options.peer.source);
         await this.#writeAll(
           isHttp11 ? chunks.of(read, () => chunkOf(read)) : piecesOf(read),
@@ -238,7 +249,7 @@ export class HttpConnection implements Client {
     }
   }
 
-  /** Writes all the bytes, which may take long while the client accepts some. */
+  /** Writes all bytes. The timeout starts again whenever the client accepts some of them. */
   async #write(bytes: Uint8Array): Promise<void> {
     if (this.#isClosed) throw new ClientGone();
     await writeAll({
@@ -247,17 +258,17 @@ export class HttpConnection implements Client {
         return this.conn.write(unwritten);
       },
     }, bytes);
-    this.deadlineMs = Infinity;
+    this.#deadlineMs = Infinity;
   }
 
-  /** Reads on during an answer, to notice that the client disconnects. */
+  /** Keeps reading during an answer, to notice when the client disconnects. */
   async #watchForDisconnect(): Promise<void> {
     if (this.#isWatching) return;
     this.#isWatching = true;
     const { headBytesMax } = this.options.admission.limits;
     while (this.#isAnswering && this.#input.waitingBytes <= headBytesMax) {
       if (await this.#input.fill()) continue;
-      // A later request of this connection would have its own listeners.
+      // After the answer, the listeners would belong to a later request.
       if (this.#isAnswering) this.#announceGone();
       break;
     }
@@ -270,28 +281,28 @@ export class HttpConnection implements Client {
     for (const listener of listeners) listener();
   }
 
-  /** Begins a phase that has this limit. */
+  /** Starts the timeout of a phase. */
   #setDeadline(name: "requestMs" | "idleMs" | "stalledMs"): void {
     const { limits } = this.options.admission;
-    this.deadlineMs = monotonicMs() + limits[name];
+    this.#deadlineMs = monotonicMs() + limits[name];
   }
 
   /**
-   * Ends our side first and waits for the client to end its own, for as long as a request may
-   * take. Closing with unread bytes would reset the connection and might destroy the answer.
+   * Closes our side, and discards input until the client closes its side, at most for `requestMs`.
+   * Closing with unread bytes would reset the connection, and might destroy the last answer.
    */
   async #linger(): Promise<void> {
     const endMs = monotonicMs() + this.options.admission.limits.requestMs;
     this.options.admission.setBusy(this, false);
-    this.deadlineMs = monotonicMs() + LINGER_MS;
+    this.#deadlineMs = monotonicMs() + LINGER_MS;
     await this.conn.closeWrite();
     while (await this.#input.discard()) {
-      this.deadlineMs = Math.min(monotonicMs() + LINGER_MS, endMs);
+      this.#deadlineMs = Math.min(monotonicMs() + LINGER_MS, endMs);
     }
   }
 }
 
-/** What the form of an answer depends on. */
+/** The properties of a request that decide the framing of its answer. */
 type AnsweredRequest =
   & Pick<RequestHead, "isKeepAlive" | "isHttp11">
   & Partial<Pick<RequestHead, "method">>;
@@ -301,13 +312,13 @@ function headOf(
   { isKeepAlive, isHttp11 }: AnsweredRequest,
   length: string,
 ): Uint8Array {
-  // Clients of HTTP/1.0 would wait for the end. Source: RFC 9112, appendix C.2.2.
+  // An HTTP/1.0 client expects a close unless we say otherwise. Source: RFC 9112, appendix C.2.2.
   const connection = !isKeepAlive ? "close" : isHttp11 ? "" : "keep-alive";
   let text = `HTTP/1.1 ${status} ${STATUS_TEXTS[status] ?? ""}\r\n` +
     `Date: ${httpDate()}\r\n${length}` +
     (connection === "" ? "" : `Connection: ${connection}\r\n`);
   for (const name in headers) {
-    // A line end would let the value add headers.
+    // A line break in a value would inject further headers.
     text += `${name}: ${(headers[name] as string).replace(/[\r\n]/g, " ")}\r\n`;
   }
   return utf8Bytes(text + "\r\n");
@@ -316,7 +327,7 @@ function headOf(
 let dateSecond = 0;
 let dateText = "";
 
-/** The time as headers have it; the same text for a second. */
+/** Returns the value of the header `Date`. It is formatted only once per second. */
 function httpDate(): string {
   const second = Math.floor(Date.now() / 1_000);
   if (second !== dateSecond) {
@@ -334,15 +345,15 @@ function lengthOf(pieces: Pieces): number {
   return pieces.reduce((sum, { length }) => sum + length, 0);
 }
 
-/** A single write if they are short, so that no delay of the system can come between two. */
+/** Joins short pieces, so that TCP cannot delay a part of a small answer between two writes. */
 function joined(pieces: Pieces): Pieces {
   return lengthOf(pieces) > JOINED_BYTES_MAX ? pieces : [concatBytes(pieces)];
 }
 
-/** Streams that are woken together mostly send the same bytes. */
+/** The framed chunks, cached because streams that wake together mostly send the same bytes. */
 const chunks = new WeakMemo<Uint8Array | Pieces, Pieces>();
 
-/** A chunk with its frame. */
+/** Frames bytes as one chunk of the chunked transfer encoding. */
 function chunkOf(read: Uint8Array | Pieces): Pieces {
   const pieces = piecesOf(read);
   const length = lengthOf(pieces);

@@ -1,4 +1,4 @@
-/** What an endpoint says about itself, and what it gets of its agent and the client. */
+/** The types of an endpoint: how it is declared, and what it gets from the agent and the client. */
 
 import type { AccessControl, Caller, Scope } from "../../access/rights.ts";
 import type { Coordinate } from "../../coordinate/coordinate.ts";
@@ -20,54 +20,54 @@ import type {
   Schema,
 } from "../../kit/schema.ts";
 
-/** The agent of the port. */
+/** What the endpoints need from their agent. */
 export interface HttpTarget
   extends PortAgent, Pick<RpcTarget, "addResponder" | "answers" | "commands"> {
-  /** What the agent has seen. */
+  /** The record of the events that the agent has seen. */
   readonly journal: Journal;
   readonly access: AccessControl;
-  /** Members that count as alive, but do not answer this agent at the moment. */
+  /** How many members count as alive, but currently do not answer this agent. */
   readonly suspectCount: number;
-  /** For how long the next work of the node has been overdue, ms. */
+  /** By how much the node's next timer is overdue, ms. */
   readonly overdueMs: number;
-  /** Sorted by name. */
+  /** Returns all members, sorted by name. */
   members(): readonly Member[];
-  /** `undefined` if the agent does not know the coordinate of the member. */
+  /** Returns a member's network coordinate, or `undefined` if it is unknown. */
   coordinate(node: string): Coordinate | undefined;
 }
 
 export type Method = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
 /**
- * The names in the braces of a path such as `/v1/members/{name}/force-leave`. One with a
- * plus stands for all that follows, as in `/v1/kv/{+key}`. Source: RFC 6570, section 3.2.3.
+ * The names of the parameters in a path such as `/v1/members/{name}/force-leave`. A name with a
+ * plus matches the whole remainder, as in `/v1/kv/{+key}`. Source: RFC 6570, section 3.2.3.
  */
 type PathNames<P extends string> = P extends
   `${string}{${infer N}}${infer Rest}`
   ? (N extends `+${infer All}` ? All : N) | PathNames<Rest>
   : never;
 
-/** A request that has been checked. */
+/** A request whose caller, parameters and body have been checked. */
 export interface Call<P extends string, Q extends Fields, B> {
   readonly request: HttpRequest;
-  /** The parts of the path that are in braces, decoded. */
+  /** The decoded values of the path's parameters. */
   readonly path: Readonly<Record<PathNames<P>, string>>;
   readonly query: FieldValues<Q>;
   readonly body: B;
   readonly caller: Caller;
   /**
-   * Takes a place for a request that will last.
+   * Reserves one of the slots for streams and long polls.
    *
-   * @param end called when the port closes, with the reason for the reader
-   * @returns frees the place
-   * @throws {Problem} if there is none
+   * @param end called when the port closes, with a reason for the client
+   * @returns a function that frees the slot
+   * @throws {Problem} 503 if no slot is free
    */
   reserveStream(end: (reason: string) => void): () => void;
   /**
-   * Asks the agent to carry out a request of its control port, with the rights of the caller.
+   * Makes the agent carry out a request of its control port, with the rights of the caller.
    *
-   * @param more what the request needs of a connection, if it does
-   * @throws {Problem} as `perform`
+   * @param more the callbacks that a request needs from its connection, such as for query replies
+   * @throws {Problem} with the statuses of `perform` in `app.ts`
    */
   ask<Args, Answer>(
     request: Request<Args, Answer>,
@@ -76,52 +76,56 @@ export interface Call<P extends string, Q extends Fields, B> {
   ): Promise<Answer>;
 }
 
-/** The parts of a call that matter while it lasts. */
+/** The parts of a call that streams and long polls use. */
 export type LastingCall = Pick<
   Call<string, Fields, unknown>,
   "request" | "reserveStream"
 >;
 
-/** Passes a request on to the agent, with the arguments that the endpoint names. */
+/** Sends the endpoint's `forwards` request to the agent, with the arguments from its `args`. */
 export type Ask<R> = (more?: Partial<Asker>) => Promise<AnswerOf<R>>;
 
-/** @typeParam R the request to the agent that it passes on, if it does */
+/**
+ * The declaration of an endpoint. The router checks requests by it, and `openapi.ts` documents it.
+ *
+ * @typeParam R the request that the endpoint forwards to the agent, if any
+ */
 export interface EndpointSpec<
   P extends string,
   Q extends Fields,
   B,
   R extends AnyRequest = never,
 > {
-  /** What it does: an imperative without a period. */
+  /** The summary in OpenAPI: an imperative without a period. */
   readonly about: string;
-  /** The request that it passes on to the agent; `scope` and `change` follow from that. */
+  /** The control request that the endpoint forwards. It then also decides `scope` and `change`. */
   readonly forwards?: R;
-  /** The arguments of that request, if it has some. */
+  /** Returns the arguments of that request, if it has any. */
   args?(call: Call<P, Q, B>): ArgsOf<R>;
-  /** What that request needs, for people, if it depends on the arguments: `event:NAME`. */
+  /** The right as OpenAPI shows it, if it depends on the arguments, such as `event:NAME`. */
   readonly needs?: string;
-  /** What a caller must be allowed. Absent if anyone may call it. */
+  /** The right that a caller needs. Without this and `forwards`, anyone may call the endpoint. */
   readonly scope?: Scope;
   /**
-   * Parameters. One that is a record takes all that begin with its name and a point:
-   * `tag.role=web` is `tag: { role: "web" }`.
+   * The query parameters. A record takes all parameters that start with its name and a dot:
+   * `tag.role=web` becomes `tag: { role: "web" }`.
    */
   readonly query?: Q;
-  /** Headers that change the answer, and how. */
+  /** The request headers that affect the answer, each with its description. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Schema<B>;
   /**
-   * Whether the body may have any `Content-Type`, and its keys any case, as for programs in
-   * Go. Only for methods that forms of web pages cannot send.
+   * Whether the body may have any `Content-Type`, and its keys any case, as Go programs expect. Use
+   * it only for methods that an HTML form cannot send.
    */
   readonly isLenient?: boolean;
-  /** The answer in JSON. */
+  /** The schema of a JSON answer. */
   readonly answer?: Schema<unknown>;
-  /** A status besides 200 that has this answer, too. */
+  /** A status other than 200 whose answer has the same schema. */
   readonly alsoStatus?: number;
-  /** Content types of an answer that is not JSON. */
+  /** The content types of an answer that has no schema. */
   readonly types?: readonly string[];
-  /** How the log of changes names it, such as `event deploy`; `undefined` if it makes none. */
+  /** Names the change for the audit log, such as `event deploy`; `undefined` if there is none. */
   change?(call: Call<P, Q, B>): string | undefined;
 }
 
@@ -129,15 +133,16 @@ export interface EndpointSpec<
 // deno-lint-ignore no-explicit-any
 export type AnyCall = Call<any, any, any>;
 
+/** An endpoint as the router keeps it. */
 export interface Endpoint {
   readonly method: Method;
-  /** With names in braces. */
+  /** The path, with its parameters in braces. */
   readonly path: string;
   /** Matches the paths of its requests. */
   readonly pattern: RegExp;
   // deno-lint-ignore no-explicit-any
   readonly spec: EndpointSpec<string, any, any, any>;
-  /** Checks the parameters. */
+  /** The schema of all query parameters together. */
   readonly querySchema: JsonSchema;
   readonly scope: AnyRequest["scope"];
   argsOf(call: AnyCall): unknown;
@@ -145,5 +150,5 @@ export interface Endpoint {
   handle(call: AnyCall): Handled;
 }
 
-/** The answer; nothing for one without a body. */
+/** The answer of an endpoint. No value means 204 No Content. */
 export type Handled = HttpAnswer | Promise<HttpAnswer | void>;

@@ -1,40 +1,42 @@
 /**
  * Reads the head of an HTTP/1 request: the request line and the headers.
  *
- * Strict, because no useful client needs tolerance, and servers in front of us that
- * understand a malformed head differently could be deceived. Source: RFC 9112.
+ * The parser is strict. No useful client needs tolerance, and a proxy in front of us might read a
+ * malformed head differently (request smuggling). Source: RFC 9112.
  */
 
 import { Problem } from "./problem.ts";
 
 export interface RequestHead {
   readonly method: string;
-  /** Path and query as sent; `*` in `OPTIONS *`. */
+  /** The path and query as sent, or `*` in `OPTIONS *`. */
   readonly target: string;
   readonly headers: ReadonlyMap<string, string>;
-  /** Whether the client speaks HTTP/1.1, and so understands chunks. */
+  /** Whether the client speaks HTTP/1.1, and so understands chunked answers. */
   readonly isHttp11: boolean;
-  /** Length of the body, bytes; `undefined` if it comes in chunks. */
+  /** The length of the body in bytes, or `undefined` if it is chunked. */
   readonly bodyLength: number | undefined;
-  /** Whether the client keeps the connection for further requests. */
+  /** Whether the client wants to keep the connection for further requests. */
   readonly isKeepAlive: boolean;
 }
 
 const REQUEST_LINE = /^([A-Z]{1,32}) ([^\s\p{Cc}]+) HTTP\/(\d)\.(\d)$/u;
 /**
- * A name, and a value without the control characters of ASCII. All bytes above ASCII are
- * allowed (RFC 9110, section 5.5), as in a cookie in UTF-8. No character may fit two parts of
- * the expression: thousands of spaces could otherwise be divided in millions of ways.
+ * Matches a header: a name, and a value without ASCII control characters. Bytes above ASCII are
+ * allowed (RFC 9110, section 5.5), as in a UTF-8 cookie. The expression must stay unambiguous, or
+ * thousands of spaces would cause catastrophic backtracking.
  */
 const HEADER = /^([!#$%&'*+.^`|~\w\-]+):([\t -~\x80-\uffff]*)$/;
-/** `http://host` in front of a path, as proxies send it. */
+/** Matches `http://host` before a path, as clients send it to a proxy. */
 const ABSOLUTE = /^https?:\/\/([^/?#]*)/i;
-/** These may not be repeated. */
+/** The headers that must not be repeated. */
 const SINGLE = ["content-length", "host", "transfer-encoding"];
 
 /**
+ * Parses the head of a request.
+ *
  * @param text everything before the empty line, one character for each byte
- * @throws {Problem} if it is malformed; the connection is then useless
+ * @throws {Problem} if the head is malformed; the connection must then be closed
  */
 export function parseHead(text: string): RequestHead {
   const lines = text.split("\r\n");
@@ -42,7 +44,7 @@ export function parseHead(text: string): RequestHead {
     REQUEST_LINE.exec(lines[0] ?? "") ?? [];
   if (method === "") throw new Problem(400, "The request line is malformed");
   if (major !== "1") {
-    throw new Problem(505, "Only HTTP/1.1 and HTTP/1.0 are spoken here");
+    throw new Problem(505, "Only HTTP/1.1 and HTTP/1.0 are supported");
   }
   const headers = readHeaders(lines);
   const isHttp11 = minor !== "0";
@@ -67,7 +69,7 @@ export function parseHead(text: string): RequestHead {
     bodyLength: bodyLengthOf(headers),
     isKeepAlive: isHttp11
       ? !connection.includes("close")
-      // Such a client should not know chunks. Source: RFC 9112, section 6.1.
+      // An HTTP/1.0 request with chunks is suspect, so close. Source: RFC 9112, section 6.1.
       : connection.includes("keep-alive") && !headers.has("transfer-encoding"),
   };
 }
@@ -100,7 +102,7 @@ function bodyLengthOf(
       throw new Problem(400, "A body has either a length or chunks, not both");
     }
     if (coding.toLowerCase() === "chunked") return undefined;
-    throw new Problem(501, "The only transfer encoding known here is chunked");
+    throw new Problem(501, "The only supported transfer encoding is chunked");
   }
   if (length === undefined) return 0;
   if (!/^\d{1,15}$/.test(length)) {

@@ -30,7 +30,7 @@ import type { HttpTarget } from "./endpoint.ts";
 
 type Settings = HttpSettings & CertificateFiles;
 
-/** Begins the address of a port that speaks TLS. */
+/** The prefix of an address at which the port speaks TLS. */
 const HTTPS_SCHEME = "https://";
 
 export const part: LoadedPart<Settings, HttpTarget> = {
@@ -124,7 +124,7 @@ export async function openHttpPort(
   };
 }
 
-/** The names by which browsers may call this agent, in lower case. */
+/** Returns the host names by which browsers may reach this agent, in lower case. */
 function hostsOf(settings: Settings): string[] {
   const listening = addressOf(settings).replace(/:\d*$/, "");
   const own = ["localhost", Deno.hostname(), listening];
@@ -142,7 +142,7 @@ function addressOf(settings: Settings): string {
   return settings.httpAddr.slice(isTls(settings) ? HTTPS_SCHEME.length : 0);
 }
 
-/** @returns `undefined` for a port without TLS */
+/** Returns `undefined` for a port without TLS. */
 async function openCertificate(
   settings: Settings,
 ): Promise<AgentCertificate | undefined> {

@@ -6,11 +6,12 @@
 
 import { Problem } from "./problem.ts";
 
+/** The initial size of the buffer. It doubles when a head needs more. */
 const FIRST_BYTES = 1_024;
-/** Longest line in front of a chunk or after the last one, bytes. */
+/** The longest size line of a chunk, or trailer line, bytes. */
 const LINE_BYTES_MAX = 256;
 const CHUNK_SIZE = /^([\da-f]{1,8})[ \t]*(;.*)?$/i;
-/** Most lines after the last chunk. */
+/** The most trailer lines after the last chunk. */
 const TRAILERS_MAX = 16;
 
 /** The client ended the connection in the middle of a request. */
@@ -24,20 +25,22 @@ export class RequestInput {
   #end = 0;
   #filling: Promise<boolean> | undefined;
 
-  /** @param read fills a part of the buffer; `null` at the end */
+  /** @param read reads from the connection into an array, and returns `null` at its end */
   constructor(readonly read: (into: Uint8Array) => Promise<number | null>) {}
 
-  /** How many bytes have arrived and were not used yet. */
+  /** How many bytes are buffered and not yet consumed. */
   get waitingBytes(): number {
     return this.#end - this.#start;
   }
 
-  /** Waits for more bytes; two calls at a time for the same ones. @returns false at the end */
+  /**
+   * Reads more bytes into the buffer. Concurrent calls share one read. Returns false at the end.
+   */
   fill(): Promise<boolean> {
     return this.#filling ??= this.#fill();
   }
 
-  /** As `fill`, but forgets everything that has arrived before. */
+  /** Like `fill`, but first drops all buffered bytes. */
   discard(): Promise<boolean> {
     this.#start = this.#end;
     return this.fill();
@@ -72,16 +75,16 @@ export class RequestInput {
   }
 
   /**
-   * The next head without its empty line, one character for each byte.
+   * Reads the next head, and returns it without its empty line, one character for each byte.
    *
-   * @throws {Problem} if it is too long
-   * @throws {ClientGone}
+   * @throws {Problem} 431 if it is too long
+   * @throws {ClientGone} if the connection ends first
    */
   async head(bytesMax: number): Promise<string> {
     let head: string | undefined;
     do {
       const text = await this.#textBefore("\r\n\r\n", bytesMax);
-      // Empty lines in front of a request are allowed.
+      // Empty lines before a request are allowed.
       head = text?.replace(/^(\r\n)+/, "");
     } while (head === "");
     if (head !== undefined) return head;
@@ -92,11 +95,11 @@ export class RequestInput {
   }
 
   /**
-   * Reads a body in chunks. They are put together as they come: a body may have thousands
-   * of tiny ones, which would take a hundred times the memory.
+   * Reads a chunked body. The chunks go straight into one array, because thousands of tiny chunks
+   * would otherwise take a hundred times the memory.
    *
-   * @throws {Problem} if it is malformed or too long
-   * @throws {ClientGone}
+   * @throws {Problem} if the body is malformed or too long
+   * @throws {ClientGone} if the connection ends first
    */
   async chunks(bytesMax: number): Promise<Uint8Array> {
     const body = new Uint8Array(bytesMax);
@@ -117,7 +120,11 @@ export class RequestInput {
     return body.slice(0, total);
   }
 
-  /** Fills an array with the next bytes. @throws {ClientGone} */
+  /**
+   * Fills an array with the next bytes.
+   *
+   * @throws {ClientGone} if the connection ends first
+   */
   async readInto(bytes: Uint8Array): Promise<Uint8Array> {
     let filled = 0;
     while (true) {
@@ -136,7 +143,11 @@ export class RequestInput {
     return line;
   }
 
-  /** Reads up to a mark, and beyond it. @returns `undefined` if the text is too long */
+  /**
+   * Consumes the text up to and including a delimiter.
+   *
+   * @returns the text before the delimiter, or `undefined` if that is longer than `bytesMax`
+   */
   async #textBefore(
     mark: string,
     bytesMax: number,

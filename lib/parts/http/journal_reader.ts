@@ -1,9 +1,10 @@
 /**
- * Streams of the journal. A stream is a place in it, so a slow reader costs no memory.
+ * Turns the journal into streams of records. A stream is only a position in the journal, so a slow
+ * reader costs no memory.
  *
- * If events are no longer there, the reader gets a record `gap`, and all members as they are
- * now if it follows members. The events since then come after it, so a program that applies
- * them in order ends with the present state.
+ * If a reader has missed events, it gets a `gap` record. If it follows member events, it then gets
+ * a snapshot of all members. The remaining events come after that, so a program that applies the
+ * records in order ends with the current state.
  */
 
 import type { JournalPage, JournalRecord } from "../journal/journal.ts";
@@ -13,12 +14,12 @@ import { HTTP_METRICS } from "./metrics.ts";
 import type { HttpTarget } from "./endpoint.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
-/** Most records that are sent together. */
+/** The most records that are read and sent in one batch. */
 const TAKEN_MAX = 128;
-/** How each record begins. */
+/** Matches the fields with which the JSON of every journal record starts. */
 const HEAD = /^\{"id":"([^"]*)",("at":"[^"]*"),"type":"([^"]*)"/;
 
-/** Shows a record whole. */
+/** Converts a journal record for `/v1/event-log`, which sends its JSON unchanged. */
 export function shownRecord({ json }: JournalRecord): StreamRecord | undefined {
   const [, id, , event] = HEAD.exec(json) ?? [];
   return id === undefined || event === undefined
@@ -26,14 +27,14 @@ export function shownRecord({ json }: JournalRecord): StreamRecord | undefined {
     : { event, id, json };
 }
 
-/** Events as all readers of `/v1/events` get them. */
+/** The converted events of `/v1/events`, which all readers share. */
 const shownEvents = new WeakMemo<JournalRecord, StreamRecord>();
 
 function shownEvent({ json }: JournalRecord): StreamRecord {
-  // It may have thousands of members, which would take long to parse.
+  // Cut the text instead of parsing it, because an event may list thousands of members.
   const [head = "", id = "", at, event = ""] = HEAD.exec(json) ?? [];
   const data = `{${at}${json.slice(head.length, -1)}`;
-  // With its id, a query can be answered.
+  // A query keeps its id, which a client needs to answer it.
   return {
     event,
     id,
@@ -43,17 +44,23 @@ function shownEvent({ json }: JournalRecord): StreamRecord {
 
 export interface JournalReaderOptions {
   readonly target: HttpTarget;
-  /** Number of the first record to read. */
+  /** The number of the first record to read. */
   readonly next: number;
   read(next: number, max: number): JournalPage | Promise<JournalPage>;
-  /** @returns `undefined` to leave a record out */
+  /** Converts a record for the stream, or returns `undefined` to skip it. */
   show(record: JournalRecord): StreamRecord | undefined;
-  /** Tells that records are missing. @param first number of the first one */
+  /**
+   * Returns the records that report a gap.
+   *
+   * @param lost how many records are missing
+   * @param first the number of the first missing record
+   */
   gap(lost: number, first: number): readonly StreamRecord[];
-  /** What to send before the first record. */
+  /** The records to send before those of the journal. */
   readonly begin?: readonly StreamRecord[];
 }
 
+/** Returns the journal from a position on, as the source of a stream. */
 export function readJournal(options: JournalReaderOptions): RecordSource {
   const { target, read, show, gap } = options;
   const { journal, metrics } = target;
@@ -87,19 +94,19 @@ export function readJournal(options: JournalReaderOptions): RecordSource {
 
 export interface EventStreamOptions {
   readonly filters: readonly EventFilter[];
-  /** The id of the last event that the client has. */
+  /** The id of the last event that the client has received. */
   readonly lastId: string | undefined;
   /** How many older events a client without an id gets. */
   readonly recent?: number;
-  /** The record with all members, for clients that follow members. */
+  /** Returns the record with all members, which follows a gap. Absent if the client needs none. */
   snapshot?(): StreamRecord;
-  /** Whether the client may answer the queries among them. */
+  /** Whether the client may answer queries. It then counts as a responder while it reads. */
   readonly mayAnswer: boolean;
-  /** Whether an event still matters; default yes. */
+  /** Whether an event is still worth sending. By default all are. */
   isCurrent?(event: NonNullable<JournalRecord["event"]>): boolean;
 }
 
-/** The events of this run of the agent, as far as they are in memory. */
+/** Returns the events of this run of the agent that are still in memory, and all future events. */
 export function readEvents(
   target: HttpTarget,
   options: EventStreamOptions,

@@ -1,36 +1,36 @@
-/** Limits on what clients of the HTTP port can cost. Anyone who can reach it can be one. */
+/** Limits on the resources that clients of the HTTP port can use. Any host may be a client. */
 
 export const HTTP_LIMITS = {
-  /** Longest request line with all headers, bytes. Browsers send 1 to 4 KiB. */
+  /** The longest request line with all headers, bytes. Browsers send 1 to 4 KiB. */
   headBytesMax: 16_384,
-  /** Longest body, bytes. The largest useful one is a join with many addresses. */
+  /** The longest body, bytes. The largest useful body is a join with many addresses. */
   bodyBytesMax: 65_536,
-  /** Most streams and waiting requests at a time. */
+  /** The most streams and long polls at a time. */
   streamsMax: 256,
-  /** Most connections at a time. */
+  /** The most connections at a time. */
   connectionsMax: 1_024,
-  /** Most connections of one source; see `kit/source.ts`. */
+  /** The most connections from one source address; see `kit/source.ts`. */
   connectionsPerSourceMax: 768,
-  /** How long a request may take to arrive, ms, from the connection or its first byte on. */
+  /** How long a request may take to arrive, from the connect or from its first byte, ms. */
   requestMs: 10_000,
-  /** How long a connection may wait for its next request, ms. */
+  /** How long a connection may be idle between two requests, ms. */
   idleMs: 60_000,
-  /** How long a client may accept nothing of its answer, ms. Slow readers accept something. */
+  /** How long a client may read nothing of its answer, ms. A slow reader stays connected. */
   stalledMs: 30_000,
   /**
-   * Most bytes of answers that are being sent, without streams. A few hundred readers that
-   * accept one byte after another would otherwise fill the memory.
+   * The most bytes in all answers that are being sent, not counting streams. Without it, a few
+   * hundred clients that read one byte at a time would fill the memory.
    */
   sendingBytesMax: 67_108_864,
 };
 
 export type HttpLimits = Readonly<typeof HTTP_LIMITS>;
 
-/** Connections for other requests while all streams are open: of all, and of one source. */
+/** The connections that remain for other requests while all streams are open. */
 const SPARE_CONNECTIONS = 256;
 const SPARE_PER_SOURCE = 128;
 
-/** The limits of a port that may have so many streams. */
+/** Returns the limits for the setting `http.max_streams`. Those on connections grow with it. */
 export function limitsFor(streamsMax: number): HttpLimits {
   const { connectionsMax, connectionsPerSourceMax } = HTTP_LIMITS;
   return {

@@ -8,10 +8,16 @@ import { WeakMemo } from "./weak_memo.ts";
 import { MemberLists } from "./member_lists.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
-/** Which list: the one to act on, or the members as they are. */
+/** Which list of a view to send: the stabilised `members`, or the `current` state. */
 export type ListName = "members" | "current";
 
-/** @param index of the list that the client already has, if any */
+/**
+ * Returns the changes of a view as the source of a stream. A slow reader skips intermediate lists,
+ * and gets the difference to the newest.
+ *
+ * @param index the index of the list that the client already has; it gets a snapshot unless that
+ *   list is still the newest
+ */
 export function memberChanges(
   view: LiveView,
   list: ListName,
@@ -51,17 +57,18 @@ async function snapshotOf(
   return [{ event: "snapshot", id: published.index, json }];
 }
 
-/** An object in JSON that says which list follows, without its end. */
+/** Returns the start of a list's JSON object: its `index` and `held`, without the closing brace. */
 export function startOfList({ index, held }: Published): string {
   return JSON.stringify({ index, held: heldJson(held) }).slice(0, -1);
 }
 
-/** Without round trip times, which change all the time. */
+/** The encoded lists. They leave out round trip times, which change all the time. */
 const lists = new MemberLists((member) => memberText(member));
 
 /**
- * The newest step to each list, which many readers take. The list before is named by its index:
- * if each step held both, one slow reader would keep all lists since its own in memory.
+ * The latest difference that leads to each list, cached because many readers need the same one. The
+ * key is only the index of the earlier list. If it were the list itself, one slow reader would keep
+ * all lists since its own in memory.
  */
 const steps = {
   members: new WeakMemo<Published, readonly StreamRecord[], string>(),
@@ -69,8 +76,8 @@ const steps = {
 };
 
 /**
- * All but the last record have no id: a client that has read only some of them must get a
- * snapshot when it connects again.
+ * Returns the difference between two lists as records. Only the last record has an id, so a client
+ * that reconnects after reading only some of them gets a snapshot.
  */
 function changesBetween(
   from: Published,
@@ -100,7 +107,11 @@ function changesBetween(
   );
 }
 
-/** @param rttMs `undefined` if unknown */
+/**
+ * Encodes a member as JSON.
+ *
+ * @param rttMs the estimated round trip time, if it is known
+ */
 export function memberText(member: ViewMember, rttMs?: number): string {
   const text = JSON.stringify({
     ...memberJson(member),

@@ -1,13 +1,13 @@
 /**
- * Lists of members in JSON, encoded once for all who read them.
+ * Encodes lists of members as JSON, once for all readers and incrementally.
  *
  *     members   n01 n02 n03 n04 n05 n06 n07 n08 n09 n10 n11 n12
  *     pieces   [n01 n02 n03 n04|n05 n06|n07 n08 n09 n10 n11|n12]
  *
- * Few members differ between one list and the next, so a piece is encoded again only if one
- * of its members has changed. All answers, and slow readers of older lists, share the bytes of
- * the others. The hash of a member's name decides whether a piece begins with it, so a member
- * that comes or goes changes no other piece.
+ * Few members change between one list and the next. So a list is cut into pieces, and only pieces
+ * with a changed member are encoded again. All answers share the bytes of the other pieces, even
+ * slow readers of older lists. The hash of a member's name decides whether a piece starts with it
+ * (content-defined chunking), so a join or leave changes no other piece.
  */
 
 import { yieldToSockets } from "../../net/turns.ts";
@@ -16,32 +16,36 @@ import type { ViewMember } from "../../views/member.ts";
 import { WeakMemo } from "./weak_memo.ts";
 import type { Pieces } from "./message.ts";
 
-/** Members of a piece, on average and at most. */
+/** The average and the largest number of members in a piece. */
 const PIECE_MEMBERS = 64;
 const PIECE_MEMBERS_MAX = 256;
 
-/** Members that follow one another, and their JSON. */
+/** A run of consecutive members, and their JSON. */
 interface Piece {
   readonly key: unknown;
   readonly members: readonly ViewMember[];
-  /** With a comma before each record. */
+  /** The records, each with a comma before it. */
   readonly bytes: Uint8Array;
 }
 
-/** @typeParam Key what the records depend on besides the member; lists for the last one are kept */
+/**
+ * A cache of encoded lists.
+ *
+ * @typeParam Key whatever else the records depend on; only the bytes for the latest key are kept
+ */
 export class MemberLists<Key = void> {
   readonly #lists = new WeakMemo<
     readonly ViewMember[],
     Promise<Pieces>,
     Key
   >();
-  /** By their first members. */
+  /** The cached pieces, by their first members. */
   readonly #pieces = new WeakMap<ViewMember, Piece>();
 
-  /** @param textOf the records of a member, separated by commas; empty for none */
+  /** @param textOf returns the records of a member, separated by commas; empty for none */
   constructor(readonly textOf: (member: ViewMember, key: Key) => string) {}
 
-  /** A JSON array with the records of the members. */
+  /** Returns a JSON array with the records of the members. Other work can run between pieces. */
   encode(members: readonly ViewMember[], key: Key): Promise<Pieces> {
     return this.#lists.of(members, () => this.#encode(members, key), key);
   }
@@ -78,6 +82,7 @@ export class MemberLists<Key = void> {
   }
 }
 
+/** Returns the index after the last member of the piece that starts at `from`. */
 function endOfPiece(members: readonly ViewMember[], from: number): number {
   const last = Math.min(members.length, from + PIECE_MEMBERS_MAX);
   const hashAt = (index: number) => hashOfText(members[index]?.name ?? "");

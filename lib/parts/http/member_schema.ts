@@ -1,4 +1,4 @@
-/** The schemas of members, whose JSON is made in `lib/views/member_json.ts`. */
+/** The OpenAPI schemas of members. `lib/views/member_json.ts` makes the JSON itself. */
 
 import {
   flag,
@@ -36,28 +36,28 @@ export const MEMBER = object({
     drain: flag("Whether it has the tag `drain=yes`"),
     health: optional(oneOf(
       ["warning", "critical"],
-      "What it says of its checks; absent if all are well",
+      "The worst state of its checks; absent if all pass",
     )),
-    checks: optional(list(text("The name"), "The checks that say so")),
+    checks: optional(list(text("The name"), "The checks in that state")),
     port_health: optional(record(
-      oneOf(["warning", "critical"], "What it says of that service"),
-      "By the name of a `port.NAME`, as far as it differs",
+      oneOf(["warning", "critical"], "The worst state of that service's checks"),
+      "By the NAME of a tag `port.NAME`; only where it differs",
     )),
   }, "What the tags say about the member's service"),
   gets_work: optional(flag(
-    "Whether programs that follow the list give it new work; absent in earlier releases",
+    "Whether programs that follow the list send it traffic; absent in earlier releases",
   )),
   unreachable: optional(flag(
-    "Present if it is alive, but its machine answers nobody; it then has the critical check `unreachable`",
+    "Present if it is alive, but its machine answers no member; it then has the critical check `unreachable`",
   )),
   flapping: optional(
-    text("Why it is shown as it was when it failed, though it may be back"),
+    text("Present if it is flapping: why it is still shown as failed, although it may be back"),
   ),
 });
 
 export const HELD = nullable(object({
   by: oneOf(["shrink", "alone", "cold"], "The guard that holds the list"),
-  since: text("Since when"),
-  until: optional(text("Until when, unless the members recover earlier")),
+  since: text("When the hold began"),
+  until: optional(text("When the hold ends, unless the members recover earlier")),
   text: text("The reason, for people"),
-}, "Why members has an older list; null if it is current"));
+}, "Why `members` is an older list; null if it is current"));

@@ -1,28 +1,28 @@
 /**
- * Requests and answers as endpoints see them. Not the web's `Request` and `Response`: ours are
- * written with a single system call, and a stream costs a position in a log, not a queue.
+ * Requests and answers as endpoints see them. We do not use the web's `Request` and `Response`: our
+ * answers can be written with one system call, and our streams need no queue.
  */
 
 /** Where a request comes from. */
 export interface HttpPeer {
   /** `ip:port`, or `unix:///path` for a Unix socket. */
   readonly from: string;
-  /** Which limits it shares; see `kit/source.ts`. Empty for a Unix socket. */
+  /** The source whose limits the request shares; see `kit/source.ts`. Empty for a Unix socket. */
   readonly source: string;
 }
 
 export interface HttpRequest {
-  /** As sent, such as `GET`. */
+  /** The method as sent, such as `GET`. */
   readonly method: string;
-  /** Path and query as sent, such as `/v1/members?status=alive`. */
+  /** The path and query as sent, such as `/v1/members?status=alive`. */
   readonly target: string;
-  /** By name in lower case. The values of a repeated header are joined with `, `. */
+  /** The headers by lower-case name. The values of a repeated header are joined with `, `. */
   readonly headers: ReadonlyMap<string, string>;
   readonly peer: HttpPeer;
   /**
-   * Reads the body. Call it before the answer begins, and once.
+   * Reads the body. Call it at most once, and before the answer starts.
    *
-   * @throws {Problem} if it is too long or malformed
+   * @throws {Problem} if the body is too long or malformed
    * @throws {Error} if the client disconnects meanwhile
    */
   body(): Promise<Uint8Array>;
@@ -30,24 +30,24 @@ export interface HttpRequest {
   onGone(listener: () => void): void;
 }
 
-/** Bytes that follow one another. Many answers may share them, so they never change. */
+/** A body in consecutive pieces. Many answers may share a piece, so it must never be changed. */
 export type Pieces = readonly Uint8Array[];
 
-/** The body of an answer without an end that is known before. */
+/** The body of an answer whose length is not known in advance. */
 export interface ByteStream {
   /**
-   * The next bytes, as soon as there are any; `undefined` at the end. Called only after
-   * the previous bytes have been written, so a slow reader never fills our memory.
+   * Waits for the next bytes, and returns `undefined` at the end. It is called only after the
+   * previous bytes have been written, so a slow reader never fills our memory.
    */
   read(): Promise<Uint8Array | Pieces | undefined>;
-  /** Called at the end, perhaps twice, and when the client has gone. Ends a pending `read`. */
+  /** Ends a pending `read`. It is called, maybe twice, at the end or when the client has gone. */
   close(): void;
 }
 
 export interface HttpAnswer {
-  /** Default 200. */
+  /** The default is 200. */
   readonly status?: number;
-  /** By name as sent. `Content-Type` is for JSON unless it is here or the body is empty. */
+  /** If the body is not empty, `Content-Type` defaults to JSON. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body: string | Uint8Array | Pieces | ByteStream;
 }
@@ -56,7 +56,7 @@ export function isByteStream(body: HttpAnswer["body"]): body is ByteStream {
   return typeof body === "object" && "read" in body;
 }
 
-/** An answer in JSON. */
+/** Returns an answer with a JSON body. */
 export function json(
   value: unknown,
   more: Omit<HttpAnswer, "body"> = {},

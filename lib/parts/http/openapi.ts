@@ -14,17 +14,17 @@ import {
   text,
 } from "../../kit/schema.ts";
 
-/** Some problems have further members, such as the report of `/v1/keys`. */
+/** The schema of an error. It allows further fields, such as the report of `/v1/keys`. */
 const { additionalProperties: _, ...PROBLEM } = object({
   title: text("The name of the status"),
   status: integer("The status"),
-  detail: text("What is wrong, and what would be right"),
+  detail: text("What is wrong, and how to correct it"),
 }).json;
 
 export function openApiOf(endpoints: readonly Endpoint[]): unknown {
   const paths: Record<string, Record<string, unknown>> = {};
   for (const endpoint of endpoints) {
-    // OpenAPI has no parameter for more than one part of a path.
+    // OpenAPI has no syntax for a parameter that spans several segments of a path.
     const path = endpoint.path.replace("{+", "{");
     const operations = paths[path] ??= {};
     operations[endpoint.method.toLowerCase()] = operationOf(endpoint, path);
@@ -91,7 +91,7 @@ function operationOf(
   };
 }
 
-/** The name of a function in generated clients, such as `postMembersNameForceLeave`. */
+/** Names an operation for generated clients, such as `postMembersNameForceLeave`. */
 function operationIdOf(method: string, path: string): string {
   const words = path.slice(1).replace(/^v1\//, "").split("/")
     .flatMap((part) => part === "" ? "index" : part.split(/\W+/))

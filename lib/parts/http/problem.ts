@@ -1,8 +1,7 @@
 /**
- * Errors as problem documents, which say what would be right.
+ * HTTP errors as problem documents, whose `detail` tells the client how to correct its request.
  *
- * Source: RFC 9457. `type` is absent, which means that the status says what kind of
- * problem it is.
+ * Source: RFC 9457. We send no `type`, which means that the status identifies the problem.
  */
 
 import { type HttpAnswer, json } from "./message.ts";
@@ -37,17 +36,17 @@ export const STATUS_TEXTS: Readonly<Record<number, string>> = {
   505: "HTTP Version Not Supported",
 };
 
-/** Thrown by endpoints; the client gets it as an answer. */
+/** An error that an endpoint throws, and that the client gets as its answer. */
 export class Problem extends Error {
   override name = "Problem";
 
-  /** @param detail for the person who wrote the request: what is wrong, and what is right */
+  /** @param detail tells the author of the request what is wrong, and how to correct it */
   constructor(
     readonly status: number,
     detail: string,
     readonly options: {
       readonly headers?: Readonly<Record<string, string>>;
-      /** Further members of the document, by name. */
+      /** Further fields of the document. */
       readonly more?: Readonly<Record<string, unknown>>;
       readonly cause?: unknown;
     } = {},

@@ -1,26 +1,27 @@
 /**
- * The records of a running query: `ack`, `response`, and at the end `done`, which says
- * who was asked and did not confirm.
+ * The stream of `POST /v1/queries`: an `ack` or `response` record for each reply, and at the end
+ * `done`, with the totals and the members that sent no ack.
  */
 
 import { payloadJson } from "../journal/journal.ts";
 import type { QueryReply } from "../../serf/output.ts";
 import type { RecordSource, StreamRecord } from "./streams.ts";
 
-/** Most replies that wait for a slow reader; more are counted as lost. */
+/** The most replies that are buffered for a slow reader. Further replies are counted as lost. */
 const WAITING_MAX = 4_096;
 
-/** Replies that arrive, as a stream of records. */
+/** Receives the replies to a query, and offers them as records. */
 export interface QueryRecords extends RecordSource {
   onReply(reply: QueryReply): void;
-  /** The query has ended. */
+  /** Called when the query has ended. */
   onDone(): void;
 }
 
-/** @param asked names of the members that should confirm the query */
+/** @param asked the names of the members that are expected to send an ack */
 export function queryRecords(asked: readonly string[]): QueryRecords {
   const ackedBy = new Set<string>();
-  let [responses, lost] = [0, 0];
+  let responses = 0;
+  let lost = 0;
   let waiting: StreamRecord[] = [];
   let state: "running" | "done" | "read" = "running";
   let wake = () => {};

@@ -1,10 +1,10 @@
-/** The parameters that select members, and the view that they open. */
+/** The query parameters that select members, and how they open a view of those members. */
 
 import type { LiveView, ViewSource } from "../../views/published.ts";
 import { Problem } from "./problem.ts";
 import { type FieldValues, optional, record, text } from "../../kit/schema.ts";
 
-/** For the `query` of an endpoint. */
+/** The parameters, to be spread into the `query` of an endpoint. */
 export const SELECTION = {
   status: optional(
     text(
@@ -21,7 +21,11 @@ export const SELECTION = {
   ),
 };
 
-/** @throws {Problem} if an expression is malformed or too large */
+/**
+ * Opens the view of the selected members. The caller must close it.
+ *
+ * @throws {Problem} 400 if an expression is malformed or too large
+ */
 export async function openView(
   views: ViewSource,
   { status, name, role, tag }: FieldValues<typeof SELECTION>,

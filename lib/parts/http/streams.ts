@@ -5,10 +5,9 @@
  *     id: x7-42
  *     data: {"at":"...","members":[...]}
  *
- * At the beginning, and after 15 s without a record, a stream sends one of type `progress` with
- * the reader's position. So both sides notice a dead connection, and a reader can always
- * continue, even if its filter matches little. The last record is `end`, unless the
- * connection breaks.
+ * A stream sends a `progress` record with the reader's position at its start, and after 15 s
+ * without any record. So both sides notice a dead connection, and a reader can resume even if its
+ * filter matches few events. When the port closes, the last record is `end`.
  *
  * Source: HTML standard, "Server-sent events".
  */
@@ -21,18 +20,19 @@ export interface StreamRecord {
   readonly event: string;
   /** The position after this record, for `Last-Event-ID`. */
   readonly id?: string;
-  /** The data in JSON; as text or bytes, so that many readers can share it. */
+  /** The data as JSON, already encoded so that many readers can share it. */
   readonly json: string | Pieces;
 }
 
 type Taken = readonly StreamRecord[] | undefined;
 
+/** Where a stream gets its records. The stream pulls them when its client is ready for more. */
 export interface RecordSource {
-  /** The records since the last call, a few hundred at most. `undefined` at the end. */
+  /** Returns the records since the last call, a few hundred at most, or `undefined` at the end. */
   take(): Taken | Promise<Taken>;
-  /** The position of the reader. */
+  /** Returns the `progress` record with the reader's position. */
   progress(): StreamRecord;
-  /** @returns ends the subscription */
+  /** Calls `wake` whenever there may be new records. Returns a function that unsubscribes. */
   subscribe(wake: () => void): () => void;
 }
 
@@ -41,7 +41,7 @@ export const NDJSON = "application/x-ndjson";
 /** The content types of streams. */
 export const STREAM_TYPES = [SSE, NDJSON];
 
-/** What endpoints say whose streams can be continued. */
+/** The part of a declaration that all endpoints with resumable streams share. */
 export const RESUMABLE = {
   headers: {
     "Last-Event-ID":
@@ -50,14 +50,14 @@ export const RESUMABLE = {
   types: STREAM_TYPES,
 };
 
-/** A stream tells its position when it was quiet for two of these intervals, ms. */
+/** A stream sends `progress` when it has been quiet for two of these intervals, ms. */
 const QUIET_INTERVAL_MS = 7_500;
 
 /**
- * Answers with a stream.
+ * Returns an answer that streams the records of a source.
  *
- * @param onEnd called once when the stream has ended, or if there are too many
- * @throws {Problem} if there are too many
+ * @param onEnd called once, when the stream has ended or is refused
+ * @throws {Problem} 503 if too many streams are open
  */
 export function streamOf(
   call: LastingCall,
@@ -73,7 +73,7 @@ export function streamOf(
     onEnd();
     throw error;
   }
-  // Without a place, there must be no stream: nothing would end it.
+  // Create the stream only after it has a slot, because nothing would close a refused stream.
   const stream = new RecordStream(
     source,
     isNdjson ? ndjsonFrame : sseFrame,
@@ -85,7 +85,7 @@ export function streamOf(
   return {
     headers: {
       "Content-Type": isNdjson ? NDJSON : SSE,
-      // nginx would collect the records otherwise.
+      // Without this header, nginx would buffer the records.
       "X-Accel-Buffering": "no",
     },
     body: stream,
@@ -115,7 +115,7 @@ class RecordStream implements ByteStream {
     }, QUIET_INTERVAL_MS);
   }
 
-  /** Sends a last record. */
+  /** Makes the stream send its remaining records, then `end`, and close. */
   end(reason: string): void {
     this.#endReason ??= reason;
     this.#wake?.();
@@ -123,7 +123,7 @@ class RecordStream implements ByteStream {
 
   async read(): Promise<Uint8Array | Pieces | undefined> {
     while (!this.#isClosed) {
-      // Records that come while these are read count, too.
+      // Set this up before `take`, so that a record that arrives meanwhile wakes us.
       const woken = new Promise<void>((resolve) => this.#wake = resolve);
       const records = await this.source.take();
       if (records === undefined) return undefined;
@@ -171,7 +171,7 @@ class RecordStream implements ByteStream {
 let lastText = "";
 let lastBytes = new Uint8Array();
 
-/** Encodes a text. Readers that are woken together mostly get the same one. */
+/** Encodes a text, and caches the last one: readers that wake together mostly get the same text. */
 function sharedBytes(text: string): Uint8Array {
   if (text !== lastText) {
     lastText = text;
@@ -180,7 +180,7 @@ function sharedBytes(text: string): Uint8Array {
   return lastBytes;
 }
 
-/** What a record has before and after its data. */
+/** Returns the text before and after the data of a record. */
 type FrameOf = (
   record: StreamRecord,
 ) => readonly [before: string, after: string];

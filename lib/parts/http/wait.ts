@@ -1,4 +1,4 @@
-/** Durations in requests, and waiting for a change. */
+/** Long polling: reads the duration that a client wants to wait, and waits for a change. */
 
 import { parseDuration } from "../../kit/duration.ts";
 import { monotonicMs } from "../../net/clock.ts";
@@ -6,28 +6,33 @@ import { takeTurn } from "../../net/turns.ts";
 import type { LastingCall } from "./endpoint.ts";
 import { Problem } from "./problem.ts";
 
-/** Reads a duration such as `30s`, in ms and not negative. @throws {Problem} */
+/**
+ * Parses a duration such as `30s` into ms.
+ *
+ * @param name the name of the parameter, for the error
+ * @throws {Problem} 400 if the duration is invalid or negative
+ */
 export function readDuration(text: string, name: string): number {
   try {
     const ms = parseDuration(text);
     if (ms >= 0) return ms;
   } catch {
-    // Refused below.
   }
+  // An invalid text and a negative duration get the same error.
   throw new Problem(400, `${name} must be a duration such as 30s, not ${text}`);
 }
 
 /**
- * How many members a client that follows a list is sent at most, on average. If a list of 10,000
- * changes all the time, each client gets it every two seconds instead of with every change.
- * Consul asks its clients to limit themselves so. Source: Consul, "Blocking Queries".
+ * The rate limit of a long poll, in members per ms: a long list is answered only after a minimum
+ * wait. If a list of 10,000 changes all the time, each client gets it every two seconds. Consul
+ * asks its clients to limit themselves in this way. Source: Consul, "Blocking Queries".
  */
 const MEMBERS_PER_MS = 5;
 
 /**
- * Waits until there is news, the time is over, the client has gone, or the port closes.
+ * Waits until the answer has changed, the time is up, the client has gone, or the port closes.
  *
- * @throws {Problem} if too many requests wait
+ * @throws {Problem} 503 if too many requests are waiting
  */
 export async function waitForChange(
   { request, reserveStream }: LastingCall,
@@ -35,9 +40,9 @@ export async function waitForChange(
     readonly limitMs: number;
     /** How many members the answer lists. */
     readonly members: number;
-    /** Whether the client already lacks something. */
+    /** Whether the client's copy is already outdated. */
     readonly hasChanged: boolean;
-    /** @returns ends the subscription */
+    /** Calls `onChange` at each change. Returns a function that unsubscribes. */
     subscribe(onChange: () => void): () => void;
   },
 ): Promise<void> {
@@ -60,6 +65,6 @@ export async function waitForChange(
   clearTimeout(timer);
   unsubscribe();
   release();
-  // One change can end many waits.
+  // One change can end many waits, so let other work run between their answers.
   await takeTurn(request.peer.source);
 }

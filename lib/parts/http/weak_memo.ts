@@ -1,6 +1,6 @@
 /**
- * Keeps what was made of an object for as long as the object. Many clients follow the same
- * members and events, and what each of their answers needs is made for the first one only.
+ * Caches a value that is computed from an object, for as long as that object lives. Many clients
+ * follow the same members and events, and so only the first of them pays for the encoding.
  */
 export class WeakMemo<From extends object, To, Key = void> {
   readonly #made = new WeakMap<
@@ -8,7 +8,11 @@ export class WeakMemo<From extends object, To, Key = void> {
     { readonly key: Key; readonly value: To }
   >();
 
-  /** @param key what the value depends on besides; only that for the last key is kept */
+  /**
+   * Returns the cached value for an object, or calls `make`.
+   *
+   * @param key whatever else the value depends on; only the value for the latest key is kept
+   */
   of(from: From, make: () => To, key: Key): To {
     const known = this.#made.get(from);
     if (known !== undefined && known.key === key) return known.value;

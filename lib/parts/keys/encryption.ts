@@ -1,18 +1,18 @@
 /**
- * This member's part when a running cluster turns on encryption (`serf keys -encrypt`).
+ * The agent's side of `serf keys -encrypt`, which turns on encryption in a running cluster.
  *
  *     plain ──▶ prepared ──▶ sending ──▶ encrypted        `lib/parts/keys/encryption_stages.ts`
  *
- * The command names the next stage when all members have reached the one before. The key
- * comes from the configuration, which is read again for it. So somebody who can send queries
- * to a plain cluster cannot give it a key, and nobody can read one on the way.
+ * The command asks for the next stage when all members have reached the previous one. Each member
+ * rereads its own configuration to get the key. So the key never crosses the network, and an
+ * attacker who can send queries to a plaintext cluster cannot give it a key.
  *
- * A member that takes a step alone is cut off. So whoever asks for one must prove that it has
- * the key: by an HMAC of the step and of the Lamport time of the query. A recorded copy is as
- * old as that time, so members drop it like any other old query.
+ * A member that takes a step alone is cut off. So the sender of a step must prove that it has the
+ * key, with an HMAC of the stage and the Lamport time of the query. A replayed query has an old
+ * Lamport time, so members drop it like any other old query.
  *
- * A member never goes back. After a restart it is as its configuration says, which is
- * the last stage if that has only the key.
+ * A running member never goes back to an earlier stage. After a restart its configuration decides,
+ * and a key without further settings means the last stage.
  */
 
 import { createHmac, timingSafeEqual } from "node:crypto";
@@ -34,25 +34,29 @@ import type { Answerer, LoadedPart, OpenPart, PartAgent } from "../part.ts";
 
 const RULES: Readonly<Record<Exclude<Stage, "plain">, EncryptionRules>> = {
   prepared: { verifyIncoming: false, verifyOutgoing: false },
-  // Members without the key still understand us.
+  // With `speaksBoth`, members that do not have the key yet still understand us.
   sending: { verifyIncoming: false, verifyOutgoing: true, speaksBoth: true },
   encrypted: { verifyIncoming: true, verifyOutgoing: true },
 };
 
 export interface KeyedAgent extends Pick<PartAgent, "answer" | "log" | "node"> {
   readonly locks: FileClaims;
-  /** Reads the configuration again. @throws {Error} with the reason */
+  /**
+   * Reads the configuration again.
+   *
+   * @throws {Error} with the reason if the configuration is invalid
+   */
   readSettings(): Promise<KeySettings>;
-  /** The node has keys that it was started without. */
+  /** Notifies the agent that its node now has keys, although it started without any. */
   keyringChanged(): void;
 }
 
-/** The configuration as some queries found it. */
+/** The result of reading the configuration once. Queries that arrive together share it. */
 interface ConfigReading {
   settings?: KeySettings;
-  /** The keys in force, or else those that the configuration names. */
+  /** The keys in use, or else the keys that the configuration names. */
   keyring?: Keyring | undefined;
-  /** Why there are no keys if so, for the user of the command. */
+  /** The message for the user of the command. It applies only if there is no keyring. */
   problem?: string;
 }
 
@@ -62,6 +66,7 @@ export const part = {
 
 export class Encryption implements OpenPart {
   readonly #agent: KeyedAgent;
+  /** The rules that a step has set. Undefined until this member takes its first step. */
   #rules: EncryptionRules | undefined;
   #lastReading: ConfigReading = {};
 
@@ -69,7 +74,7 @@ export class Encryption implements OpenPart {
     this.#agent = agent;
   }
 
-  /** What a command has decided about plaintext stays, whatever a reload reads. */
+  /** Keeps the rules that a step has set, even if the reloaded settings allow plaintext. */
   prepareReload(): Promise<() => readonly []> {
     return Promise.resolve(() => {
       if (this.#rules !== undefined) this.#setRules(this.#rules);
@@ -77,15 +82,15 @@ export class Encryption implements OpenPart {
     });
   }
 
-  /** Reads the configuration, for all queries that wait. @returns answers one of them */
+  /** Reads the configuration once, and returns a function that answers each waiting query. */
   async answerer(): Promise<Answerer> {
     const reading = this.#lastReading = await this.#read();
     return (query) => this.#answer(query, reading);
   }
 
   /**
-   * Adds the proof that we have the key to a query by which a command asks for a step. The
-   * command has asked all members before how far they are, this one included.
+   * Adds our proof to the payload of a step that this agent is about to send. The key comes from
+   * the last reading, which is fresh because the command first asks all members for their stage.
    */
   prove(payload: Uint8Array, ltime: bigint): Uint8Array {
     const step = decodeStep(payload);
@@ -103,13 +108,13 @@ export class Encryption implements OpenPart {
         await openKeyring(settings, { log: () => {} });
       reading.problem = "its configuration has no keyring_file";
     } catch {
-      // Everybody may ask, so the mistake itself stays here.
+      // Anybody can send this query, so the answer must not reveal the configuration.
       reading.problem = UNREADABLE;
     }
     return reading;
   }
 
-  /** Takes the step that a query asks for, and says where this member is then. */
+  /** Takes the step that a query asks for, and answers with the stage of this member. */
   #answer(query: QueryEvent, reading: ConfigReading): void {
     const { settings, keyring } = reading;
     const step = decodeStep(query.payload);
@@ -126,22 +131,30 @@ export class Encryption implements OpenPart {
     this.#agent.answer(query, answer);
   }
 
-  /** The keys in force, if there are any. */
+  get #engine(): KeyedAgent["node"]["engine"] {
+    return this.#agent.node.engine;
+  }
+
+  /** The keys in use, if there are any. */
   get #keyring(): Keyring | undefined {
-    const { keyring } = this.#agent.node.engine.swim;
+    const { keyring } = this.#engine.swim;
     return keyring !== undefined && keyring.size > 0 ? keyring : undefined;
   }
 
   get #stage(): Stage {
     const { verifyIncoming, verifyOutgoing } =
-      this.#agent.node.engine.swim.encryptionRules;
+      this.#engine.swim.encryptionRules;
     return stageOf(
       { isEncrypting: verifyOutgoing, acceptsPlaintext: !verifyIncoming },
       this.#keyring !== undefined,
     );
   }
 
-  /** Takes a step if it is the next one. @returns why it cannot */
+  /**
+   * Moves to the requested stage if it is the next one, and the sender has proven the key.
+   *
+   * @returns why the step is refused; `undefined` if this member has now reached the stage
+   */
   #takeStep(
     step: Step,
     query: QueryEvent,
@@ -154,11 +167,11 @@ export class Encryption implements OpenPart {
     if (missing > 1) return "it has not taken the step before";
     const from = quoteText(query.sourceNode);
     if (!isProven(step, query.ltime, keyring.keys())) {
-      const { name } = this.#agent.node.engine.localMember();
+      const { name } = this.#engine.localMember();
       return `${from} has not proven that it has the key. Earlier releases ` +
         `cannot: update it, or run this at ${name}`;
     }
-    // First, so that no packet is refused in between.
+    // Set the rules before the keys, so that plaintext is never refused in between.
     this.#setRules(RULES[stage]);
     if (stage === "prepared") {
       const { saveKeyring } = keyringSaver(
@@ -170,21 +183,24 @@ export class Encryption implements OpenPart {
       this.#agent.node.provideKeyring(keyring, saveKeyring);
       this.#agent.keyringChanged();
     }
-    const text = `agent: Encryption is now '${stage}', says ${from}`;
-    this.#agent.log("INFO", text);
+    this.#agent.log("INFO", `agent: Encryption is now '${stage}', says ${from}`);
     return undefined;
   }
 
   #setRules(rules: EncryptionRules): void {
     this.#rules = rules;
-    this.#agent.node.engine.setEncryptionRules(rules);
+    this.#engine.setEncryptionRules(rules);
   }
 }
 
-/** Short, because the names of many members are in the same query. */
+/** The HMAC is truncated to this size, because the query also carries the names of many members. */
 const PROOF_BYTES = 16;
 
-/** @param ltime of the query that asks for the step */
+/**
+ * Returns the proof of a step in base64.
+ *
+ * @param ltime the Lamport time of the query that asks for the step
+ */
 export function proofOf(
   stage: Stage,
   ltime: bigint,
@@ -218,7 +234,7 @@ function macOf(stage: Stage, ltime: bigint, key: Uint8Array): Uint8Array {
 const UNREADABLE =
   "its configuration cannot be used: `serf agent -check` there says why";
 
-/** Settings for a cluster that is only half encrypted. */
+/** Names the settings that would make the agent accept or send plaintext after its next start. */
 function leftoversIn(
   { verifyIncoming, verifyOutgoing }: KeySettings,
 ): readonly string[] {

@@ -1,5 +1,5 @@
 /**
- * How far a running cluster is on its way from plaintext to encryption.
+ * The stages through which a running cluster goes from plaintext to encryption.
  *
  *     plain ──▶ prepared ──▶ sending ──▶ encrypted
  *
@@ -10,8 +10,8 @@
  * | sending   | encrypt what they send, and accept both                         |
  * | encrypted | refuse plaintext                                                |
  *
- * Neighbouring stages understand each other. So each member may be restarted with the
- * settings of the next stage once all are at the present one.
+ * Members at adjacent stages understand each other. So a member may move to the next stage, by a
+ * step or by a restart with other settings, once all members have reached the current stage.
  */
 
 import type { KeyHabits } from "../../serf/query/key_record.ts";
@@ -32,15 +32,19 @@ export function stageOf(
 export interface Progress {
   /** The stage that all members have reached. */
   readonly stage: Stage;
-  /** The next one; `undefined` at the end. */
+  /** The stage after it, or `undefined` if it is the last. */
   readonly next: Stage | undefined;
   /** Names of the members that are still at `stage`. */
   readonly behind: readonly string[];
-  /** Names of the members that are too far ahead to understand those. */
+  /** Names of the members that are two or more stages ahead, and cannot talk to those behind. */
   readonly apart: readonly string[];
 }
 
-/** @param stages of all members, by name; at least one */
+/**
+ * Summarises how far a cluster has got.
+ *
+ * @param stages the stage of each member by name; there must be at least one
+ */
 export function progressOf(stages: ReadonlyMap<string, Stage>): Progress {
   const ranks = [...stages].map(([name, stage]) =>
     [name, STAGES.indexOf(stage)] as const

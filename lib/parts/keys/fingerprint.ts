@@ -1,4 +1,4 @@
-/** Names keys without telling them. */
+/** Fingerprints identify keys in logs and messages without revealing them. */
 
 import { createHash } from "node:crypto";
 

@@ -1,4 +1,4 @@
-/** Requests about keys, as clients send them and as the driver takes them. */
+/** Converts a client's request about keys into the form that the driver takes. */
 
 import { decodeBase64 } from "../../kit/base64.ts";
 import { KeyError } from "../../net/key_error.ts";
@@ -17,7 +17,11 @@ export const KEY_REQUEST_NAMES = {
   habits: "key inquiry",
 } as const;
 
-/** @throws {KeyError} with an empty report if the key is not base64 */
+/**
+ * Decodes the key of a request, if it has one.
+ *
+ * @throws {KeyError} with an empty report if the key is not base64
+ */
 export function keyRequestOf(request: RpcKeyRequest): KeyRequestParams {
   if (request.kind === "list" || request.kind === "habits") return request;
   try {

@@ -1,9 +1,9 @@
 /**
- * Makes the keyring of an agent, from the key in its settings or from the
- * keyring file, and keeps that file up to date.
+ * Creates an agent's keyring from the key in its settings or from the keyring file, and keeps that
+ * file up to date.
  *
- * A file beside it has what we know about a change of the cluster's key: fingerprints, no
- * keys. Losing it does little harm, because the other members remember the same.
+ * The state of a key rotation is saved beside it, in `FILE.rotation`, with fingerprints instead of
+ * keys. Losing that file does little harm, because the other members have the same record.
  *
  * Source: serf `agent.go` (setupAgent, loadKeyringFile).
  */
@@ -35,11 +35,11 @@ import {
   startText,
 } from "../../net/start_error.ts";
 
-/** How long the owner of a shared file may take to save the same change, ms. */
+/** How long we wait for the agent that owns a shared keyring file to save the same keys, ms. */
 const OWNER_SAVE_MS_MAX = 1_000;
 const POLL_INTERVAL_MS = 20;
 
-/** The settings that say where the keys are, and who must have them. */
+/** The settings for the keys, and for whether plaintext may be received or sent. */
 export interface KeySettings {
   readonly encryptKey: Uint8Array | undefined;
   readonly keyringFile: string;
@@ -48,9 +48,11 @@ export interface KeySettings {
 }
 
 /**
+ * Loads the keys that the settings name.
+ *
  * @returns `undefined` for an agent without encryption
- * @throws {AgentStartError} if both places have keys, the file has none, or a
- * key has a wrong size
+ * @throws {AgentStartError} if both a key and a file are set, the file has no key, or a key has a
+ *   wrong size
  */
 export async function openKeyring(
   settings: Pick<KeySettings, "encryptKey" | "keyringFile">,
@@ -79,23 +81,26 @@ export async function openKeyring(
     setupText("Failed to restore keyring: "),
     () => makeKeyring(keys),
   );
-  const what = `Restored keyring with ${keys.length} keys from ${keyringFile}`;
-  log.log("INFO", `agent: ${what}`);
+  log.log(
+    "INFO",
+    `agent: Restored keyring with ${keys.length} keys from ${keyringFile}`,
+  );
   return keyring;
 }
 
-/** Loads the ciphers, which an agent without encryption does not need. */
+/** Imports the ciphers only now, so that an agent without encryption never loads them. */
 async function makeKeyring(keys: readonly Uint8Array[]): Promise<Keyring> {
   const { Keyring } = await import("../../wire/keyring.ts");
   return new Keyring(keys);
 }
 
 /**
- * Writes changed keys to the keyring file, if there is one, and reads them back. The keys in
- * use win: if the file was edited, a warning is logged before the file is replaced.
+ * Returns the driver's `saveKeyring` option, or no option if there is no keyring file. It writes
+ * changed keys to the file, and reads them back to verify them. The keys in use win: if somebody
+ * has edited the file, it logs a warning and replaces the file.
  *
- * A file that another agent has is never written. Members of one cluster get the same changes,
- * so the keys count as saved when that agent has saved them.
+ * It never writes a file that another agent has locked. Members of one cluster get the same
+ * changes, so the keys count as saved once that agent has saved them.
  */
 export function keyringSaver(
   { keyringFile }: Pick<KeySettings, "keyringFile">,
@@ -117,7 +122,7 @@ export function keyringSaver(
       if (await keyringFileChange(keyringFile, keys) !== undefined) {
         const edited = await keyringFileChange(keyringFile, known);
         if (edited !== undefined) {
-          // Somebody may prepare the next start. Only a change of the keys undoes that.
+          // The edit may be meant for the next start. A mere retry must not overwrite it.
           if (isRepeated) throw new KeyringFileError(edited);
           log.log(
             "WARN",
@@ -134,7 +139,7 @@ export function keyringSaver(
       try {
         await writeKeyRecord(keyringFile, record);
       } catch (error) {
-        // The other members remember the same, and the keys are saved.
+        // This is only a warning: the keys are saved, and other members have the record.
         const text = fileErrorText("open", recordPathOf(keyringFile), error);
         log.log("WARN", `agent: Cannot note the change of the key: ${text}`);
       }
@@ -142,7 +147,11 @@ export function keyringSaver(
   };
 }
 
-/** @throws {KeyringFileError} unless another agent writes these keys to its file soon */
+/**
+ * Waits until the agent that has locked the keyring file has written these keys to it.
+ *
+ * @throws {KeyringFileError} if it has not done so within `OWNER_SAVE_MS_MAX`
+ */
 async function awaitOwner(
   keyringFile: string,
   keys: readonly Uint8Array[],
@@ -164,8 +173,9 @@ function recordPathOf(keyringFile: string): string {
 }
 
 /**
- * @returns `undefined` if there is no record, or none that can be read
- * @throws as `readReplicated`
+ * Reads the saved state of a key rotation. `readShared` describes when this warns or throws.
+ *
+ * @returns `undefined` if there is no readable record
  */
 export async function readKeyRecord(
   keyringFile: string,
@@ -174,7 +184,11 @@ export async function readKeyRecord(
   return await readReplicated(recordPathOf(keyringFile), decodeRecord, warn);
 }
 
-/** @throws {Error} the old file is then unchanged */
+/**
+ * Saves the state of a key rotation atomically.
+ *
+ * @throws {Error} if it cannot be written; the old file is then unchanged
+ */
 export async function writeKeyRecord(
   keyringFile: string,
   record: RotationRecord,

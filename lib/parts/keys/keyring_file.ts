@@ -2,9 +2,9 @@
  * Reads and writes the keyring file, which keeps the encryption keys between
  * runs.
  *
- * It is a JSON list of keys in base64, the primary first. It must exist when
- * the agent starts, with at least one key. It is written after each change of
- * this node's keys, readable only by its owner.
+ * The file is a JSON list of keys in base64, the primary first. It must exist when the agent
+ * starts, and have at least one key. It is rewritten after each change of this node's keys, and
+ * only its owner can read it.
  *
  * Source: serf `agent.go` (loadKeyringFile) and `serf.go` (writeKeyringFile),
  * with the messages of Go.
@@ -33,15 +33,17 @@ export class KeyringFileError extends Error {
 }
 
 export const MODE = 0o600;
-/** Largest file, bytes. Each packet may be tried with each key. */
+/** The largest file, bytes. It limits the keys, because each packet may be tried with each key. */
 const FILE_BYTES_MAX = 65_536;
 
 /**
+ * Reads and checks the file.
+ *
  * @returns at least one key, the primary first
  * @throws {KeyringFileError} if the file cannot be read or has no key
  */
 export async function readKeyringFile(path: string): Promise<Uint8Array[]> {
-  // The original looks at the file first, and says so.
+  // HashiCorp's agent calls stat first, and its error message names that call.
   await usingFile("stat", path, () => Deno.stat(path), KeyringFileError);
   try {
     return decodeKeyringFile(
@@ -58,9 +60,9 @@ export async function readKeyringFile(path: string): Promise<Uint8Array[]> {
 }
 
 /**
- * Creates or replaces the file. Calls for one file must not overlap.
+ * Creates or replaces the file atomically. Calls for one file must not overlap.
  *
- * @throws {KeyringFileError} the old file is then unchanged
+ * @throws {KeyringFileError} if it cannot be written; the old file is then unchanged
  */
 export async function writeKeyringFile(
   path: string,
@@ -68,7 +70,7 @@ export async function writeKeyringFile(
 ): Promise<void> {
   const contents = encodeKeyringFile(keys);
   if (contents.length > FILE_BYTES_MAX) {
-    // The agent could not start with this file.
+    // The agent would refuse to start with such a large file.
     throw new KeyringFileError(
       `${keys.length} keys take more than ${FILE_BYTES_MAX} bytes`,
     );
@@ -78,10 +80,10 @@ export async function writeKeyringFile(
 }
 
 /**
- * Makes a new file, for the user who owns the folder: root may prepare the file for an
- * agent that runs as another user.
+ * Creates a new file, owned by the owner of its folder. So root can prepare the file for an agent
+ * that runs as another user.
  *
- * @throws {KeyringFileError} also if there is a file already, whose keys would be lost
+ * @throws {KeyringFileError} if it cannot be written, or if it exists, since its keys would be lost
  */
 export async function createKeyringFile(
   path: string,
@@ -92,12 +94,12 @@ export async function createKeyringFile(
     using file = await Deno.open(path, options);
     await writeAll(file, encodeKeyringFile(keys));
     const { uid, gid } = await Deno.stat(folderOf(path));
-    // Only root can, and only root needs to.
+    // This fails for other users than root, whose files have the right owner anyway.
     await Deno.chown(path, uid, gid).catch(() => {});
   }, KeyringFileError);
 }
 
-/** How the file has changed since we wrote these keys; `undefined` if it has them still. */
+/** Describes how the file differs from these keys. Returns `undefined` if it has exactly them. */
 export async function keyringFileChange(
   path: string,
   keys: readonly Uint8Array[],
@@ -115,7 +117,7 @@ export async function keyringFileChange(
   }
 }
 
-/** The keys without duplicates, as one text. */
+/** Joins the distinct keys into one text, for a comparison. */
 function keyText(keys: readonly Uint8Array[]): string {
   return [...new Set(keys.map((key) => key.toBase64()))].join();
 }
@@ -125,12 +127,14 @@ export function encodeKeyringFile(keys: readonly Uint8Array[]): Uint8Array {
 }
 
 /**
+ * Parses the text of a keyring file.
+ *
  * @returns at least one key
- * @throws {TextMistake} with the message of the original
+ * @throws {TextMistake} with the same message as HashiCorp's agent
  */
 export function decodeKeyringFile(text: string): Uint8Array[] {
   const document = readList(text);
-  // As in Go, `null` is an empty list, or within a list an empty text.
+  // As in Go, `null` counts as an empty list, and inside the list as an empty string.
   const list = (document.value ?? []) as readonly JsonRead[];
   const each = <T>(what: string, step: (item: JsonRead, i: number) => T) =>
     list.map((item, i) => {
@@ -151,7 +155,11 @@ export function decodeKeyringFile(text: string): Uint8Array[] {
   throw new TextMistake("Keyring file contains no keys", 1, 1, LIST);
 }
 
-/** @throws {TextMistake} unless the text is a list of texts, or `null` */
+/**
+ * Parses the JSON of a keyring file.
+ *
+ * @throws {TextMistake} unless it is a list of strings, or `null`
+ */
 function readList(text: string): JsonDocument {
   const failed = "Failed to decode keyring file: ";
   try {

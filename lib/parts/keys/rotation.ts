@@ -1,64 +1,64 @@
 /**
- * Decides the next step of a change of the cluster's key.
+ * Decides the next step of a key rotation. It is pure; `lib/operator/keys.ts` takes the steps.
  *
  *     ask ──▶ install ──▶ use ──▶ settle ──▶ (keep) ──▶ remove ──▶ done
  *
- * Each step follows from what the members have in their keyrings at this moment, never
- * from what was done before. So a change can stop anywhere and be continued by anyone, and
- * repeating a step does no harm. Two rules keep every member in the cluster:
+ * Each step follows from the members' current keyrings, never from the steps taken before. So a
+ * rotation can stop anywhere, any operator can resume it, and repeating a step does no harm. Two
+ * rules keep every member in the cluster:
  *
- * - A key is used once all live members have it, and another is removed once all live
- *   members encrypt with the new one. Both must be so in their files, too: a restart would
- *   lock out a member with the old key. One that does not answer holds up everything.
- * - As long as a member is away, the old keys stay installed, so that it can come back with
- *   them (`lib/swim/other_keys.ts`). It then lacks the new key, and the steps begin again for
- *   it. A member is away if it has failed, or has left lately: a service leaves at every
- *   restart. `keepOldMs` ends the wait.
+ * - The new key is used only when all live members have it. An old key is removed only when all
+ *   live members encrypt with the new one. Their keyring files must agree, or a restart would lock
+ *   a member out. A live member that does not answer blocks all steps.
+ * - The old keys stay installed while a member is away, so that it can return with them
+ *   (`lib/swim/other_keys.ts`). The steps then start again for that member. A member is away if it
+ *   has failed or has left recently, because a service leaves at every restart. `keepOldMs` limits
+ *   the wait.
  *
- * At the end the members have no other key than the new one, even if the record does not name
- * it: the other side of a network cut may have made a key of its own.
+ * At the end the members have only the new key. Keys that the record does not name are removed,
+ * too, because the other side of a partition may have made its own key.
  *
- * To undo a change is to change back: the same steps with the old key as the new one.
+ * A rotation is undone by the same steps, with the old key as the target.
  */
 
 import type { RotationRecord } from "../../serf/query/key_record.ts";
+import { LEFT_LATELY_MS } from "../../serf/limits.ts";
 
 /**
- * How long all members must have encrypted with the new key before the old one goes, ms.
- * An exchange of state that began with the old key lasts no longer.
+ * How long all members must have used the new key before an old key is removed, ms. By then, any
+ * push/pull that began with the old key has ended.
  */
 export const SETTLE_MS = 10_000;
 
-/**
- * How long a member that has left counts as away by default, ms. That is enough for a reboot or
- * an upgrade, and a cluster that has scaled down does not wait for a whole day.
- */
-export const KEEP_LEFT_MS = 3_600_000;
-
-/** What a keyring file has, by fingerprint, the primary first. */
+/** The contents of a keyring file that differs from the keys in use. */
 export interface SavedKeyring {
+  /** The fingerprints of its keys, the primary first. */
   readonly keyring: readonly string[];
+  /** Why it differs. */
   readonly why: string;
 }
 
 /** The keys of the cluster, by fingerprint. */
 export interface ClusterKeys {
-  /** By name of each live member that has answered: its keys, the primary first. */
+  /** The keys of each live member that has answered, by its name. The primary key is first. */
   readonly keyrings: ReadonlyMap<string, readonly string[]>;
   /**
-   * By name of those whose keyring files have other keys: what they would have after a
-   * restart, and why. Absent if nobody has looked.
+   * The members whose keyring files differ from their keys in use, by name. These are the keys that
+   * they would have after a restart. Absent if the files were not checked.
    */
   readonly files?: ReadonlyMap<string, SavedKeyring>;
-  /** By name of each other live member, why its keys are unknown. */
+  /** For each remaining live member, why its keys are unknown. */
   readonly unknown: ReadonlyMap<string, string>;
-  /** Names of the members that are failed and may come back. */
+  /** Names of the members that have failed and may come back. */
   readonly failed: readonly string[];
-  /** By name, when members have left that may come back, by the clock of the record. */
+  /** When each member left that may come back, by name, on the same clock as the record. */
   readonly left?: ReadonlyMap<string, number>;
 }
 
-/** What to do next, and the members that it is for. */
+/**
+ * The next step, and the members that need it. `ask` repeats the question to members whose keys are
+ * unknown. `settle` waits for `SETTLE_MS`, and `keep` waits for members that are away.
+ */
 export type RotationStep =
   | { readonly kind: "ask"; readonly members: readonly string[] }
   | { readonly kind: "install"; readonly members: readonly string[] }
@@ -78,8 +78,10 @@ export type RotationStep =
   | { readonly kind: "done" };
 
 /**
- * @param nowMs by the clock of the record
- * @param usedSinceMs since when we know that all live members use the new key
+ * Returns the first step that some member still needs.
+ *
+ * @param nowMs the time on the same clock as the record
+ * @param usedSinceMs since when we have known that all live members use the new key
  */
 export function nextStep(
   record: RotationRecord,
@@ -113,9 +115,9 @@ export function nextStep(
   return { kind: "done" };
 }
 
-/** The members for which the old keys must stay, and how long; `undefined` if there are none. */
+/** Returns the wait for members that are away, or `undefined` if the old keys may be removed. */
 export function keepStep(
-  { startedMs, keepOldMs, keepLeftMs = KEEP_LEFT_MS }: RotationRecord,
+  { startedMs, keepOldMs, keepLeftMs = LEFT_LATELY_MS }: RotationRecord,
   { failed, left = new Map() }: Pick<ClusterKeys, "failed" | "left">,
   nowMs: number,
 ): Extract<RotationStep, { kind: "keep" }> | undefined {

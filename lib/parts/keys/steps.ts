@@ -1,12 +1,12 @@
 /**
- * What the command `serf keys -encrypt` and the agents say to each other.
+ * The messages between the command `serf keys -encrypt` and the agents.
  *
- * Each message is the payload of a query or of its answer, in JSON. While the cluster is
- * plain, everybody on the network can read them, so they name keys by fingerprint only. The
- * keys themselves never travel: each member has its own in a file.
+ * Each message is the JSON payload of a query or of its response. While the cluster is plaintext,
+ * anybody on the network can read them, so they name keys by fingerprint only. Each member reads
+ * the key itself from its own file.
  *
- * Everybody could also ask for a step, and cut off a member that takes it alone. So the agent
- * that sends the query adds a proof that it has the key (`lib/parts/keys/encryption.ts`).
+ * Anybody could also ask for a step, and so cut off a member that takes it alone. Therefore the
+ * agent that sends the query adds a proof that it has the key (`encryption.ts`).
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -22,18 +22,18 @@ import {
 import { cutText } from "../../kit/short_text.ts";
 import { STAGES } from "./encryption_stages.ts";
 
-/** Longest step with its proof, which the agent adds to what the command has sent, bytes. */
+/** The longest step, bytes, including the proof that the agent adds to the command's payload. */
 export const STEP_BYTES_MAX = 60;
-/** Longest problem, characters: with its head, an answer has at most a kilobyte. */
+/** The longest `problem`, characters. With its header, a response must fit into 1 KiB. */
 const PROBLEM_LENGTH_MAX = 400;
 
-/** What a member is asked to do. */
+/** The request to move to a stage. */
 const STEP = openObject({
   stage: oneOf(STAGES, "Where it shall be; `plain` only asks where it is"),
   proof: optional(text("Absent from the command, and from earlier releases")),
 });
 
-/** How far a member is, and what keeps it from the next step. */
+/** A member's stage, and what keeps it from taking the next step. */
 const STEP_ANSWER = openObject({
   stage: oneOf(STAGES, "Where it is"),
   key: text("Fingerprint of the key that it uses, or will use; empty for none"),
@@ -50,7 +50,7 @@ export function encodeStep({ stage, proof }: Step): Uint8Array {
   return utf8Bytes(JSON.stringify({ stage, proof }));
 }
 
-/** @returns `undefined` for anything else */
+/** Returns `undefined` if the payload is not a step. */
 export function decodeStep(payload: Uint8Array): Step | undefined {
   return decodeJson(STEP, payload);
 }
@@ -60,7 +60,7 @@ export function encodeStepAnswer(answer: StepAnswer): Uint8Array {
   return utf8Bytes(JSON.stringify({ ...answer, problem }));
 }
 
-/** @returns `undefined` for anything else */
+/** Returns `undefined` if the payload is not an answer to a step. */
 export function decodeStepAnswer(payload: Uint8Array): StepAnswer | undefined {
   return decodeJson(STEP_ANSWER, payload);
 }

@@ -1,6 +1,6 @@
 /**
- * Asks another member at its port of files: one connection for each request. An abort of
- * the signal closes it, which counts as no answer.
+ * The client side of the file port, at which members fetch files from each other. Each request has
+ * its own connection. Aborting the signal closes the connection, and counts as no answer.
  */
 
 import {
@@ -18,13 +18,16 @@ import { FrameConn } from "./frame_conn.ts";
 import { decodePushedTable, type PushedVersion } from "./pushed_table.ts";
 import type { PartialFile } from "./store.ts";
 
+/** Timeout for connecting to another member, ms. */
 const CONNECT_MS_MAX = 3_000;
 
 /**
- * Appends the rest of a file from a member.
+ * Downloads the missing end of a file from a member, and appends it to `into`. The caller checks
+ * the digest.
  *
- * @returns `wrong` if the member has another file under this digest
- * @throws {Error} the system's if the file cannot be written
+ * @returns `whole` if all bytes have arrived; `unfinished` if the member refused or the connection
+ *   broke; `wrong` if the member's data does not fit the size of the file
+ * @throws {Error} a system error if the file cannot be written
  */
 export async function askForFile(
   from: HostPort,
@@ -49,7 +52,11 @@ export async function askForFile(
   return "whole";
 }
 
-/** Lets a member fetch a file from us. @returns whether it has it now */
+/**
+ * Invites a member to fetch a file from us, and waits until it has done so.
+ *
+ * @returns whether the member now has the file
+ */
 export async function askToTake(
   to: HostPort,
   file: Omit<Extract<FileRequest, { kind: "take" }>, "kind">,
@@ -68,7 +75,7 @@ export async function askToTake(
   return answer?.kind === "taken";
 }
 
-/** Asks for a member's table of configs; `undefined` if it does not answer. */
+/** Asks a member which version of each config it has. Returns `undefined` if it does not answer. */
 export async function askForPushedTable(
   from: HostPort,
   sealer: FrameSealer,
@@ -81,7 +88,12 @@ export async function askForPushedTable(
     : undefined;
 }
 
-/** @returns the answer, and the connection with what follows; neither if that fails */
+/**
+ * Connects, sends a request, and reads the first frame of the answer.
+ *
+ * @param limitMs timeout for that frame
+ * @returns the answer and the open connection, which the caller must close; neither after any error
+ */
 async function ask(
   to: HostPort,
   request: FileRequest,
@@ -95,7 +107,7 @@ async function ask(
     conn = new FrameConn(tcp, sealer, signal);
     const session = crypto.getRandomValues(new Uint8Array(SESSION_BYTES));
     await conn.write(encodeRequest(request, session));
-    conn.session = session;
+    conn.setSession(session);
     return { answer: decodeAnswer(await conn.read(limitMs)), conn };
   } catch {
     conn?.close();

@@ -1,15 +1,15 @@
 /**
- * Payloads and configs that are too large for gossip. Loaded only by agents that have a
- * folder for them (`bodies_dir`).
+ * Distributes event payloads and configs that are too large for gossip. This file connects the
+ * store, the port, the fetcher and the configs to the agent. Only agents with `bodies_dir` load it.
  *
- *     serf event -file ──▶ kept here ──▶ 2 others fetch it ──▶ small event with the digest
+ *     serf event -file ──▶ stored here ──▶ 2 others fetch it ──▶ event with a file reference
  *                                                                   │ gossip
- *     handler ◀── digest right ◀── fetched from any holder ◀── each member
+ *     handler ◀── digest verified ◀── fetched from any holder ◀── each member
  *
- * So the death of the sender loses nothing.
+ * Two other members have the file before the event is sent, so it survives a crash of the sender.
  *
- * Programs that follow events at the control port or over HTTP get the small event, as
- * HashiCorp's agents do; only handler scripts get the payload.
+ * Only handler scripts get the file. Programs that follow events at the control port or over HTTP
+ * get the reference (`file_reference.ts`), as HashiCorp's agents do.
  */
 
 import {
@@ -78,15 +78,16 @@ export const part: LoadedPart<FileSettings> = {
   },
 };
 
-/** Longest pause between two questions whether a push has arrived, ms: 5 s in total. */
+/** The longest backoff while we poll whether a push was accepted, ms. All waits add up to 5 s. */
 const TAKEN_PAUSE_MS_MAX = 2_560;
-/** Part of a config that a client gets at a time. */
+/** A client reads a config in parts of this size, bytes. */
 const CONTENT_PART_BYTES = 524_288;
-/** Members that are asked in vain to take a copy before the event is sent. */
+/** After this many members have failed to take a copy, the event is sent with fewer copies. */
 const REFUSALS_MAX = 4;
 
 type ConfigPart = ArgsOf<typeof keepConfig>;
 
+/** What the exchange needs from its agent. */
 export interface FileHost {
   readonly name: string;
   readonly handlers: Pick<EventHandlers, "handle">;
@@ -100,7 +101,7 @@ export interface FileExchangeOptions {
   readonly settings: FileSettings & { readonly bind: HostPort };
   readonly keyring: Keyring | undefined;
   readonly metrics: Metrics;
-  /** Logs what is wrong with the files, before there is a host. */
+  /** Logs a problem with the stored files. It is used at the start, before `attach`. */
   warn(text: string): void;
 }
 
@@ -112,10 +113,14 @@ export class FileExchange implements OpenPart {
   readonly #closing = new AbortController();
   readonly #fetcher: FileFetcher;
   readonly #uploads: Uploads;
-  /** Absent before the start of the agent. */
+  /** Undefined until `attach` is called. */
   #host: FileHost | undefined;
 
-  /** @throws {Error} if the folder or the port cannot be used */
+  /**
+   * Opens the folder and the port, and loads the table of configs.
+   *
+   * @throws {Error} if the folder or the port cannot be used
+   */
   static async open(options: FileExchangeOptions): Promise<FileExchange> {
     const { settings, metrics } = options;
     const { bodiesDir, bodiesPort, bind } = settings;
@@ -126,7 +131,8 @@ export class FileExchange implements OpenPart {
       (sha256) => exchange?.pushedFiles.needsFile(sha256) ?? false,
       counts,
     );
-    // If the system chooses the port of gossip, it chooses this one, too.
+    // The default is the port after the gossip port. If that is 0, the system chooses this one,
+    // too.
     const port = bodiesPort || (bind.port && bind.port + 1);
     const at = { host: bind.host, port };
     try {
@@ -136,7 +142,7 @@ export class FileExchange implements OpenPart {
       const options = { cause, setting: "bodiesPort" } as const;
       throw new AgentStartError(LISTENING + reason, options);
     }
-    // Before any plug-in asks for a config.
+    // The table must be loaded before any plug-in asks for a config.
     try {
       await exchange.pushedFiles.load((text) => options.warn(text));
     } catch (error) {
@@ -187,7 +193,7 @@ export class FileExchange implements OpenPart {
     });
   }
 
-  /** Fetches a file if it is not here. @returns whether it is then */
+  /** Fetches a file unless it is stored already. Returns whether it is stored afterwards. */
   async #ensureStored(wanted: WantedFile): Promise<boolean> {
     return (await this.#fetcher.fetch(wanted)).isStored;
   }
@@ -197,6 +203,7 @@ export class FileExchange implements OpenPart {
     return new Map([[FILES_TAG, String(this.#port.port)]]);
   }
 
+  /** Moves the port to another local address. A failure is logged, and the old address stays. */
   rebind(host: string): void {
     try {
       this.#port.rebind(host);
@@ -206,12 +213,12 @@ export class FileExchange implements OpenPart {
     }
   }
 
-  /** Seals everything at the port from now on. */
+  /** Encrypts all frames from now on. It is called when a running cluster turns on encryption. */
   provideKeyring(keyring: Keyring): void {
     this.#tools.sealer.keyring = keyring;
   }
 
-  /** Begins to work for an agent. */
+  /** Connects the exchange to its agent, and starts the periodic comparison of configs. */
   attach(host: FileHost): void {
     this.#host = host;
     this.pushedFiles.start().catch(reportError);
@@ -226,7 +233,12 @@ export class FileExchange implements OpenPart {
 
   // --- Events ---------------------------------------------------------------
 
-  /** @returns whether the event has a file; handler scripts get it later, or never */
+  /**
+   * Takes over an event if it refers to a file. The handlers get the event once the file is stored,
+   * and never if the file cannot be fetched.
+   *
+   * @returns false for any other event, which the caller must pass to the handlers itself
+   */
   takes(event: SerfEvent): boolean {
     const reference = referenceOf(event);
     if (reference === undefined) return false;
@@ -240,10 +252,12 @@ export class FileExchange implements OpenPart {
   }
 
   /**
-   * The standard input of a handler script: the file as it is, if the event has one.
+   * Returns the standard input of a handler script: the unchanged file if the event refers to one,
+   * and otherwise the usual input.
    *
-   * @param isLogged whether the file may have to be fetched first
-   * @returns `undefined` if it is not to be had; the script must not run then
+   * @param isLogged whether the event comes from the event log, so that its file may have to be
+   *   fetched first
+   * @returns `undefined` if the file is not available; the script must not run then
    */
   async inputOf(
     event: ScriptEvent,
@@ -259,6 +273,7 @@ export class FileExchange implements OpenPart {
     return bytes;
   }
 
+  /** Fetches the file of an event, and runs the handlers. It skips a config that is outdated. */
   async #fetchFor(event: UserEvent, reference: FileReference): Promise<void> {
     const { sha256, size, holders, pushedMs } = reference;
     const config = pushedNameOf(event.name);
@@ -275,14 +290,12 @@ export class FileExchange implements OpenPart {
 
   #reportLost(event: string, { sha256 }: FileReference): void {
     this.#tools.metrics.lost.add();
-    this.#log(
-      "ERR",
-      `Lost event ${quoteText(event)}: body ${
-        shortDigest(sha256)
-      } is not to be had`,
-    );
+    const name = quoteText(event);
+    const digest = shortDigest(sha256);
+    this.#log("ERR", `Lost event ${name}: body ${digest} is not available`);
   }
 
+  /** Answers the query of `serf config status`, whose payload is the name of a config. */
   answerer(): Answerer {
     return async (query) => {
       const name = utf8Text(query.payload);
@@ -294,10 +307,11 @@ export class FileExchange implements OpenPart {
   // --- Sending --------------------------------------------------------------
 
   /**
-   * Receives a part of a payload, and sends the event after the last one.
+   * Receives one part of a file from a client. After the last part, it copies the file to other
+   * members and sends the event.
    *
-   * @returns how many other members have it then; before, 0
-   * @throws {Error} with the text for the user
+   * @returns how many other members have a copy; 0 before the last part
+   * @throws {Error} with a message for the user
    */
   async push(part: RpcEventPart): Promise<number> {
     const { name, isConfig, coalesce, sha256, size } = part;
@@ -315,10 +329,9 @@ export class FileExchange implements OpenPart {
       const version = { name, sha256, size, pushedMs };
       if (!await this.#waitUntilAccepted(version, copies)) {
         this.pushedFiles.withdraw(version);
+        const now = new Date(wallMs()).toISOString();
         throw new Error(
-          `No other member takes it. Is the clock of the agent right? It says ${
-            new Date(wallMs()).toISOString()
-          }`,
+          `No other member takes it. Is the clock of the agent right? It says ${now}`,
         );
       }
     } else {
@@ -328,9 +341,10 @@ export class FileExchange implements OpenPart {
   }
 
   /**
-   * The same for a config that some members try before it is pushed.
+   * Receives one part of a config and stores it, but sends no event. A staged push uses this, so
+   * that some members can try the config first.
    *
-   * @returns what they need to know after the last part; before, an empty text
+   * @returns the file reference as text after the last part, and an empty text before
    */
   async keep(part: ConfigPart): Promise<string> {
     const { name, sha256, size } = part;
@@ -341,12 +355,17 @@ export class FileExchange implements OpenPart {
     return utf8Text(encodeFileReference({ sha256, size, holders, pushedMs }));
   }
 
-  /** A part of the content of a config, from this byte on, also if it is not here yet. */
+  /**
+   * Reads one part of a version of a config, starting at `offset`. If necessary, it fetches the
+   * file first.
+   *
+   * @throws {Error} if the version is unknown, or if no member has its file
+   */
   async contentOf(
     { name, sha256, offset }: ArgsOf<typeof configContent>,
   ): Promise<Uint8Array> {
     const version = this.pushedFiles.readableVersion(name, sha256);
-    // An invitation is given up soon enough for somebody who waits.
+    // A client is waiting, so this uses the short timeout of an invited fetch.
     const isStored = version !== undefined &&
       await this.#ensureStored({ ...version, holders: [], isInvited: true });
     const content = isStored
@@ -359,9 +378,10 @@ export class FileExchange implements OpenPart {
   }
 
   /**
-   * Waits until one of the members that have the file has also heard of the push.
+   * Polls the members that have a copy of the file until one of them lists the new version.
    *
-   * @returns false if none of them takes it, because of its time
+   * @returns false if they answer, but none lists it within 5 s. Members ignore a push whose time
+   *   is far ahead of their clocks.
    */
   async #waitUntilAccepted(
     version: PushedVersion,
@@ -372,14 +392,14 @@ export class FileExchange implements OpenPart {
       const isTaken = answers.flat().some((theirs) =>
         theirs.name === version.name && !isNewer(version, theirs)
       );
-      // Those that do not answer may have ended.
+      // If no member answers, they may all have stopped, and the push is not at fault.
       if (isTaken || answers.length === 0) return true;
       await pause(pauseMs, this.#closing.signal);
     }
     return false;
   }
 
-  /** The tables of those members that answer. */
+  /** Asks members for their tables of configs. Members that do not answer are left out. */
   async #tablesOf(
     members: readonly string[],
   ): Promise<(readonly PushedVersion[])[]> {
@@ -392,22 +412,26 @@ export class FileExchange implements OpenPart {
   }
 
   /**
-   * @param theirs the configs of other members
-   * @throws {Error} with the text for the user if the config must not be pushed
+   * Checks the name of a config, and that storing it evicts no other config without permission.
+   *
+   * @param theirs the configs that other members have
+   * @throws {Error} with a message for the user if the config must not be pushed
    */
   #checkConfig(
     { name, sha256, size, displace = [] }: ConfigPart,
     theirs: readonly PushedVersion[] = [],
   ): void {
     checkName(name);
-    // `Uploads` refuses other sizes, with the better reason.
+    // `Uploads` refuses an invalid size with a clearer message.
     if (!isFileSize(size)) return;
     const pushedMs = this.pushedFiles.pushTime(name);
     const version = { name, sha256, size, pushedMs };
     this.pushedFiles.checkCapacity(version, displace, theirs);
   }
 
-  /** Lets some members fetch a file from us. @returns their names */
+  /**
+   * Invites random members to fetch a file from us. Returns the names of those that now have it.
+   */
   async #replicate(sha256: string, size: number): Promise<string[]> {
     const peers = [...this.#peers()];
     this.#tools.random.shuffle(peers);
@@ -433,7 +457,7 @@ export class FileExchange implements OpenPart {
 
   // --- Other members --------------------------------------------------------
 
-  /** Where the other live members have their files. */
+  /** Returns the file ports of the other live members, by name. */
   #peers(): Map<string, HostPort> {
     const peers = new Map<string, HostPort>();
     for (const { name, ip, status, tags } of this.#host?.members() ?? []) {
@@ -450,7 +474,11 @@ export class FileExchange implements OpenPart {
   }
 }
 
-/** @throws {SyntaxError} with the text for the user */
+/**
+ * Checks the name of a config.
+ *
+ * @throws {SyntaxError} with a message for the user
+ */
 function checkName(config: string): void {
   if (isPushedName(config)) return;
   throw new SyntaxError(

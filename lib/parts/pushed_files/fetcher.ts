@@ -1,14 +1,14 @@
 /**
  * Fetches files from the members that have them.
  *
- *     wanted ──▶ ask a member ──whole──▶ digest right? ──yes──▶ kept
- *                  ▲      │                   │ no: begin again, avoid the senders
+ *     wanted ──▶ ask a member ──complete──▶ digest correct? ──yes──▶ stored
+ *                  ▲      │                   │ no: start again, avoid the senders
  *                  │   refused, or the        │
- *                  │   member has died        │
- *                  └── pause ◀────────────────┘        10 minutes: given up
+ *                  │   connection broke       │
+ *                  └── backoff ◀──────────────┘        after 10 minutes: give up
  *
- * The part that has arrived is kept, and the next member continues there. `spread.ts` has the
- * rules of whom to ask, and when.
+ * An interrupted download keeps its bytes, and resumes from the next member. `spread.ts` decides
+ * which member to ask, and when.
  */
 
 import type { FrameSealer } from "./frames.ts";
@@ -31,25 +31,29 @@ import type { FileStore } from "./store.ts";
 export interface WantedFile {
   readonly sha256: string;
   readonly size: number;
+  /** Names of the members that are known to have the file. */
   readonly holders: readonly string[];
-  /** Whether they wait for us to fetch it, because no other member has it yet. */
+  /**
+   * Whether a holder has invited us to fetch the file, and waits for us. Such a search asks the
+   * holders first, and gives up after 30 s.
+   */
   readonly isInvited?: boolean;
 }
 
-/** What the searches and the port of a member share. */
+/** The dependencies that the fetcher and the port share. */
 export interface FileTools {
   readonly store: FileStore;
   readonly sealer: FrameSealer;
   readonly metrics: FileMetrics;
   readonly random: Random;
   readonly troubles: RateLimitedLog;
-  /** Ports of files of the other live members, by name. */
+  /** Returns the file ports of the other live members, by name. */
   peers(): ReadonlyMap<string, HostPort>;
 }
 
 export interface FetchResult {
   readonly isStored: boolean;
-  /** Why the disk has not taken the file, if that is the reason. */
+  /** The error of the disk, if the file could not be written. */
   readonly problem?: string;
 }
 
@@ -62,6 +66,7 @@ export class FileFetcher {
     { readonly end: Promise<FetchResult>; readonly isInvited: boolean }
   >();
   readonly #closing = new AbortController();
+  /** The number of downloads in progress. */
   #transfers = 0;
 
   constructor(tools: FileTools, searchMsMax = SEARCH_MS_MAX) {
@@ -69,7 +74,10 @@ export class FileFetcher {
     this.#searchMsMax = searchMsMax;
   }
 
-  /** Makes sure that a file is here. Several calls for one file share a search. */
+  /**
+   * Fetches a file unless it is stored already. Concurrent calls for one file share a search. It
+   * fails at once if too many searches are running.
+   */
   async fetch(wanted: WantedFile): Promise<FetchResult> {
     const { store, metrics, troubles } = this.#tools;
     const { sha256, isInvited = false } = wanted;
@@ -77,7 +85,7 @@ export class FileFetcher {
     const running = this.#searches.get(sha256);
     if (running !== undefined) {
       const found = await running.end;
-      // An invitation ends soon, and an event goes on searching.
+      // An invited search gives up early. A caller that can wait longer starts its own.
       const isOver = found.isStored || isInvited || !running.isInvited;
       return isOver ? found : await this.fetch(wanted);
     }
@@ -103,7 +111,12 @@ export class FileFetcher {
     this.#closing.abort();
   }
 
-  /** @throws {Error} the system's if the file cannot be written */
+  /**
+   * Asks one member after another until the file is stored or the time is up.
+   *
+   * @returns whether the file is stored
+   * @throws {Error} a system error if the file cannot be written
+   */
   async #search(wanted: WantedFile): Promise<boolean> {
     const { store, random, sealer, troubles } = this.#tools;
     const { sha256, size, isInvited = false } = wanted;
@@ -112,7 +125,7 @@ export class FileFetcher {
     using partial = await store.continue(sha256, size);
     const senders = new Set<string>();
     const avoided = new Set<string>();
-    /** Asks one member. @returns whether the whole file has arrived */
+    /** Asks one member, and returns whether the whole file has arrived. */
     const ask = async (asked: number) => {
       if (this.#transfers >= FETCHES_MAX) return false;
       const { holders } = wanted;
@@ -141,7 +154,7 @@ export class FileFetcher {
     for (let asked = 0; !this.#closing.signal.aborted; asked++) {
       if (partial.offset === size || await ask(asked)) {
         if (await partial.finish()) return true;
-        // One of them has sent something wrong; the digest does not say which.
+        // One of the senders has sent wrong bytes, but the digest does not show which.
         for (const name of senders) avoided.add(name);
         troubles.log(
           "digest",
@@ -149,7 +162,7 @@ export class FileFetcher {
             `it came from ${[...senders].join(", ") || "this disk"}`,
         );
         senders.clear();
-        // There is only one empty file, and it has another digest.
+        // An empty file always has the same digest, so another try cannot succeed.
         if (size === 0) break;
       }
       const waitMs = backoffMs(asked + 1, random);
@@ -161,7 +174,7 @@ export class FileFetcher {
   }
 }
 
-/** A digest as people see it. */
+/** Shortens a digest for logs and messages. */
 export function shortDigest(sha256: string): string {
   return sha256.slice(0, 12);
 }

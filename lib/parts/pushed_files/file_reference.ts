@@ -1,15 +1,15 @@
 /**
- * The claim: the payload of an event whose real payload, the file, is too large for
- * gossip.
+ * A file reference is the small payload of a user event whose real payload, a file, is too large
+ * for gossip. Its JSON begins with the field `claim`:
  *
  *     {"claim":1,"sha256":"9f86…0a08","size":10485760,"from":["web-1","web-4"]}
  *
- * Each member fetches the file from one that has it, and then gives it to its event
- * handlers. HashiCorp's agents pass the event on like any other; their handlers get the
- * claim itself, which is why it is a text that people and scripts can read.
+ * Each member fetches the file from a member that has it, and then gives the file to its event
+ * handlers. HashiCorp's agents forward the event like any other. Their handlers get the reference
+ * itself, so it is a text that people and scripts can read.
  *
- * Holders are names, not addresses. So nobody can make the members connect to a place
- * that is no member.
+ * Holders are given by name, not by address. So a forged reference cannot make members connect to a
+ * host outside the cluster.
  */
 
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
@@ -17,22 +17,24 @@ import { parseJson } from "../../kit/schema.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
 export interface FileReference {
-  /** 64 hexadecimal digits in lower case, as `sha256sum` prints them. */
+  /** The digest of the file: 64 hexadecimal digits in lower case, as `sha256sum` prints them. */
   readonly sha256: string;
-  /** Bytes, at most `FILE_BYTES_MAX`. */
+  /** The size of the file in bytes, at most `FILE_BYTES_MAX`. */
   readonly size: number;
   /** Names of members that had the file when the event was sent. */
   readonly holders: readonly string[];
-  /** When it was pushed, ms since 1970. Only configs have it; the latest one counts. */
+  /** When a config was pushed, ms since 1970; the latest push wins. Other files have no time. */
   readonly pushedMs?: number;
 }
 
+/** The event that announces a push is named `config:NAME`. */
 const PUSH_PREFIX = "config:";
-/** Longest claim. Gossip allows 9 KiB at most. */
+/** The longest reference, bytes. A user event can have 9 KiB at most. */
 const REFERENCE_BYTES_MAX = 9_216;
 const HOLDERS_MAX = 16;
-/** Source: ECMAScript, "Time Values and Time Range". */
+/** The latest time that a `Date` can hold. Source: ECMAScript, "Time Values and Time Range". */
 const TIME_MS_MAX = 8.64e15;
+/** Every reference begins with these bytes, so other payloads need not be parsed. */
 const START = utf8Bytes('{"claim":1,');
 const SHA256 = /^[0-9a-f]{64}$/;
 const CONFIG_NAME = /^[\w.-]{1,64}$/;
@@ -41,19 +43,19 @@ export function isSha256(value: unknown): value is string {
   return typeof value === "string" && SHA256.test(value);
 }
 
-/** Whether it is a size that a file may have. */
+/** Whether a value is a whole number of bytes from 0 to `FILE_BYTES_MAX`. */
 export function isFileSize(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) >= 0 &&
     (value as number) <= FILE_BYTES_MAX;
 }
 
-/** Whether it is a time after 1970 that a `Date` can have, ms. */
+/** Whether a value is a time in ms after 1970 that a `Date` can hold. */
 export function isPushTime(value: unknown): value is number {
   return Number.isInteger(value) && (value as number) > 0 &&
     (value as number) <= TIME_MS_MAX;
 }
 
-/** Names of configs have 1 to 64 letters, digits, `_`, `-` and `.`. */
+/** Whether a value can name a config: 1 to 64 letters, digits, `_`, `-` and `.`. */
 export function isPushedName(value: unknown): value is string {
   return typeof value === "string" && CONFIG_NAME.test(value);
 }
@@ -62,7 +64,7 @@ export function pushEventName(config: string): string {
   return PUSH_PREFIX + config;
 }
 
-/** The config that an event announces; `undefined` for other events. */
+/** Returns the name of the config that an event announces, or `undefined` for other events. */
 export function pushedNameOf(event: string): string | undefined {
   const name = event.slice(PUSH_PREFIX.length);
   return event.startsWith(PUSH_PREFIX) && isPushedName(name) ? name : undefined;
@@ -80,7 +82,7 @@ export function encodeFileReference(
   }));
 }
 
-/** The claim in the payload of an event; `undefined` for all other payloads. */
+/** Reads the payload of an event. Returns `undefined` unless it is a valid file reference. */
 export function decodeFileReference(
   payload: Uint8Array,
 ): FileReference | undefined {

@@ -1,4 +1,4 @@
-/** Reads and writes the frames of `frames.ts` on a connection. */
+/** Reads and writes the frames of `frames.ts` on a TCP connection, with a timeout for each. */
 
 import {
   FrameCodec,
@@ -10,7 +10,7 @@ import type { TcpConn } from "../../platform/contract.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";
 
-/** Longest time for one frame in either direction, ms; 6 KiB a second are enough. */
+/** Timeout for reading or writing one frame, ms. A link with 6 KiB/s is just fast enough. */
 const FRAME_MS_MAX = 10_000;
 
 export class FrameConn implements Disposable {
@@ -20,7 +20,7 @@ export class FrameConn implements Disposable {
   readonly #onAbort = (): void => this.close();
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** @param signal closes the connection */
+  /** @param signal closes the connection when it is aborted */
   constructor(conn: TcpConn, sealer: FrameSealer, signal?: AbortSignal) {
     this.#conn = conn;
     this.#codec = new FrameCodec(sealer);
@@ -30,16 +30,16 @@ export class FrameConn implements Disposable {
     else signal?.addEventListener("abort", this.#onAbort);
   }
 
-  /** To be set after the request, whose session it is. */
-  set session(session: Uint8Array) {
-    this.#codec.session = session;
+  /** See `FrameCodec.setSession`. */
+  setSession(session: Uint8Array): void {
+    this.#codec.setSession(session);
   }
 
   /**
-   * Reads the content of one frame. The connection closes if it takes too long.
+   * Reads the content of one frame. After `limitMs`, it closes the connection and fails.
    *
-   * @throws {WireError} if the frame is not valid, or the connection ends before
-   * @throws {Error} the system's
+   * @throws {WireError} if the frame is invalid, or the connection ends within it
+   * @throws {Error} a system error
    */
   read(limitMs: number = FRAME_MS_MAX): Promise<Uint8Array> {
     return this.#withTimeout(limitMs, async () => {
@@ -48,13 +48,17 @@ export class FrameConn implements Disposable {
     });
   }
 
-  /** @throws {Error} the system's, also if the peer takes too long */
+  /**
+   * Writes one frame.
+   *
+   * @throws {Error} a system error, also after the timeout
+   */
   write(content: Uint8Array): Promise<void> {
     const frame = this.#codec.pack(content);
     return this.#withTimeout(FRAME_MS_MAX, () => writeAll(this.#conn, frame));
   }
 
-  /** Fulfilled when the peer has closed the connection, or after a moment. */
+  /** Closes our side, and waits until the peer has closed its side or the timeout is over. */
   async waitForEnd(): Promise<void> {
     try {
       await this.#withTimeout(FRAME_MS_MAX, async () => {
@@ -63,7 +67,7 @@ export class FrameConn implements Disposable {
         while (await this.#conn.read(discarded) !== null);
       });
     } catch {
-      // It is gone.
+      // The connection has ended, which is what we were waiting for.
     }
   }
 
@@ -77,7 +81,7 @@ export class FrameConn implements Disposable {
     this.close();
   }
 
-  /** Closes the connection if something takes longer. */
+  /** Runs a read or write, and closes the connection if it takes longer than `ms`. */
   async #withTimeout<T>(ms: number, work: () => Promise<T>): Promise<T> {
     this.#timer = setTimeout(() => closeQuietly(this.#conn), ms);
     try {

@@ -1,20 +1,20 @@
 /**
- * What members say to each other at the port of files.
+ * The protocol of the file port, at which members fetch files from each other.
  *
- *     asker                                holder
+ *     client                               holder
  *       │── request ──────────────────────▶ │
  *       │ ◀────── answer: here, 10 MB ──────│
  *       │ ◀────── 64 KiB ───────────────────│
  *       │ ◀────── 64 KiB ... ───────────────│
  *
- * There is one request on each connection. Everything travels in frames: a length of 4
- * bytes, and the content. If the cluster has keys, the content is sealed with them as
- * gossip is. Then a frame counts only at its place in its own connection, because the
- * asker's random number and the place of the frame are authenticated with it.
+ * Each connection carries one request. Everything travels in frames: a length of 4 bytes, then the
+ * content. If the cluster has keys, the content is encrypted like gossip. The client's random
+ * session number and the number of the frame are authenticated with it. So a frame cannot be
+ * replayed in another connection or at another position.
  *
- * Without keys the frames are plain: anybody on the network can read them, ask for a
- * file, and change one. A changed file has another digest and is refused, but somebody
- * who can also send gossip can announce a file of his own.
+ * Without keys the frames are plaintext, and anybody on the network can read them, request a file,
+ * or alter one. An altered file fails the check of its digest. But an attacker who can also send
+ * gossip can announce a different file.
  */
 
 import {
@@ -28,43 +28,45 @@ import { sealedLength } from "../../wire/seal_size.ts";
 import { WireError } from "../../wire/wire_error.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
+/** A file is sent in frames of this size, bytes. */
 export const PART_BYTES = 65_536;
-/** Largest content of a frame; the table of configs fits. */
+/** The largest content of a frame, bytes. A full table of configs fits into it. */
 const CONTENT_BYTES_MAX = PART_BYTES;
-/** Length of the number that tells the connections apart, bytes. */
+/** The size of the random number that identifies a connection, bytes. */
 export const SESSION_BYTES = 16;
 export const LENGTH_BYTES = 4;
 const DIGEST_BYTES = 32;
-/** Longest name of a member, bytes: 512 UTF-16 units. */
+/** The longest name of a member, bytes: 512 UTF-16 units of up to 3 bytes each. */
 const NAME_BYTES_MAX = 1_536;
 
 export type FileRequest =
-  /** Send the file, beginning with this byte. */
+  /** Asks the member to send a file, starting at `offset`. */
   | { readonly kind: "send"; readonly sha256: string; readonly offset: number }
-  /** Fetch the file from the member with this name, and say when it is done. */
+  /** Asks the member to fetch a file from the member `from`, and to answer when it has the file. */
   | {
     readonly kind: "take";
     readonly sha256: string;
     readonly size: number;
     readonly from: string;
   }
+  /** Asks for the member's table of configs. */
   | { readonly kind: "configs" };
 
 export type FileAnswer =
-  /** The rest of a file of this size follows. */
+  /** The file has this size. Its bytes follow, from the requested offset on. */
   | { readonly kind: "here"; readonly size: number }
   | { readonly kind: "taken" }
   | { readonly kind: "configs"; readonly text: string }
-  /** Not here, or not now. */
+  /** The member does not have the file, is too busy to send it, or could not fetch it. */
   | { readonly kind: "no" };
 
 const REQUEST_KINDS = ["send", "take", "configs"] as const;
 const ANSWER_KINDS = ["here", "taken", "configs", "no"] as const;
 
-/** kind, session, digest, offset or size */
+/** A request has a kind, the session, a digest, and an offset or size. `take` adds a name. */
 const REQUEST_BYTES = 1 + SESSION_BYTES + DIGEST_BYTES + 4;
 
-/** @param session 16 random bytes */
+/** @param session 16 random bytes, new for each connection */
 export function encodeRequest(
   request: FileRequest,
   session: Uint8Array,
@@ -132,27 +134,35 @@ function sizeAt(bytes: Uint8Array, at: number): number {
 }
 
 export interface FrameSealer {
-  /** Without keys in it, the frames are plain. */
+  /** Frames are plaintext while this is undefined or empty. `provideKeyring` sets it later. */
   keyring: Keyring | undefined;
   /** Returns 12 bytes that it has never returned before. */
   readonly nextNonce: () => Uint8Array;
 }
 
-/** Keeps frames apart from packets and streams of gossip, which have the same keys. */
+/** Part of the authenticated data, so that a frame is never valid as gossip with the same key. */
 const PURPOSE = utf8Bytes("serf bodies 1");
 
-/** Seals or opens the frames of a connection, in order, the request first. */
+/**
+ * Encrypts and decrypts the frames of one connection. It counts the frames of both directions
+ * together, so both sides must handle them in the same order.
+ */
 export class FrameCodec {
   readonly #sealer: FrameSealer;
-  /** That of the request; empty for the request itself. */
-  session: Uint8Array = EMPTY_BYTES;
+  /** Empty for the request, which carries the session. */
+  #session: Uint8Array = EMPTY_BYTES;
   #frameNumber = 0;
 
   constructor(sealer: FrameSealer) {
     this.#sealer = sealer;
   }
 
-  /** @returns the length and the content, to be written */
+  /** Binds all later frames to the session of the request. Call it right after the request. */
+  setSession(session: Uint8Array): void {
+    this.#session = session;
+  }
+
+  /** Returns a whole frame: the length, then the content, encrypted if there are keys. */
   pack(content: Uint8Array): Uint8Array {
     const { keyring, nextNonce } = this.#sealer;
     const associated = this.#nextAssociatedData();
@@ -162,7 +172,12 @@ export class FrameCodec {
     return concatBytes([bigEndian(packed.length), packed]);
   }
 
-  /** @throws {WireError} if none of our keys opens it, or not at this place */
+  /**
+   * Returns the content of a frame.
+   *
+   * @param packed the frame without its length
+   * @throws {WireError} if none of our keys decrypts it for this session and position
+   */
   open(packed: Uint8Array): Uint8Array {
     const { keyring } = this.#sealer;
     const associated = this.#nextAssociatedData();
@@ -170,7 +185,7 @@ export class FrameCodec {
   }
 
   #nextAssociatedData(): Uint8Array {
-    return concatBytes([PURPOSE, this.session, bigEndian(this.#frameNumber++)]);
+    return concatBytes([PURPOSE, this.#session, bigEndian(this.#frameNumber++)]);
   }
 }
 
@@ -180,7 +195,11 @@ function bigEndian(number: number): Uint8Array {
   return bytes;
 }
 
-/** @param bytes the first four @throws {WireError} if no frame is so long */
+/**
+ * Reads the length at the start of a frame.
+ *
+ * @throws {WireError} if it is 0 or too large
+ */
 export function frameLength(bytes: Uint8Array): number {
   const length = new DataView(bytes.buffer, bytes.byteOffset).getUint32(0);
   if (length > 0 && length <= sealedLength(1, CONTENT_BYTES_MAX)) return length;

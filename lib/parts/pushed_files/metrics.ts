@@ -1,4 +1,4 @@
-/** Metrics of files: payloads and configs that gossip cannot carry. */
+/** Metrics of the files that members fetch from each other. Their names call a file a body. */
 
 import {
   counter,

@@ -1,9 +1,9 @@
 /**
- * The port at which a member gives files to others.
+ * The file port: the TCP server from which other members fetch files (`frames.ts`).
  *
- * Anybody who reaches it can send a request. If the cluster has keys, only requests that
- * are sealed with one of them get an answer. All peers share a number of connections, and
- * each source has its own, smaller number and its own budgets of requests and bytes.
+ * Anybody who can reach it can send a request. If the cluster has keys, only requests encrypted
+ * with one of them get an answer. Connections are limited in total and per source address, and each
+ * source has a budget of requests and of bytes.
  */
 
 import {
@@ -37,8 +37,9 @@ import type { FileTools } from "./fetcher.ts";
 import { partsOf } from "./store.ts";
 
 export interface FilePortOptions extends FileTools {
+  /** Returns our table of configs, encoded for other members. */
   configs(): string;
-  /** Fetches a file that another member wants us to have. @returns whether it is here */
+  /** Fetches a file at the invitation of another member. Returns whether it is then stored. */
   take(request: Extract<FileRequest, { kind: "take" }>): Promise<boolean>;
 }
 
@@ -52,12 +53,17 @@ export class FilePort {
   readonly #bytes = new SourceBudgets(BYTES_PER_SOURCE, {
     sourcesMax: SOURCES_MAX,
   });
-  /** Open connections, and the source of each. */
+  /** The open connections, each with its source address. */
   readonly #connections = new Map<FrameConn, string>();
+  /** Scales a limit on connections down if the process may open only a few files. */
   readonly #fitToFileLimit = CONNECTIONS.claim("files", PEERS_MAX);
   #isClosed = false;
 
-  /** @throws {Error} the system's if it cannot listen there */
+  /**
+   * Starts to listen.
+   *
+   * @throws {Error} a system error if it cannot listen at this address
+   */
   constructor(at: HostPort, options: FilePortOptions) {
     this.#listener = listenAt(at);
     this.#options = options;
@@ -86,15 +92,15 @@ export class FilePort {
     }).catch(reportError);
   }
 
-  /** The port number, also if the system has chosen it. */
+  /** The actual port number, even if the system has chosen it. */
   get port(): number {
     return (this.#listener.addr as Deno.NetAddr).port;
   }
 
   /**
-   * Listens at another address of this machine instead, at the same port.
+   * Moves to another address of this machine, and keeps the port number.
    *
-   * @throws {Error} the system's if it cannot listen there; then nothing has changed
+   * @throws {Error} a system error if it cannot listen there; the old listener then stays
    */
   rebind(host: string): void {
     const listener = listenAt({ host, port: this.port });
@@ -122,7 +128,7 @@ export class FilePort {
     try {
       await this.#serve(conn, source);
     } catch (error) {
-      // The others are errors of the connection, which its peer may end at any time.
+      // Only invalid frames are reported. A peer may end its connection at any time.
       if (error instanceof WireError && error.code !== "truncated") {
         this.#refuse(from, error.detail);
       }
@@ -150,7 +156,7 @@ export class FilePort {
   async #serve(conn: FrameConn, source: string): Promise<void> {
     const { configs, take } = this.#options;
     const request = decodeRequest(await conn.read());
-    conn.session = request.session;
+    conn.setSession(request.session);
     switch (request.kind) {
       case "send":
         if (!await this.#send(request, source, conn)) {
@@ -169,7 +175,11 @@ export class FilePort {
     await conn.waitForEnd();
   }
 
-  /** @returns whether it was sent; otherwise nothing was */
+  /**
+   * Sends a file if we have it and the budgets allow it.
+   *
+   * @returns false if nothing was written, so that the caller can still refuse
+   */
   async #send(
     { sha256, offset }: Extract<FileRequest, { kind: "send" }>,
     source: string,

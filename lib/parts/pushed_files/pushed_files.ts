@@ -1,18 +1,18 @@
 /**
- * The files that `serf config push` has brought to this member. Users call them configs;
- * the settings of the agent are in `agent/config/`.
+ * Keeps the files that `serf config push` distributes, and offers them to plug-ins. Users call
+ * these files configs. They are not the agent's own settings, which are in `lib/agent/config/`.
  *
  *     event of a push ──┐
- *                       ├──▶ newer than ours? ──▶ fetch ──▶ keep, tell plug-ins
+ *                       ├──▶ newer than ours? ──▶ fetch ──▶ store, notify plug-ins
  *     table of another ─┘
  *     member, every 30 s
  *
- * The event makes a push fast. The tables make it certain: they bring what a member has
- * missed, because it was away, cut off, or not yet started.
+ * The event makes a push fast. The periodic comparison of tables (anti-entropy) makes it reliable:
+ * it brings the versions that a member missed while it was down or cut off.
  *
- * A member can also try a version before it is pushed to all (`lib/parts/rollout/rollout.ts`). Its
- * plug-ins then use that one, and the tables do not have it. So a member that restarts
- * is back at what the others have.
+ * In a staged push, a member tries a version before it is pushed to all members
+ * (`lib/parts/rollout/rollout.ts`). Its plug-ins use this trial version, but the version is in no
+ * table. So a member that restarts returns to the version that the others have.
  */
 
 import { errorDetails } from "../../kit/error_details.ts";
@@ -41,17 +41,17 @@ import { PUSHED_BYTES_MAX, PUSHED_FILES_MAX } from "./limits.ts";
 import { Subscribers } from "./subscribers.ts";
 import type { PushedStatus } from "./pushed_status.ts";
 
-/** Time between two looks at the table of another member, ms. */
+/** The mean interval between two comparisons of our table with that of a random member, ms. */
 const COMPARE_EVERY_MS = 30_000;
-/** The same until the first one has answered. */
+/** The shorter interval until the first member has answered, ms. */
 const FIRST_COMPARE_EVERY_MS = 1_000;
-/** Time between two looks at what plug-ins say about a version on trial, ms. */
+/** The interval at which a trial polls the plug-ins for their outcome, ms. */
 const OUTCOME_EVERY_MS = 100;
 
 /**
- * A push that is further ahead of our clock does not count, ms. Otherwise a single one
- * with the last time of all would make every later push without effect. Our own clock may
- * have been wrong, so one that we keep gives way to every push that counts.
+ * A push whose time is further ahead of our clock than this is ignored, ms. Otherwise one push with
+ * a time far in the future would block all later pushes. If we accepted such a version while our
+ * own clock was wrong, the next valid push replaces it.
  */
 const AHEAD_MS_MAX = 86_400_000;
 
@@ -59,14 +59,14 @@ function isFromFuture({ pushedMs }: PushedVersion): boolean {
   return pushedMs > wallMs() + AHEAD_MS_MAX;
 }
 
-/** What became of a version: its content is here, was not to be had, or is not needed. */
+/** The outcome of `learn`: the version is stored, could not be fetched, or is outdated. */
 type Learned = "here" | "lost" | "older";
 
 export interface PushedFileKeeperOptions {
   readonly store: FileStore;
   readonly random: Random;
   fetch(wanted: WantedFile): Promise<FetchResult>;
-  /** The table of some other member, and its name; `undefined` without an answer. */
+  /** Asks a random member for its table. Returns `undefined` if there is no answer. */
   fetchPeerTable(): Promise<
     | { readonly from: string; readonly versions: readonly PushedVersion[] }
     | undefined
@@ -76,23 +76,24 @@ export interface PushedFileKeeperOptions {
 
 export class PushedFileKeeper implements PushedFiles {
   readonly #options: PushedFileKeeperOptions;
-  /** The newest versions that we have heard of. */
+  /** The newest version of each config that we have heard of, even if it is still being fetched. */
   readonly #known = new PushedTable();
-  /** The newest versions whose content is here. */
+  /** The newest version of each config whose file is stored here. */
   readonly #stored = new PushedTable();
-  /** Versions that only this member uses, by name. */
+  /** The trial versions that the plug-ins of this member use now, by the name of the config. */
   readonly #trials = new Map<string, PushedVersion>();
   /**
-   * The version that was tried last. If the command was killed, another one can still push
-   * it. A cluster tries one version at a time.
+   * The most recent trial version. Its file is kept after the trial, so that `-resume` can push it
+   * if the first command was killed. A cluster tries only one version at a time.
    */
   #lastTrial: PushedVersion | undefined;
   readonly #subscribers = new Subscribers();
-  /** For configs that a plug-in used and that had to go: the config that took their room. */
+  /** For each evicted config that a plug-in used, the name of the config that displaced it. */
   readonly #displacedBy = new Map<string, string>();
+  /** For each config whose newest version could not be written, the error of the disk. */
   readonly #fetchErrors = new Map<string, string>();
   readonly #closing = new AbortController();
-  /** Fulfilled when the table was written, or could not be. */
+  /** Resolves when the last write of the table has succeeded or failed. Writes run in order. */
   #saved: Promise<void> = Promise.resolve();
   /** Whether the table on disk is older than ours. */
   #isSavePending = false;
@@ -101,7 +102,7 @@ export class PushedFileKeeper implements PushedFiles {
     this.#options = options;
   }
 
-  /** Reads the table on disk, as `readReplicated`. */
+  /** Loads the table from disk. `readShared` describes when this warns or throws. */
   async load(warn: (text: string) => void): Promise<void> {
     const { store } = this.#options;
     for (const version of await store.readPushedTable(warn)) {
@@ -110,10 +111,10 @@ export class PushedFileKeeper implements PushedFiles {
     }
   }
 
-  /** Compares the table with those of others, until the agent ends. */
+  /** Compares our table with that of a random member periodically, until `close` is called. */
   async start(): Promise<void> {
     let everyMs = FIRST_COMPARE_EVERY_MS;
-    // Members that started together must not all ask together.
+    // The jitter keeps members that started together from asking at the same time.
     const waitMs = () => everyMs * (0.5 + this.#options.random.fraction());
     while (await pause(waitMs(), this.closeSignal)) {
       if (await this.#compare()) everyMs = COMPARE_EVERY_MS;
@@ -129,48 +130,50 @@ export class PushedFileKeeper implements PushedFiles {
     await this.#saved;
   }
 
+  /** Whether a file belongs to a config or a trial, so that the store must not evict it. */
   needsFile(sha256: string): boolean {
     return this.#stored.hasFile(sha256) || this.#known.hasFile(sha256) ||
       this.#lastTrial?.sha256 === sha256 ||
       [...this.#trials.values()].some((trial) => trial.sha256 === sha256);
   }
 
-  /** The versions of a config that are remembered, the newest first. */
+  /** Returns the remembered versions of a config, the newest first. */
   versionsOf(name: string): readonly Push[] {
     const newest = this.#stored.get(name);
     return newest === undefined ? [] : pushesOf(newest);
   }
 
-  /** A version whose content clients may read: a remembered one, or the last on trial. */
+  /** Finds a version that clients may read: a remembered version, or the most recent trial. */
   readableVersion(name: string, sha256: string): Push | undefined {
     const trial = this.#lastTrial?.name === name ? [this.#lastTrial] : [];
     return [...this.versionsOf(name), ...trial]
       .find((each) => each.sha256 === sha256);
   }
 
-  /** What is here, as other members get it. */
+  /** The table of the stored versions, encoded for other members. */
   get table(): string {
     return encodePushedTable(this.#stored.all());
   }
 
-  /** The digests of the versions that are here, by name. */
+  /** Returns the digest of the stored version of each config, by name. */
   digests(): ReadonlyMap<string, string> {
     return new Map(
       this.#stored.all().map(({ name, sha256 }) => [name, sha256]),
     );
   }
 
+  /** Returns the time for a new push of a config, which is later than that of its known version. */
   pushTime(name: string): number {
     this.#dropIfFromFuture(name);
     return this.#known.pushTime(name, wallMs());
   }
 
   /**
-   * Refuses a push for which the members would forget another config.
+   * Refuses a push that would make the members evict another config.
    *
-   * @param mayDisplace the configs that the operator gives up
-   * @param theirs what other members have; we may have joined only just now
-   * @throws {Error} with the text for the user
+   * @param mayDisplace the configs that the operator allows to be evicted
+   * @param theirs the versions that other members have; our table is incomplete just after a join
+   * @throws {Error} with a message for the user
    */
   checkCapacity(
     version: PushedVersion,
@@ -188,22 +191,27 @@ export class PushedFileKeeper implements PushedFiles {
     const limits = `${PUSHED_FILES_MAX} configs with ${
       PUSHED_BYTES_MAX / 1_048_576
     } MiB together`;
+    const names = shortList(displaced);
     throw new Error(
-      `There is no room for '${version.name}': members keep ${limits}, and would ` +
-        `forget what was pushed longest ago: ${
-          shortList(displaced)
-        }. To allow that, ` +
-        `add -displace=${displaced.join(",")}`,
+      `There is no room for '${version.name}': members keep ${limits}, ` +
+        `and would forget what was pushed longest ago: ${names}. ` +
+        `To allow that, add -displace=${displaced.join(",")}`,
     );
   }
 
-  /** Forgets a push that no other member takes. The next comparison brings theirs. */
+  /** Forgets a push that no other member accepts. The next comparison restores their version. */
   withdraw(version: PushedVersion): void {
     this.#known.remove(version);
     this.#stored.remove(version);
     this.#save();
   }
 
+  /**
+   * Handles a version that an event or another member's table announces. If it is the newest, this
+   * fetches its file, saves the table, and notifies the plug-ins.
+   *
+   * @param holders names of members that have the file
+   */
   async learn(
     version: PushedVersion,
     holders: readonly string[],
@@ -211,8 +219,7 @@ export class PushedFileKeeper implements PushedFiles {
     const { name, sha256 } = version;
     const { fetch, log } = this.#options;
     if (isFromFuture(version)) {
-      const text = `Config ${name} is ignored: it comes from the future`;
-      log("DEBUG", `agent: ${text}`);
+      log("DEBUG", `agent: Config ${name} is ignored: it comes from the future`);
       return "older";
     }
     this.#dropIfFromFuture(name);
@@ -222,7 +229,7 @@ export class PushedFileKeeper implements PushedFiles {
     const { isStored, problem } = await fetch({ ...version, holders });
     if (!isStored) {
       if (isNewest() && problem) this.#fetchErrors.set(name, problem);
-      // Makes room for older versions.
+      // Forget the version, or it would block older versions that can still be fetched.
       this.#known.remove(version);
       const here = this.#stored.get(name);
       if (here !== undefined) this.#known.put(here);
@@ -238,16 +245,18 @@ export class PushedFileKeeper implements PushedFiles {
     this.#save();
     const trial = this.#trials.get(name);
     this.#trials.delete(name);
-    // Plug-ins have it already after a trial, and would only reload their programs.
+    // After a trial of this version, the plug-ins would reload their programs for nothing.
     if (trial?.sha256 !== sha256) this.#subscribers.wake(name);
     return "here";
   }
 
   /**
-   * Has the plug-ins use a version that is not pushed yet, until the next push or `endTrial`.
+   * Makes the plug-ins use a version that is not pushed yet, and waits for their outcome. The trial
+   * lasts until the next push or `endTrial`.
    *
-   * @param stopSignal ends the wait for them
-   * @returns why one of them does not use it; `undefined` if all do, or if there are none
+   * @param stopSignal ends the wait for the plug-ins
+   * @returns why the trial failed; `undefined` if all plug-ins use the version, or if there are
+   *   none
    */
   async tryOut(
     version: PushedVersion,
@@ -277,16 +286,19 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   /**
-   * Goes back to the version that all members have, unless this one was pushed.
+   * Ends a trial, so that the plug-ins return to the version that all members have.
    *
-   * @returns whether it went back
+   * @returns false if the trial was already over, for example because the version was pushed
    */
   endTrial(version: PushedVersion): boolean {
     const { name, sha256 } = version;
     if (this.#trials.get(name) !== version) return false;
     this.#trials.delete(name);
-    const text = `agent: Config ${name} is no longer ${sha256.slice(0, 12)}`;
-    this.#options.log("INFO", `${text}, which was not pushed to all members`);
+    const digest = sha256.slice(0, 12);
+    this.#options.log(
+      "INFO",
+      `agent: Config ${name} is no longer ${digest}, which was not pushed to all members`,
+    );
     this.#subscribers.wake(name);
     return true;
   }
@@ -302,7 +314,7 @@ export class PushedFileKeeper implements PushedFiles {
     const { store } = this.#options;
     const content = await store.read(sha256);
     if (content !== undefined) return { sha256, content };
-    // If it is gone from the disk, the next comparison brings it again.
+    // If the file has vanished from the disk, the next comparison fetches it again.
     if (!store.has(sha256)) this.#stored.remove(version);
     return undefined;
   }
@@ -331,18 +343,19 @@ export class PushedFileKeeper implements PushedFiles {
     return this.#subscribers.add(name, listener);
   }
 
-  /** As `statusOf`, after a look whether the file is still on the disk. */
+  /** Like `statusOf`, but first checks that the file is still on the disk. */
   async statusOnDisk(name: string): Promise<PushedStatus> {
     const here = this.#stored.get(name);
     if (here !== undefined) {
       const { store } = this.#options;
       (await store.openFile(here.sha256))?.close();
-      // The next comparison brings it again.
+      // If it is gone, the next comparison fetches it again.
       if (!store.has(here.sha256)) this.#stored.remove(here);
     }
     return this.statusOf(name);
   }
 
+  /** Returns what this member reports to `serf config status`; see `pushed_status.ts`. */
   statusOf(name: string): PushedStatus {
     const known = this.#known.get(name);
     const trial = this.#trials.get(name);
@@ -371,13 +384,15 @@ export class PushedFileKeeper implements PushedFiles {
   }
 
   #onDisplaced(name: string, by: string): void {
-    const text = `Config ${name} is forgotten to make room for ${by}`;
-    this.#options.log("WARN", `agent: ${text}`);
+    this.#options.log(
+      "WARN",
+      `agent: Config ${name} is forgotten to make room for ${by}`,
+    );
     if (this.hasPlugin(name)) this.#displacedBy.set(name, by);
     this.#subscribers.wake(name);
   }
 
-  /** Forgets the version that we have, if it does not count. */
+  /** Forgets our version of a config if its time is too far ahead; see `AHEAD_MS_MAX`. */
   #dropIfFromFuture(name: string): void {
     for (const table of [this.#known, this.#stored]) {
       const version = table.get(name);
@@ -385,7 +400,7 @@ export class PushedFileKeeper implements PushedFiles {
     }
   }
 
-  /** If it fails, the next comparison with another member tries again. */
+  /** Writes the table in the background. If that fails, the next comparison tries again. */
   #save(): void {
     const { store, log } = this.#options;
     const save = async () => {
@@ -400,7 +415,7 @@ export class PushedFileKeeper implements PushedFiles {
     );
   }
 
-  /** @returns whether another member has answered */
+  /** Fetches the versions that a random member has and we lack. Returns whether it answered. */
   async #compare(): Promise<boolean> {
     if (this.#isSavePending) this.#save();
     const table = await this.#options.fetchPeerTable();
@@ -409,7 +424,7 @@ export class PushedFileKeeper implements PushedFiles {
       const isKept = here !== undefined && !isFromFuture(here);
       if (isKept && !isNewer(version, here)) {
         this.#fetchErrors.delete(version.name);
-        // It may know earlier versions that we do not.
+        // The other member may remember earlier versions that we do not.
         this.#stored.put(version);
       } else {
         this.learn(version, [table?.from ?? ""]).catch((error) =>

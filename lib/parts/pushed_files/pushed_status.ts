@@ -1,8 +1,8 @@
 /**
- * What a member answers when `serf config status` asks it about a pushed file.
+ * The answer of a member when `serf config status` asks it about a config.
  *
- * The question is a query with the name of the file. Only members with the tag
- * `bodies` get it, so HashiCorp's agents and their scripts do not.
+ * The question is a query whose payload is the name of the config. The query is filtered by the tag
+ * `bodies`, so HashiCorp's agents and their handlers do not see it.
  */
 
 import { isPushTime, isSha256 } from "./file_reference.ts";
@@ -10,40 +10,40 @@ import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { parseJson } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
 
-/** The tag of members that take files: the number of their port. */
+/** The tag of members that exchange files. Its value is the number of their file port. */
 export const FILES_TAG = "bodies";
 
-/** Longest answer, bytes. Answers to queries have at most 1 KiB with their heads. */
+/** The longest answer, bytes. A query response may have 1 KiB including its header. */
 const ANSWER_BYTES_MAX = 800;
 
 /**
- * | State    | The member                                             |
- * | -------- | ------------------------------------------------------ |
- * | none     | knows no version                                       |
- * | fetching | fetches a newer version than the one it answers with   |
- * | kept     | has it, and no plug-in, or one that has not answered   |
- * | used     | has it in use, say all plug-ins                        |
- * | refused  | has it, but a plug-in went back to the version before  |
+ * | State    | The member                                                        |
+ * | -------- | ----------------------------------------------------------------- |
+ * | none     | knows no version                                                  |
+ * | fetching | is fetching a version that is newer than the one in its answer    |
+ * | kept     | has the file, but no plug-in for it, or a plug-in is still busy   |
+ * | used     | has the file, and all its plug-ins use it                         |
+ * | refused  | has the file, but a plug-in has gone back to the previous version |
  */
 const STATES = ["none", "fetching", "kept", "used", "refused"] as const;
 
 export interface PushedStatus {
   readonly state: typeof STATES[number];
-  /** The newest version that is there; absent if `none`. */
+  /** The digest of the version that the member has, if it has one. */
   readonly sha256?: string;
   readonly pushedMs?: number;
-  /** Why it was refused; if `fetching`, why the last try has failed. */
+  /** Why a plug-in refused the version. In the state `fetching`, why the last try failed. */
   readonly problem?: string;
   /**
-   * Whether only this member has the version, before it is pushed to all. Absent if its
-   * release cannot try one.
+   * Whether the version is on trial, and not yet pushed to all members. Releases that cannot try a
+   * version leave this out.
    */
   readonly isTrial?: boolean;
-  /** If `kept`: whether a plug-in will use it. Absent with earlier releases. */
+  /** In the state `kept`, whether a plug-in will use the version. Earlier releases leave it out. */
   readonly hasPlugin?: boolean;
 }
 
-/** Cuts the end of the problem off if the answer would be too long. */
+/** Encodes a status as JSON. It shortens `problem` until the answer fits. */
 export function encodePushedStatus(status: PushedStatus): Uint8Array {
   const { pushedMs, isTrial, hasPlugin, problem = "", ...fields } = status;
   const bytes = utf8Bytes(JSON.stringify({
@@ -58,7 +58,7 @@ export function encodePushedStatus(status: PushedStatus): Uint8Array {
   return encodePushedStatus({ ...status, problem: shorter });
 }
 
-/** @returns `undefined` for any other text */
+/** Returns `undefined` if the payload is not a status. */
 export function decodePushedStatus(
   payload: Uint8Array,
 ): PushedStatus | undefined {

@@ -1,13 +1,11 @@
 /**
- * The newest version of each config that a member knows, and the ones before it.
+ * The table of configs: the newest version of each config that a member knows, and its history.
  *
- * Members exchange their tables, in any order and as often as they like, and end with
- * the same one: of two versions the later push wins, and when there are too many, those
- * pushed longest ago go.
+ * Members may merge their tables in any order and any number of times, and still converge. Of two
+ * versions of a config, the later push wins. If there are too many configs, the oldest are evicted.
  *
- * The time of a push is the clock of the member that it was made at, but later than the
- * version that this member knows. So a clock that is slow cannot make a push without
- * effect.
+ * The time of a push comes from the clock of the member that makes it, but is always later than the
+ * version that this member knows. So a push from a member with a slow clock still wins.
  */
 
 import {
@@ -22,24 +20,25 @@ import {
   PUSHED_VERSIONS_MAX,
 } from "./limits.ts";
 
+/** One version of a config, without its name and history. */
 export interface Push {
   readonly sha256: string;
   readonly size: number;
-  /** ms since 1970. */
+  /** When it was pushed, ms since 1970. */
   readonly pushedMs: number;
 }
 
 export interface PushedVersion extends Push {
   readonly name: string;
-  /** The pushes before it, the latest first, each with other content. */
+  /** The earlier versions, the latest first. No two of them have the same content. */
   readonly before?: readonly Push[];
-  /** Further fields of the file on disk, for a later release that wrote them. */
+  /** Unknown fields that a later release wrote to disk. They are written back unchanged. */
   readonly more?: Readonly<Record<string, unknown>>;
 }
 
 /**
- * Whether `a` replaces `b`, or outlives it when there are too many. Digests and names
- * decide between equal times, so that all members decide alike.
+ * Whether `a` replaces `b`, or is evicted after it. Digests and names break a tie between equal
+ * times, so that all members decide alike.
  */
 export function isNewer(a: PushedVersion, b: PushedVersion): boolean {
   if (a.pushedMs !== b.pushedMs) return a.pushedMs > b.pushedMs;
@@ -60,8 +59,8 @@ export class PushedTable {
   }
 
   /**
-   * Whether a file must be kept. Those of earlier versions are, the latest first, as long
-   * as all together are within the limit.
+   * Whether a file belongs to a version in the table, and must be kept. Files of earlier versions
+   * count, the latest first, while the total stays within `PUSHED_BYTES_MAX`.
    */
   hasFile(sha256: string): boolean {
     const newest = [...this.#versions.values()];
@@ -77,10 +76,10 @@ export class PushedTable {
   }
 
   /**
-   * Enters a version if it is newer than the known one, and if there is room for it. Its
-   * earlier versions are entered in any case.
+   * Adds a version if it is newer than the known version, and evicts configs beyond the limits. The
+   * histories of both versions are merged in any case.
    *
-   * @returns whether the table has another newest version
+   * @returns whether the version is now the newest of its config, and was not before
    */
   put(version: PushedVersion): boolean {
     const { name } = version;
@@ -99,27 +98,27 @@ export class PushedTable {
     return this.#versions.has(name);
   }
 
-  /** The names of the other configs that `put` would forget to make room for a version. */
+  /** Returns the names of the other configs that `put` would evict for this version. */
   displacedBy(version: PushedVersion): string[] {
     const others = this.all().filter(({ name }) => name !== version.name);
     return namesBeyondLimits([...others, version])
       .filter((name) => name !== version.name);
   }
 
-  /** Forgets a version, if it is the one in the table. */
+  /** Removes a config, but only if this is its newest version. */
   remove({ name, sha256, pushedMs }: PushedVersion): void {
     const known = this.#versions.get(name);
     const isThere = known?.sha256 === sha256 && known.pushedMs === pushedMs;
     if (isThere) this.#versions.delete(name);
   }
 
-  /** The time for a push that is made now. */
+  /** Returns the time for a new push: `nowMs`, or just after the known version if that is later. */
   pushTime(name: string, nowMs: number): number {
     return Math.max(nowMs, (this.#versions.get(name)?.pushedMs ?? 0) + 1);
   }
 }
 
-/** The names of the configs that are beyond the limits. All releases must agree on this. */
+/** Returns the names of the configs to evict. All releases must agree on this rule. */
 function namesBeyondLimits(versions: readonly PushedVersion[]): string[] {
   let bytes = 0;
   return versions.toSorted((a, b) => isNewer(a, b) ? -1 : 1)
@@ -130,14 +129,14 @@ function namesBeyondLimits(versions: readonly PushedVersion[]): string[] {
     .map(({ name }) => name);
 }
 
-/** All versions of a config, the newest first. */
+/** Returns a version and its history as one list, the newest first. */
 export function pushesOf(
   { sha256, size, pushedMs, before = [] }: PushedVersion,
 ): readonly Push[] {
   return [{ sha256, size, pushedMs }, ...before];
 }
 
-/** Of pushes with the same content, the last one counts. */
+/** Builds the history of a version. If the same content was pushed twice, the later push stays. */
 function earlierThan(
   newest: PushedVersion,
   pushes: readonly Push[],
@@ -150,12 +149,16 @@ function earlierThan(
     .slice(0, PUSHED_VERSIONS_MAX - 1);
 }
 
-/** A table as members send it. */
+/** Encodes a table for other members. */
 export function encodePushedTable(versions: readonly PushedVersion[]): string {
   return JSON.stringify(versions.map(entryOf));
 }
 
-/** A table as it is kept on disk. @param last an entry about the file itself */
+/**
+ * Encodes a table for the disk.
+ *
+ * @param last an extra entry that states the format of the file
+ */
 export function encodeKeptTable(
   versions: readonly PushedVersion[],
   last: Readonly<Record<string, unknown>>,
@@ -168,7 +171,7 @@ function entryOf({ name, before = [], ...push }: PushedVersion) {
   return {
     name,
     ...encodePush(push),
-    // Earlier releases pass over it.
+    // Earlier releases ignore this field.
     ...(before.length > 0 && { before: before.map(encodePush) }),
   };
 }
@@ -177,7 +180,7 @@ function encodePush({ sha256, size, pushedMs }: Push) {
   return { sha256, size, at: pushedMs };
 }
 
-/** @returns none if it is not valid, else one */
+/** Returns a list with the push, or an empty list if the value is invalid. */
 function decodePush(value: unknown): Push[] {
   const { sha256, size, at } = Object(value);
   return isSha256(sha256) && isFileSize(size) && isPushTime(at)
@@ -185,14 +188,18 @@ function decodePush(value: unknown): Push[] {
     : [];
 }
 
-/** Reads a table of another member, without the entries that are not valid. */
+/** Reads the table of another member. Invalid entries and unknown fields are dropped. */
 export function decodePushedTable(text: string): PushedVersion[] {
   return (decodeKeptTable(text) ?? []).map(({ more: _, ...version }) =>
     version
   );
 }
 
-/** The same for the table on disk. @returns `undefined` if it is no list */
+/**
+ * Reads the table on disk. Invalid entries are dropped, and unknown fields are kept.
+ *
+ * @returns `undefined` if the text is not a JSON array
+ */
 export function decodeKeptTable(text: string): PushedVersion[] | undefined {
   let entries: unknown;
   try {

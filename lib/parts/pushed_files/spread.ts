@@ -1,16 +1,16 @@
 /**
- * How a file spreads: whom a member asks for it, and how often a member sends it.
+ * The rules by which a file spreads: which member to ask for it, and how often to send it.
  *
- *     round 1   origin ──▶ 2 members, before the event is sent
- *     event     all others ask: a few of them the holders, the others any member
- *     later     who has got it sends it on; who was refused asks another member
+ *     first     the origin copies the file to 2 members, and then sends the event
+ *     event     all other members ask for it: a few ask the holders, the others ask any member
+ *     later     members that have the file serve it; members that were refused ask another member
  *
- * A member sends one file only about log2(N) times in ten seconds. So nobody carries the
- * load of all, and after each round about twice as many members have the file. Only
- * whole files with the right digest are passed on, so a flipped bit never spreads.
+ * A member sends one file only about log2(N) times in ten seconds. So no member carries the whole
+ * load, and the number of holders roughly doubles in each round. A member serves only complete
+ * files with a verified digest, so corruption does not spread.
  *
- * Nobody keeps a list of who has what: to ask a member costs one small packet each way,
- * and with the number of holders grows the chance to find one.
+ * There is no index of which member has which file. Asking costs one small message each way, and
+ * the chance of asking a holder grows with their number.
  */
 
 import { Budget } from "../../kit/budget.ts";
@@ -18,38 +18,39 @@ import { putNewest } from "../../kit/newest.ts";
 import type { Random } from "../../kit/random.ts";
 import { SENDS_MAX } from "./limits.ts";
 
-/** Copies that the origin makes before it sends the event. */
+/** The number of other members that get a copy before the origin sends the event. */
 export const FIRST_REPLICAS = 2;
-/** How many members ask each known holder first, on average. */
+/** On average, this many members send their first request to each known holder. */
 const ASKERS_PER_HOLDER = 4;
-/** Time in which a member sends one file about log2(N) times, s. */
+/** The period in which a member sends one file about log2(N) times, s. */
 const COPIES_PERIOD_S = 10;
-/** Files whose copies are counted; the one sent longest ago is forgotten first. */
+/** The most files that have a budget. Beyond this, the least recently requested is forgotten. */
 const COUNTED_MAX = 256;
-/** Pause before the second question, ms; it grows by a quarter each time. */
+/** The backoff between two requests, ms. It grows by a quarter with each request. */
 const BACKOFF_MIN_MS = 50;
 const BACKOFF_MAX_MS = 2_000;
 const BACKOFF_GROWTH = 1.25;
 
-/** Time after which a member gives up a file that it finds nowhere, ms. */
+/** A member gives up a file that it has not found within this time, ms. */
 export const SEARCH_MS_MAX = 600_000;
 
-/** The same for a file that its holder wants us to have; it waits no longer, ms. */
+/** The shorter limit for an invited search, ms. The inviting member waits no longer than this. */
 export const INVITED_MS_MAX = 30_000;
 
 export interface Search {
-  /** Names of members that had the file at first. */
+  /** Names of the members that had the file when it was announced. */
   readonly holders: readonly string[];
-  /** Names of all live members that pass files on, without ourselves. */
+  /** Names of all other live members that have a file port. */
   readonly members: readonly string[];
-  /** Members that sent something wrong; asked only if there are no others. */
+  /** Members that have sent wrong data. They are asked only if there are no others. */
   readonly avoided: ReadonlySet<string>;
+  /** How many requests this search has made. */
   readonly asked: number;
-  /** Whether the holders wait for us to ask them. */
+  /** Whether a holder has invited us. We then ask only holders, if any is alive. */
   readonly isInvited?: boolean;
 }
 
-/** Whom to ask next; `undefined` if there is no member to ask. */
+/** Chooses the member to ask next. Returns `undefined` if there is no other member. */
 export function chooseHolder(
   { holders, members, avoided, asked, isInvited = false }: Search,
   random: Random,
@@ -64,7 +65,11 @@ export function chooseHolder(
   return from[random.below(from.length)];
 }
 
-/** Pause before the next question, ms. @param asked how many were asked, at least 1 */
+/**
+ * Returns the wait before the next request, with jitter, ms.
+ *
+ * @param asked how many requests were made, at least 1
+ */
 export function backoffMs(asked: number, random: Random): number {
   const longest = Math.min(
     BACKOFF_MAX_MS,
@@ -73,14 +78,14 @@ export function backoffMs(asked: number, random: Random): number {
   return longest * (0.5 + random.fraction() / 2);
 }
 
-/** How often a member sends one file in ten seconds: ceil(log2(members + 1)). */
+/** How many times a member may send one file in ten seconds: ceil(log2(members + 1)). */
 export function copiesMax(members: number): number {
   return Math.ceil(Math.log2(members + 1));
 }
 
-/** Decides which requests for files a member fulfils. */
+/** Limits how many files a member sends at a time, and how often it sends each file. */
 export class SendLimiter {
-  /** Least recently sent first. */
+  /** The budget of each file by digest, the least recently requested first. */
   readonly #budgets = new Map<string, Budget>();
   #sending = 0;
 
@@ -89,9 +94,9 @@ export class SendLimiter {
   }
 
   /**
-   * Whether to send a file now. If so, call `end` afterwards.
+   * Asks for permission to send a file now. If it returns true, call `end` after the transfer.
    *
-   * @param members size of the cluster, ourselves included
+   * @param members the size of the cluster, including this member
    */
   begin(sha256: string, members: number, nowMs: number): boolean {
     if (this.#sending >= SENDS_MAX) return false;

@@ -1,13 +1,13 @@
 /**
- * The files that a member keeps, in one folder.
+ * Stores a member's files in one folder, named by their SHA-256 digests.
  *
  *     3a7b…e1         a whole file, named by its digest
  *     3a7b…e1.part    what has arrived of a file; a later connection continues it
  *     3a7b…e1.new     what a client of the control port has sent so far
  *     configs.json    the newest version of each config
  *
- * A file gets its final name only when its digest is right. Only the agent's user can
- * read the files, since they may hold secrets.
+ * A file gets its final name only after its digest is verified. Only the agent's user can read the
+ * files, because they may contain secrets.
  */
 
 import { createHash } from "node:crypto";
@@ -26,7 +26,7 @@ const CONFIGS_FILE = "configs.json";
 const WHOLE_FILE = /^[0-9a-f]{64}$/;
 const READ_BYTES = 262_144;
 
-/** Ends the names of unfinished files: fetched from members, or sent by clients. */
+/** The extension of an unfinished file: `part` comes from a member, and `new` from a client. */
 type PartialKind = "part" | "new";
 
 export class FileStore {
@@ -43,8 +43,8 @@ export class FileStore {
   /**
    * Opens the folder, and creates it if necessary.
    *
-   * @param isPinned whether a file must stay, whatever else is fetched
-   * @throws {Error} with the reason if it cannot be used
+   * @param isPinned whether a file must never be evicted
+   * @throws {Error} with the reason if the folder cannot be used
    */
   static async open(
     folder: string,
@@ -68,9 +68,10 @@ export class FileStore {
   }
 
   /**
-   * Reads a whole file and checks it once more, since disks fail.
+   * Reads a whole file and verifies its digest again, because disks fail. A damaged file is
+   * deleted.
    *
-   * @returns `undefined` if it is not here, no longer what it was, or cannot be read now
+   * @returns `undefined` if the file is missing, damaged, or cannot be read now
    */
   async read(sha256: string): Promise<Uint8Array | undefined> {
     const bytes = await this.#use(sha256, Deno.readFile);
@@ -83,11 +84,15 @@ export class FileStore {
     return undefined;
   }
 
-  /** Opens a file to send it; `undefined` if it is not here, or cannot be opened now. */
+  /** Opens a file for reading. Returns `undefined` if it is missing or cannot be opened now. */
   async openFile(sha256: string): Promise<Deno.FsFile | undefined> {
     return await this.#use(sha256, Deno.open);
   }
 
+  /**
+   * Opens or reads a file, and marks it as recently used. An unreadable file is deleted, unless the
+   * process only lacks a resource such as file descriptors.
+   */
   async #use<T>(
     sha256: string,
     open: (path: string) => Promise<T>,
@@ -102,7 +107,7 @@ export class FileStore {
     }
   }
 
-  /** Reads a part of a file, without checking it; `undefined` if the file is not here. */
+  /** Reads a part of a file without verifying it. Returns `undefined` if the file is missing. */
   async readPart(
     sha256: string,
     offset: number,
@@ -116,10 +121,10 @@ export class FileStore {
   }
 
   /**
-   * Continues an unfinished file, or begins it. There must be only one of its kind at a
-   * time.
+   * Opens an unfinished file to append to it, and creates it if necessary. The caller must not open
+   * the same digest and kind twice at a time.
    *
-   * @throws {Error} the system's
+   * @throws {Error} a system error
    */
   async continue(
     sha256: string,
@@ -149,11 +154,12 @@ export class FileStore {
     return partial;
   }
 
+  /** Deletes an unfinished file. */
   async forget(sha256: string, kind: PartialKind = "part"): Promise<void> {
     await this.#removeFile(`${sha256}.${kind}`);
   }
 
-  /** Reads the table of configs, as `readReplicated`. */
+  /** Reads the table of configs. `readShared` describes when this warns or throws. */
   async readPushedTable(
     warn: (text: string) => void,
   ): Promise<readonly PushedVersion[]> {
@@ -161,13 +167,20 @@ export class FileStore {
     return await readReplicated(path, decodeKeptTable, warn) ?? [];
   }
 
-  /** @throws {Error} the system's; the old table is then unchanged */
+  /**
+   * Replaces the table of configs atomically.
+   *
+   * @throws {Error} a system error; the old table is then unchanged
+   */
   async writePushedTable(text: string): Promise<void> {
     const path = pathIn(this.#folder, CONFIGS_FILE);
     await replaceFile(path, utf8Bytes(text), { mode: FILE_MODE });
   }
 
-  /** Enters the files, the one changed longest ago first. */
+  /**
+   * Registers the files of an earlier run, the oldest first. It deletes unfinished uploads, and all
+   * but the newest unfinished downloads.
+   */
   async #readFolder(): Promise<void> {
     const files: { name: string; size: number; changedMs: number }[] = [];
     for await (const { name, isFile } of Deno.readDir(this.#folder)) {
@@ -199,7 +212,7 @@ export class FileStore {
     try {
       await Deno.remove(pathIn(this.#folder, name));
     } catch {
-      // Somebody else has removed it.
+      // The file is probably gone already.
     }
   }
 
@@ -209,13 +222,13 @@ export class FileStore {
 }
 
 /**
- * Which files are kept. When a new one needs room, those that were not used for longest go,
- * but never those that are pinned, such as configs.
+ * Tracks the stored files, and chooses which to evict when they take too much space: the least
+ * recently used first, but never a pinned file such as a config. It does no I/O.
  */
 export class FileLru {
   readonly #isPinned: (sha256: string) => boolean;
   readonly #bytesMax: number;
-  /** Sizes by digest, the one not used for longest first. */
+  /** The size of each file by digest, the least recently used first. */
   readonly #sizes = new Map<string, number>();
   #bytes = 0;
 
@@ -231,7 +244,7 @@ export class FileLru {
     return this.#bytes;
   }
 
-  /** The size of a file; `undefined` if it is not here. Does not count as a use. */
+  /** Returns the size of a file, or `undefined` if it is unknown. This does not count as a use. */
   sizeOf(sha256: string): number | undefined {
     return this.#sizes.get(sha256);
   }
@@ -243,7 +256,7 @@ export class FileLru {
     this.#sizes.set(sha256, size);
   }
 
-  /** Adds a file. @returns those that must go for it */
+  /** Adds a file. Returns the digests of the evicted files, which the caller must delete. */
   add(sha256: string, size: number): string[] {
     this.remove(sha256);
     this.#sizes.set(sha256, size);
@@ -264,41 +277,56 @@ export class FileLru {
   }
 }
 
-/** A file of which the beginning is here. Close it in the end. */
+/** A file that is being received. The caller must dispose of it. */
 export class PartialFile implements Disposable {
   readonly #file: Deno.FsFile;
   readonly #finish: () => Promise<boolean>;
+  #offset: number;
 
-  /** @param offset how many bytes are here */
+  /**
+   * @param offset how many bytes the file has already
+   * @param finish verifies and stores the complete file, and returns whether its digest is correct
+   */
   constructor(
     file: Deno.FsFile,
     readonly size: number,
-    public offset: number,
+    offset: number,
     finish: () => Promise<boolean>,
   ) {
     this.#file = file;
+    this.#offset = offset;
     this.#finish = finish;
   }
 
-  /** @throws {Error} the system's; {RangeError} if the file becomes too long */
+  /** How many bytes have arrived. */
+  get offset(): number {
+    return this.#offset;
+  }
+
+  /**
+   * Appends the next bytes.
+   *
+   * @throws {RangeError} if the file would be longer than `size`
+   * @throws {Error} a system error
+   */
   async append(bytes: Uint8Array): Promise<void> {
     if (this.offset + bytes.length > this.size) {
       throw new RangeError(`more than the ${this.size} bytes of the body`);
     }
     await writeAll(this.#file, bytes);
-    this.offset += bytes.length;
+    this.#offset += bytes.length;
   }
 
   async restart(): Promise<void> {
     await this.#file.truncate(0);
     await this.#file.seek(0, Deno.SeekMode.Start);
-    this.offset = 0;
+    this.#offset = 0;
   }
 
   /**
-   * Keeps the file if all of it is here and its digest is right. Otherwise it begins again.
+   * Stores the file if it is complete and its digest is correct. Otherwise it discards the bytes.
    *
-   * @returns whether it is kept
+   * @returns whether the file is stored
    */
   async finish(): Promise<boolean> {
     if (this.offset === this.size && await this.#finish()) return true;
@@ -318,7 +346,7 @@ async function digestOf(path: string): Promise<string> {
   return hash.digest("hex");
 }
 
-/** The rest of a file. Each part has to be used before the next one. */
+/** Yields the remainder of a file. The parts share a buffer, so use each before reading on. */
 export async function* partsOf(
   file: Deno.FsFile,
   bytesMax: number,

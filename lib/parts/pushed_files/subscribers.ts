@@ -1,14 +1,14 @@
 /**
- * The plug-ins of this member that use pushed files, and what each of them says about the
- * version that it was given last.
+ * Tracks the plug-ins of this member that use configs, and what each of them has reported about the
+ * version that it got last.
  *
- * Several plug-ins can use one config. It is in use when all of them say so, and refused as
+ * Several plug-ins can use one config. A version is in use when all of them use it, and refused as
  * soon as one of them refuses it.
  */
 
 import type { PushedSubscription } from "../plugins/plugin.ts";
 
-/** What the plug-ins of a config make of one version. */
+/** The combined outcome of a version. `unwanted` means that no plug-in uses the config. */
 export type Use =
   | { readonly is: "unwanted" | "pending" | "used" }
   | { readonly is: "refused"; readonly problem: string };
@@ -16,7 +16,7 @@ export type Use =
 interface Subscriber {
   readonly name: string;
   readonly listener: () => void;
-  /** Absent until the plug-in has answered the last call of its listener. */
+  /** Undefined until the plug-in has reported, and again after each `wake`. */
   outcome?:
     | { readonly sha256: string; readonly problem: string | undefined }
     | undefined;
@@ -39,7 +39,7 @@ export class Subscribers {
   /** Tells the plug-ins of a config to read it again. */
   wake(name: string): void {
     for (const subscriber of this.#of(name)) {
-      // Also for the same content: the reason of a refusal may be gone.
+      // Even the same content needs a new report, because the cause of a refusal may be gone.
       subscriber.outcome = undefined;
       subscriber.listener();
     }
@@ -49,7 +49,7 @@ export class Subscribers {
     return this.#of(name).length > 0;
   }
 
-  /** If several plug-ins refuse the version, the first one to subscribe gives the reason. */
+  /** Combines the reports. If several plug-ins refuse, the earliest subscriber gives the reason. */
   useOf(name: string, sha256: string): Use {
     const outcomes = this.#of(name)
       .map(({ outcome }) => outcome?.sha256 === sha256 ? outcome : undefined);

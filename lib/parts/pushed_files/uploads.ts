@@ -1,8 +1,8 @@
 /**
- * Payloads that clients of the control port send in parts.
+ * Assembles the files that clients of the control port upload in parts.
  *
- * The parts of one payload come in order. If several clients send the same payload at the
- * same time, all but the last one to begin are told to begin again.
+ * The parts of a file arrive in order. If several clients upload the same file at the same time, a
+ * client whose part does not continue the file gets an error, and must start again.
  */
 
 import { isFileSize, isSha256 } from "./file_reference.ts";
@@ -15,13 +15,14 @@ export type UploadPart = Pick<
   "sha256" | "size" | "offset" | "payload"
 >;
 
-/** Unfinished payloads; the one begun first is forgotten first. */
+/** The most unfinished uploads. Beyond this, the oldest is deleted. */
 const UNFINISHED_MAX = 4;
 
 export class Uploads {
   readonly #store: FileStore;
-  /** Digests, the one begun first at the front. */
+  /** The digests of the unfinished uploads, the oldest first. */
   readonly #unfinished = new Set<string>();
+  /** Each write waits for this promise, so that only one runs at a time. */
   #lastWrite: Promise<unknown> = Promise.resolve();
 
   constructor(store: FileStore) {
@@ -29,8 +30,10 @@ export class Uploads {
   }
 
   /**
-   * @returns whether the payload is now complete and kept
-   * @throws {Error} with the text for the user
+   * Appends one part to its file.
+   *
+   * @returns whether the file is now complete, verified and stored
+   * @throws {Error} with a message for the user
    */
   async add(part: UploadPart): Promise<boolean> {
     const { sha256, size, offset, payload } = part;

@@ -1,4 +1,7 @@
-/** The rollout of a config: a member tries a file instead of running handlers (`rollout.ts`). */
+/**
+ * A member's step in a staged push (`serf config push -canary`). Instead of running handlers, the
+ * member lets its plug-ins try a new version of a config. See `rollout.ts`.
+ */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { monotonicMs, pause } from "../../net/clock.ts";
@@ -13,17 +16,19 @@ import type { PushedVersion } from "../pushed_files/pushed_table.ts";
 import type { MemberRollout } from "./ledger.ts";
 import type { RolloutPlan } from "./messages.ts";
 
-/** Time between two looks whether the command still lives, ms. */
+/** The interval at which a member checks whether the command still holds its lease, ms. */
 const POLL_INTERVAL_MS = 500;
 
-/** A version that a rollout brings. */
+/** The version of a config that a staged push asks members to try. */
 export interface Trial {
   readonly version: PushedVersion;
   /** Names of members that have the file. */
   readonly holders: readonly string[];
 }
 
-/** @returns `undefined` for a rollout that runs the handlers of a query */
+/**
+ * Reads the trial from a plan. Returns `undefined` for an ordinary rollout, which runs handlers.
+ */
 export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
   const config = pushedNameOf(name);
   const reference = decodeFileReference(utf8Bytes(payload));
@@ -34,20 +39,25 @@ export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
   return { version: { name: config, sha256, size, pushedMs }, holders };
 }
 
-/** @param stopSignal ends the wait for the plug-ins */
+/**
+ * Lets the plug-ins try a version, and returns their outcome like the result of a handler. A
+ * successful trial goes on in the background until the command ends.
+ *
+ * @param stopSignal ends the wait for the plug-ins
+ */
 export async function tryConfig(
   files: PushedFileKeeper,
   rollout: MemberRollout,
   { version, holders }: Trial,
   stopSignal: AbortSignal,
 ): Promise<HandlerResult> {
-  /** Goes back when the command has ended, unless it has pushed the version to all. */
+  /** Restores the previous version when the lease ends, unless the new version was pushed. */
   const followCommand = async () => {
     while (rollout.hasLease(monotonicMs())) {
       if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
     if (files.endTrial(version)) {
-      rollout.text = "went back, because it was not pushed";
+      rollout.explain("went back, because it was not pushed");
     }
   };
   const failure = await files.tryOut(version, holders, stopSignal);

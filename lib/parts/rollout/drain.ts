@@ -1,10 +1,10 @@
 /**
  * How one member asks another one to drain itself (`serf drain NODE`).
  *
- * It sends a query to that member alone. If `allow_drain` is set, the agent there sets or
- * deletes its own tag `drain` (`rollout.ts`). The setting is off by default, because every
- * program that may send queries can send this one. A second query brings the reason, and asks
- * whether the drain will last.
+ * The command sends a query to that member alone. If `allow_drain` is set, the member's agent sets
+ * or deletes its own tag `drain` (`rollout.ts`). The setting is off by default, because any program
+ * that may send queries could drain the member. A second query delivers the reason for the drain,
+ * and asks whether the drain will survive a restart.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -21,20 +21,20 @@ import { cutText } from "../../kit/short_text.ts";
 import type { TagChanges } from "../../control/requests.ts";
 import { DRAIN_TAG } from "../../views/member.ts";
 
-/** The answer on success. Any other answer is the reason of a failure. */
+/** The answer on success. Any other answer is an error message. */
 export const DRAIN_DONE = "ok";
 
-/** What a rollout does to its drain of a member; see `lib/agent/tags/rollout_drain.ts`. */
+/** The steps by which a rollout changes its drain; see `lib/agent/tags/rollout_drain.ts`. */
 export type DrainStep = "drain" | "deploy" | "giveBack" | "fail" | "succeed";
 
-/** What rollouts need of the tags of their agent; see `lib/agent/tags/own_tags.ts`. */
+/** What a rollout needs from the tags of its agent; see `lib/agent/tags/own_tags.ts`. */
 export interface DrainableTags {
-  /** See `drainReportOf`. */
+  /** The section `drain` of `serf info`, which `drainReportOf` reads. */
   readonly drainReport: ReadonlyMap<string, string>;
   stepRollout(step: DrainStep, name: string): Promise<void>;
 }
 
-/** Characters of each text in an answer, which must fit into a kilobyte. */
+/** The longest text in a report, characters. The whole report must fit into 1 KiB. */
 const TEXT_MAX = 250;
 
 const REPORT = openObject({
@@ -45,13 +45,13 @@ const REPORT = openObject({
   refused: optional(text("Why the reason for the drain was not taken")),
 });
 
-/** How the drain of a member stands. */
+/** Who has drained a member, and what the operator should know about the drain. */
 export type DrainReport = ValueOf<typeof REPORT>;
 
 /**
- * The change of our tags that drains this member, or ends that.
+ * Returns the changes of our tags that drain this member, or end its drain.
  *
- * @param reason if it is empty, an earlier reason stays
+ * @param reason why it is drained; if this is empty, an earlier reason stays
  */
 export function drainChanges(isDraining: boolean, reason = ""): TagChanges {
   if (!isDraining) return { set: new Map(), delete: [DRAIN_TAG] };
@@ -60,7 +60,11 @@ export function drainChanges(isDraining: boolean, reason = ""): TagChanges {
   return { set, delete: [] };
 }
 
-/** @param section `drain` of `serf info`; see `lib/agent/tags/own_drain.ts` */
+/**
+ * Reads the state of a drain from an agent's statistics.
+ *
+ * @param section the section `drain` of `serf info`; see `lib/agent/tags/own_drain.ts`
+ */
 export function drainReportOf(
   section: ReadonlyMap<string, string>,
 ): DrainReport {
@@ -82,7 +86,7 @@ export function encodeDrainReport(report: DrainReport): Uint8Array {
   ));
 }
 
-/** @returns `undefined` for anything that is not a report, such as a handler's answer */
+/** Returns `undefined` if the bytes are not a report, such as the answer of a user's handler. */
 export function decodeDrainReport(bytes: Uint8Array): DrainReport | undefined {
   return decodeJson(REPORT, bytes);
 }

@@ -1,5 +1,6 @@
 /**
- * What one member knows about rollouts, and what it may do in them.
+ * The state machine of one member in rollouts. It takes a request, and returns the answer and the
+ * task to perform. It does no I/O; `rollout.ts` performs the tasks.
  *
  * There is no coordinator. Every member keeps the plan and its own state:
  *
@@ -12,23 +13,23 @@
  *        ▲                  │
  *        └──end, silence────┘
  *
- * A member runs its handlers only once after `waiting`, so repeated requests and a second
- * command cannot deploy it twice. A drained member is released when the load balancers
- * have the drain, which only the command knows. If the command ends before that, the
- * member takes work again, and can be deployed later. So does a released member whose
- * handlers have not begun, if the command ends because the other servers have gone.
+ * A member runs its handlers only once after `waiting`, so repeated requests and a second command
+ * cannot deploy it twice. A drained member waits until the command releases it with `run`, because
+ * only the command knows when all load balancers have seen the drain. If the command ends before
+ * that, the member gets traffic again and can be deployed later. The same happens to a released
+ * member whose handlers have not started, if the command stops because the other servers are gone.
  *
- * A restart forgets everything. So a member that first hears of a rollout when it is resumed
- * may have been deployed already: its state is `unknown`, and it does not run.
+ * The ledger is not saved. A member that first hears of a rollout when it is resumed may have been
+ * deployed before a restart. So its state is `unknown`, and it does not run.
  *
- * An abort ends all rollouts of a name at any time. A member that was drained is then
- * `waiting` again, and one whose handlers it has killed has `failed`.
+ * An abort can end all rollouts of a name at any time. A member that was only drained returns to
+ * `waiting`. A member whose handlers are killed has `failed`.
  *
- * The command that steers holds a lease at every member and renews it. While the lease
- * is valid, members refuse all other commands. When the command is killed, its lease
- * runs out, and any node can resume.
+ * The command that runs the rollout holds a lease at every member, and renews it. While the lease
+ * is valid, members refuse all other commands. If the command is killed, its lease expires, and a
+ * command at any node can resume the rollout.
  *
- * Members with HashiCorp's agent keep nothing, so the others take notes for them.
+ * HashiCorp's agents keep no such state, so our members store it for them as notes.
  */
 
 import { formatDuration } from "../../kit/duration.ts";
@@ -41,43 +42,71 @@ import {
   type RolloutRequest,
 } from "./messages.ts";
 
-/** Time without a message after which a command counts as dead, ms. */
+/** A command's lease expires this long after its last request, ms. */
 export const LEASE_MS = 15_000;
 /**
- * Time without a message after which a drained member takes work again, ms. Longer than
- * the lease, so that another command can go on with members that are drained already.
+ * A drained member ends its drain this long after the command's last request, ms. It is longer than
+ * the lease, so that another command can resume while the member is still drained.
  */
 const DRAIN_TIMEOUT_MS = 2 * LEASE_MS;
 /**
- * Time from the end of a drain until the next one, ms. Without it, a load balancer that
- * has heard of neither would take the old drain for the new one.
+ * The shortest time from the end of one drain to the start of the next, ms. Without it, a load
+ * balancer that has seen neither change would confirm the old drain as the new one.
  */
 const DRAIN_GAP_MS = 5_000;
-/** Rollouts that are remembered. */
+/** The most rollouts that a member remembers. Beyond this, the oldest is forgotten. */
 export const RECORDS_MAX = 16;
-/** Notes for each rollout; further ones are ignored. */
+/** The most notes in one rollout. Notes about further members are ignored. */
 export const NOTES_MAX = 4_096;
 
+/** What the ledger needs to know about its agent. */
 interface Abilities {
-  /** Why it cannot be deployed. Asked each time, because it may change. */
+  /** Returns why this member cannot be deployed, if it cannot. A reload may change the answer. */
   inability(plan: RolloutPlan): string | undefined;
-  /** Whether the rollout brings a config to this member. */
+  /** Whether the rollout is a staged push of a config, which this member can try. */
   bringsConfig(plan: RolloutPlan): boolean;
 }
 
-/** One rollout, as this member knows it. */
-export class MemberRollout {
-  /** About HashiCorp's members. */
+/** One rollout, as the code that performs its tasks sees it. Only the ledger sees the lease. */
+export interface MemberRollout {
+  readonly id: string;
+  readonly plan: RolloutPlan;
+  readonly state: MemberState;
+  /** The check that still fails after the handlers, while the service may be starting. */
+  readonly waitsFor: string | undefined;
+  /** Whether a command holds a lease that has not expired. */
+  hasLease(nowMs: number): boolean;
+  /**
+   * Returns how much longer a drained member waits for its command, ms, or `undefined` if it is
+   * not waiting for a command. At 0, call `giveUp`.
+   */
+  drainTimeLeftMs(nowMs: number): number | undefined;
+  /** Returns to `waiting`, because the command is gone. The caller must end the drain. */
+  giveUp(): void;
+  /** Records that the handlers start now. */
+  started(): void;
+  /** Records that the handlers have succeeded, but a check does not pass yet. */
+  waitForCheck(text: string): void;
+  /** Records the result of the handlers and checks, and how long they took. */
+  ended(isOk: boolean, text: string, ms: number): void;
+  /** Replaces the text of the result, and keeps the state. */
+  explain(text: string): void;
+}
+
+/** The ledger's own record of a rollout. */
+class RolloutRecord implements MemberRollout {
+  /** The states of the members with HashiCorp's agent, by name. */
   readonly notes = new Map<string, MemberState>();
-  /** The command that steers it, and when that counts as dead. */
+  /** The id of the command that runs the rollout, and when its lease expires. */
   lease: { readonly by: string; readonly untilMs: number } | undefined;
-  /** The command that has aborted it last. */
+  /** The id of the command that last aborted the rollout. */
   abortedBy: string | undefined;
-  /** While it drains: whether the handlers run afterwards, whatever happens. */
+  /** In the state `draining`, whether `run` has arrived. The member then goes on by itself. */
   isReleased = false;
-  /** A check that fails after the handlers, while the service may still be starting. */
   waitsFor: string | undefined;
+  /** The last line of the handlers' output, or why they failed. */
   text: string;
+  /** How long the deploy took, ms. */
   ms = 0;
 
   constructor(
@@ -98,35 +127,41 @@ export class MemberRollout {
   get answer(): RolloutAnswer {
     const { id, state, text, ms } = this;
     return {
-      ...{ id, state },
+      id,
+      state,
       ...(text !== "" && { text }),
       ...(ms > 0 && { ms }),
     };
   }
 
-  /** Whether a command steers it that lives, or died a moment ago. */
   hasLease(nowMs: number): boolean {
     return (this.lease?.untilMs ?? -Infinity) > nowMs;
   }
 
-  /**
-   * How long a drained member still waits for its command, ms; `undefined` if it does not
-   * wait for one. After that time, call `giveUp`.
-   */
   drainTimeLeftMs(nowMs: number): number | undefined {
     if (this.state !== "draining" || this.isReleased) return undefined;
     const heardMs = (this.lease?.untilMs ?? -Infinity) - LEASE_MS;
     return Math.max(0, heardMs + DRAIN_TIMEOUT_MS - nowMs);
   }
 
-  /** The command is dead. The drain must end, and the member can be deployed later. */
   giveUp(): void {
     this.state = "waiting";
-    // If the command lives after all, it must not believe that the member is drained.
+    // If the command is still alive, its next request must fail: the member is no longer drained.
     this.lease = undefined;
   }
 
-  /** The handlers have ended. */
+  started(): void {
+    this.state = "running";
+  }
+
+  waitForCheck(text: string): void {
+    this.waitsFor = text;
+  }
+
+  explain(text: string): void {
+    this.text = text;
+  }
+
   ended(isOk: boolean, text: string, ms: number): void {
     this.state = isOk ? "ok" : "failed";
     this.waitsFor = undefined;
@@ -136,8 +171,8 @@ export class MemberRollout {
 }
 
 /**
- * What a member must do now. After a drain, `run` waits for the open work first, and
- * `endDrain` ends that wait.
+ * What the member must do now. After a drain, `run` first waits `drainMs` for open requests to
+ * finish, and `endDrain` cancels that wait. `kill` stops handlers that are running.
  */
 export interface MemberTask {
   readonly do: "drain" | "endDrain" | "run" | "kill";
@@ -151,9 +186,9 @@ interface Decision {
 
 export class RolloutLedger {
   readonly #abilities: Abilities;
-  /** By id, the oldest first. */
-  readonly #rollouts = new Map<string, MemberRollout>();
-  /** The end of the last drain, ms. */
+  /** The rollouts by id, the oldest first. */
+  readonly #rollouts = new Map<string, RolloutRecord>();
+  /** When the last drain ended, ms. */
   #drainEndMs = -Infinity;
 
   constructor(abilities: Abilities) {
@@ -161,8 +196,10 @@ export class RolloutLedger {
   }
 
   /**
-   * @param nowMs monotonic
-   * @param wallMs ms since 1970
+   * Handles a request of a command. Repeating a request does no harm.
+   *
+   * @param nowMs the monotonic clock
+   * @param wallMs the wall clock, ms since 1970
    */
   handle(
     request: Exclude<RolloutRequest, { do: "check" }>,
@@ -199,7 +236,7 @@ export class RolloutLedger {
     }
   }
 
-  /** This member takes work again. */
+  /** Records that this member gets traffic again; see `DRAIN_GAP_MS`. */
   drainEnded(nowMs: number): void {
     this.#drainEndMs = nowMs;
   }
@@ -209,14 +246,17 @@ export class RolloutLedger {
     return this.#rollouts.get(id)?.answer ?? { id, state: "unknown", text };
   }
 
-  /** Refuses a request whose sender may not have the right for this rollout. */
+  /**
+   * Returns a refusal if a request names one rollout, but has the id of another. Tokens grant
+   * rights by name, so its sender may have no right to that id.
+   */
   #wrongNameText(request: RolloutRequest): string | undefined {
     const name = rolloutNameOf(request);
     const rollout = "id" in request
       ? this.#rollouts.get(request.id)
       : undefined;
     if (rollout === undefined || name === rollout.plan.name) return undefined;
-    // Commands of earlier releases do not send the name, and none of them pushes configs.
+    // Commands of earlier releases send no name, but they never push configs.
     if (name === undefined && !this.#abilities.bringsConfig(rollout.plan)) {
       return undefined;
     }
@@ -238,9 +278,9 @@ export class RolloutLedger {
     if (refused !== undefined) return { id, state: "unknown", refused };
     const state = isResumed ? "unknown" : "waiting";
     const rollout = this.#rollouts.get(id) ??
-      new MemberRollout(id, wallMs, plan, state);
+      new RolloutRecord(id, wallMs, plan, state);
     if (retries) {
-      // Members that are gone no longer count.
+      // The new plan has a new total, so members that are gone no longer count as failed.
       rollout.plan = plan;
       if (["failed", "unknown"].includes(rollout.state)) {
         rollout.state = "waiting";
@@ -258,7 +298,7 @@ export class RolloutLedger {
     };
   }
 
-  /** Why another command is in the way. */
+  /** Returns a refusal if another command holds a lease on any rollout. */
   #busyText(id: string, by: string, nowMs: number): string | undefined {
     const other = [...this.#rollouts.values()].find((each) =>
       each.hasLease(nowMs) && (each.id !== id || each.lease?.by !== by)
@@ -271,13 +311,13 @@ export class RolloutLedger {
       `'serf rollout -abort ${name}' ends it now`;
   }
 
-  /** Why this member cannot be deployed. It can still remember the rollout. */
+  /** Returns why this member cannot be deployed, if it cannot. It still remembers the rollout. */
   #inability({ id, plan }: MemberRollout): string | undefined {
     const other = [...this.#rollouts.values()]
       .find((each) => each.id !== id && each.isBusy);
     return other === undefined
       ? this.#abilities.inability(plan)
-      : `it is still at work on rollout ${other.id} of ${other.plan.name}; ` +
+      : `it is still busy with rollout ${other.id} of ${other.plan.name}; ` +
         `'serf rollout -abort ${other.plan.name}' ends that`;
   }
 
@@ -307,6 +347,7 @@ export class RolloutLedger {
     return { answer: this.#answerOf(aborted?.id ?? ""), ...(task && { task }) };
   }
 
+  /** Handles the requests that only the holder of the lease may send. Each of them renews it. */
   #handleLeased(
     request: Extract<
       RolloutRequest,
@@ -318,7 +359,7 @@ export class RolloutLedger {
     const rollout = this.#rollouts.get(id);
     if (rollout === undefined) return { answer: this.#answerOf(id) };
     if (rollout.lease?.by !== by) {
-      // Also for a request that arrives after the end.
+      // This also refuses a delayed request that arrives after `end`.
       const refused = rollout.abortedBy !== undefined
         ? "this rollout was aborted"
         : rollout.lease === undefined
@@ -342,10 +383,10 @@ export class RolloutLedger {
     return { answer, ...(task && { task: { do: task, rollout } }) };
   }
 
-  /** Changes the state as the request wants it, if the present one allows that. */
+  /** Makes the transition that a request asks for, if the state allows it, and returns its task. */
   #taskFor(
     request: RolloutRequest,
-    rollout: MemberRollout,
+    rollout: RolloutRecord,
     nowMs: number,
   ): MemberTask["do"] | undefined {
     const { plan, state, isReleased } = rollout;

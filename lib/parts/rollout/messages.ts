@@ -1,9 +1,8 @@
 /**
- * What the command `serf rollout` and the agents say to each other.
+ * The messages between the command `serf rollout` and the agents.
  *
- * Each message is the payload of a query, and each answer that of its answer. Both are
- * JSON, must fit into a kilobyte, and may get lost, so every request can be repeated
- * without doing harm.
+ * A request is the payload of a query, and an answer is the payload of its response. Both are JSON
+ * and must fit into 1 KiB. Either may get lost, so every request is idempotent.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -23,7 +22,7 @@ import {
 } from "../../kit/schema.ts";
 import { cutText } from "../../kit/short_text.ts";
 
-/** An amount or a time in ms, which may have a fraction. */
+/** The schema of a number that is not negative, and may have a fraction. */
 function amount(about: string): Schema<number> {
   return { json: { type: "number", description: about, minimum: 0 } };
 }
@@ -41,16 +40,16 @@ const PLAN = openObject({
   total: optional(amount("Members at the beginning; earlier commands lack it")),
 });
 
-/** How a rollout goes. Members keep it, so that it can be resumed from any node. */
+/** The options of a rollout. Members keep the plan, so that any node can resume the rollout. */
 export type RolloutPlan = ValueOf<typeof PLAN>;
 
 /**
- * What has happened at a member.
+ * The state of one member in a rollout.
  *
- * - `waiting`: nothing yet
- * - `draining`, `running`: it is at work
- * - `ok`, `failed`: its handlers have ended
- * - `unknown`: it may have been deployed; it must not be deployed again
+ * - `waiting`: nothing has happened yet.
+ * - `draining`, `running`: the member is being deployed.
+ * - `ok`, `failed`: its handlers have ended.
+ * - `unknown`: it may have been deployed, so only `-retry` deploys it again.
  */
 const STATE = oneOf(
   ["waiting", "draining", "running", "ok", "failed", "unknown"],
@@ -62,7 +61,7 @@ export type MemberState = ValueOf<typeof STATE>;
 const NODES = list(text("Name"), "Members that it is about");
 const NOTES = record(STATE, "States by member");
 
-/** The command that steers a rollout. */
+/** The fields that identify the rollout and the command that runs it. */
 const SENDER = {
   id: text("Of the rollout"),
   by: text("Identifies the command"),
@@ -70,44 +69,45 @@ const SENDER = {
 
 /** The fields of each request, by the value of its field `do`. */
 const REQUESTS = {
-  /** Tells the newest rollout, of that name if one is given. Changes nothing. */
+  /** Asks for the newest rollout, with the given name if there is one. It changes nothing. */
   look: {},
-  /** Begins, or takes over from a command that has ended. */
+  /** Begins a rollout, or takes it over from a command that has ended. It acquires the lease. */
   begin: {
     ...SENDER,
     plan: PLAN,
     isResumed: optional(flag("Whether it has begun before")),
     retries: optional(flag("Whether members that have failed may run again")),
   },
-  /** Says that the command still runs. */
+  /** Renews the lease. It has no answer. */
   hold: SENDER,
   /** Drains the member. Its handlers wait for `run`. */
   drain: SENDER,
-  /** Runs the handlers, once. If the plan has a drain, only after `drain`. */
+  /** Runs the handlers, at most once. If the plan has a drain, `drain` must come first. */
   run: {
     ...SENDER,
     isForced: optional(
       flag("Without a drain: whether checks may fail after it"),
     ),
   },
-  /** Asks whether the plug-ins of an agent have a change of some members. */
+  /** Asks whether an agent's plug-ins have seen that members are drained, or get traffic again. */
   check: {
     nodes: NODES,
-    isDraining: flag("Whether they are drained, or take work again"),
+    isDraining: flag("Whether they are drained, or get traffic again"),
     asks: optional(
       oneOf(["away", "needed"], "A field that the answer is to have"),
     ),
   },
-  /** Remembers the states of members that cannot do so themselves. */
+  /** Stores the states of members with HashiCorp's agent, which cannot remember them. */
   note: { ...SENDER, notes: NOTES },
-  /** Asks for them. */
+  /** Asks for those notes, and for the member's own state, drain and health. */
   recall: { id: SENDER.id, nodes: NODES },
   /**
-   * Ends all rollouts of the name at once, whoever steers them: handlers are killed, and
-   * drained members take work again. The answer comes when that is done.
+   * Ends all rollouts of the name at once, whichever command runs them. Handlers are killed, and
+   * members that were only drained get traffic again. The answer comes after the handlers have
+   * ended.
    */
   abort: { by: SENDER.by, name: text("Of the rollouts") },
-  /** Lets other commands begin. */
+  /** Releases the lease, so that other commands can begin. */
   end: {
     ...SENDER,
     isCancelled: optional(flag("Whether to forget it: nothing was deployed")),
@@ -126,8 +126,8 @@ export type RolloutRequest = {
 const ANY_REQUEST = openObject({
   do: oneOf(Object.keys(REQUESTS) as (keyof Requests)[], "What to do"),
   /**
-   * Tokens allow rollouts by this name, so members refuse a request that has another name
-   * than its rollout. `begin` has it in its plan.
+   * Tokens grant rights by this name, so members refuse a request whose name is not that of its
+   * rollout. `begin` has the name in its plan.
    */
   name: optional(text("Of the query whose handlers the rollout runs")),
 });
@@ -165,7 +165,7 @@ const ANSWER = openObject({
 
 export type RolloutAnswer = ValueOf<typeof ANSWER>;
 
-/** Longest answer with a text, bytes: with its head it must fit into a kilobyte. */
+/** The longest answer with a text, bytes. With its header, a response must fit into 1 KiB. */
 const ANSWER_BYTES_MAX = 800;
 
 export function encodeMessage(
@@ -174,12 +174,12 @@ export function encodeMessage(
   return utf8Bytes(JSON.stringify(message));
 }
 
-/** The name of the rollout that a request is for, if it has one. */
+/** Returns the name of the rollout that a request is for, if the request has one. */
 export function rolloutNameOf(request: RolloutRequest): string | undefined {
   return request.do === "begin" ? request.plan.name : request.name;
 }
 
-/** Cuts the end of its text or reason off if the answer would be too long. */
+/** Encodes an answer. It shortens the text or the reason until the answer fits. */
 export function encodeAnswer(answer: RolloutAnswer): Uint8Array {
   const bytes = encodeMessage(answer);
   const key = (["text", "refused", "inability", "waitsFor"] as const)
@@ -196,7 +196,7 @@ export function decodeRequest(bytes: Uint8Array): RolloutRequest | undefined {
     decodeJson(openObject(REQUESTS[request.do]), bytes) as RolloutRequest;
 }
 
-/** @returns `undefined` for anything that is not an answer, such as a handler's */
+/** Returns `undefined` if the bytes are not an answer, such as the output of a user's handler. */
 export function decodeAnswer(bytes: Uint8Array): RolloutAnswer | undefined {
   return decodeJson(ANSWER, bytes);
 }

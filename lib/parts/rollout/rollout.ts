@@ -1,30 +1,31 @@
 /**
- * An agent's part in a rollout (`serf rollout`): it runs its own handlers when asked.
+ * The agent's side of `serf rollout`: it runs its own handlers when the command asks for it.
  *
  *     run ──▶ handlers of query:NAME ──▶ checks ──▶ ok or failed
  *
- *     drain ──▶ run ──▶ finish open work ──▶ handlers, checks ──pass──▶ end the drain ──▶ ok
+ *     drain ──▶ run ──▶ finish requests ──▶ handlers, checks ──pass──▶ end the drain ──▶ ok
  *       └──command ends──▶ end the drain         └──otherwise──▶ stay drained ──▶ failed
  *
- * The drain is the rollout's own: that of an operator stays (`lib/agent/tags/rollout_drain.ts`).
+ * The drain of a rollout is separate from an operator's drain, which a rollout never ends
+ * (`lib/agent/tags/rollout_drain.ts`).
  *
- * After `run`, it finishes alone, even if the command is killed meanwhile. So no member is
- * left drained by accident, and one whose new release does not start gets no work. Only an
- * abort ends it earlier.
+ * After `run`, the member finishes by itself, even if the command is killed. So no member stays
+ * drained by accident, and a member whose new release does not start gets no traffic. Only an abort
+ * stops it earlier.
  *
- * A rollout of `config:NAME` (`serf config push -canary`) has a file in the place of handlers:
+ * A rollout of `config:NAME` (`serf config push -canary`) tries a file instead of running handlers:
  *
  *     run ──▶ fetch the file ──▶ plug-ins use it ──▶ ok or failed
  *                                   │
  *        pushed to all: it stays ◀──┴──▶ the command ends: go back
  *
- * A command that stops, or is killed, has pushed nothing, so all members have the same version
- * again.
+ * A command that stops or is killed has pushed nothing, so all members return to the previous
+ * version.
  *
- * It also tells whether its plug-ins have the drain of other members, and does what
- * `serf drain NODE` asks for.
+ * This file also reports whether the agent's plug-ins have seen the drain of other members, and
+ * carries out `serf drain NODE`.
  *
- * Not for: the rules of who may run when (`lib/parts/rollout/ledger.ts`).
+ * `ledger.ts` decides when a member may run.
  */
 
 import { unreachable } from "../../kit/assert.ts";
@@ -78,9 +79,9 @@ import {
   lastLineOf,
 } from "../handlers/event_handlers.ts";
 
-/** Characters of the handlers' output that the answer has room for. */
+/** The longest text in an answer, such as the output of a handler, characters. */
 const TEXT_MAX = 200;
-/** Bytes that the answer has for the names of members that are down. */
+/** The space in an answer for the names of members that are down, bytes. */
 const DOWN_BYTES_MAX = 400;
 
 interface DeployingAgent extends PartAgent {
@@ -113,9 +114,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   readonly #agent: DeployingAgent;
   #settings: RolloutSettings;
   readonly #ledger: RolloutLedger;
-  /** Rings when the command has been silent for too long. */
+  /** Fires when this member is drained and the command has been silent for too long. */
   #timer: ReturnType<typeof setTimeout> | undefined;
-  /** The handlers that run, or wait for the end of open work. */
+  /** The latest deploy, which may be waiting for open requests, running, or finished. */
   #running:
     | {
       readonly rollout: MemberRollout;
@@ -187,13 +188,13 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       );
       return;
     }
-    // The command expects no answer to this one, which everybody gets all the time.
+    // Every member gets `hold` every few seconds, and the command expects no answer.
     if (request.do === "hold") return;
     const present = this.#serviceState(request.do);
     this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
   }
 
-  /** What the command needs to know of this member besides its state in the rollout. */
+  /** Returns the member's drain and health, for the requests whose answers include them. */
   #serviceState(request: RolloutRequest["do"]): Partial<RolloutAnswer> {
     if (request !== "run" && request !== "recall") return {};
     const { node, parts } = this.#agent;
@@ -241,13 +242,14 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
   }
 
+  /** Answers `check`: whether our plug-ins have passed a drain, or its end, to their programs. */
   async #checkPlugins(
     query: QueryEvent,
     { nodes, isDraining, asks }: Extract<RolloutRequest, { do: "check" }>,
   ): Promise<void> {
     const { plugins } = this.#agent;
     const late = await plugins.drainLagText(new Set(nodes), isDraining);
-    // The answer has room for one list of names.
+    // An answer has space for only one list of names.
     const [down] = asks === "away"
       ? []
       : groupsOf(plugins.downMembers(), DOWN_BYTES_MAX);
@@ -270,8 +272,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   }
 
   /**
-   * One of these members that the list of a plug-in needs, unless it is alone in it. Members
-   * that the load balancer has down by its own checks are no servers.
+   * Finds a member among `nodes` whose drain would leave a plug-in's list without a server. Lists
+   * with a single member are skipped. A member that the load balancer has marked down does not
+   * count as a server.
    */
   #neededServerAmong(
     nodes: ReadonlySet<string>,
@@ -293,7 +296,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       .filter((name) => nodes.has(name));
   }
 
-  /** Drains this member for good, or ends that, if its settings allow it. */
+  /** Carries out `serf drain NODE` or its `-undo`, if `allow_drain` is set. */
   async #answerDrain(query: QueryEvent): Promise<void> {
     const isDraining = utf8Text(query.payload) === "yes";
     const what = isDraining
@@ -315,7 +318,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     this.#agent.answer(query, utf8Bytes(answer));
   }
 
-  /** Adds a reason to an operator's drain, and tells how the drain stands. */
+  /** Adds a reason to an operator's drain, and answers with the state of the drain. */
   async #answerDrainNote(query: QueryEvent): Promise<void> {
     const { tags } = this.#agent;
     const reason = utf8Text(query.payload);
@@ -345,13 +348,16 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
   }
 
-  /** Ends the drain if the command dies before it releases this member. */
+  /**
+   * Ends the drain if the command goes silent before it sends `run`. While the command renews its
+   * lease, the timer sets itself again.
+   */
   #setDrainTimer(rollout: MemberRollout): void {
     const leftMs = rollout.drainTimeLeftMs(monotonicMs());
     if (leftMs === undefined) return;
     if (leftMs > 0) {
       this.#timer = setTimeout(() => this.#setDrainTimer(rollout), leftMs);
-      // An agent that ends does not wait for it.
+      // The timer must not keep a stopping agent alive.
       Deno.unrefTimer(this.#timer);
       return;
     }
@@ -359,7 +365,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     this.#undrain(rollout, `The command of rollout ${rollout.id} is gone`);
   }
 
-  /** Ends the drain of a rollout whose handlers have not begun. Other drains stay. */
+  /** Ends the rollout's own drain, when no handlers need it. An operator's drain stays. */
   #undrain({ plan }: MemberRollout, reason: string): void {
     this.#agent.log("INFO", `agent: ${reason}, so its drain ends here`);
     this.#ledger.drainEnded(monotonicMs());
@@ -371,7 +377,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     );
   }
 
-  /** Runs the handlers and then the checks, and keeps the member drained unless all succeed. */
+  /** Runs the handlers and then the checks. A drained member stays drained unless all succeed. */
   async #deploy(
     rollout: MemberRollout,
     { query, isForced, stopSignal }: RunOrder,
@@ -379,16 +385,16 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const { name, payload, drainMs } = rollout.plan;
     const { handlers, parts, tags } = this.#agent;
     const drains = drainMs !== undefined;
-    // Before the handlers, which may end the agent.
+    // Record this first, because the handlers may stop the agent.
     if (drains) await tags.stepRollout("deploy", name);
     const failingBefore = parts.health?.failing() ?? [];
     const event = { ...query, name, payload: utf8Bytes(payload) };
     let { output, failure } = await handlers.perform(event, stopSignal);
     const { failedRollout, isByOperator } = drainReportOf(tags.drainReport);
-    // Going back to the last release needs no drain to end that of the failed one.
+    // A successful rollout of the same name also ends the drain that a failed one has left.
     const endsDrain = drains || failedRollout === name;
-    // A member that gets traffic back must be healthy. Others must be no worse than before,
-    // unless they are in maintenance, or the operator means to stop them.
+    // A member that gets traffic back must pass all checks. Any other member must pass those that
+    // it passed before, unless the operator has drained it or has used `-force`.
     const getsTrafficBack = endsDrain && !isByOperator;
     const isVerified = endsDrain || !isByOperator && !isForced;
     if (failure === undefined && isVerified) {
@@ -396,7 +402,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         ignored: getsTrafficBack ? [] : failingBefore,
         awaitsReports: getsTrafficBack,
         stopSignal,
-        onWait: (text) => rollout.waitsFor = cutText(text, TEXT_MAX),
+        onWait: (text) => rollout.waitForCheck(cutText(text, TEXT_MAX)),
       });
     }
     if (endsDrain) {
@@ -406,6 +412,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return { output, ...(failure !== undefined && { failure }) };
   }
 
+  /** Waits for open requests if the member is drained, deploys it, and records the result. */
   async #run(rollout: MemberRollout, order: RunOrder): Promise<void> {
     const { stopSignal } = order;
     const { id, plan } = rollout;
@@ -416,7 +423,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       if (plan.drainMs !== undefined) {
         if (!await pause(plan.drainMs, stopSignal)) return;
       }
-      rollout.state = "running";
+      rollout.started();
       const trial = pushedFiles && trialIn(plan);
       result = trial
         ? await tryConfig(pushedFiles, rollout, trial, stopSignal)
@@ -424,7 +431,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     } catch (error) {
       result = { output: utf8Bytes(""), failure: (error as Error).message };
     }
-    // A config goes back by itself, and a deploy that could not begin has changed nothing.
+    // The drain is still there after the trial of a config, or if the deploy could not begin.
     if (drainReportOf(this.#agent.tags.drainReport).rollout !== undefined) {
       this.#undrain(rollout, `Rollout ${id} is over`);
     }
@@ -433,11 +440,12 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const text = cutText(failure ?? lastLineOf(output), TEXT_MAX);
     const ms = Math.round(monotonicMs() - startMs);
     rollout.ended(isOk, text, ms);
-    this.#agent.log(
-      isOk ? "INFO" : "ERR",
-      `agent: Rollout ${id} of ${plan.name} ` +
-        `${isOk ? "succeeded" : "failed"} here after ${formatDuration(ms)}` +
-        (isOk ? "" : `: ${text}`),
-    );
+    const what = `Rollout ${id} of ${plan.name}`;
+    const took = formatDuration(ms);
+    if (isOk) {
+      this.#agent.log("INFO", `agent: ${what} succeeded here after ${took}`);
+    } else {
+      this.#agent.log("ERR", `agent: ${what} failed here after ${took}: ${text}`);
+    }
   }
 }

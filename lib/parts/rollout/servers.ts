@@ -1,8 +1,9 @@
 /**
- * Tells which members a list cannot do without, for rollouts and `serf drain`.
+ * Finds the last server of a list of members, so that rollouts and `serf drain` can spare it. A
+ * server is a member that is healthy and gets traffic.
  *
- * Not for: who gets traffic (`lib/views/traffic.ts`). This file only asks that rule what
- * would be if some members were drained, or were not.
+ * `lib/parts/views/traffic.ts` decides which members get traffic. This file only applies that rule
+ * to a list in which some members are assumed to be drained, or not drained.
  */
 
 import type { ViewMember } from "../../views/member.ts";
@@ -11,8 +12,8 @@ import { isKnownToWork, offerAt, trafficOf } from "../../views/traffic.ts";
 const NOBODY: ReadonlySet<string> = new Set();
 
 /**
- * The names of the members of a list that are healthy and get traffic. Members that get it only
- * because of a hold or the floor do not count.
+ * Returns the names of the members that are healthy and get traffic. A member does not count if it
+ * gets traffic only because its list is held, or because no healthy member is left.
  *
  * @param drained members to count as drained
  * @param undrained members to count as not drained
@@ -34,9 +35,9 @@ export function serversOf(
 }
 
 /**
- * A server that must stay if a list is to keep one while some members are drained.
+ * Returns a server that must stay, if draining some members would leave a list without any.
  *
- * @param areDrained whether a rollout has drained them already, and could give that back
+ * @param areDrained whether a rollout has already drained these members, and could undo that
  * @returns `undefined` if the list keeps a server anyway, or has none to lose
  */
 export function neededServer(

@@ -1,12 +1,12 @@
 /** The size of the waves of a rollout. `lib/operator/rollout_waves.ts` chooses their members. */
 
 /**
- * Members that go together.
+ * Returns how many members a wave has.
  *
  * @param batch a whole number, or a share such as `1/3`, which is rounded up
- * @param total members of the whole rollout, at least 1
- * @returns 1 to `total`
- * @throws {SyntaxError} for any other text
+ * @param total the number of members in the whole rollout, at least 1
+ * @returns a number from 1 to `total`
+ * @throws {SyntaxError} if `batch` is neither a number nor a share
  */
 export function batchSize(batch: string, total: number): number {
   const [, part = "", whole] = /^(\d{1,9})(?:\/(\d{1,9}))?$/.exec(batch) ?? [];

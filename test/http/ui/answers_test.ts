@@ -3,7 +3,7 @@ import { memberOf } from "../../../lib/parts/http/ui/answers.js";
 import { memberText } from "../../../lib/parts/http/member_changes.ts";
 import { viewMember } from "../../tools/fake_agent.ts";
 
-Deno.test("the dashboard says if a member gets work against its status", () => {
+Deno.test("the dashboard says if a member gets traffic against its status", () => {
   const shown =
     (...member: Parameters<typeof viewMember>) => (getsWork?: boolean) => {
       const view = {
@@ -15,12 +15,12 @@ Deno.test("the dashboard says if a member gets work against its status", () => {
     };
   const critical = shown("web1", { check: "critical:http" });
   assert.equal(critical(), "critical: ");
-  assert.equal(critical(true), "critical: still gets work");
+  assert.equal(critical(true), "critical: still gets traffic");
   const failed = shown("web1", {}, { status: "failed" });
   assert.equal(failed(), "failed: ");
-  assert.equal(failed(true), "failed: still gets work");
+  assert.equal(failed(true), "failed: still gets traffic");
   const well = shown("web1");
   assert.equal(well(), "alive: ");
-  assert.equal(well(false), "alive: gets no work");
+  assert.equal(well(false), "alive: gets no traffic");
   assert.equal(shown("web1", { drain: "yes" })(), "draining: ");
 });

@@ -1,4 +1,4 @@
-/** The agent itself: its figures, tags, and place in the cluster. */
+/** The endpoints for the agent itself: its statistics and tags, draining, joining and leaving. */
 
 import { checkDrainReason, DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
 import * as requests from "../../../control/requests.ts";
@@ -22,8 +22,8 @@ const AGENT = object({
   name: text("Name of the agent's member"),
   version: text("Version of the agent"),
   stats: record(
-    record(text("A figure"), "Figures by name"),
-    "Figures for operators by section, as `serf info` shows them",
+    record(text("A value"), "Statistics by name"),
+    "Statistics by section, as `serf info` shows them",
   ),
 });
 
@@ -76,10 +76,10 @@ export function addAgent(app: App): void {
   });
 
   app.add("POST", "/v1/drain", {
-    about: "Ask for no new work for this agent's service, or for work again",
+    about: "Drain this agent's service, so that it gets no new traffic, or undo that",
     scope: `tags:${DRAIN_TAG}`,
     body: object({
-      undo: optional(flag("Whether the service takes new work again")),
+      undo: optional(flag("Whether to end the drain")),
       reason: optional(text("Why it is drained, in a short line")),
     }),
     change: ({ body }) => body.undo ? "drain -undo" : "drain",

@@ -1,8 +1,8 @@
 /**
  * The part of Consul's HTTP API that programs use to follow services.
  *
- * Every path exists twice, below `/consul/v1/` and below `/v1/`, because many programs can
- * be given another address, but not another path.
+ * Every path exists twice, below `/consul/v1/` and below `/v1/`, because many programs let you
+ * configure Consul's address, but not a path prefix.
  *
  * Source: Consul's HTTP API, version 1, and the parameters that its Go client sends.
  */
@@ -17,14 +17,14 @@ import { type FieldValues, list, optional, text } from "../../../kit/schema.ts";
 export const DATACENTER = "dc1";
 /** The only namespace and partition of Consul's free edition. */
 const DEFAULT = "default";
-/** How clients call the agent that they ask, as a value of `near`. */
+/** The value of `near` by which a client means the agent that it is asking. */
 export const ASKED_AGENT = "_agent";
 
-/** Every answer is as consistent as the agent's view of the cluster. */
+/** Consul's consistency modes have no effect: every answer comes from this agent's own view. */
 const NO_EFFECT = optional(text("Accepted for Consul's clients; no effect"));
 const QUERY = {
   index: optional(text("Wait until the answer has a newer X-Consul-Index")),
-  wait: optional(text("How long to wait, such as 30s; default 5m, most 10m")),
+  wait: optional(text("How long to wait, such as 30s; default 5m, at most 10m")),
   dc: optional(text(`The datacenter; there is only ${DATACENTER}`)),
   ns: optional(text(`The namespace; there is only ${DEFAULT}`)),
   partition: optional(text(`The partition; there is only ${DEFAULT}`)),
@@ -34,7 +34,7 @@ const QUERY = {
   consistent: NO_EFFECT,
   cached: NO_EFFECT,
 };
-/** What its clients add to every request, for paths that answer at once. */
+/** The parameters that Consul's clients add to every request, for paths that never block. */
 export const CLIENT_QUERY = {
   ...QUERY,
   index: NO_EFFECT,
@@ -62,21 +62,24 @@ const SERVICE_QUERY = {
 const HEALTH_QUERY = {
   ...SERVICE_QUERY,
   passing: optional(
-    text("Only members that take work; a warning is only shown"),
+    text("Only members that get traffic; a warning does not exclude them"),
   ),
 };
 const KEY_QUERY = {
   ...QUERY,
-  recurse: optional(text("All keys that begin so")),
+  recurse: optional(text("All keys with this prefix")),
   keys: optional(text("Only their names")),
-  separator: optional(text("Where the names end")),
+  separator: optional(text("The character at which names are cut off")),
   raw: optional(text("Only the value")),
 };
 
 /** The parameters of any of the paths. */
 export type ConsulQuery = FieldValues<typeof HEALTH_QUERY>;
 
-/** What clients can follow: what it is, and its parameters. `consul_answers.ts` has the answers. */
+/**
+ * The paths that support blocking queries, each with its summary and its parameters.
+ * `consul_answers.ts` makes their answers.
+ */
 const FOLLOWED = {
   "/catalog/datacenters": ["List the only datacenter", QUERY],
   "/catalog/services": ["List the roles as services", SERVICES_QUERY],
@@ -93,7 +96,7 @@ const FOLLOWED = {
     "List the checks in a state: passing, warning, critical or any",
     MEMBERS_QUERY,
   ],
-  "/kv/{+key}": ["Say that there are no keys", KEY_QUERY],
+  "/kv/{+key}": ["Answer 404 for every key", KEY_QUERY],
 } as const;
 
 export type ConsulPath = keyof typeof FOLLOWED;
@@ -110,7 +113,7 @@ export function addConsul(app: App): void {
     return json({ Config: { ...self, Server: false, Version: VERSION } });
   });
 
-  // Their UUIDs need Node's layer, which takes 5 MB of memory and 30 ms.
+  // Load the answers on demand: their UUIDs need the Node layer, which costs 5 MB and 30 ms.
   const load = async () =>
     new (await import("./consul_answers.ts")).ConsulAnswers(app.agent);
   let answers: ReturnType<typeof load> | undefined;
@@ -128,14 +131,18 @@ export function addConsul(app: App): void {
   }
 }
 
-/** Where an endpoint of Consul is. */
+/** Returns both paths at which an endpoint of Consul is served. */
 export function consulPaths<const P extends string>(
   path: P,
 ): readonly [`/consul/v1${P}`, `/v1${P}`] {
   return [`/consul/v1${path}`, `/v1${path}`];
 }
 
-/** @throws {Problem} for a datacenter, namespace or partition that is not here */
+/**
+ * Checks that a request is for the only datacenter, namespace and partition that we have.
+ *
+ * @throws {Problem} 500 for another datacenter, as in Consul, and otherwise 400
+ */
 export function requireOurDatacenter(
   { dc = "", ns = "", partition = "" }: FieldValues<typeof QUERY>,
 ): void {

@@ -1,4 +1,4 @@
-/** The answers that Consul's clients follow; see `consul.ts`. */
+/** Answers the blocking queries of Consul's clients; `consul.ts` declares their paths. */
 
 import * as requests from "../../why/requests.ts";
 import { utf8Bytes } from "../../../kit/bytes.ts";
@@ -32,8 +32,9 @@ import {
 const WAIT_DEFAULT_MS = 300_000;
 const WAIT_MAX_MS = 600_000;
 /**
- * Longest wait of a client whose index is higher than ours, ms. It is of another agent, behind a
- * balancer, or from before our clock was set back, so that the client may have missed a change.
+ * The longest wait of a client whose index is higher than ours, ms. Such an index comes from
+ * another agent behind a load balancer, or from before our clock was set back. The client may have
+ * missed a change, so it must get an answer soon.
  */
 const UNKNOWN_INDEX_WAIT_MAX_MS = 10_000;
 
@@ -42,18 +43,18 @@ interface ConsulCall extends LastingCall, Pick<AnyCall, "ask"> {
   readonly query: ConsulQuery;
 }
 
-/** An answer, and when it has changed last. */
+/** An answer that is not encoded yet, with the index of its last change. */
 interface Result {
   readonly index: number;
-  /** How many it lists; absent if the answer is short. */
+  /** How many members it lists, for the rate limit. Absent if the answer is short. */
   readonly members?: number;
-  /** Makes the JSON. Requests that wait need only the index, after each change. */
+  /** Encodes the answer. This is lazy, because a waiting request needs only the index. */
   body(): string | Promise<Pieces>;
 }
 
 type Members = readonly ViewMember[];
 
-/** The paths of lists: how each shows a member, with one record or several. */
+/** The paths that return lists, each with the function that turns a member into its records. */
 const LISTS = {
   "/catalog/nodes": nodeOf,
   "/catalog/service/{name}": catalogServiceOf,
@@ -81,7 +82,7 @@ export class ConsulAnswers {
       ),
     ]),
   );
-  /** Many clients wait for the same members, and for the same services. */
+  /** These caches help because many clients wait for the same members and services. */
   readonly #selected = new WeakMemo<Members, Members, string>();
   readonly #services = new WeakMemo<ConsulCatalog, string, number>();
 
@@ -89,7 +90,7 @@ export class ConsulAnswers {
     this.#view = target.views.open({});
   }
 
-  /** Answers as soon as there is more than the client has. */
+  /** Answers a request. With `index`, it first waits until the answer changes or the time is up. */
   async answer(path: ConsulPath, call: ConsulCall): Promise<HttpAnswer> {
     const { wait = "", pretty } = call.query;
     const known = readIndex(call.query.index);
@@ -116,7 +117,7 @@ export class ConsulAnswers {
       });
     }
     const { held } = view.published;
-    // Clients then keep what they have, as if Consul's servers had no leader.
+    // Answer like a Consul without a leader, so that clients keep the list that they have.
     if (held?.by === "cold") {
       throw new Problem(500, `No cluster leader: ${held.text}`);
     }
@@ -160,7 +161,7 @@ export class ConsulAnswers {
       case "/health/state/{state}":
         return this.#list(path, catalog.nodes, call);
       case "/kv/{+key}": {
-        // Without an index to wait with, programs that look for keys would ask without a pause.
+        // Even this 404 has an index, or clients that watch keys would poll without a pause.
         const index = catalog.startIndex;
         const body = () => {
           const headers = headersOf(index);
@@ -180,7 +181,7 @@ export class ConsulAnswers {
       : textOf((each) => isWanted(each, query));
   }
 
-  /** The records of those members that the query wants. */
+  /** Returns the list of those members that match the parameters of the query. */
   #list(
     path: ListPath,
     { index, members }: Indexed,
@@ -201,7 +202,7 @@ export class ConsulAnswers {
         : selected;
       const isPretty = pretty !== undefined;
       const shared = this.#lists.get(path);
-      // Distances change all the time.
+      // A list sorted by distance changes all the time, so it does not use the shared cache.
       const lists = near === undefined && !isPretty && shared
         ? shared
         : new MemberLists<string>((each) =>
@@ -217,7 +218,7 @@ export class ConsulAnswers {
     return { index, members: members.length, body };
   }
 
-  /** The records that a list has of a member, with commas between them. */
+  /** Encodes the records of one member in a list, separated by commas. */
   #textOf(
     path: ListPath,
     member: ViewMember,
@@ -242,13 +243,13 @@ function headersOf(index: number): Readonly<Record<string, string>> {
   };
 }
 
-/** @returns 0, which is lower than every index, for a client that will not wait */
+/** Parses the parameter `index`. It returns 0 for a client that does not want to wait. */
 function readIndex(index = "0"): number {
   if (/^\d{0,20}$/.test(index)) return Number(index);
   throw new Problem(400, "index must be the X-Consul-Index of an answer");
 }
 
-/** An element of a list, as `JSON.stringify` would indent the whole. */
+/** Encodes an element of a list with the indentation that it would have in the whole list. */
 function indented(record: object): string {
   return `\n${JSON.stringify(record, null, 4)}`.replaceAll("\n", "\n    ");
 }
@@ -268,7 +269,7 @@ function isWanted(
     (!isHealthy || isPassing(member));
 }
 
-/** Members at an unknown distance come last. */
+/** Sorts members by their round trip time from `near`. Unknown distances come last. */
 function sortedByDistance(
   members: readonly ViewMember[],
   near: string | undefined,

@@ -1,5 +1,5 @@
 /**
- * The members as Consul's catalog, for programs that follow Consul.
+ * Maps the members to Consul's catalog, and keeps the indexes for blocking queries.
  *
  *     member            node
  *     tag `role`        service; members without one are nodes only
@@ -10,15 +10,15 @@
  *     leaving, draining in maintenance: critical, but not failed
  *     left              not in the catalog
  *
- * Consul's clients know neither backups nor a floor, and most ignore weights. They send requests
- * to each instance whose checks pass. So the decision of `lib/views/traffic.ts` becomes
- * health: a live member that gets no traffic has a critical check, and the last servers of a
- * service pass all checks in the lists of that service. The lists of nodes show them as they are.
+ * Consul's clients know neither backups nor the floor (our rule that the last servers keep their
+ * traffic even when they are unhealthy), and most ignore weights. They send requests to every
+ * instance whose checks pass. So we express the decision of `lib/views/traffic.ts` as health: a
+ * live member that gets no traffic has a critical check. The last servers of a service pass all
+ * checks in the lists of that service. The lists of nodes show their real health.
  *
- * Each service has an index of its own, so a blocking query returns only when the service has
- * changed that it asks for. The index of the list of services changes with each registration,
- * but not with the health of a member. Indexes begin at the wall clock in milliseconds, so they
- * do not repeat after a restart.
+ * Each service has its own index, so a blocking query returns only when its service has changed.
+ * The index of the list of services changes with each registration, but not with a member's health.
+ * Indexes start at the wall clock in milliseconds, so they do not repeat after a restart.
  *
  * Source: Consul's HTTP API, "Catalog", "Health" and "Blocking Queries".
  */
@@ -37,50 +37,54 @@ import {
 } from "../../../views/traffic.ts";
 
 export interface CatalogMember extends ViewMember {
-  /** Why it gets no traffic, if neither its status nor its checks say so. */
+  /** Why the member gets no traffic, if neither its status nor its checks show that. */
   readonly unused?: string;
 }
 
-/** A part of the catalog, and when it has changed last. */
+/** A part of the catalog, with the index of its last change. */
 export interface Indexed {
   readonly index: number;
   readonly members: readonly CatalogMember[];
 }
 
 interface Entry {
-  /** The same value as long as nothing changes that answers show. */
+  /** This stays the same object until something changes that answers show. */
   readonly member: CatalogMember;
-  /** Its first form with the present registration, which is all but its health. */
+  /** The member when its registration last changed. A change of health alone keeps this object. */
   readonly registered: ViewMember;
-  /** The index of this change. */
+  /** The index of the member's last change. */
   readonly index: number;
 }
 
 export class ConsulCatalog {
   /** The first index, which no earlier run of the agent has used. */
   readonly startIndex: number;
-  /** The last list of the view. */
+  /** The list that `update` has seen last. */
   #published: readonly ViewMember[] = [];
   /** The index of the last change. */
   #index: number;
-  /** The members as nodes and as instances of their services, by name. */
+  /** The members by name: as nodes, and as instances of their services. */
   #entries: ReadonlyMap<string, Entry> = new Map();
   #instances: ReadonlyMap<string, Entry> = new Map();
-  /** All nodes, sorted by name. */
-  nodes: Indexed;
+  #nodes: Indexed;
   #services: ReadonlyMap<string, Indexed> = new Map();
-  /** The members of services, as they are registered. */
+  /** The registrations of all instances, without their health. */
   #registered: Indexed;
-  /** When a service has lost its last member. */
+  /** The index at which a service last lost its last member. Unknown services have this index. */
   #removalIndex: number;
 
-  /** @param startMs wall clock */
+  /** @param startMs the wall clock, which gives the first index */
   constructor(startMs: number) {
     this.startIndex = this.#index = this.#removalIndex = startMs;
-    this.nodes = this.#registered = { index: startMs, members: [] };
+    this.#nodes = this.#registered = { index: startMs, members: [] };
   }
 
-  /** Takes over the members of a view. */
+  /** All nodes, sorted by name. */
+  get nodes(): Indexed {
+    return this.#nodes;
+  }
+
+  /** Takes the newest list of a view. Only the parts that have changed get a new index. */
   update(published: readonly ViewMember[]): void {
     if (published === this.#published) return;
     this.#published = published;
@@ -103,7 +107,7 @@ export class ConsulCatalog {
       instances.every((each) => each.index < index);
     if (isSame) return;
     this.#index = index;
-    this.nodes = nodes;
+    this.#nodes = nodes;
     this.#entries = byNames(entries);
     this.#instances = byNames(instances);
     const byRole = Map.groupBy(instances, ({ member }) => roleOfMember(member));
@@ -121,25 +125,25 @@ export class ConsulCatalog {
     this.#registered = updated(this.#registered, registered, index);
   }
 
-  /** A node alone; none if it is unknown. */
+  /** Returns a list with one node, or an empty list if the node is unknown. */
   node(name: string): Indexed {
     const { index } = this.nodes;
     const entry = this.#entries.get(name);
     return { index, members: entry ? [entry.member] : [] };
   }
 
-  /** When a member has changed last. */
+  /** Returns the index of a member's last change. */
   indexOf({ name }: ViewMember): number {
     const entry = this.#instances.get(name) ?? this.#entries.get(name);
     return entry?.index ?? this.#index;
   }
 
-  /** When a member of a service has come, gone or changed last, apart from its health. */
+  /** The index of the last change of any registration. Changes of health do not count. */
   get servicesIndex(): number {
     return this.#registered.index;
   }
 
-  /** The names of services, with the tags of those members that count. */
+  /** Returns the tags of each service by its name. Only members that `isWanted` accepts count. */
   tagsByService(
     isWanted: (member: ViewMember) => boolean = () => true,
   ): Record<string, string[]> {
@@ -152,13 +156,14 @@ export class ConsulCatalog {
     );
   }
 
-  /** The members of a service; none if it is unknown. */
+  /** Returns the instances of a service, or an empty list if the service is unknown. */
   service(name: string): Indexed {
     return this.#services.get(name) ??
       { index: this.#removalIndex, members: [] };
   }
 }
 
+/** Adds the reason to a member that gets no traffic although its checks may pass. */
 function asNode({ member, state, obstacle }: Traffic): CatalogMember {
   const unused = roleOfMember(member) === ""
     ? undefined
@@ -186,7 +191,7 @@ function memberOf({ member }: Entry): ViewMember {
   return member;
 }
 
-/** The same value if it has the same members already. */
+/** Returns `known` if it has these members already, and otherwise a new list with `index`. */
 function updated(
   known: Indexed | undefined,
   members: readonly ViewMember[],
@@ -211,7 +216,7 @@ function entryOf(
     : { member, registered: known.registered, index };
 }
 
-/** What the answers of the catalog depend on, besides the health of the member. */
+/** Returns a text that changes with everything that answers show of a member, except its health. */
 function registrationOf(member: ViewMember): string {
   const { name, ip, port, service } = member;
   return JSON.stringify([name, ip, port, service.address, ...tagsOf(member)]);
@@ -229,12 +234,12 @@ function healthKeyOf(
   ]);
 }
 
-/** The tags that belong to the registration. Those of checks do not. */
+/** Returns the tags of a member's registration: all but those that carry check results. */
 export function tagsOf({ tags }: ViewMember): [key: string, value: string][] {
   return [...tags].filter(([key]) => !isCheckTag(key));
 }
 
-/** The tags of a service as Consul has them, which are texts without a value. */
+/** Returns a member's tags as Consul's service tags, which are plain strings: `key=value`. */
 export function consulTags(member: ViewMember): string[] {
   return tagsOf(member).filter(([key]) => key !== ROLE_TAG)
     .map(([key, value]) => `${key}=${value}`);

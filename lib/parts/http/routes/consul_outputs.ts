@@ -1,8 +1,8 @@
 /**
- * What the failing checks of members say, for Consul's clients.
+ * Fetches the output of failing checks, for the field `Output` in Consul's answers.
  *
- * Only the members themselves know it, and are asked once for each change of their state. An
- * answer waits a moment for that, and is without the texts that come later.
+ * Only a member itself has this output, so we ask it once for each change of its state. An answer
+ * waits briefly for the replies, and leaves out those that come later.
  */
 
 import type { FailedCheck } from "../../../views/failed_check.ts";
@@ -10,10 +10,10 @@ import { waitAtMost } from "../../../net/clock.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { WeakMemo } from "../weak_memo.ts";
 
-/** Longest wait of an answer, ms. Members in one network need a few. */
+/** The longest wait for the replies, ms. Members in the same network need a few ms. */
 const WAIT_MS = 100;
 
-/** A member whose checks fail, with what they say. */
+/** A member with the output of its failing checks. */
 export interface ExplainedMember extends ViewMember {
   readonly failedChecks?: readonly FailedCheck[];
 }
@@ -21,22 +21,23 @@ export interface ExplainedMember extends ViewMember {
 type Members = readonly ViewMember[];
 type Explained = readonly ExplainedMember[];
 
-/** Asks members for their failing checks. Those that do not answer may be missing. */
+/** Asks members for their failing checks. Members that do not answer are missing in the result. */
 type Ask = (
   names: readonly string[],
 ) => Promise<ReadonlyMap<string, readonly FailedCheck[]>>;
 
 export class CheckOutputs {
-  /** By the members that were asked: when they have answered, or will not. */
+  /** For each member that was asked, a promise that resolves when the question has ended. */
   readonly #asked = new WeakMap<ViewMember, Promise<void>>();
   readonly #explained = new WeakMap<ViewMember, ExplainedMember>();
-  /** Those of each list whose checks fail. Many clients wait for the same list. */
+  /** The members with failing checks in each list, cached because many clients read one list. */
   readonly #failing = new WeakMemo<Members, Members>();
-  /** The last form of each list, by the number of texts that were known then. */
+  /** Each list with its outputs. It is rebuilt when `#known` has changed. */
   readonly #lists = new WeakMemo<Members, Explained, number>();
+  /** How many outputs have arrived so far. */
   #known = 0;
 
-  /** @returns the same list if no check fails */
+  /** Adds the outputs to the members of a list. It returns the same list if no check fails. */
   async explain(members: Members, ask: Ask): Promise<Explained> {
     const failing = this.#failing.of(
       members,
@@ -70,7 +71,7 @@ export class CheckOutputs {
         }
       },
       () => {
-        // The answer is complete without them.
+        // The answer is still valid without the outputs.
       },
     );
     for (const member of members) this.#asked.set(member, asking);

@@ -1,5 +1,5 @@
 /**
- * Members as records of Consul's answers.
+ * Converts members into the JSON records of Consul's answers.
  *
  * Source: Consul's HTTP API, "Catalog" and "Health".
  */
@@ -13,10 +13,10 @@ import { type CatalogMember, consulTags, tagsOf } from "./consul_catalog.ts";
 
 type Json = Readonly<Record<string, unknown>>;
 
-/** A node as `/v1/catalog/nodes` has it. */
+/** Returns a node as `/v1/catalog/nodes` lists it. */
 export function nodeOf(member: ViewMember, index: number): Json {
   return {
-    // Traefik tells nodes apart by it.
+    // Traefik distinguishes nodes by this id.
     ID: uuidOfName(member.name),
     Node: member.name,
     Address: member.ip,
@@ -28,7 +28,7 @@ export function nodeOf(member: ViewMember, index: number): Json {
   };
 }
 
-/** A service of a node as `/v1/health/service` has it. */
+/** Returns the field `Service` of an entry of `/v1/health/service`. */
 function serviceOf(member: ViewMember, index: number): Json {
   const { service } = member;
   const name = roleOfMember(member);
@@ -48,7 +48,7 @@ function serviceOf(member: ViewMember, index: number): Json {
   };
 }
 
-/** A service of a node as `/v1/catalog/service` has it. */
+/** Returns an instance as `/v1/catalog/service` lists it. */
 export function catalogServiceOf(viewed: ViewMember, index: number): Json {
   const { Meta: NodeMeta, ...node } = nodeOf(viewed, index);
   const service = serviceOf(viewed, index);
@@ -66,7 +66,7 @@ export function catalogServiceOf(viewed: ViewMember, index: number): Json {
   };
 }
 
-/** A node as `/v1/catalog/node` has it; `null` if it is unknown. */
+/** Returns the answer of `/v1/catalog/node`, which is `null` for an unknown node. */
 export function nodeWithServicesOf(
   member: ViewMember | undefined,
   index: number,
@@ -79,7 +79,7 @@ export function nodeWithServicesOf(
   };
 }
 
-/** A member as `/v1/health/service` has it. */
+/** Returns an entry of `/v1/health/service`. */
 export function healthOf(member: ViewMember, index: number): Json {
   return {
     Node: nodeOf(member, index),
@@ -88,7 +88,7 @@ export function healthOf(member: ViewMember, index: number): Json {
   };
 }
 
-/** Whether `?passing` lists a member. Unlike in Consul, a warning does not keep it out. */
+/** Whether `?passing` lists a member. Unlike in Consul, a warning does not exclude it. */
 export function isPassing(member: ViewMember): boolean {
   return instanceChecksOf(member).every(({ Status }) => Status !== "critical");
 }
@@ -101,7 +101,7 @@ function instanceChecksOf(member: ViewMember): readonly Check[] {
   ];
 }
 
-/** The check that keeps clients from a member that works, but should get no traffic. */
+/** Returns a critical maintenance check for a member that is healthy, but should get no traffic. */
 function unusedChecksOf(member: CatalogMember): readonly Check[] {
   const role = roleOfMember(member);
   return member.unused === undefined ? [] : [{
@@ -121,7 +121,7 @@ interface Check extends Json {
   readonly Status: "passing" | "warning" | "critical";
 }
 
-/** The checks of a node: whether it is reachable, and whether it wants work. */
+/** Returns the checks of a node: `serfHealth`, and maintenance while it leaves or drains. */
 function nodeChecksOf(member: ViewMember): readonly Check[] {
   const { name, status, service, flapping } = member;
   const check = { Node: name, Notes: "", ServiceID: "", ServiceName: "" };
@@ -154,10 +154,10 @@ function nodeChecksOf(member: ViewMember): readonly Check[] {
 }
 
 /**
- * The checks that the member itself makes and that do not pass; others hear of no others.
+ * Returns the member's own checks that do not pass. Members do not announce passing checks.
  *
- * @param name of the `port.NAME` that they are about; "" for those of the member. These belong
- * to its service, or to the node if it has no role
+ * @param name the NAME of the tag `port.NAME` whose checks are wanted. An empty name selects the
+ *   member's general checks, which belong to its service, or to the node if it has no role.
  */
 function ownChecksOf(
   member: ExplainedMember,
@@ -182,7 +182,11 @@ function ownChecksOf(
   }));
 }
 
-/** @param check absent if the member has not told */
+/**
+ * Returns the field `Output` of a check.
+ *
+ * @param check undefined if the member has not reported its output
+ */
 function outputOf(check: FailedCheck | undefined): string {
   if (check === undefined) return "The agent of the member has the reason";
   const { held_until: end, output } = check;
@@ -192,8 +196,8 @@ function outputOf(check: FailedCheck | undefined): string {
 }
 
 /**
- * The checks of a service, as `/v1/health/checks` has them. The first says whether the member
- * is reachable: Fabio passes over services without a check.
+ * Returns the checks of a service for `/v1/health/checks`. The first shows whether the member is
+ * reachable. It is always there, because Fabio skips services without a check.
  */
 export function serviceChecksOf(member: ViewMember): readonly Check[] {
   const role = roleOfMember(member);
@@ -221,7 +225,7 @@ export function serviceChecksOf(member: ViewMember): readonly Check[] {
   ];
 }
 
-/** All checks, as `/v1/health/state` has them. */
+/** Returns all checks of a member, for `/v1/health/state` and `/v1/health/node`. */
 export function checksOf(member: ViewMember): readonly Check[] {
   const names = [...member.service.checks.keys()];
   return [

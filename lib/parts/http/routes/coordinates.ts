@@ -1,4 +1,4 @@
-/** `/v1/rtt` and `/v1/coordinates`: estimated round trip times, and where they come from. */
+/** `/v1/rtt` and `/v1/coordinates`: estimated round trip times, and the coordinates behind them. */
 
 import { type Coordinate, distanceNs } from "../../../coordinate/coordinate.ts";
 import type { App } from "../app.ts";
@@ -14,8 +14,8 @@ import {
 } from "../../../kit/schema.ts";
 
 const COORDINATE = object({
-  vec: list(number("Seconds"), "Place in the network"),
-  error: number("How uncertain the place is, from 0 to 1.5"),
+  vec: list(number("Seconds"), "The Vivaldi vector"),
+  error: number("How uncertain the vector is, from 0 to 1.5"),
   adjustment: number("Correction of every estimate, seconds"),
   height: number("Delay of the member's access to the network, seconds"),
 });
@@ -44,7 +44,7 @@ export function addCoordinates(app: App): void {
     });
     const estimate = rttMs(a, b);
     if (estimate === undefined) {
-      throw new Problem(409, `The coordinates of ${from} and ${to} do not fit`);
+      throw new Problem(409, `The coordinates of ${from} and ${to} are incompatible`);
     }
     return json({ from, to, rtt_ms: estimate });
   });
@@ -64,7 +64,7 @@ export function addCoordinates(app: App): void {
   });
 }
 
-/** The estimate in ms, rounded to microseconds; `undefined` if it is not known. */
+/** Estimates a round trip time in ms, rounded to microseconds. Returns `undefined` if it cannot. */
 export function rttMs(
   a: Coordinate | undefined,
   b: Coordinate | undefined,

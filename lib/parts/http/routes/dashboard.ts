@@ -1,12 +1,12 @@
-/** `/ui/`: the dashboard, whose files are part of the program, and loaded when needed. */
+/** `/ui/`: serves the dashboard. Its files are embedded in the program, and loaded on first use. */
 
 import type { App } from "../app.ts";
 import type { HttpAnswer } from "../message.ts";
 import { Problem } from "../problem.ts";
 
 /**
- * The page may load only its own files, talk only to this agent, and not be shown within
- * another page. So even a mistake in it could not run what a member has put into a tag.
+ * The page may load only its own files, talk only to this agent, and not be framed. So even a bug
+ * in the page could not run a script that a member has put into a tag.
  */
 const CONTENT_SECURITY_POLICY = [
   "default-src 'none'",
@@ -27,7 +27,7 @@ const TYPES: Readonly<Record<string, string>> = {
 
 export function addDashboard(app: App): void {
   const types = [TYPES.html as string];
-  // People type the address of the port into a browser.
+  // Users often type only the address of the port into a browser.
   for (const path of ["/", "/ui"]) {
     app.add("GET", path, {
       about: "Go to the dashboard",

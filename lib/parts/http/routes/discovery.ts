@@ -1,4 +1,4 @@
-/** `/v1/sd/prometheus`: the members as targets of Prometheus. */
+/** `/v1/sd/prometheus`: lists the members as scrape targets, for Prometheus's HTTP discovery. */
 
 import { utf8Bytes } from "../../../kit/bytes.ts";
 import { readNumber } from "../../../kit/service_tags.ts";
@@ -41,7 +41,7 @@ export function addDiscovery(app: App): void {
     const view = await openView(app.agent.views, query);
     const { members, held } = view.published;
     view.close();
-    // After an error, Prometheus keeps its targets. An empty list would remove them.
+    // Prometheus keeps its targets after an error, but an empty list would remove them.
     if (held?.by === "cold") throw new Problem(503, held.text);
     const targets = await lists.encode(members, query.port);
     return { body: [...targets, utf8Bytes("\n")] };

@@ -1,6 +1,6 @@
 /**
- * `/v1/events`: what happens in the cluster, and sending user events. `/v1/event-log`: also what
- * has happened before, from any point of the journal on.
+ * `/v1/events` streams the events of the cluster, and sends user events. `/v1/event-log` streams
+ * the agent's whole journal, from any position.
  */
 
 import * as requests from "../../../control/requests.ts";
@@ -58,7 +58,7 @@ export function addEvents(app: App): void {
     const reader = readEvents(app.agent, {
       filters,
       recent,
-      // A client that begins with old events only shows them, as the dashboard does.
+      // A client that asks for old events, like the dashboard, only displays queries.
       mayAnswer: recent === 0 && call.caller.rights.allows("respond"),
       lastId: call.request.headers.get("last-event-id"),
       ...(hasMembers && {
@@ -103,7 +103,7 @@ export function addEvents(app: App): void {
     args: ({ body }) => ({
       name: body.name,
       coalesce: body.coalesce ?? true,
-      // Read after the rights have been checked.
+      // A getter, so that an invalid payload is reported only after the rights are checked.
       get payload() {
         return payloadOf(body);
       },

@@ -1,11 +1,12 @@
 /**
  * `/healthz` and `/readyz`: whether to restart this agent, and whether to rely on it.
  *
- * - Healthy: the process does its work in time. If not, a restart may help.
- * - Ready: the agent knows the cluster, and takes part in it. A restart would not help,
- *   so programs that restart the unhealthy must not ask for this.
+ * - Healthy (liveness): the process runs its timers on time. If it does not, a restart may help.
+ * - Ready (readiness): the agent knows the cluster and takes part in it. A restart would not help
+ *   here, so a supervisor must not use this endpoint.
  *
- * Programs that ask often cannot send a token, so anyone may, and no answer names members.
+ * Many probers cannot send a token. So these endpoints need none, and their answers name no
+ * members.
  */
 
 import * as requests from "../../../control/requests.ts";
@@ -26,11 +27,11 @@ import {
 } from "../../../kit/schema.ts";
 import { monotonicMs, pause } from "../../../net/clock.ts";
 
-/** A longer delay makes other members suspect this one, ms. */
+/** The longest healthy delay, ms. A longer delay makes other members suspect this one. */
 const DELAY_MAX_MS = 1_000;
-/** Those who ask within this time get one measurement, ms. */
+/** Requests within this time share one measurement of the delay, ms. */
 const DELAY_AGE_MAX_MS = 50;
-/** Most plug-ins in a question. Anyone may ask, and each name makes the answer longer. */
+/** The most plug-ins in one request. Anyone may ask, and each name makes the answer longer. */
 const PLUGINS_MAX = 64;
 
 const CHECK = object({
@@ -39,7 +40,7 @@ const CHECK = object({
   text: text("What was found, for people"),
 });
 const REPORT = object({
-  ok: flag("Whether all checks are; the status is 200 then, and else 503"),
+  ok: flag("Whether all checks pass; the status is then 200, and otherwise 503"),
   checks: list(CHECK, "In a fixed order"),
 });
 
@@ -47,7 +48,7 @@ export function addHealth(app: App): void {
   let view: Promise<LiveView> | undefined;
   let measuredMs = -Infinity;
   let delay = Promise.resolve(0);
-  /** How late a timer of the process is, ms. */
+  /** Measures the lag of the event loop: how late a zero timer fires, ms. */
   const loopDelay = (): Promise<number> => {
     const startMs = monotonicMs();
     if (startMs - measuredMs >= DELAY_AGE_MAX_MS) {
@@ -58,7 +59,7 @@ export function addHealth(app: App): void {
   };
 
   app.add("GET", "/healthz", {
-    about: "Check whether this agent does its work in time",
+    about: "Check whether this agent runs its timers on time (liveness)",
     answer: REPORT,
     alsoStatus: 503,
   }, async () =>
@@ -68,11 +69,11 @@ export function addHealth(app: App): void {
     ]));
 
   app.add("GET", "/readyz", {
-    about: "Check whether this agent knows the cluster and takes part in it",
+    about: "Check whether this agent knows the cluster and takes part in it (readiness)",
     query: {
       plugins: optional(
         text(
-          "Names of plug-ins that must be in step and not have all servers down, with commas between",
+          "Comma-separated names of plug-ins that must be in step, and must not have all servers down",
         ),
       ),
     },
@@ -114,7 +115,7 @@ function check(name: string, ok: boolean, text: string): Check {
   return { name, ok, text };
 }
 
-/** @param delayMs how late it is */
+/** Returns a check that fails if something is `DELAY_MAX_MS` or more late. */
 export function delayCheck(name: string, what: string, delayMs: number): Check {
   return delayMs < DELAY_MAX_MS
     ? check(name, true, `${what} on time`)
@@ -122,17 +123,18 @@ export function delayCheck(name: string, what: string, delayMs: number): Check {
 }
 
 interface Readiness {
-  /** Of the agent's own member. */
+  /** The status of the agent's own member. */
   readonly status: MemberStatus;
   readonly isDraining: boolean;
   /** Why the list of all members is held, if it is. */
   readonly held: Held | undefined;
-  /** Members that count as alive, without this one. */
+  /** How many other members count as alive. */
   readonly othersAlive: number;
-  /** Those of them that do not answer at the moment. */
+  /** How many of those currently do not answer. */
   readonly suspects: number;
 }
 
+/** Returns the checks of `/readyz`, apart from those of plug-ins. */
 export function readyChecks(
   { status, isDraining, held, othersAlive, suspects }: Readiness,
 ): Check[] {
@@ -151,7 +153,7 @@ export function readyChecks(
       : check("member", true, "Is in the cluster"),
     held?.by === "alone" ? check("connected", false, held.text) : check(
       "connected",
-      // Members fail only after a while. Until then, this is what is known.
+      // Members are declared failed only after a while, so suspects are the first sign of a cut.
       suspects <= (othersAlive + 1) / 2,
       othersAlive === 0
         ? "No other member is alive"
@@ -163,8 +165,9 @@ export function readyChecks(
 }
 
 /**
- * Whether a plug-in is in step, and its program can serve. Some servers may be down, since every
- * balancer would fail together otherwise. The reason may name members and files: see `/v1/plugins`.
+ * Checks that a plug-in is in step, and that its program has a server that is up. Some servers may
+ * be down, or all load balancers would become unready together. The text gives no reason, because
+ * that could name members and files; `/v1/plugins` has it.
  */
 function pluginCheck(
   name: string,

@@ -60,7 +60,11 @@ export function addKeys(app: App): void {
   );
 }
 
-/** @throws {Problem} with the report, unless every member has done it */
+/**
+ * Runs a key request, and answers with its report.
+ *
+ * @throws {Problem} with the report, if the request did not succeed at every member
+ */
 async function answerWith(
   change: () => Promise<RpcKeyReport>,
   hasKeys: boolean,

@@ -29,7 +29,7 @@ const MEMBERS = object({
 
 const WAIT_DEFAULT_MS = 60_000;
 const WAIT_MAX_MS = 600_000;
-/** How old round trip times may be, ms. All lists are encoded again with new ones. */
+/** How long round trip times are cached, ms. New estimates mean encoding all lists again. */
 const ROUND_TRIPS_MS = 5_000;
 
 export function addMembers(app: App): void {
@@ -41,17 +41,17 @@ export function addMembers(app: App): void {
       ...SELECTION,
       index: optional(
         text(
-          "The index of an earlier answer: wait until the list has another one",
+          "The index of an earlier answer: wait until the list has changed",
         ),
       ),
       wait: optional(
-        text("How long to wait with index, such as 30s; default 60s, most 10m"),
+        text("How long to wait with index, such as 30s; default 60s, at most 10m"),
       ),
     },
     headers: {
       "If-None-Match":
         "The ETag of an earlier answer: 304 if the list is the same",
-      "Prefer": "With wait=SECONDS, waits until the list is another one",
+      "Prefer": "With wait=SECONDS, waits until the list has changed",
     },
     answer: MEMBERS,
   }, async (call) => {
@@ -104,7 +104,7 @@ export function addMembers(app: App): void {
 
   app.add("POST", "/v1/members/release", {
     about:
-      "Show a list as it is, although it was held because too many members failed",
+      "Release a list that is held because too many members failed",
     scope: "admin",
     query: SELECTION,
     change: () => "release members",
@@ -115,7 +115,7 @@ export function addMembers(app: App): void {
   });
 
   app.add("POST", "/v1/members/{name}/force-leave", {
-    about: "Mark a failed member as one that has left",
+    about: "Mark a failed member as left",
     forwards: requests.forceLeave,
     query: { prune: optional(flag("Whether to forget it entirely")) },
     args: ({ path, query }) => ({
@@ -130,14 +130,14 @@ export function addMembers(app: App): void {
   });
 }
 
-/** Makes the answers with a list. Many clients read the same one. */
+/** Returns the function that makes the answers of `/v1/members`, with a cache for all clients. */
 function listAnswers(
   target: HttpTarget,
 ): (published: Published) => Promise<HttpAnswer> {
   const lists = new MemberLists((member, own: Coordinate | undefined) =>
     memberText(member, rttMs(own, target.coordinate(member.name)))
   );
-  /** Where this agent was when the round trip times were estimated. */
+  /** This agent's coordinate when the cached round trip times were estimated. */
   let own: Coordinate | undefined;
   let locatedMs = -Infinity;
   return async (published) => {
@@ -162,12 +162,15 @@ function listAnswers(
   };
 }
 
-/** Weak, because the round trip times change without the list. Source: RFC 9110, 8.8.1. */
+/**
+ * Returns the ETag of a list. It is weak, because round trip times change without a new index.
+ * Source: RFC 9110, section 8.8.1.
+ */
 function tagOf(index: string): string {
   return `W/"${index}"`;
 }
 
-/** Whether the client has the list with this index. Source: RFC 9110, section 13.1.2. */
+/** Whether `If-None-Match` names the list with this index. Source: RFC 9110, section 13.1.2. */
 function hasTag({ headers }: HttpRequest, index: string): boolean {
   const sent = headers.get("if-none-match");
   return sent !== undefined && (sent === "*" ||
@@ -175,7 +178,7 @@ function hasTag({ headers }: HttpRequest, index: string): boolean {
 }
 
 /**
- * How long the client will wait; `undefined` if it does not say.
+ * Returns how long the client wants to wait, or `undefined` if it does not say.
  *
  * Source of the header `Prefer: wait=SECONDS`: RFC 7240.
  */

@@ -5,10 +5,9 @@
  *     memberlist.probeNode      sample, ms  serf_memberlist_probe_node_seconds
  *     serf.events.deploy        counter     serf_events_total{name="deploy"}
  *
- * Names follow from the ones in `docs/protocol/metrics.md`: other characters than letters
- * and digits become `_`, capitals become small letters, and the unit comes last.
- * Times are in seconds. A sample is a summary without quantiles: the rate of its
- * sum, divided by the rate of its count, is the mean.
+ * The names derive from those in `docs/protocol/metrics.md`: they are put in snake case, and the
+ * unit comes last. Times are in seconds. A sample becomes a summary without quantiles, so its mean
+ * is the rate of its sum divided by the rate of its count.
  *
  * Source: Prometheus, "Exposition formats" and "Metric and label naming".
  */
@@ -50,13 +49,13 @@ type Labels = Readonly<Record<string, string>>;
 interface Family {
   readonly type: string;
   readonly help: string;
-  /** By name and labels, as they are written. */
+  /** The value of each series, by its name and labels as they are written. */
   readonly series: Map<string, number>;
 }
 
 /**
- * Metrics that differ only in the last part of their names. It becomes a label.
- * Unit and help are for metrics that are requested by name and have none.
+ * Groups of metrics that differ only in the last part of their names, which becomes a label. `unit`
+ * and `help` are for metrics that are created by name, and so have neither.
  */
 const GROUPS: readonly {
   readonly prefix: string;
@@ -77,15 +76,18 @@ const GROUPS: readonly {
   },
 ];
 
-/** Totals of the groups whose members are counted by name. */
+/**
+ * Counters that are the totals of their groups. They become the series without a label, minus what
+ * the labelled series count.
+ */
 const TOTALS: readonly string[] = ["serf.events", "serf.queries"];
-/** Parts without a name of their own. They are the rest of the total. */
+/** Counters of events beyond the limit on names. They are skipped, as the totals include them. */
 const OTHERS: readonly string[] = ["serf.events_other", "serf.queries_other"];
 
 /**
- * Series with the same name and labels are added up.
+ * Formats metrics for Prometheus. Series with the same name and labels are added up.
  *
- * @param shown the name of a metric as the reader sees it
+ * @param shown returns the name of a metric as this caller may see it
  */
 export function prometheusText(
   readings: readonly Reading[],
@@ -108,7 +110,7 @@ export function prometheusText(
       continue;
     }
     add(seriesOf(name, labels), reading.value * factor);
-    // Sums over all names would otherwise count these events twice.
+    // Subtract it from the total, or a sum over all series would count these events twice.
     const isInTotal = TOTALS.some((each) => metric.name.startsWith(`${each}.`));
     if (isInTotal) add(name, -reading.value * factor);
   }
@@ -124,7 +126,7 @@ interface Description {
   readonly name: string;
   readonly labels: Labels;
   readonly help: string;
-  /** Converts values into the unit of the name. */
+  /** The factor that converts a value into the unit of the name. */
   readonly factor: number;
 }
 
@@ -160,7 +162,9 @@ function nameOf(
   ].join("_");
 }
 
-/** A label without a value is left out: to Prometheus, both are the same. */
+/**
+ * Formats a series. A label with an empty value is left out, which means the same to Prometheus.
+ */
 function seriesOf(name: string, labels: Labels): string {
   const written = Object.entries(labels).filter(([, value]) => value !== "")
     .map(([label, value]) => `${label}="${escapeValue(value)}"`);

@@ -1,4 +1,4 @@
-/** The plug-ins of this agent, which keep other programs in step with the cluster. */
+/** `/v1/plugins`: the status of this agent's plug-ins, and the release of a held list. */
 
 import * as requests from "../../../control/requests.ts";
 import { type App, found } from "../app.ts";
@@ -18,9 +18,9 @@ const PLUGIN = object({
   name: text("Its name in the configuration"),
   use: text("Its kind, such as `haproxy`"),
   file: optional(text("The file that it writes")),
-  in_step: flag("Whether the other program has the present members"),
+  in_step: flag("Whether the other program has the current members"),
   verified: optional(flag(
-    "Whether the other program itself has said so; false if it cannot be asked",
+    "Whether the other program has confirmed this; false if it cannot be asked",
   )),
   servers: optional(object({
     up: integer(
@@ -36,7 +36,7 @@ const PLUGIN = object({
   })),
   warnings: optional(list(
     text("Such as a member without a port"),
-    "What people should know although it is in step",
+    "Problems that do not keep it from being in step",
   )),
   members: integer("How many members its list has, with those that failed"),
   held: HELD,
@@ -52,13 +52,13 @@ const PLUGIN = object({
 
 export function addPlugins(app: App): void {
   app.add("GET", "/v1/plugins", {
-    about: "Tell how the plug-ins of this agent are doing",
+    about: "Report the status of this agent's plug-ins",
     forwards: requests.plugins,
     answer: object({ plugins: list(PLUGIN, "In the configured order") }),
   }, async (_, ask) => json({ plugins: (await ask()).plugins }));
 
   app.add("POST", "/v1/plugins/{name}/release", {
-    about: "Let a plug-in use a list as it is, although it was held",
+    about: "Release the held list of a plug-in",
     forwards: requests.releasePlugin,
     args: ({ path }) => path,
   }, async (_, ask) => {

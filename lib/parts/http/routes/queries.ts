@@ -1,4 +1,4 @@
-/** `/v1/queries`: asking the members, and answering their queries. */
+/** `/v1/queries`: sends queries to the members, and lets programs answer queries. */
 
 import * as requests from "../../../control/requests.ts";
 import { monotonicMs } from "../../../net/clock.ts";
@@ -39,7 +39,7 @@ const QUERY = object({
   tags: optional(
     record(
       text("Expression (RE2)"),
-      "Only members answer whose tags contain a match, by the name of the tag",
+      "By tag name, an expression that the member's tag must contain a match of",
     ),
   ),
   relay: optional(
@@ -56,12 +56,12 @@ const QUERY = object({
 });
 
 const RESULTS = object({
-  ok: flag("Whether somebody was asked, and all have succeeded"),
+  ok: flag("Whether at least one member was asked, and all have succeeded"),
   results: list(
     object({
       node: text("The member"),
-      state: oneOf(RESULT_STATES, "What the query has done there"),
-      exit_code: nullable(integer("Of a script that has exited by itself")),
+      state: oneOf(RESULT_STATES, "The outcome at this member"),
+      exit_code: nullable(integer("The exit code, if its handler exited by itself")),
       output: text("Standard output of its handlers, or its answer"),
       output_base64: optional(text("The output in base64, if it is not text")),
       stderr: text("Standard error of its handlers"),
@@ -76,7 +76,7 @@ const RESULTS = object({
 
 export function addQueries(app: App): void {
   app.add("POST", "/v1/queries", {
-    about: "Ask the members, and stream who confirms and who answers",
+    about: "Send a query, and stream its acks and responses",
     forwards: requests.query,
     needs: "query:NAME",
     body: QUERY,
@@ -90,7 +90,7 @@ export function addQueries(app: App): void {
   });
 
   app.add("POST", "/v1/queries/results", {
-    about: "Ask the members, and get one result for each of them",
+    about: "Send a query, and get one result for each member",
     forwards: requests.queryResults,
     needs: "query:NAME",
     body: QUERY,
@@ -169,15 +169,15 @@ function queryOf(body: ValueOf<typeof QUERY>): RpcQuery {
 }
 
 /**
- * The names of the members that a query is for, as far as this agent knows.
+ * Returns the names of the members that a query selects, as far as this agent knows them.
  *
- * @throws {Problem} if an expression is malformed or too large
+ * @throws {Problem} 400 if an expression is malformed or too large
  */
 async function askedBy(
   { filterNodes, filterTags }: RpcQuery,
   target: HttpTarget,
 ): Promise<readonly string[]> {
-  // Even those that are not known here should answer.
+  // Members that are given by name are expected to answer, even if this agent does not know them.
   if (filterTags.size === 0 && filterNodes.length > 0) return filterNodes;
   const selection = { status: "alive", tags: filterTags };
   const compile = needsCompiler(selection)

@@ -1,4 +1,4 @@
-/** `/v1/why/NODE`: the cause of the state of a member, as `serf why` finds it. */
+/** `/v1/why/NODE`: explains the state of a member, as `serf why` does. */
 
 import * as requests from "../../why/requests.ts";
 import { Budget, SourceBudgets } from "../../../kit/budget.ts";
@@ -15,7 +15,7 @@ import {
   text,
 } from "../../../kit/schema.ts";
 
-/** Questions of one source, and of all. Each makes the agent dial and ask other members. */
+/** The rate limits, per source and in total. Each request makes the agent contact other members. */
 const SOURCE_RATE = { perSecond: 2, burst: 20 };
 const RATE = { perSecond: 10, burst: 100 };
 const SOURCES_MAX = 256;
@@ -36,18 +36,18 @@ const REPORT = object({
     "Further causes that hold now, too",
   )),
   examined: optional(
-    text("What was looked at, and what was not, if the member seems well now"),
+    text("What was and was not examined, if the member seems healthy now"),
   ),
   witnesses: list(text("A name"), "The members that have answered"),
   work: optional(object({
     gets_work: flag(
-      "Whether programs that follow the cluster give it new work",
+      "Whether programs that follow the cluster send it traffic",
     ),
     lists: list(
       text("A name"),
-      "The plug-ins of this agent that have it in their lists as one that takes work",
+      "The plug-ins of this agent whose lists give it traffic",
     ),
-    text: text("What the verdict does not say of that"),
+    text: text("A sentence about its traffic, if the verdict does not cover it"),
   })),
   balancers: optional(list(
     object({
@@ -84,10 +84,10 @@ export function addWhy(app: App): void {
   };
 
   app.add("GET", "/v1/why/{name}", {
-    about: "Find out why a member is as it is",
+    about: "Explain the state of a member",
     forwards: requests.why,
     query: {
-      all: optional(flag("Whether to ask all members, not only this")),
+      all: optional(flag("Whether to ask all members, not only this agent")),
     },
     answer: REPORT,
     args: ({ path: { name }, query: { all = false } }) => ({ node: name, all }),

@@ -1,4 +1,4 @@
-/** The health of the agent that serves this page. */
+/** The panel with the health of the agent that serves this page. */
 
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";

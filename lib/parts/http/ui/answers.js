@@ -1,4 +1,4 @@
-/** Turns the answers of the HTTP port into what the page shows. */
+/** Converts the answers of the HTTP port into the page's state; see `state.js`. */
 
 /**
  * @typedef {import("./state.js").Entry} Entry
@@ -23,9 +23,9 @@ export function memberOf(
     : service.drain
     ? "draining"
     : service.health ?? status;
-  // Programs follow lists that may be held.
+  // A list that programs follow may be held, so traffic and health can disagree.
   const isHealthy = kind === "alive" || kind === "warning";
-  const difference = getsWork ? "still gets work" : "gets no work";
+  const difference = getsWork ? "still gets traffic" : "gets no traffic";
   const traffic = getsWork === isHealthy ? "" : difference;
   const sinceMs = Date.parse(since);
   return { name, addr, port, status, kind, traffic, tags, sinceMs };
@@ -43,7 +43,7 @@ export function heldOf(held) {
   };
 }
 
-/** What the time line says about each event of members, and its mark. */
+/** For each member event, its mark and its text in the timeline. */
 const MEMBER_EVENTS = new Map([
   ["member-join", ["joined", "joined"]],
   ["member-leave", ["left", "left"]],
@@ -100,12 +100,12 @@ export function factsOf({ version, stats: { serf = {} } }) {
 }
 
 /**
- * What is wrong with the health of the agent, or one check that says that it is well.
+ * Returns the failing checks of `/healthz`, or a single passing check if there are none.
  *
  * @param {{ ok: boolean, checks: import("./state.js").Check[] }} health
  */
 export function summaryOf({ ok, checks }) {
   return ok
-    ? [{ name: "health", ok, text: "Works on time" }]
+    ? [{ name: "health", ok, text: "Runs on time" }]
     : checks.filter((check) => !check.ok);
 }

@@ -1,6 +1,6 @@
 /**
- * The dashboard. It uses the same endpoints as everyone, so it can only see and do what its
- * token allows:
+ * The root component of the dashboard. It uses the public endpoints, so it can only see and do what
+ * its token allows:
  *
  *     /v1/watch/members, /v1/events ──▶ state ──▶ page
  *     /v1/coordinates, /v1/agent, /readyz, /healthz ──┘
@@ -100,7 +100,7 @@ class App extends Component {
     }));
   }
 
-  /** Asks for what has no stream. */
+  /** Polls the endpoints that have no stream. */
   async #poll() {
     if (document.hidden) return await this.#pollHidden();
     try {
@@ -114,11 +114,11 @@ class App extends Component {
         coordinates: new Map(Object.entries(coordinates)),
       });
     } catch {
-      // The stream of members shows that the agent does not answer.
+      // The stream of members already reports an agent that does not answer.
     }
   }
 
-  /** A hidden page has no streams, but its title still says how many members have failed. */
+  /** A hidden page closes its streams. It polls, so that its title still counts failed members. */
   async #pollHidden() {
     try {
       const [agent, list] = await Promise.all(
@@ -235,7 +235,7 @@ class App extends Component {
  * @returns {Promise<any>}
  */
 async function read(path) {
-  // An agent that is not well says so with this status.
+  // An unhealthy agent answers with 503 and a normal report.
   return (await ask(path, {}, 503)).json();
 }
 
@@ -247,7 +247,7 @@ function heldText({ isCold, text, untilMs }) {
 }
 
 /**
- * Says why the page is disconnected, and takes a token if that would help.
+ * Shows why the page is disconnected, and asks for a token if one is needed.
  *
  * @param {import("./stream.js").Failure} props
  */
@@ -255,7 +255,7 @@ function Lost({ text, needsToken }) {
   if (!needsToken) {
     return html`
       <p class="notice lost" role="alert">
-        ${text}. Trying again; below is what was known last.
+        ${text}. Reconnecting; the page shows the last known state.
       </p>
     `;
   }

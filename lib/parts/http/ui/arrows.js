@@ -1,6 +1,6 @@
 /**
- * Long lists have a single place in the order of Tab. Within them, the arrow keys
- * move the focus.
+ * Keyboard navigation in long lists (a roving tabindex). A list is a single stop for the Tab key,
+ * and the arrow keys move the focus within it.
  */
 
 /** @type {Readonly<Record<string, (at: number, last: number) => number>>} */
@@ -12,7 +12,7 @@ const MOVES = {
 };
 
 /**
- * The `tabindex` of an item.
+ * Returns the `tabindex` of an item. Only the first item is a stop for the Tab key.
  *
  * @param {number} index in the list
  */

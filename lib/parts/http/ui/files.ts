@@ -1,4 +1,7 @@
-/** The files of the dashboard, as texts. Only the names of the two packages become paths. */
+/**
+ * The files of the dashboard, embedded as texts. There is no build step: only the imports of the
+ * two packages are rewritten to relative paths.
+ */
 
 import agent from "./agent.js" with { type: "text" };
 import answers from "./answers.js" with { type: "text" };
@@ -41,7 +44,7 @@ const SCRIPTS = {
   "why.js": why,
 };
 
-/** By name. */
+/** The content of each file, by its name. */
 export const FILES: ReadonlyMap<string, string> = new Map([
   ["index.html", page],
   ["style.css", style],

@@ -1,4 +1,4 @@
-/** Texts for times, distances and names. */
+/** Formats times, distances and names for the page. */
 
 const SECOND_MS = 1_000;
 const MINUTE_MS = 60 * SECOND_MS;
@@ -65,7 +65,7 @@ const CONTROLS =
   /[\0-\x08\v\f\x0e-\x1f\x7f-\x9f\u2028-\u202e\u2066-\u2069]|\r(?!\n)/g;
 
 /**
- * Shows control characters, and those that reverse text, by their codes: `\u202e`.
+ * Replaces control characters, and those that reverse text, with their codes: `\u202e`.
  *
  * @param {string} text
  */

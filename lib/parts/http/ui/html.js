@@ -1,20 +1,21 @@
 /**
- * Templates for the page. Text in them is always shown as text, never as markup, and in the
- * order in which it was written.
+ * The `html` template tag of the page. Values in a template are always shown as text, never as
+ * markup, and bidirectional control characters cannot reorder them.
  */
 
 import htm from "htm";
 import { Component, h } from "preact";
 import { visible } from "./format.js";
 
-/** The types of the package do not know that it is a function. */
+/** The package's types do not declare that its default export is a function. */
 const build = /** @type {Function} */ (/** @type {unknown} */ (htm));
 
 /** @type {(strings: TemplateStringsArray, ...values: unknown[]) => import("preact").VNode} */
 export const html = build.bind(element);
 
 /**
- * Makes all text visible that an element shows: names and tags come from other members.
+ * Creates an element, and escapes the control characters in its text. Names and tags come from
+ * other members, and cannot be trusted.
  *
  * @param {any} type
  * @param {Record<string, unknown> | null} props
@@ -36,8 +37,8 @@ function visibleChild(child) {
 }
 
 /**
- * Makes a component that is drawn again only when one of its properties has changed: the page
- * changes every second.
+ * Makes a component that renders again only when one of its properties has changed. The root
+ * renders every second.
  *
  * @template {object} Props
  * @param {(props: Props) => import("preact").VNode} draw

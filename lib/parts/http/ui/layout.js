@@ -1,9 +1,9 @@
 /**
- * Places members on the map.
+ * Computes the positions of members on the map.
  *
- * The map shows the cluster as one member sees it, which is in the middle. The distance from
- * there is the estimated round trip time, on a logarithmic scale. The direction shows which
- * members are close to each other: it comes from the two in which the coordinates differ most.
+ * The map shows the cluster as seen from the member in its centre. The distance from the centre is
+ * the estimated round trip time, on a logarithmic scale. The direction shows which members are
+ * close to each other. It comes from the two principal components of the coordinates.
  *
  * Source of the estimate: `lib/coordinate/coordinate.ts`.
  */
@@ -42,7 +42,7 @@ export function rttMsOf(a, b) {
  * @param {ReadonlyMap<string, Coordinate>} coordinates
  * @param {string} middle its name; must have a coordinate
  * @returns {{ positions: Position[], radiusOf: (rttMs: number) => number, circles: number[] }}
- * the rings are round trip times, ms, for orientation
+ * The circles are round trip times in ms, drawn as a scale.
  */
 export function layoutAround(coordinates, middle) {
   const centre = /** @type {Coordinate} */ (coordinates.get(middle));
@@ -55,7 +55,7 @@ export function layoutAround(coordinates, middle) {
   const placed = others.map(({ name, each, rttMs }, i) => {
     const apart = each.vec.map((x, i) => x - (centre.vec[i] ?? 0));
     const [x, y] = [dot(apart, first), dot(apart, second)];
-    // Members at the same point get any direction, but always the same one.
+    // A member at the same point as the centre gets an arbitrary but stable direction.
     const angle = Math.hypot(x, y) < 1e-9 ? i * 2.4 : Math.atan2(y, x);
     return { name, rttMs, angle, radius: radiusOf(rttMs) };
   });
@@ -82,7 +82,7 @@ export function layoutAround(coordinates, middle) {
 function scaleOf(rtts) {
   const sorted = [...rtts].sort((a, b) => a - b);
   const farthest = Math.max(sorted.at(-1) ?? 0, 0.01);
-  // Members nearby are far enough from the middle to be told apart.
+  // Stretch short distances, so that near members do not crowd the centre.
   const near = Math.max(
     (sorted[sorted.length >> 2] ?? 0) / 4,
     farthest / 1_000,
@@ -91,7 +91,7 @@ function scaleOf(rtts) {
 }
 
 /**
- * Round numbers of milliseconds, far enough apart to be drawn.
+ * Chooses round numbers of milliseconds whose circles are far enough apart to be drawn.
  *
  * @param {readonly number[]} rtts ms
  * @param {(rttMs: number) => number} radiusOf
@@ -113,8 +113,7 @@ function circlesOf(rtts, radiusOf) {
 }
 
 /**
- * Moves members apart that would cover each other. Their distance from the middle
- * stays.
+ * Turns overlapping members apart. Their distances from the centre do not change.
  *
  * @param {{ angle: number, radius: number }[]} placed
  */
@@ -127,7 +126,7 @@ function spread(placed) {
         if (Math.abs(a.radius - b.radius) > gap) continue;
         const radius = Math.max((a.radius + b.radius) / 2, gap);
         const between = b.angle - a.angle;
-        // The same between -pi and pi.
+        // Normalise the angle to the range from -pi to pi.
         const turn = between -
           2 * Math.PI * Math.round(between / (2 * Math.PI));
         const missing = gap / radius - Math.abs(turn);
@@ -143,7 +142,7 @@ function spread(placed) {
 }
 
 /**
- * The two directions in which points differ most (principal components).
+ * Finds the two directions in which points differ most (principal components), by power iteration.
  *
  * @param {readonly (readonly number[])[]} points
  * @returns {[number[], number[]]} of length 1, or 0 if the points do not differ
@@ -179,7 +178,12 @@ function mainDirections(points) {
   return /** @type {[number[], number[]]} */ (directions);
 }
 
-/** @param {readonly number[]} a @param {readonly number[]} b */
+/**
+ * Returns the dot product of two vectors.
+ *
+ * @param {readonly number[]} a
+ * @param {readonly number[]} b
+ */
 function dot(a, b) {
   return a.reduce((sum, x, i) => sum + x * (b[i] ?? 0), 0);
 }

@@ -1,4 +1,4 @@
-/** The map of the cluster, from the network coordinates. */
+/** Draws the map of the cluster. `layout.js` computes the positions from network coordinates. */
 
 import { moveFocus, tabIndexOf } from "./arrows.js";
 import { rttText } from "./format.js";
@@ -14,10 +14,10 @@ import { layoutAround, rttMsOf } from "./layout.js";
 
 const WIDTH = 440;
 const HEIGHT = 312;
-/** Distance of the farthest member from the middle. */
+/** The distance of the farthest member from the centre, in SVG units. */
 const RADIUS = 145;
 const CHARACTER_WIDTH = 6.2;
-/** Most members on the map: the nearest ones. */
+/** The most members on the map. The nearest ones are shown. */
 const MEMBERS_MAX = 300;
 
 /**
@@ -73,7 +73,7 @@ function Drawing({ coordinates, members, middle, change }) {
   const circleLabels = circles.map((ms) =>
     circleLabel(radiusOf(ms) * RADIUS, taken)
   );
-  // Names that matter more get their place first.
+  // The member in the centre, and members that are not alive, get their labels first.
   const isQuiet = (/** @type {Position} */ { name }) =>
     name !== middle && members.get(name)?.status === "alive";
   const labels = labelsOf(
@@ -145,7 +145,7 @@ function Spot({ position, index, kind, label, isMiddle, change }) {
   `;
 }
 
-/** Places for a label, relative to its member. */
+/** The possible positions of a label, relative to its member. */
 const RIGHT = { x: 9, y: 4, anchor: "start" };
 const LEFT = { x: -9, y: 4, anchor: "end" };
 const ABOVE = { x: 0, y: -10, anchor: "middle" };
@@ -154,7 +154,7 @@ const BELOW = { x: 0, y: 18, anchor: "middle" };
 /**
  * @param {number} x
  * @param {number} y
- * @param {number} size from the middle to the left and right
+ * @param {number} size half the width of the box
  */
 function boxAround(x, y, size) {
   return { left: x - size, right: x + size, top: y - 5.5, bottom: y + 5.5 };
@@ -174,10 +174,10 @@ function isFree(box, taken) {
 }
 
 /**
- * Finds a free place on a ring for its label, from the lower right on.
+ * Finds a free position for the label of a distance circle, starting at its lower right.
  *
  * @param {number} radius
- * @param {Box[]} taken gets the position
+ * @param {Box[]} taken the occupied boxes; the label's box is added
  */
 function circleLabel(radius, taken) {
   const spots = Array.from({ length: 16 }, (_, i) => {
@@ -191,11 +191,11 @@ function circleLabel(radius, taken) {
 }
 
 /**
- * Finds places for labels that cover nothing else. Members without one have their
- * name in the tooltip.
+ * Positions the members' labels so that they cover nothing. A member whose label does not fit has
+ * its name only in the tooltip.
  *
  * @param {readonly Position[]} positions
- * @param {Box[]} taken gets the positions
+ * @param {Box[]} taken the occupied boxes; the labels' boxes are added
  */
 function labelsOf(positions, taken) {
   /** @type {Map<string, { text: string } & typeof RIGHT>} */

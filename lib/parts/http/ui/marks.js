@@ -1,4 +1,4 @@
-/** Small shapes for statuses and events. Each has its own form, not only a colour. */
+/** The icons for statuses and events. They differ in shape, not only in colour. */
 
 import { html } from "./html.js";
 
@@ -43,7 +43,7 @@ export function Shape({ kind }) {
 }
 
 /**
- * A shape in the text. The text beside it says the same.
+ * An icon within text. Screen readers skip it, because the text beside it says the same.
  *
  * @param {{ kind: string }} props
  */

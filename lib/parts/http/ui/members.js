@@ -13,12 +13,19 @@ import { Why } from "./why.js";
  */
 
 const STATUSES = ["failed", "leaving", "alive", "left"];
-/** In the order of the list: what needs attention comes first. */
-const KINDS =
-  "failed unreachable critical leaving warning draining alive left none".split(
-    " ",
-  );
-/** Longer lists are slow to draw, and nobody reads them. */
+/** The sort order of the list. Members that need attention come first. */
+const KINDS = [
+  "failed",
+  "unreachable",
+  "critical",
+  "leaving",
+  "warning",
+  "draining",
+  "alive",
+  "left",
+  "none",
+];
+/** The most rows shown. Longer lists are slow to draw, and nobody reads them. */
 const ROWS_MAX = 500;
 
 const NAMES = new Intl.Collator("en", { numeric: true });
@@ -196,7 +203,7 @@ const Row = pure((/** @type {RowProps} */ props) => {
         <button
           type="button" tabindex=${tabIndexOf(index)}
           aria-pressed=${isSelected ? "true" : "false"}
-          title="Say why it is as it is, and show the cluster as it sees it" onClick=${select}
+          title="Explain its state, and centre the map on it" onClick=${select}
         ><bdi>${name}</bdi></button>
         ${isSelf && html`<span class="self">this agent</span>`}
       </th>

@@ -1,17 +1,17 @@
 /**
- * What the page knows. Each change draws the page again.
+ * The state of the page. Each change renders the page again.
  *
  * @typedef {object} Member
  * @property {string} name
  * @property {string} addr
  * @property {number} port
  * @property {string} status
- * @property {string} kind the status, or why an alive member gets no work or warns
- * @property {string} traffic whether it gets work, if `kind` says the opposite; or else empty
+ * @property {string} kind the status, or for an alive member its problem, such as `draining`
+ * @property {string} traffic whether it gets traffic, if `kind` suggests the opposite; else empty
  * @property {Readonly<Record<string, string>>} tags
  * @property {number} sinceMs when it got its status
  *
- * @typedef {object} Entry something on the time line
+ * @typedef {object} Entry an event in the timeline
  * @property {string} id
  * @property {number} ms wall clock
  * @property {string} kind which mark it has
@@ -26,7 +26,7 @@
  * @typedef {object} Held why programs get an older list of members
  * @property {boolean} isCold whether they get none yet
  * @property {string} text
- * @property {number} untilMs at the latest; NaN if only a recovery or a person ends it
+ * @property {number} untilMs when the hold ends; NaN if only a recovery or an operator ends it
  *
  * @typedef {object} State
  * @property {ReadonlyMap<string, Member>} members

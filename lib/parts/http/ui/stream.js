@@ -1,13 +1,13 @@
 /**
- * Asks the agent, with the user's token, and follows its streams. They connect again by
- * themselves:
+ * Sends requests to the agent with the user's token, and follows its streams. A stream reconnects
+ * by itself, with a backoff:
  *
  *     connecting ──answer──▶ live ──end, error, or 40 s of silence──▶ waiting
  *         ▲                                                             │
- *         └──── 1 s to 10 s, or sooner: the page is seen, `retry()` ◀───┘
+ *         └──── 1 s to 10 s, or sooner: page visible, `retry()` ◀───────┘
  *
- * A hidden page has no connection, and continues where it was when it is seen again. Browsers
- * open only six connections to an agent, which all tabs share.
+ * A hidden page closes its streams, and resumes them when it is visible again. Browsers open only
+ * six connections to a server, and all tabs share them.
  *
  * It reads Server-Sent Events with `fetch`, because the browser's `EventSource`
  * cannot send a token, and gives up after some errors.
@@ -15,15 +15,15 @@
 
 const BACKOFF_FIRST_MS = 1_000;
 const BACKOFF_MAX_MS = 10_000;
-/** The agent sends something every 15 s. */
+/** The agent sends a record at least every 15 s, so longer silence means a dead connection. */
 const SILENCE_MAX_MS = 40_000;
 
-/** The browser forgets the token with the page. */
+/** The token is in session storage, so the browser forgets it when the tab closes. */
 const TOKEN_KEY = "serf-token";
 
 const VISIBILITY_CHANGE = "visibilitychange";
 const RETRY = "serf-retry";
-/** Why a connection was ended. */
+/** The abort reason of a connection that was closed because the page is hidden. */
 const HIDDEN = "hidden";
 
 /**
@@ -37,12 +37,20 @@ const HIDDEN = "hidden";
  * @property {any} data
  */
 
-/** @returns {string} empty without one */
+/**
+ * Returns the token that the user has entered.
+ *
+ * @returns {string} empty if there is none
+ */
 export function userToken() {
   return sessionStorage.getItem(TOKEN_KEY) ?? "";
 }
 
-/** @param {Event} event of the field with the token */
+/**
+ * Stores the token whenever the user edits it.
+ *
+ * @param {Event} event the input event of its field
+ */
 export function keepToken(event) {
   const { value } = /** @type {HTMLInputElement} */ (event.target);
   sessionStorage.setItem(TOKEN_KEY, value);
@@ -51,7 +59,7 @@ export function keepToken(event) {
 /**
  * @param {string} path
  * @param {RequestInit & { headers?: Record<string, string> }} options
- * @param {number} [otherStatus] one that is no refusal, besides 200
+ * @param {number} [otherStatus] an error status whose answer is returned instead of thrown
  * @throws {RefusedError}
  */
 export async function ask(path, { headers, ...options } = {}, otherStatus) {
@@ -115,7 +123,7 @@ export async function follow(path, onMessage, onState) {
     if (signal.reason === HIDDEN) continue;
     ending.abort();
     onState(failureOf(error));
-    // Not longer than until the user looks at the page again.
+    // The backoff ends early when the page becomes visible or the network returns.
     const wakers = [VISIBILITY_CHANGE, "online", RETRY];
     await next(wakers, AbortSignal.timeout(backoffMs));
     backoffMs = Math.min(2 * backoffMs, BACKOFF_MAX_MS);
@@ -127,7 +135,7 @@ export function retry() {
   globalThis.dispatchEvent(new Event(RETRY));
 }
 
-/** The agent has answered, and refused. The message is for people. */
+/** The agent has answered with an error. The message is for the user. */
 export class RefusedError extends Error {
   /**
    * @param {string} message

@@ -1,4 +1,4 @@
-/** The time line: what the agent has seen happen in the cluster. */
+/** The timeline: the events that the agent has seen in the cluster, as a chart and a list. */
 
 import { clockText, listText } from "./format.js";
 import { html, pure } from "./html.js";
@@ -9,15 +9,19 @@ import { Mark } from "./marks.js";
  * @typedef {import("./state.js").State} State
  */
 
-/** Older entries are forgotten. */
+/** The most entries. Older entries are dropped. */
 export const ENTRIES_MAX = 300;
 const CHART_MINUTES = 10;
 const BUCKET_MS = 10_000;
 const BUCKETS = CHART_MINUTES * 60_000 / BUCKET_MS;
-/** A bar of full height has so many events. */
+/** A bar of full height stands for this many events. */
 const EVENTS_FULL = 4;
 
-/** The end of the chart, in whole intervals, so that no bar changes. @param {number} nowMs */
+/**
+ * Returns the end of the chart in whole buckets, so that bars keep their heights as time passes.
+ *
+ * @param {number} nowMs
+ */
 export function chartEnd(nowMs) {
   return Math.ceil(nowMs / BUCKET_MS);
 }

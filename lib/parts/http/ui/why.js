@@ -1,17 +1,17 @@
-/** The row below a selected member: why it is as it is. */
+/** The row below a selected member, which explains its state as `serf why` does. */
 
 import { Component } from "preact";
 import { ageText, listText } from "./format.js";
 import { html } from "./html.js";
 import { ask, failureOf } from "./stream.js";
 
-/** Lines of the history that are shown. */
+/** The most lines of the member's history that are shown. */
 const LINES_MAX = 8;
 
 /**
  * @typedef {object} Props
  * @property {string} name of the member
- * @property {string} status a change of it asks again
+ * @property {string} status the explanation is fetched again when this changes
  *
  * @typedef {object} Line
  * @property {number} ago_ms
@@ -21,7 +21,7 @@ const LINES_MAX = 8;
  * @typedef {object} Answer
  * @property {string} text
  * @property {string} advice
- * @property {string} traffic what the text does not say of its work
+ * @property {string} traffic whether the member gets traffic, if `text` does not say so
  * @property {readonly string[]} witnesses
  * @property {readonly Line[]} lines
  */
