@@ -478,7 +478,10 @@ async function readBody(
     value = parseJson(text);
     if (!isLenient) refuseRepeats(readJson(text));
   } catch (error) {
-    throw new Problem(400, `The body is not valid JSON: ${(error as Error).message}`);
+    throw new Problem(
+      400,
+      `The body is not valid JSON: ${(error as Error).message}`,
+    );
   }
   if (isLenient) value = withSchemaCase(value, schema);
   const mistake = mistakeIn(schema, value);

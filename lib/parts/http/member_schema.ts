@@ -40,7 +40,10 @@ export const MEMBER = object({
     )),
     checks: optional(list(text("The name"), "The checks in that state")),
     port_health: optional(record(
-      oneOf(["warning", "critical"], "The worst state of that service's checks"),
+      oneOf(
+        ["warning", "critical"],
+        "The worst state of that service's checks",
+      ),
       "By the NAME of a tag `port.NAME`; only where it differs",
     )),
   }, "What the tags say about the member's service"),
@@ -51,13 +54,17 @@ export const MEMBER = object({
     "Present if it is alive, but its machine answers no member; it then has the critical check `unreachable`",
   )),
   flapping: optional(
-    text("Present if it is flapping: why it is still shown as failed, although it may be back"),
+    text(
+      "Present if it is flapping: why it is still shown as failed, although it may be back",
+    ),
   ),
 });
 
 export const HELD = nullable(object({
   by: oneOf(["shrink", "alone", "cold"], "The guard that holds the list"),
   since: text("When the hold began"),
-  until: optional(text("When the hold ends, unless the members recover earlier")),
+  until: optional(
+    text("When the hold ends, unless the members recover earlier"),
+  ),
   text: text("The reason, for people"),
 }, "Why `members` is an older list; null if it is current"));

@@ -17,8 +17,8 @@ export function readDuration(text: string, name: string): number {
     const ms = parseDuration(text);
     if (ms >= 0) return ms;
   } catch {
+    // An invalid text gets the same error as a negative duration.
   }
-  // An invalid text and a negative duration get the same error.
   throw new Problem(400, `${name} must be a duration such as 30s, not ${text}`);
 }
 

@@ -183,7 +183,10 @@ export class Encryption implements OpenPart {
       this.#agent.node.provideKeyring(keyring, saveKeyring);
       this.#agent.keyringChanged();
     }
-    this.#agent.log("INFO", `agent: Encryption is now '${stage}', says ${from}`);
+    this.#agent.log(
+      "INFO",
+      `agent: Encryption is now '${stage}', says ${from}`,
+    );
     return undefined;
   }
 

@@ -185,7 +185,11 @@ export class FrameCodec {
   }
 
   #nextAssociatedData(): Uint8Array {
-    return concatBytes([PURPOSE, this.#session, bigEndian(this.#frameNumber++)]);
+    return concatBytes([
+      PURPOSE,
+      this.#session,
+      bigEndian(this.#frameNumber++),
+    ]);
   }
 }
 

@@ -219,7 +219,10 @@ export class PushedFileKeeper implements PushedFiles {
     const { name, sha256 } = version;
     const { fetch, log } = this.#options;
     if (isFromFuture(version)) {
-      log("DEBUG", `agent: Config ${name} is ignored: it comes from the future`);
+      log(
+        "DEBUG",
+        `agent: Config ${name} is ignored: it comes from the future`,
+      );
       return "older";
     }
     this.#dropIfFromFuture(name);

@@ -445,7 +445,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (isOk) {
       this.#agent.log("INFO", `agent: ${what} succeeded here after ${took}`);
     } else {
-      this.#agent.log("ERR", `agent: ${what} failed here after ${took}: ${text}`);
+      this.#agent.log(
+        "ERR",
+        `agent: ${what} failed here after ${took}: ${text}`,
+      );
     }
   }
 }

@@ -76,7 +76,8 @@ export function addAgent(app: App): void {
   });
 
   app.add("POST", "/v1/drain", {
-    about: "Drain this agent's service, so that it gets no new traffic, or undo that",
+    about:
+      "Drain this agent's service, so that it gets no new traffic, or undo that",
     scope: `tags:${DRAIN_TAG}`,
     body: object({
       undo: optional(flag("Whether to end the drain")),

@@ -24,7 +24,9 @@ export const ASKED_AGENT = "_agent";
 const NO_EFFECT = optional(text("Accepted for Consul's clients; no effect"));
 const QUERY = {
   index: optional(text("Wait until the answer has a newer X-Consul-Index")),
-  wait: optional(text("How long to wait, such as 30s; default 5m, at most 10m")),
+  wait: optional(
+    text("How long to wait, such as 30s; default 5m, at most 10m"),
+  ),
   dc: optional(text(`The datacenter; there is only ${DATACENTER}`)),
   ns: optional(text(`The namespace; there is only ${DEFAULT}`)),
   partition: optional(text(`The partition; there is only ${DEFAULT}`)),

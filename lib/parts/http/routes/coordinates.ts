@@ -44,7 +44,10 @@ export function addCoordinates(app: App): void {
     });
     const estimate = rttMs(a, b);
     if (estimate === undefined) {
-      throw new Problem(409, `The coordinates of ${from} and ${to} are incompatible`);
+      throw new Problem(
+        409,
+        `The coordinates of ${from} and ${to} are incompatible`,
+      );
     }
     return json({ from, to, rtt_ms: estimate });
   });

@@ -40,7 +40,9 @@ const CHECK = object({
   text: text("What was found, for people"),
 });
 const REPORT = object({
-  ok: flag("Whether all checks pass; the status is then 200, and otherwise 503"),
+  ok: flag(
+    "Whether all checks pass; the status is then 200, and otherwise 503",
+  ),
   checks: list(CHECK, "In a fixed order"),
 });
 
@@ -69,7 +71,8 @@ export function addHealth(app: App): void {
     ]));
 
   app.add("GET", "/readyz", {
-    about: "Check whether this agent knows the cluster and takes part in it (readiness)",
+    about:
+      "Check whether this agent knows the cluster and takes part in it (readiness)",
     query: {
       plugins: optional(
         text(

@@ -45,7 +45,9 @@ export function addMembers(app: App): void {
         ),
       ),
       wait: optional(
-        text("How long to wait with index, such as 30s; default 60s, at most 10m"),
+        text(
+          "How long to wait with index, such as 30s; default 60s, at most 10m",
+        ),
       ),
     },
     headers: {
@@ -103,8 +105,7 @@ export function addMembers(app: App): void {
   });
 
   app.add("POST", "/v1/members/release", {
-    about:
-      "Release a list that is held because too many members failed",
+    about: "Release a list that is held because too many members failed",
     scope: "admin",
     query: SELECTION,
     change: () => "release members",

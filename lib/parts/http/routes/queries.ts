@@ -61,7 +61,9 @@ const RESULTS = object({
     object({
       node: text("The member"),
       state: oneOf(RESULT_STATES, "The outcome at this member"),
-      exit_code: nullable(integer("The exit code, if its handler exited by itself")),
+      exit_code: nullable(
+        integer("The exit code, if its handler exited by itself"),
+      ),
       output: text("Standard output of its handlers, or its answer"),
       output_base64: optional(text("The output in base64, if it is not text")),
       stderr: text("Standard error of its handlers"),

@@ -47,7 +47,9 @@ const REPORT = object({
       text("A name"),
       "The plug-ins of this agent whose lists give it traffic",
     ),
-    text: text("A sentence about its traffic, if the verdict does not cover it"),
+    text: text(
+      "A sentence about its traffic, if the verdict does not cover it",
+    ),
   })),
   balancers: optional(list(
     object({
