@@ -1,4 +1,4 @@
-/** Lists an agent's members over RPC, in the form that `lib/parts/views/traffic.ts` takes. */
+/** Lists an agent's members over RPC, in the form that `lib/views/traffic.ts` takes. */
 
 import type { RpcClient } from "../api/rpc_client.ts";
 import type { Member } from "../serf/member/member.ts";

@@ -21,7 +21,7 @@
  * A member with HashiCorp's agent gets an ordinary query, and only once, because nothing would stop
  * it from running twice. Our members store a note about it before and after that query. At the
  * start they also note which members have HashiCorp's agent. So a resumed rollout does not mistake
- * one of our members for one of those when its answers get lost.
+ * one of our members for HashiCorp's when its answers get lost.
  */
 
 import { formatDuration } from "../kit/duration.ts";
@@ -260,7 +260,7 @@ export class Steering {
         node,
         isKnown ? notedReport(noted) : answers.get(node) ??
           (isResumed && (noted ?? "unknown") === "unknown"
-            // HashiCorp's members have a note, so this is one of ours, and may be deployed.
+            // HashiCorp's members have a note, so this is one of ours, and may have run.
             ? { state: "unknown", text: "it does not answer" }
             : { state: "waiting" }),
       );

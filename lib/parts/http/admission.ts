@@ -73,7 +73,11 @@ export class Admission {
     return this.#answerBytes;
   }
 
-  /** Gives a connection a slot, if necessary by evicting another. Otherwise it drops it. */
+  /**
+   * Gives a connection a slot, if necessary by evicting another connection.
+   *
+   * @returns false if there is no slot; the connection is then dropped
+   */
   admit(connection: Client, source: string): boolean {
     const outcome = this.#slots.allocate(connection, source);
     const isPlaced = outcome.kind === "placed";

@@ -51,7 +51,7 @@ export interface ClusterKeys {
   readonly unknown: ReadonlyMap<string, string>;
   /** Names of the members that have failed and may come back. */
   readonly failed: readonly string[];
-  /** When each member left that may come back, by name, on the same clock as the record. */
+  /** For members that have left and may come back, when they left, on the same clock as the record. */
   readonly left?: ReadonlyMap<string, number>;
 }
 

@@ -188,9 +188,8 @@ export class PushedFileKeeper implements PushedFiles {
     }
     const displaced = table.displacedBy(version).sort();
     if (displaced.every((name) => mayDisplace.includes(name))) return;
-    const limits = `${PUSHED_FILES_MAX} configs with ${
-      PUSHED_BYTES_MAX / 1_048_576
-    } MiB together`;
+    const mebibytes = PUSHED_BYTES_MAX / 1_048_576;
+    const limits = `${PUSHED_FILES_MAX} configs with ${mebibytes} MiB together`;
     const names = shortList(displaced);
     throw new Error(
       `There is no room for '${version.name}': members keep ${limits}, ` +
@@ -430,14 +429,13 @@ export class PushedFileKeeper implements PushedFiles {
         // The other member may remember earlier versions that we do not.
         this.#stored.put(version);
       } else {
-        this.learn(version, [table?.from ?? ""]).catch((error) =>
+        this.learn(version, [table?.from ?? ""]).catch((error) => {
+          const reason = errorDetails(error);
           this.#options.log(
             "WARN",
-            `agent: Cannot fetch config ${version.name}: ${
-              errorDetails(error)
-            }`,
-          )
-        );
+            `agent: Cannot fetch config ${version.name}: ${reason}`,
+          );
+        });
       }
     }
     return table !== undefined;

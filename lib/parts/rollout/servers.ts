@@ -2,7 +2,7 @@
  * Finds the last server of a list of members, so that rollouts and `serf drain` can spare it. A
  * server is a member that is healthy and gets traffic.
  *
- * `lib/parts/views/traffic.ts` decides which members get traffic. This file only applies that rule
+ * `lib/views/traffic.ts` decides which members get traffic. This file only applies that rule
  * to a list in which some members are assumed to be drained, or not drained.
  */
 

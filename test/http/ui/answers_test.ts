@@ -5,10 +5,10 @@ import { viewMember } from "../../tools/fake_agent.ts";
 
 Deno.test("the dashboard says if a member gets traffic against its status", () => {
   const shown =
-    (...member: Parameters<typeof viewMember>) => (getsWork?: boolean) => {
+    (...member: Parameters<typeof viewMember>) => (getsTraffic?: boolean) => {
       const view = {
         ...viewMember(...member),
-        ...(getsWork !== undefined && { getsWork }),
+        ...(getsTraffic !== undefined && { getsTraffic }),
       };
       const { kind, traffic } = memberOf(JSON.parse(memberText(view)));
       return `${kind}: ${traffic}`;
@@ -19,8 +19,8 @@ Deno.test("the dashboard says if a member gets traffic against its status", () =
   const failed = shown("web1", {}, { status: "failed" });
   assert.equal(failed(), "failed: ");
   assert.equal(failed(true), "failed: still gets traffic");
-  const well = shown("web1");
-  assert.equal(well(), "alive: ");
-  assert.equal(well(false), "alive: gets no traffic");
+  const healthy = shown("web1");
+  assert.equal(healthy(), "alive: ");
+  assert.equal(healthy(false), "alive: gets no traffic");
   assert.equal(shown("web1", { drain: "yes" })(), "draining: ");
 });

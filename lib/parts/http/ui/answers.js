@@ -13,7 +13,7 @@ export function memberOf(
   member,
 ) {
   const { name, addr, port, status, tags, since, service } = member;
-  const { gets_work: getsWork, unreachable } = member;
+  const { gets_work: getsTraffic, unreachable } = member;
   const kind = status !== "alive"
     ? status
     : unreachable
@@ -25,8 +25,8 @@ export function memberOf(
     : service.health ?? status;
   // A list that programs follow may be held, so traffic and health can disagree.
   const isHealthy = kind === "alive" || kind === "warning";
-  const difference = getsWork ? "still gets traffic" : "gets no traffic";
-  const traffic = getsWork === isHealthy ? "" : difference;
+  const difference = getsTraffic ? "still gets traffic" : "gets no traffic";
+  const traffic = getsTraffic === isHealthy ? "" : difference;
   const sinceMs = Date.parse(since);
   return { name, addr, port, status, kind, traffic, tags, sinceMs };
 }
