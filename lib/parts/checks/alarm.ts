@@ -1,25 +1,25 @@
 /**
- * Whether something is wrong, by several observations in a row, and whether others are told.
+ * A boolean alarm with hysteresis and flap damping. It changes only after several consecutive
+ * observations, and it stays published for a while after its end if it keeps coming back.
  *
- *     quiet ──`fall` bad ones in a row──▶ on ──`rise` good ones──▶ quiet
- *                                          └ others are told ┴── for a while longer, if it
- *                                                                 keeps coming back
+ *     off ──`fall` bad observations──▶ on ──`rise` good observations──▶ off
+ *                                      └─────────── published ──────────┴── hold, if flapping ──┘
  *
- * Each time that it comes back, the others hear later that it is over, so a service that goes
- * to and fro costs them few messages. Routers damp routes in the same way (RFC 2439).
+ * The hold doubles each time the alarm returns, so a flapping service causes few broadcasts.
+ * Routers damp flapping routes in a similar way (RFC 2439).
  */
 
-/** After this time without an alarm, earlier ones are forgotten, ms. */
+/** After this time without an alarm, earlier alarms no longer count as flapping, ms. */
 const FLAP_WINDOW_MS = 600_000;
-/** How long the second alarm is told after its end, ms; each further one twice as long. */
+/** How long the second alarm stays published after its end, ms. It doubles for each further one. */
 const HOLD_MS = 10_000;
 const HOLD_MS_MAX = 300_000;
 
 export class Alarm {
   #isOn = false;
-  /** Observations in a row that speak against the present state. */
+  /** The number of consecutive observations that contradict the present state. */
   #contraryCount = 0;
-  /** Alarms that are not forgotten. */
+  /** The number of alarms that followed each other within `FLAP_WINDOW_MS`. */
   #recentAlarms = 0;
   #endMs = -Infinity;
 
@@ -27,12 +27,14 @@ export class Alarm {
     return this.#isOn;
   }
 
-  /** Whether the last observation speaks against the present state. */
+  /** Whether the last observation contradicts the state, but has not changed it yet. */
   get isUnconfirmed(): boolean {
     return this.#contraryCount > 0;
   }
 
-  /** Takes an observation. So many in a row change the state, for better and for worse. */
+  /**
+   * Takes an observation. `fall` bad ones in a row raise the alarm, and `rise` good ones clear it.
+   */
   observe(
     isBad: boolean,
     { rise, fall }: { readonly rise: number; readonly fall: number },
@@ -50,7 +52,7 @@ export class Alarm {
     else this.#recentAlarms = 1;
   }
 
-  /** Until when others are told that something is wrong: `Infinity` while it is. */
+  /** Until when the alarm is published to the cluster; `Infinity` while it is on. */
   get publishedUntilMs(): number {
     if (this.#isOn) return Infinity;
     if (this.#recentAlarms < 2) return this.#endMs;

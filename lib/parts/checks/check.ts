@@ -1,14 +1,15 @@
 /**
- * One check: when it runs, and what its results mean.
+ * The state machine of one health check: when it runs, and what its results mean. It is pure.
  *
  *     pending ──first result──▶ passing ◀──────▶ warning ◀──────▶ critical
  *        └── it fails within `start` ──▶ starting ──▶ passing, or critical after that time
  *
- * The first result counts at once, so nobody uses a member that starts beside a dead service.
- * Later, only several results in a row change the state.
+ * The first result counts at once, so a member that starts beside a dead service is taken out
+ * before it gets traffic. Later, only several consecutive results change the state.
  *
- * Two alarms make the state: "at least a warning" and "critical". A critical result speaks
- * for both.
+ * The state is derived from two alarms (`alarm.ts`): "at least a warning" and "critical". A
+ * critical result counts for both. The level that is published to the cluster can be worse than the
+ * state, because the alarms hold it while the check is flapping.
  *
  * Source: `rise`, `fall` and the first result as HAProxy has them, and its `fastinter`; the
  * three states are those of Consul and Nagios; `start` is the start period of Docker.
@@ -22,19 +23,22 @@ import { type CheckState, type Level, LEVELS } from "./report.ts";
 
 export interface CheckResult {
   readonly level: Level;
-  /** For people: printable, and of limited length. */
+  /** A printable text of limited length, for the user. */
   readonly output: string;
 }
 
-/** A timer that fires later than this was held up, ms. */
+/** If a timer is later than this, the process itself was suspended or stalled, ms. */
 const LATE_MS = 1_000;
-/** How soon a surprising result is confirmed: as a share of the interval, and at least, ms. */
+/**
+ * A result that contradicts the state is rechecked after this share of the interval, but not sooner
+ * than `CONFIRM_MS_MIN`.
+ */
 const CONFIRM_SHARE = 0.1;
 const CONFIRM_MS_MIN = 1_000;
 const AT_ONCE = { rise: 1, fall: 1 };
 
 export class Check {
-  /** Limits its lines in the log. */
+  /** The state as the log has it. It limits the rate of this check's log lines. */
   readonly loggedState = new ThrottledState<CheckState>("pending");
   #state: CheckState = "pending";
   #sinceMs: number;
@@ -44,14 +48,17 @@ export class Check {
   readonly #beganMs: number;
   readonly #warning = new Alarm();
   readonly #critical = new Alarm();
-  /** What others are told until the first result. */
+  /** The level that is published until the first result: that of the replaced check, if any. */
   readonly #before: Level;
   #dueMs: number;
   /** When the present run began; absent if none is in progress. */
   #runMs: number | undefined;
+  /** Whether any result was better than critical, which ends the start period. */
   #hasPassed = false;
+  /** Whether a TTL check has already been given a second period, see `expire`. */
   #hasExtraTime = false;
 
+  /** @param before the check of the same name that this one replaces in a reload */
   constructor(
     readonly spec: CheckSpec,
     random: Random,
@@ -91,15 +98,17 @@ export class Check {
     return this.#runMs !== undefined;
   }
 
-  /** When it should run, or when the application has been silent for too long. */
+  /** When the next run is due or, for a TTL check, when the last report expires. */
   get dueMs(): number {
     return this.isRunning ? Infinity : this.#dueMs;
   }
 
+  /** Notes that a run has begun. */
   begin(nowMs: number): void {
     this.#runMs = nowMs;
   }
 
+  /** Takes the result of a run or a report, updates the state, and plans the next run. */
   observe(result: CheckResult, nowMs: number): void {
     const { target } = this.spec;
     const isFirst = this.#last === undefined;
@@ -121,8 +130,8 @@ export class Check {
   }
 
   /**
-   * The application has reported nothing for too long. If this process did not run either,
-   * as on a machine that was suspended, it gets its time once more.
+   * Makes a TTL check critical, because its application has not reported in time. If the agent was
+   * not running either, as on a suspended machine, the application gets one more period.
    */
   expire(nowMs: number, output: string): void {
     const { intervalMs } = this.spec;
@@ -135,20 +144,21 @@ export class Check {
     this.#dueMs = Infinity;
   }
 
+  /** The level that the cluster should see, including the hold of a flapping check. */
   publishedLevel(nowMs: number): Level {
     if (this.#last === undefined) return this.#before;
     if (nowMs < this.#critical.publishedUntilMs) return "critical";
     return nowMs < this.#warning.publishedUntilMs ? "warning" : "passing";
   }
 
-  /** Until when others are told worse than it is, because it keeps failing. */
+  /** Until when the published level is worse than the state; `undefined` if it is not. */
   heldUntilMs(nowMs: number): number | undefined {
     const isHeld = this.#last !== undefined && !this.#critical.isOn &&
       LEVELS.indexOf(this.publishedLevel(nowMs)) > (this.#warning.isOn ? 1 : 0);
     return isHeld ? this.publishedUntilMs(nowMs) : undefined;
   }
 
-  /** When that changes without a new result; `Infinity` if it does not. */
+  /** When the published level next changes without a new result; `Infinity` if it does not. */
   publishedUntilMs(nowMs: number): number {
     const ends = [this.#critical, this.#warning]
       .map((alarm) => alarm.publishedUntilMs).filter((endMs) => endMs > nowMs);
@@ -156,14 +166,15 @@ export class Check {
   }
 
   /**
-   * The second run comes after a random part of the interval, so that checks which began
-   * together do not stay in step. A surprising result is confirmed sooner.
+   * Returns the time of the next run. The second run comes after a random part of the interval, so
+   * that checks which began together spread out. A result that contradicts the state is rechecked
+   * early.
    */
   #nextRunMs(isFirst: boolean, nowMs: number): number {
     const { intervalMs } = this.spec;
     const runMs = this.#runMs ?? nowMs;
     if (isFirst) return nowMs + intervalMs * this.#random.fraction();
-    // A run that took longer than the interval leaves others out.
+    // If a run took longer than the interval, the missed runs are skipped.
     const missed = Math.floor((nowMs - runMs) / intervalMs);
     const regularMs = runMs + intervalMs * (missed + 1);
     if (!this.#warning.isUnconfirmed && !this.#critical.isUnconfirmed) {
@@ -173,7 +184,7 @@ export class Check {
     return Math.min(regularMs, nowMs + soonMs);
   }
 
-  /** Whether the service may still need time, because it has not passed yet. */
+  /** Whether the check is in its start period, and has not passed yet. */
   #isStarting(nowMs: number): boolean {
     return !this.#hasPassed && nowMs < this.#beganMs + this.spec.startMs;
   }

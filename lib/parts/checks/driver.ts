@@ -1,4 +1,7 @@
-/** Runs the checks of an agent: performs what `engine.ts` asks for, with one timer. */
+/**
+ * The driver of the health checks. It performs the outputs of the pure `CheckEngine`: it runs
+ * checks, writes log lines and publishes tags. One timer serves all checks.
+ */
 
 import type { Check } from "./check.ts";
 import { CheckEngine, type FailingChecks } from "./engine.ts";
@@ -36,7 +39,7 @@ export class CheckDriver implements ServiceHealth {
   readonly #engine = new CheckEngine(seededRandom());
   readonly #runs = new Map<CheckSpec, Run>();
   readonly #closing = new AbortController();
-  /** Whether the log says that the tags are full. */
+  /** Whether we have warned that the tags are too full for the names of the checks. */
   #hasWarned = false;
   readonly #wakeUp = new WakeUp(() => {
     this.#engine.handleTimeout(monotonicMs());
@@ -48,7 +51,7 @@ export class CheckDriver implements ServiceHealth {
     this.#metrics = agent.metrics.of(CHECK_METRICS);
   }
 
-  /** Ends the runs of those that are gone or have changed. */
+  /** Replaces the checks, and aborts the runs of checks that were removed or changed. */
   replace(specs: readonly CheckSpec[]): void {
     this.#engine.replace(specs, monotonicMs());
     const kept = this.#engine.checks.map(({ spec }) => spec);
@@ -62,7 +65,7 @@ export class CheckDriver implements ServiceHealth {
     return this.#engine.checks.map(reportOf);
   }
 
-  /** Those that fail, or keep failing, as other members are told. */
+  /** Encodes the failing and flapping checks with their output, as the answer to another member. */
   failed(): Uint8Array {
     return encodeFailed(
       this.reports().filter(({ state, held_until }) =>
@@ -72,10 +75,10 @@ export class CheckDriver implements ServiceHealth {
   }
 
   /**
-   * Runs a check now. If it runs already, that run counts.
+   * Runs a check now and waits for the result. If it is already running, that run counts.
    *
-   * @returns the check after it, with the level and the output of this run
-   * @throws {RangeError} if there is none with this name, or nothing to run
+   * @returns the report of the check, with the level and the output of this run
+   * @throws {RangeError} if there is no such check, or if it is a TTL check
    */
   async run(name: string): Promise<CheckReport> {
     const check = this.#engine.find(name);
@@ -85,6 +88,7 @@ export class CheckDriver implements ServiceHealth {
     return reportOf(check);
   }
 
+  /** Runs all checks now, except TTL checks, and waits for their results. */
   async runAll(): Promise<readonly CheckReport[]> {
     const names = this.#engine.checks
       .filter(({ spec }) => spec.target.kind !== "ttl")
@@ -92,11 +96,13 @@ export class CheckDriver implements ServiceHealth {
     return await Promise.all(names.map((name) => this.run(name)));
   }
 
+  /** The names of the checks whose latest result is critical, even if their state is not yet. */
   failing(): readonly string[] {
     return this.#engine.checks.filter(({ last }) => last?.level === "critical")
       .map(({ spec }) => spec.name);
   }
 
+  /** Verifies the services after a deploy; see `verifyChecks`. */
   verify(options: Verification): Promise<string | undefined> {
     const stopSignal = AbortSignal.any([
       options.stopSignal,
@@ -110,7 +116,7 @@ export class CheckDriver implements ServiceHealth {
       const hasRecovered = result.level !== "critical" &&
         check.last?.level === "critical";
       if (hasRecovered && !check.isRunning && !stopSignal.aborted) {
-        // Others need not wait for the next regular run to hear of it.
+        // The recovery counts as a result, so it need not wait for the next regular run.
         this.#engine.handleResult(spec, result, monotonicMs());
         this.#perform();
       }
@@ -118,7 +124,11 @@ export class CheckDriver implements ServiceHealth {
     }, { ...options, stopSignal });
   }
 
-  /** @throws {RangeError} if there is no such state, and as `handleReport` */
+  /**
+   * Takes an application's report for its TTL check.
+   *
+   * @throws {RangeError} if the state or the check is unknown, or if it is not a TTL check
+   */
   report({ name, state, output }: ArgsOf<typeof reportCheck>): void {
     const level = LEVELS.find((each) => each === state);
     if (level === undefined) {
@@ -130,13 +140,14 @@ export class CheckDriver implements ServiceHealth {
     this.#perform();
   }
 
-  /** Ends the programs that are running. */
+  /** Aborts all runs, and stops the timer. */
   close(): void {
     this.#closing.abort();
     for (const { stop } of this.#runs.values()) stop.abort();
     this.#wakeUp.set();
   }
 
+  /** Performs the engine's outputs, updates the gauges, and sets the timer. */
   #perform(): void {
     for (const output of this.#engine.drain()) {
       switch (output.kind) {
@@ -175,6 +186,7 @@ export class CheckDriver implements ServiceHealth {
     this.#runs.set(spec, { end, stop });
   }
 
+  /** Puts the failing checks into this member's tags, with as many names as fit. */
   #publish(failures: readonly FailingChecks[]): void {
     const choice: TagChoice = (fits) => {
       if (!this.#hasWarned && !fits(tagsOf(failures))) {
@@ -186,7 +198,7 @@ export class CheckDriver implements ServiceHealth {
       }
       return tagsOf(failures, fits);
     };
-    // Nobody may be there to hear it, or this member is leaving.
+    // A failure is harmless: the member may be alone, or leaving.
     this.#agent.tags.tell(choice).catch((error: Error) =>
       this.#agent.log("DEBUG", `agent: Telling of checks: ${error.message}`)
     );
@@ -226,7 +238,7 @@ function reportOf(check: Check): CheckReport {
   };
 }
 
-/** @param ms of the monotonic clock */
+/** Formats a time of the monotonic clock as a date and time of the wall clock. */
 function wallText(ms: number): string {
   return timeText(wallMs() - monotonicMs() + ms);
 }

@@ -1,5 +1,6 @@
 /**
- * The checks of this agent, for people and for applications that report by themselves.
+ * The HTTP endpoints of checks: to read them, to run them, and for applications to report their own
+ * health.
  *
  * Source: Consul's HTTP API, "Agent Checks". Its clients call the check of a service
  * `service:ID`.
@@ -23,7 +24,7 @@ import {
   requireOurDatacenter,
 } from "../http/routes/consul.ts";
 
-/** The paths of Consul, and what they say. */
+/** Maps the verbs in Consul's paths to the levels that they report. */
 const REPORTS = { pass: "passing", warn: "warning", fail: "critical" } as const;
 
 export function addEndpoints(app: App): void {
@@ -106,10 +107,12 @@ async function takeReport(
   return { body: "" };
 }
 
+/** The name of our check for the id that a Consul client uses. */
 function nameOf(id: string): string {
   return id.replace(/^service:/, "");
 }
 
+/** Formats a check as Consul's API does. */
 function consulCheck(
   { name, kind, service = "", state, output }: CheckReport,
   node: string,
@@ -118,7 +121,7 @@ function consulCheck(
     Node: node,
     CheckID: name,
     Name: name,
-    // Consul has no state before the first result.
+    // Consul has no "pending" or "starting", so these count as critical.
     Status: LEVELS.find((level) => level === state) ?? "critical",
     Notes: "",
     Output: output,

@@ -1,16 +1,17 @@
 /**
- * The checks of one member as a value: a driver feeds it results and time, runs what it
- * asks for, and tells the others.
+ * The health checks of one member as a state machine without I/O. A driver feeds it results and the
+ * time, and performs its outputs.
  *
  *     replace, handleResult, handleReport, handleTimeout
  *             │
  *             ▼
- *     drain(): run ──▶ the driver runs it once, and brings the result
- *              turn ─▶ a check has another state: for the log
- *              tell ─▶ what others should know: for the tags
+ *     drain(): run ──────────▶ the driver runs a check once, and calls `handleResult`
+ *              stateChanged ─▶ the driver logs the new state
+ *              publish ──────▶ the driver puts the failing checks into the member's tags
  *
- * Telling is a broadcast to the whole cluster. So a check that keeps failing and passing is
- * damped (`alarm.ts`), and there is a budget for all of them. The log has one for each check.
+ * Publishing changes the member's tags, which is a broadcast to the whole cluster. So a flapping
+ * check is damped (`alarm.ts`), and all checks share one rate limit for publishing. The log has a
+ * rate limit for each check.
  */
 
 import { formatDuration } from "../../kit/duration.ts";
@@ -21,11 +22,11 @@ import type { CheckSpec } from "./entry.ts";
 import { type CheckState, LEVELS } from "./report.ts";
 import { ThrottledState } from "./throttled_state.ts";
 
-/** What is wrong with a service, or with the member: the worst level and the checks in it. */
+/** The worst level of one service, or of the whole member, and the checks that have this level. */
 export interface FailingChecks {
   readonly service: string | undefined;
   readonly level: "warning" | "critical";
-  /** Names in the order of the configuration, at least one. */
+  /** The names of the checks, in the order of the configuration. There is at least one. */
   readonly checks: readonly string[];
 }
 
@@ -39,12 +40,12 @@ export type CheckOutput =
   | { readonly kind: "publish"; readonly failures: readonly FailingChecks[] };
 
 export class CheckEngine implements Engine<CheckOutput> {
-  /** Tells the other members, in JSON. */
+  /** The published failures as JSON, for comparison. It limits the rate of broadcasts. */
   readonly #cluster = new ThrottledState<string>("[]");
   readonly #random: Random;
   #checks: readonly Check[] = [];
   #outputs: CheckOutput[] = [];
-  /** When the others were last told what is new, ms. */
+  /** When `#publish` last ran, ms. A hold that ends after this time needs a timer. */
   #publishedMs = -Infinity;
 
   constructor(random: Random) {
@@ -56,7 +57,7 @@ export class CheckEngine implements Engine<CheckOutput> {
     return this.#checks;
   }
 
-  /** Those that stay as they are keep their state. */
+  /** Replaces the checks. A check whose configuration is unchanged keeps its state. */
   replace(specs: readonly CheckSpec[], nowMs: number): void {
     this.#checks = specs.map((spec) => {
       const before = this.#checks.find((each) => each.spec.name === spec.name);
@@ -70,7 +71,7 @@ export class CheckEngine implements Engine<CheckOutput> {
   /**
    * Runs a check now, unless it runs already.
    *
-   * @throws {RangeError} if the application reports by itself
+   * @throws {RangeError} for a TTL check, which has nothing to run
    */
   run(check: Check, nowMs: number): void {
     const { name, target } = check.spec;
@@ -84,14 +85,14 @@ export class CheckEngine implements Engine<CheckOutput> {
     this.#outputs.push({ kind: "run", spec: check.spec });
   }
 
-  /** Takes the result of a run. One of a check that is gone has no effect. */
+  /** Takes the result of a run. It is ignored if the check has been removed or changed since. */
   handleResult(spec: CheckSpec, result: CheckResult, nowMs: number): void {
     const check = this.#checks.find((each) => each.spec === spec);
     if (check !== undefined) this.#observe(check, result, nowMs);
   }
 
   /**
-   * Takes what an application says of itself.
+   * Takes an application's report for its TTL check.
    *
    * @throws {RangeError} if there is no such check, or if the agent runs it
    */
@@ -105,7 +106,11 @@ export class CheckEngine implements Engine<CheckOutput> {
     this.#observe(check, result, nowMs);
   }
 
-  /** @throws {RangeError} if there is no check with this name */
+  /**
+   * Returns the check with this name.
+   *
+   * @throws {RangeError} if there is no such check
+   */
   find(name: string): Check {
     const found = this.#checks.find((each) => each.spec.name === name);
     if (found !== undefined) return found;
@@ -146,6 +151,7 @@ export class CheckEngine implements Engine<CheckOutput> {
     this.#publish(nowMs);
   }
 
+  /** Emits the changes of states and of the published failures, as far as the rate limits allow. */
   #publish(nowMs: number): void {
     this.#publishedMs = nowMs;
     for (const check of this.#checks) {

@@ -24,16 +24,18 @@ import {
 } from "../../kit/options.ts";
 import { MORE_CHECKS } from "../../views/member.ts";
 
+/** An entry as it was read from a configuration file, not yet validated. */
 export type RawCheck = ReadonlyMap<string, JsonRead>;
 
-/** Most checks of an agent. */
+/** The most checks of one agent. */
 export const CHECKS_MAX = 64;
-/** Names stand in tags and commands. */
+/** Names are restricted because they appear in tags and commands. */
 const NAME = /^[\w.-]{1,32}$/;
-/** Shortest pause between two runs, ms. */
+/** The shortest interval and the shortest TTL, ms. */
 const INTERVAL_MS_MIN = 1_000;
-/** Longest time for a run unless given, ms. */
+/** The default timeout of a run, unless the interval is shorter, ms. */
 const TIMEOUT_MS = 5_000;
+/** The longest delay that a timer supports, about 596 hours. */
 const MS_MAX = 2 ** 31 - 1;
 
 const EVERY_KIND = {
@@ -45,6 +47,7 @@ const EVERY_KIND = {
   ),
 };
 
+/** The options of all kinds that the agent runs itself, which excludes TTL checks. */
 const RUNS = {
   ...EVERY_KIND,
   interval: durationOption("Time from one run to the next", 10_000),
@@ -79,7 +82,7 @@ type KindName = keyof typeof CHECK_KINDS;
 
 const KIND_NAMES = Object.keys(CHECK_KINDS) as KindName[];
 
-/** What Consul, Docker and others call these options. */
+/** Maps the option names of Consul, Docker and others to ours, for hints in error messages. */
 const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
   ["args", "exec"],
   ["script", "exec"],
@@ -96,7 +99,7 @@ const OTHER_NAMES: ReadonlyMap<string, string> = new Map([
 export interface HttpTarget {
   readonly kind: "http";
   readonly url: string;
-  /** Such as `200-299,404`. */
+  /** The status codes that pass, such as `200-299,404`. */
   readonly status: string;
   readonly text: string | undefined;
   readonly headers: readonly (readonly [name: string, value: string])[];
@@ -109,25 +112,29 @@ export type CheckTarget =
   | { readonly kind: "tcp"; readonly host: string; readonly port: number }
   /** A program with its arguments, or a command line for the shell. */
   | { readonly kind: "exec"; readonly command: string | readonly string[] }
-  /** The application reports by itself. */
+  /** The application reports its own health, and is critical if it is silent for `ttlMs`. */
   | { readonly kind: "ttl"; readonly ttlMs: number };
 
 export interface CheckSpec {
   readonly name: string;
-  /** The service that it is about; `undefined` for the whole member. */
+  /** The service that the check covers; `undefined` for the whole member. */
   readonly service: string | undefined;
   readonly target: CheckTarget;
   /** From the beginning of a run to that of the next, ms. */
   readonly intervalMs: number;
   readonly timeoutMs: number;
-  /** How many results in a row change the state, for better and for worse. */
+  /** How many consecutive results make the check pass (`rise`) or fail (`fall`). */
   readonly rise: number;
   readonly fall: number;
   /** How long the service may take to start, ms. */
   readonly startMs: number;
 }
 
-/** @param onMistake called for each entry that is left out */
+/**
+ * Reads all entries, and returns the valid ones.
+ *
+ * @param onMistake called for each invalid entry
+ */
 export function readChecks(
   entries: readonly RawCheck[],
   onMistake: (error: SyntaxError, entry: RawCheck) => void,
@@ -145,7 +152,9 @@ export function readChecks(
 }
 
 /**
- * @param others the checks before it
+ * Validates one entry.
+ *
+ * @param others the checks that precede it in the configuration
  * @throws {SyntaxError} for the first mistake, with the name of the check
  */
 export function readCheck(
@@ -202,7 +211,7 @@ function specOf(raw: RawCheck): CheckSpec {
       return {
         ...namesOf(options),
         target: { kind, ttlMs: ttl },
-        // What an application says of itself counts at once.
+        // An application's own report counts at once.
         rise: 1,
         fall: 1,
         intervalMs: ttl,
@@ -300,7 +309,7 @@ function httpTarget(options: OptionsOf<typeof HTTP>): HttpTarget {
     );
   }
   for (const [name, value] of headers) {
-    // Anything else could begin another header, or another request.
+    // Other characters could inject a further header, or a further request.
     if (/^[\w!#$%&'*+.^`|~-]+$/.test(name) && /^[\t\x20-\x7e]*$/.test(value)) {
       continue;
     }
@@ -329,7 +338,10 @@ function hostPort(text: string): { host: string; port: number } {
   );
 }
 
-/** What a check looks at, for everybody. Headers and the query of a URL may be secrets. */
+/**
+ * Describes a target for any reader. It omits the headers and the query of a URL, which may be
+ * secret.
+ */
 export function targetText(target: CheckTarget): string {
   switch (target.kind) {
     case "http":
@@ -345,7 +357,7 @@ export function targetText(target: CheckTarget): string {
   }
 }
 
-/** A URL as everybody may see it: a query often has a token in it. */
+/** Removes the query and the fragment from a URL, because they often contain a token. */
 export function shownUrl(url: string): string {
   return url.replace(/[?#].*/, "");
 }

@@ -1,5 +1,5 @@
 /**
- * Asks a web server once, and judges its answer.
+ * Performs one HTTP check: sends a GET request, and judges the status and the body.
  *
  * A redirect is not followed, because a login page or another machine can be healthy while
  * this service is not.
@@ -13,13 +13,15 @@ import { VERSION } from "../../kit/version.ts";
 import type { HttpAnswer } from "../../net/http_options.ts";
 import { httpGet } from "../../net/http_request.ts";
 
-/** Most of an answer that is read, bytes; a text that must be in it is in this part. */
+/** The most bytes of a body that are read. The option `text` must match within them. */
 const ANSWER_BYTES_MAX = 65_536;
-/** Says that a server is too busy. Consul also takes it for a warning. */
+/** This status means that the server is overloaded. As in Consul, it is a warning. */
 const TOO_MANY_REQUESTS = 429;
 
 /**
- * @param stop closes the connection
+ * Runs the check once.
+ *
+ * @param stop aborts the request and closes the connection
  * @throws {Error} if there is no answer
  */
 export async function checkHttp(
@@ -42,7 +44,7 @@ export async function checkHttp(
           shownBody,
       };
   }
-  // The body of a redirect repeats the whole location.
+  // The body of a redirect is not shown, because it repeats the location with its query.
   const reason = location === undefined
     ? shownBody
     : `, a redirect to ${shownUrl(location)}; checks follow none`;

@@ -1,4 +1,4 @@
-/** Metrics of checks. They exist in agents that have some. */
+/** The metrics of health checks. They are registered only when this part is opened. */
 
 import { counter, gauge, MetricSet } from "../../kit/metrics.ts";
 

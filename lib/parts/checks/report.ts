@@ -1,4 +1,4 @@
-/** What the clients of an agent learn of its checks. */
+/** The report of a check, as the control port and the HTTP API return it. */
 
 import {
   object,
@@ -8,7 +8,7 @@ import {
   type ValueOf,
 } from "../../kit/schema.ts";
 
-/** How well a service is, from good to bad. */
+/** The levels of health, from best to worst. */
 export const LEVELS = ["passing", "warning", "critical"] as const;
 export type Level = typeof LEVELS[number];
 
@@ -17,7 +17,7 @@ export const CHECK = object({
   name: text("Its name in the configuration"),
   service: optional(text("The service that it is about, if it has several")),
   kind: oneOf(["http", "tcp", "exec", "ttl"], "What it looks at"),
-  // `pending`: without a result. `starting`: critical, but it may still need time.
+  // `pending` means no result yet. `starting` means critical, but within the start period.
   state: oneOf(
     ["pending", "starting", ...LEVELS],
     "What others are told, apart from pending",

@@ -1,11 +1,11 @@
-/** What clients can ask about checks, and report for them. */
+/** The control requests that read checks, run them, and report results for them. */
 
 import { slice, str, struct } from "../../wire/record.ts";
 import { json, only } from "../../control/records.ts";
 import { request } from "../../control/request.ts";
 import type { CheckReport } from "./report.ts";
 
-/** Who may set the tag that tells others of checks may also say how they are. */
+/** Reporting a result changes the tag `check`, so it needs the same right as setting that tag. */
 const CHECK_SCOPE = "tags:check";
 
 const checkReports = only("Checks", slice(json<CheckReport>()));
@@ -15,14 +15,14 @@ export const checks = request("checks", {
   scope: "read",
 });
 
-/** Runs a check now, or all if the name is empty. Answers with those that have run. */
+/** Runs one check now, or all if the name is empty. The answer has the checks that ran. */
 export const runChecks = request("run-checks", {
   args: struct({ name: ["Name", str] }),
   answer: checkReports,
   scope: CHECK_SCOPE,
 });
 
-/** What an application says of itself, every few seconds: no change to record. */
+/** An application's report for its TTL check. It is too frequent for the record of changes. */
 export const reportCheck = request("report-check", {
   args: struct({
     name: ["Name", str],

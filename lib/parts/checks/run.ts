@@ -1,4 +1,4 @@
-/** Runs a check once. */
+/** Runs one HTTP, TCP or program check, within its timeout. */
 
 import type { CheckResult } from "./check.ts";
 import { type CheckSpec, targetText } from "./entry.ts";
@@ -15,13 +15,13 @@ import { runScript } from "../handlers/invoke.ts";
 import { connectTcp } from "../../platform/mod.ts";
 import { checkHttp } from "./http.ts";
 
-/** Longest output that is kept, characters. */
+/** The most characters of output that are kept. */
 const OUTPUT_CHARS_MAX = 4_096;
 
 /**
- * Never rejects. What it returns is printable.
+ * Runs a check once. It never rejects: any failure is a critical result with a printable output.
  *
- * @param end ends the run early; its result is then worthless
+ * @param end aborts the run; the result is then meaningless
  */
 export async function runCheck(
   spec: CheckSpec,
@@ -60,7 +60,7 @@ export async function runCheck(
   }
 }
 
-/** The exit status as Nagios and Consul have it. */
+/** As in Nagios and Consul, the exit status 0 passes, 1 is a warning, and any other is critical. */
 const LEVEL_OF_CODE = ["passing", "warning"] as const;
 
 async function checkProgram(
@@ -87,6 +87,7 @@ function printable({ level, output }: CheckResult): CheckResult {
   return { level, output: printableOutput(output) };
 }
 
+/** Makes a service's output safe for terminals and logs, and limits its length. */
 export function printableOutput(text: string): string {
   return cutText(visibleText(text).trim(), OUTPUT_CHARS_MAX);
 }

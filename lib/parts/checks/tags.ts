@@ -1,7 +1,9 @@
 /**
- * The tags by which a member tells others of its failing checks: `check=critical:web+db`,
- * and `check.admin=...` for the service of `port.admin`. `healthOf` in `lib/views/member.ts`
- * reads them.
+ * Encodes failing checks as tags of the member: `check=critical:web+db`, and `check.admin=...` for
+ * the service of `port.admin`. `healthOf` in `lib/views/member.ts` decodes them.
+ *
+ * The tags have only the names of checks, not their output, because each change of a tag is
+ * broadcast to the whole cluster.
  */
 
 import { CHECK_NAMES_MAX, CHECK_TAG, MORE_CHECKS } from "../../views/member.ts";
@@ -10,9 +12,11 @@ import type { FailingChecks } from "./engine.ts";
 type Tags = ReadonlyMap<string, string>;
 
 /**
- * @param fits whether others can be included these tags besides all that they already get
- * @returns the tags with as many names as there is room for; those of warnings go first,
- * then those of services
+ * Returns the tags for these failures. If they are too large, the lists of names are shortened. If
+ * that is not enough, whole tags are dropped: warnings before critical ones, and within a level,
+ * those of single services first.
+ *
+ * @param fits whether these tags fit into the member's metadata beside its other tags
  */
 export function tagsOf(
   failures: readonly FailingChecks[],
@@ -36,7 +40,11 @@ function rankOf({ level, service }: FailingChecks): number {
   return (level === "critical" ? 0 : 2) + (service === undefined ? 0 : 1);
 }
 
-/** @param charsMax of the names; the first is there in any case */
+/**
+ * Formats the value of a tag, such as `critical:web+db`.
+ *
+ * @param charsMax the limit for the names; the first name is kept even if it is longer
+ */
 function valueOf({ level, checks }: FailingChecks, charsMax: number): string {
   let count = checks.length;
   const names = () =>

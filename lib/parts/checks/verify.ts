@@ -11,12 +11,14 @@ import { monotonicMs, pause } from "../../net/clock.ts";
 import type { Verification } from "../part.ts";
 import type { Check, CheckResult } from "./check.ts";
 
-/** Time that a service gets to start, unless `start` of its check is longer, ms. */
+/** How long a service may take to start, unless its check has a longer `start`, ms. */
 const START_MS = 20_000;
-/** Pause between two runs of a check that fails, ms. */
+/** The pause between two runs of a failing check, ms. */
 const RETRY_MS = 1_000;
 
 /**
+ * Waits until each check has passed once, or one has used up its time. A warning counts as passed.
+ *
  * @param run runs a check once
  * @returns why the member is not healthy; `undefined` if all checks pass
  */
@@ -31,7 +33,7 @@ export async function verifyChecks(
 ): Promise<string | undefined> {
   const beganMs = clock.now();
 
-  /** @returns `undefined` if the check passes */
+  /** Runs one check, and returns its problem, or `undefined` if it passes. */
   const problemOf = async (check: Check) => {
     const { name, target, startMs } = check.spec;
     const isReported = target.kind === "ttl";

@@ -1,4 +1,4 @@
-/** What will go wrong with checks although the agent can start. */
+/** Finds checks that are valid, so that the agent starts, but that will not work as intended. */
 
 import { metaOf } from "../../serf/member/tags.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
@@ -8,17 +8,17 @@ import { quoteForShell } from "../../kit/shell_words.ts";
 import { systemErrorText } from "../../net/system_error.ts";
 import { scriptProblem } from "../handlers/script_problems.ts";
 
-/** The settings that say what a member tells of its checks. */
+/** The settings that determine the checks, and whether their tags fit. */
 export type CheckedSettings = ChecksSettings & {
   readonly protocolVersion: number;
   readonly tags: ReadonlyMap<string, string>;
 };
 
-/** @returns warnings, each a sentence without its period */
+/** Returns the warnings, each a sentence without its period. */
 export async function checkWarnings(
   { checks: entries, protocolVersion, tags }: CheckedSettings,
 ): Promise<readonly string[]> {
-  // Resolving the settings reports the mistakes.
+  // Invalid entries are skipped here, because they are reported when the settings are resolved.
   const checks = readChecks(entries, () => {});
   const warnings: string[] = [];
   for (const { name, service, target } of checks) {
@@ -37,6 +37,7 @@ export async function checkWarnings(
       );
     }
   }
+  // The tags must also fit in the worst case, in which all checks fail at once.
   const all = Map.groupBy(checks, ({ service }) => service);
   const checkTags = tagsOf([...all].map(([service, some]) => ({
     service,
@@ -53,6 +54,7 @@ export async function checkWarnings(
   return warnings;
 }
 
+/** Returns why a check can never pass: its program cannot run, or its CA file cannot be read. */
 async function problemOf(
   target: CheckSpec["target"],
 ): Promise<string | undefined> {

@@ -1,6 +1,7 @@
 /**
- * Finds agents on the local network (`-discover NAME`): asks every minute, and answers others.
- * The node joins those that it does not know (`serf/member/finder.ts`).
+ * Finds agents on the local network by multicast DNS (`-discover NAME`). It sends a query every
+ * minute, and answers the queries of other agents. The node joins each address that it does not
+ * know yet (`serf/member/finder.ts`).
  *
  * Source: serf, `mdns.go`.
  */
@@ -15,7 +16,7 @@ import { reportError } from "../../platform/mod.ts";
 import type { LoadedPart, OpenPart, PartAgent } from "../part.ts";
 import type { DiscoverySettings } from "./part.ts";
 
-/** Pause between two questions, ms. */
+/** The pause between two queries, ms. */
 const POLL_INTERVAL_MS = 60_000;
 /** How long answers to a question are collected, ms. */
 const POLL_WAIT_MS = 1_000;
@@ -28,16 +29,17 @@ interface DiscoveringAgent extends PartAgent {
 
 export interface DiscoveryOptions extends MdnsOptions {
   readonly service: DiscoveredService;
-  /** Called with each address that answers, at each question, also with our own. */
+  /** Called at each query with every address that answers, including our own. */
   onFound(address: string): void;
   log(level: LogLevel, text: string): void;
+  /** Called when a query was not answered because of the rate limit. */
   onRefused(): void;
   /** Shorter times for tests, ms. */
   readonly pollIntervalMs?: number;
   readonly pollWaitMs?: number;
 }
 
-/** Answers no question. */
+/** A placeholder service, with which `-check` tests whether the sockets can be opened. */
 const NO_SERVICE = { cluster: "", instance: "", hostName: "", ip: "", port: 0 };
 
 export const part: LoadedPart<Settings, DiscoveringAgent> = {
@@ -45,7 +47,7 @@ export const part: LoadedPart<Settings, DiscoveringAgent> = {
   readers: {
     async mdnsInterface(settings) {
       const { mdnsInterface: name } = settings;
-      // The merge has reported an interface that does not exist.
+      // An unknown interface has already been reported when the settings were merged.
       if (name !== "" && interfaceAddresses(name) === undefined) return;
       (await answerMdns(NO_SERVICE, networkOf(settings))).close();
     },
@@ -73,7 +75,7 @@ async function discoverFor(
       instance,
       hostName: Deno.hostname(),
       port,
-      // The machine may get another one.
+      // This is a getter because the address of the machine may change.
       get ip() {
         return agent.advertised.host;
       },
@@ -93,7 +95,11 @@ function networkOf(settings: Settings): MdnsOptions {
   };
 }
 
-/** @throws {Error} if it cannot listen for questions */
+/**
+ * Starts to answer and to send queries, until the result is disposed.
+ *
+ * @throws {Error} if it cannot listen for queries
+ */
 export async function discover(
   options: DiscoveryOptions,
 ): Promise<AsyncDisposable> {

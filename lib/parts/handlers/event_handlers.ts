@@ -6,12 +6,12 @@
  *     event ──────▶┼─▶ own lane of handler 3 ─▶ 1 event at a time
  *                  └─▶ own lane of handler 4 ─▶ up to 8 events at a time
  *
- * Handlers without options share a lane, so a script that hangs delays the others there. A
- * handler with any option has its own lane. Lanes do not wait for each other; `lane.ts` says
- * how many events may wait, and which are lost. A handler with the option `resume` gets its
- * events from the journal instead (`resumed_handlers.ts`).
+ * A lane is a queue of events with its own workers. Handlers without options share one lane, so a
+ * script that hangs delays the others there. A handler with any option has its own lane. Lanes do
+ * not wait for each other; `lane.ts` says how many events may wait, and which are lost. A handler
+ * with the option `resume` reads its events from the journal instead (`resumed_handlers.ts`).
  *
- * If the asker of a query wants results, it is also told of failures, with standard error apart
+ * If the sender of a query asked for results, it also gets failures, and standard error separately
  * (`pending_result.ts`).
  *
  * `handle` never waits and never fails, so scripts cannot delay gossip or the control port.
@@ -51,13 +51,13 @@ import { runScript } from "./invoke.ts";
 
 /** The exit codes of a shell that could not execute, or find, a command. */
 const NOT_RUN_CODES = [126, 127];
-/** Colours, and what else a terminal does not show as text. */
+/** Matches escape sequences, such as colours, and other control characters. */
 const TERMINAL_CONTROLS =
   // deno-lint-ignore no-control-regex
   /\x1b(\[[\x30-\x3f]*[\x20-\x2f]*[\x40-\x7e]|[^[])|[\x00-\x08\x0b\x0c\x0e-\x1f\x7f]/g;
-/** How long handlers may take after a leave, ms. */
+/** How long `finishSoon` waits for the handlers after a leave, ms. */
 const FINISH_MS_MAX = 3_000;
-/** Longest line of a script in a message, in characters. */
+/** The most characters of a script's output that an error message quotes. */
 const LINE_MAX = 200;
 
 export const HANDLER_METRICS = new MetricSet({
@@ -74,40 +74,48 @@ export const HANDLER_METRICS = new MetricSet({
 export interface EventHandlersOptions {
   readonly handlers: readonly EventHandler[];
   log(level: LogLevel, text: string): void;
+  /** Returns the present name and tags of this member. */
   self(): SelfFacts;
-  /** @throws {Error} with the reason if that is impossible */
+  /**
+   * Sends the response to a query.
+   *
+   * @throws {Error} if it cannot be sent, for example because it is too large or too late
+   */
   respond(query: QueryEvent, payload: Uint8Array): void;
-  /** Tells an asker that wants results how its query goes. */
+  /** Reports the progress or the outcome of a query whose sender asked for results. */
   report?(query: QueryEvent, progress: "running" | Outcome): void;
   /** Whether a program at one of the agent's ports may answer the query. */
   hasResponder?(query: QueryEvent): boolean;
   readonly metrics: Metrics;
   /**
-   * The standard input of a script, `handlerInput` unless given.
+   * Provides the standard input of a script. The default is `handlerInput`.
    *
-   * @param isLogged whether it is from the journal, so that its body may not be here yet
-   * @returns `undefined` if it is lost, which is logged; the script does not run
+   * @param isLogged whether the event comes from the journal, so that its pushed body may not have
+   * arrived yet
+   * @returns `undefined` if the input is lost. The callee logs that, and the script does not run
    */
   inputOf?(
     event: ScriptEvent,
     isLogged: boolean,
   ): Promise<Uint8Array | undefined>;
-  /** For handlers that resume. Without it, they run as others do. */
+  /** What handlers with the option `resume` need. Without it, they run in ordinary lanes. */
   readonly resuming?: Pick<ResumingOptions, "journal" | "folder">;
-  /** For tests. */
+  /** Replaces the execution of scripts in tests. */
   readonly run?: typeof runScript;
 }
 
 export interface HandlerResult {
   readonly output: Uint8Array;
-  /** With the last line of the output, or a better reason. Absent if it was successful. */
+  /**
+   * Why the script failed: its status, and its last line or a diagnosis. Absent after a success.
+   */
   readonly failure?: string;
 }
 
 /** One run of a script. */
 interface Run extends HandlerResult {
   readonly end: ProgramEnd;
-  /** Only if it was kept apart from the output. */
+  /** Standard error, if it was captured separately from the output. */
   readonly stderr: Uint8Array | undefined;
 }
 
@@ -115,11 +123,11 @@ interface RunOptions {
   /** The cursor of an event from the journal. */
   readonly id?: string;
   readonly killSignal?: AbortSignal | undefined;
-  /** Whether the output is for a result: longer, and with standard error apart. */
+  /** Whether the output becomes a query result, which has a larger limit and a separate stderr. */
   readonly isForResult?: boolean;
 }
 
-/** Handlers whose events wait together. */
+/** The handlers that share one queue of events. */
 interface Lane {
   handlers: readonly EventHandler[];
   readonly queue: HandlerLane<SerfEvent>;
@@ -129,11 +137,14 @@ export class EventHandlers {
   readonly #options: EventHandlersOptions;
   readonly #counts: InstrumentsOf<typeof HANDLER_METRICS>;
   readonly #stopping = new AbortController();
+  /** The pipes that background jobs of finished scripts still hold open. */
   readonly #leftovers = new Leftovers();
+  /** The scripts about whose background jobs we have warned since the last reload. */
   readonly #loggedJobs = new Set<string>();
+  /** The results that are being collected, by their query. */
   readonly #pending = new WeakMap<SerfEvent, PendingResult>();
   readonly #shared = this.#newLane([], "the event handlers");
-  /** Each has one handler. */
+  /** The lanes of handlers with options, one for each handler. */
   #own: readonly Lane[] = [];
   readonly #resumed: ResumedHandlers | undefined;
   #handlers: readonly EventHandler[] = [];
@@ -170,11 +181,11 @@ export class EventHandlers {
   }
 
   /**
-   * Runs the handlers that match the event until one fails, beside all lanes, so that a long
-   * run does not delay the handlers of other events.
+   * Runs the matching handlers one after another until one fails, and waits for them. They run
+   * outside of all lanes, so that a long run, such as a deploy, does not delay other events.
    *
-   * @param killSignal kills the one that runs
-   * @returns the output of the last one, and why it has failed if it has
+   * @param killSignal kills the script that is running
+   * @returns the output of the last script, and its failure if it failed
    */
   async perform(
     event: SerfEvent,
@@ -222,7 +233,7 @@ export class EventHandlers {
     return describeHandlers(this.#handlers);
   }
 
-  /** Takes no more events, and waits until the scripts have handled the others. */
+  /** Stops accepting events, and waits until the scripts have handled the queued ones. */
   async finish(): Promise<void> {
     await (this.#haveFinished ??= Promise.all([
       ...[this.#shared, ...this.#own].map(({ queue }) => queue.finish()),
@@ -231,8 +242,8 @@ export class EventHandlers {
   }
 
   /**
-   * The same for a moment, after a leave. Our own `member-leave` is among what waits for
-   * handlers, and may take this machine out of a balancer.
+   * Works like `finish`, but waits at most 3 s. It is used after a leave: our own `member-leave` is
+   * among the queued events, and its handler may take this machine out of a load balancer.
    */
   async finishSoon(): Promise<void> {
     let cancelLimit = () => {};
@@ -246,9 +257,10 @@ export class EventHandlers {
   }
 
   /**
-   * Stops handling events. Running scripts continue, unread.
+   * Drops the queued events. Running scripts are not killed, but their output is no longer read.
    *
-   * @returns fulfilled when no handler reads the journal any more, after it was closed
+   * @returns a promise that resolves when no handler reads the journal any more. A handler that is
+   * waiting for records ends only when the journal is closed
    */
   async stop(): Promise<void> {
     for (const { queue } of [this.#shared, ...this.#own]) queue.close();
@@ -260,7 +272,11 @@ export class EventHandlers {
 
   // --- Inside ---------------------------------------------------------------
 
-  /** @param lanes how many lanes get the query */
+  /**
+   * Starts to collect the result of a query, or reports at once that it has no handler.
+   *
+   * @param lanes how many lanes get the query
+   */
   #beginResult(query: QueryEvent, lanes: number): void {
     const { report, hasResponder } = this.#options;
     if (lanes === 0) {
@@ -268,14 +284,18 @@ export class EventHandlers {
       return;
     }
     const end = (outcome: Outcome) => {
-      // Scripts that the agent has abandoned may still succeed, or fail.
+      // During a shutdown the outcome is unknown, because abandoned scripts keep running.
       if (!this.#stopping.signal.aborted) report?.(query, outcome);
     };
     this.#pending.set(query, new PendingResult(lanes, end));
     report?.(query, "running");
   }
 
-  /** @param label what the events wait for, as a log line says it */
+  /**
+   * Creates a lane with the options of its first handler.
+   *
+   * @param label names the lane in log lines
+   */
   #newLane(handlers: readonly EventHandler[], label: string): Lane {
     const { concurrency = 1, onFull = "wait" } = handlers[0]?.own ?? {};
     const lane: Lane = {
@@ -322,7 +342,11 @@ export class EventHandlers {
     }
   }
 
-  /** @returns `undefined` if the agent ends before the script */
+  /**
+   * Runs one script, records its duration, and logs a failure.
+   *
+   * @returns `undefined` if its input is lost, or if the agent shuts down before the script ends
+   */
   async #run(
     { script, own }: EventHandler,
     event: ScriptEvent,
@@ -391,7 +415,7 @@ export class EventHandlers {
     }
   }
 
-  /** Logs it once for each script. */
+  /** Warns, once for each script, that a background job holds its output open. */
   #logJob(script: string): void {
     if (this.#loggedJobs.has(script)) return;
     this.#loggedJobs.add(script);
@@ -406,10 +430,10 @@ export class EventHandlers {
   }
 }
 
-/** The last line that a script has printed, as far as a message has room for it. */
+/** The last line of a script's output, without control characters and shortened for a message. */
 export function lastLineOf(output: Uint8Array): string {
   const text = utf8Text(output).replace(TERMINAL_CONTROLS, "").trimEnd();
-  // Programs that show their progress write over their line.
+  // A carriage return also ends a line, because progress bars use it to overwrite theirs.
   return cutText(text.split(/[\r\n]/).at(-1) ?? "", LINE_MAX);
 }
 

@@ -14,9 +14,10 @@ import type { Member } from "../../serf/member/member.ts";
 
 const NEWLINE = utf8Bytes("\n");
 
-/** An event with all that scripts are told. It may be from the journal. */
+/** An event as a script gets it, either live or from the journal. */
 export type ScriptEvent = RecordedEvent["event"] | QueryEvent;
 
+/** What a script learns about the member that runs it. */
 export type SelfFacts = Pick<Member, "name" | "tags">;
 
 /**
@@ -48,6 +49,7 @@ export function handlerEnvironment(
   return variables;
 }
 
+/** The standard input of a script for an event. */
 export function handlerInput(event: ScriptEvent): Uint8Array {
   if ("members" in event) {
     return utf8Bytes(event.members.map(memberLine).join(""));
@@ -65,13 +67,13 @@ function memberLine(
   return `${fields.map(escapeField).join("\t")}\n`;
 }
 
-/** Escapes tabs and newlines only, not even backslashes, as in the original. */
+/** Escapes only tabs and newlines. As in HashiCorp's Serf, backslashes stay as they are. */
 function escapeField(text: string): string {
   return text.replaceAll("\t", "\\t").replaceAll("\n", "\\n");
 }
 
 /**
- * The variable name for a tag, with one character for each of the tag.
+ * The name of the variable for a tag. Each character of the tag gives exactly one character.
  *
  * JavaScript turns some letters into two upper-case ones, such as the German
  * sharp s. Go does not, but the result is `_` either way.

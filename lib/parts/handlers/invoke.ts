@@ -2,11 +2,11 @@
  * Runs the script of a handler once, in the shell of the system. `net/program.ts` has the
  * rules for its time limit and its background jobs.
  *
- * Standard output and standard error share one pipe, which keeps their order, unless the
- * caller wants them apart. Deno can only make two pipes, so the shell joins them before it runs
- * the script, on the same line, which keeps the line numbers in its messages. If the shell
- * cannot parse that line, its message comes through the second pipe. On Windows we read both
- * pipes, in the order in which the bytes arrive.
+ * Standard output and standard error share one pipe, which keeps their order, unless the caller
+ * wants them separately. Deno can only create two pipes, so the shell joins them with `exec 2>&1`.
+ * That command stands on the script's first line, so the line numbers in the shell's messages stay
+ * right. If the shell cannot parse that line, its message comes through the second pipe. On Windows
+ * we read both pipes, in the order in which the bytes arrive.
  *
  * Source: serf, `cmd/serf/command/agent/invoke.go`.
  */
@@ -24,7 +24,7 @@ export interface Invocation extends RunOptions {
   readonly input: Uint8Array;
 }
 
-/** Never rejects. */
+/** Runs a script and waits for its end. It never rejects; a failure is in the result. */
 export function runScript(
   { script, ...options }: Invocation,
 ): Promise<ProgramResult> {

@@ -5,9 +5,10 @@
  *                  │
  *                  └─ full: see below
  *
- * `push` never waits, so a lane that falls behind must lose events at some point:
+ * `push` never waits, so that no script can stall gossip or the control port. A lane that falls
+ * behind must therefore lose events at some point:
  *
- * | rule          | room for | when it is full                  |
+ * | rule          | capacity | when it is full                  |
  * | ------------- | -------- | -------------------------------- |
  * | `wait`        | 1,024    | the oldest waiting event is lost |
  * | `drop`        | 64       | the new event is lost            |
@@ -20,23 +21,24 @@ import { errorDetails } from "../../kit/error_details.ts";
 import { reportError } from "../../platform/mod.ts";
 import type { OnFull } from "./spec.ts";
 
-/** Events that may wait with `drop` and `drop-oldest`. */
+/** The capacity of the queue with the rules `drop` and `drop-oldest`. */
 export const WAITING_MAX = 64;
-/** Events that may wait with `wait`. */
+/** The capacity of the queue with the rule `wait`. */
 export const WAITING_HARD_MAX = 1_024;
-/** Shortest time between two lines about lost events, ms. */
+/** The shortest time between two warnings about lost events, ms. */
 const WARNING_INTERVAL_MS = 1_000;
 
 export interface LaneOptions<T> {
   readonly concurrency: number;
   readonly onFull: OnFull;
-  /** What the events wait for, as a log line says it. */
+  /** Names the lane in log lines, such as "the event handlers". */
   readonly label: string;
-  /** Handles one event; must not reject. */
+  /** Handles one event. A rejection is logged, and the lane goes on. */
   run(event: T): Promise<void>;
   warn(text: string): void;
+  /** Called for each event that is lost because the queue is full. */
   onLost?(): void;
-  /** Called for each event that will not be handled: a lost one, or one of a closed lane. */
+  /** Called for each event that will not be handled, because the queue is full or closed. */
   onSkipped?(event: T): void;
   now(): number;
 }
@@ -47,7 +49,7 @@ export class HandlerLane<T> {
   #running = 0;
   #isClosed = false;
   #onIdle: (() => void) | undefined;
-  /** Lost events that were not logged yet. */
+  /** The number of lost events that have not been logged yet. */
   #unlogged = 0;
   #quietUntilMs = -Infinity;
 
@@ -55,6 +57,7 @@ export class HandlerLane<T> {
     this.#options = options;
   }
 
+  /** Starts to handle an event, or queues it, or drops an event if the queue is full. */
   push(event: T): void {
     const { concurrency, onSkipped } = this.#options;
     if (this.#isClosed) onSkipped?.(event);
@@ -64,7 +67,11 @@ export class HandlerLane<T> {
     else onSkipped?.(event);
   }
 
-  /** Ignores new events. @returns fulfilled when the others are handled, or dropped by `close` */
+  /**
+   * Stops accepting events.
+   *
+   * @returns a promise that resolves when the remaining events are handled, or dropped by `close`
+   */
   finish(): Promise<void> {
     this.#isClosed = true;
     return new Promise((resolve) => {
@@ -81,7 +88,7 @@ export class HandlerLane<T> {
     }
   }
 
-  /** One of the concurrent loops, which ends when no event waits. */
+  /** Handles events one after another until the queue is empty. Several workers may run at once. */
   async #runWorker(first: T): Promise<void> {
     this.#running++;
     let event: T | undefined = first;
@@ -98,6 +105,7 @@ export class HandlerLane<T> {
     if (this.#running === 0) this.#onIdle?.();
   }
 
+  /** Applies the rule for a full queue, and returns whether the new event may be queued. */
   #makeSpace(): boolean {
     const { onFull, onLost, onSkipped, now } = this.#options;
     const capacity = onFull === "wait" ? WAITING_HARD_MAX : WAITING_MAX;

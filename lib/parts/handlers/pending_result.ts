@@ -1,9 +1,9 @@
 /**
- * Sums up the runs of all handlers of one query, for an asker that wants results.
+ * Combines the runs of all handlers of one query into one result, for `serf query -results`.
  *
- * The handlers run as for any query, in their lanes. The result is there when the last lane is
+ * The handlers run in their lanes, as for any query. The result is reported when the last lane is
  * done with the query. It has the outputs of all runs in the order in which they ended, and the
- * first failure.
+ * state of the first failed run, if any.
  */
 
 import { concatBytes } from "../../kit/bytes.ts";
@@ -24,7 +24,7 @@ export class PendingResult {
     this.#runs.push(run);
   }
 
-  /** A lane has run its handlers, or has dropped the query. */
+  /** Notes that one lane has run its handlers, or has dropped the query. */
   endLane(): void {
     if (--this.#lanesLeft > 0) return;
     const runs = this.#runs;

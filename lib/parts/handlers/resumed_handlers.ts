@@ -1,15 +1,15 @@
 /**
- * Handler scripts that continue after a restart of the agent.
+ * Runs the handlers with the option `resume`, which continue after a restart of the agent.
  *
- *     journal ──▶ events after the place of handler a ──▶ its script      DIR/handler-a
- *         └─────▶ events after the place of handler b ──▶ its script      DIR/handler-b
+ *     journal ──▶ events after the bookmark of handler a ──▶ its script      DIR/handler-a
+ *         └─────▶ events after the bookmark of handler b ──▶ its script      DIR/handler-b
  *
- * The journal on disk is the queue. So no event waits in memory, and a slow script can fall
- * behind as far as the journal goes back. Each script gets one event after another.
+ * The journal, the event log on disk, is their queue. No event waits in memory, and a slow script
+ * can fall behind as far as the journal reaches back. Each script gets one event at a time.
  *
- * The place of a handler is saved before its script is begun, and when it has ended. If the
- * agent ends in between, the event is repeated in its next run, at most `TRIES_MAX` times: the
- * script may itself be what ends the agent, for instance by a reboot.
+ * A handler's bookmark is saved before its script starts and after it ends. If the agent ends in
+ * between, the event is delivered again after the restart, but at most `TRIES_MAX` times in all:
+ * the script itself may be what ends the agent, for instance by a reboot.
  */
 
 import { pathIn } from "../../net/disk/paths.ts";
@@ -28,18 +28,19 @@ import type { ScriptEvent } from "./input.ts";
 import type { EventHandler } from "./spec.ts";
 
 const TRIES_MAX = 3;
-/** Older events are not handled, ms: an old order to deploy or to restart may do harm. */
+/** Events older than this are skipped, ms. A stale order to deploy or to restart may do harm. */
 const AGE_MAX_MS = 24 * 3_600_000;
-/** Longest wait for new records, ms. */
+/** How long one read of the journal waits for new records, ms. */
 const WAIT_MS = 60_000;
-/** Records that are read together, since a page may cost reading a whole segment. */
+/** The number of records in one read. It is large, because each read may scan a whole segment. */
 const PAGE_SIZE = 512;
-/** Pause between notes of the place while no event is for the script, ms. */
+/** How often the bookmark is saved while no event matches the handler, ms. */
 const IDLE_SAVE_INTERVAL_MS = 60_000;
 
 const FILE_PREFIX = "handler-";
-/** Not a temporary one, which may be about to be renamed. */
+/** Matches the name of a bookmark, but not of a temporary file that is about to be renamed. */
 const BOOKMARK_FILE = /^handler-[\w-]+$/;
+/** Matches the content of a bookmark: the cursor, the number of tries, and padding. */
 const BOOKMARK_TEXT = /^([0-9a-f]{8}-\d{1,15}) (\d) *\n$/;
 const BOOKMARK_LENGTH = 32;
 
@@ -47,21 +48,23 @@ export interface ResumingOptions {
   readonly journal: Journal;
   readonly folder: string;
   /**
-   * @param id the cursor of the event; the script gets it, to recognise a repetition
-   * @returns whether the script has ended; if not, the agent ends before it
+   * Runs the script of a handler for one event.
+   *
+   * @param id the cursor of the event. The script gets it, so that it can recognize a repetition
+   * @returns false if the agent shuts down before the script has ended
    */
   run(handler: EventHandler, event: ScriptEvent, id: string): Promise<boolean>;
   log(level: LogLevel, text: string): void;
-  /** For events that a script never saw. */
+  /** Called with the number of events that a script will never get. */
   onLost(count: number): void;
 }
 
 export class ResumedHandlers {
   readonly #options: ResumingOptions;
   #handlers: ReadonlyMap<string, EventHandler> = new Map();
-  /** Those that read the journal, until they have ended. */
+  /** The loop of each handler that is reading the journal, by the handler's name. */
   readonly #running = new Map<string, Promise<void>>();
-  /** Their bookmarks, once these are read. */
+  /** The bookmarks of these loops, once they have been read. */
   readonly #bookmarks = new Map<string, Bookmark>();
   #onProgress: () => void = () => {};
   #isStopped = false;
@@ -71,8 +74,8 @@ export class ResumedHandlers {
   }
 
   /**
-   * Replaces the handlers. One whose name stays continues where it is. The place of a name
-   * that is gone is forgotten, so that nothing old is repeated when the name is used again.
+   * Replaces the handlers. A handler whose name stays continues at its bookmark. The bookmark of a
+   * removed name is deleted, so that old events are not replayed if the name is used again.
    */
   replace(handlers: readonly EventHandler[]): void {
     this.#handlers = new Map(
@@ -101,20 +104,23 @@ export class ResumedHandlers {
   }
 
   /**
-   * No further script begins.
+   * Prevents further scripts from starting.
    *
-   * @returns fulfilled when no handler reads the journal any more, after it was closed
+   * @returns a promise that resolves when all loops have ended. A loop that is waiting for records
+   * ends only when the journal is closed
    */
   async stop(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#running.values());
   }
 
+  /** The present handler of this name; `undefined` if it was removed or the agent is stopping. */
   #handlerOf(name: string): EventHandler | undefined {
     const isEnding = this.#isStopped || this.#options.journal.isClosed;
     return isEnding ? undefined : this.#handlers.get(name);
   }
 
+  /** The loop of one handler: reads the journal from its bookmark on, and runs its script. */
   async #follow(name: string): Promise<void> {
     const { journal, folder } = this.#options;
     let savedMs = -Infinity;
@@ -154,7 +160,7 @@ export class ResumedHandlers {
     }
   }
 
-  /** The next records; after an error, those that come from now on. */
+  /** Reads the next records. After an error it skips to the end of the journal. */
   async #read(
     handler: EventHandler,
     since: string,
@@ -178,7 +184,11 @@ export class ResumedHandlers {
     }
   }
 
-  /** @returns whether the event is done; if not, the agent ends */
+  /**
+   * Runs the script for an event, unless the event is too old or has been tried too often.
+   *
+   * @returns whether the event is done; false means that the agent is shutting down
+   */
   async #handle(
     { id, atMs, event }: RecordedEvent,
     handler: EventHandler,
@@ -231,31 +241,34 @@ export class ResumedHandlers {
         .filter(({ name }) => BOOKMARK_FILE.test(name))
         .map(({ name }) => name.slice(FILE_PREFIX.length));
     } catch {
-      // The journal complains about a folder that is gone.
+      // If the folder is gone, the journal logs that.
       return [];
     }
   }
 
-  /** At once, so that a new handler of this name does not find the file. */
+  /**
+   * Deletes an unused bookmark. It is synchronous, so that a new handler of this name cannot find
+   * it.
+   */
   #forgetUnused(name: string): void {
     if (this.#handlers.has(name) || this.#running.has(name)) return;
     try {
       Deno.removeSync(pathIn(this.#options.folder, FILE_PREFIX + name));
     } catch {
-      // It is gone, or the disk fails, which the log has said.
+      // The file is already gone, or the disk is failing, which is logged elsewhere.
     }
   }
 }
 
 /**
- * How far a handler has come; a small file.
+ * A small file that records how far a handler has come in the journal.
  *
- * It is written twice for each event, so it is overwritten in place, which costs about a
- * hundredth of starting a script. It always has the same length, and the system writes it as a
- * whole, so a crash of the agent leaves either the old place or the new one.
+ * It is written twice for each event, so it is overwritten in place, which costs about a hundredth
+ * of starting a script. It always has the same length and takes one write, so a crash of the agent
+ * leaves either the old position or the new one.
  *
- * Releases that cannot read it take it for a new one, and lose the events that wait. So its
- * form must stay, or its name must change. Its format is that of the file `runs`.
+ * A release that cannot read the file loses the waiting events. So the format must stay, or the
+ * file name must change. The journal's file `runs` records the version of the format.
  */
 class Bookmark {
   readonly #path: string;
@@ -269,11 +282,11 @@ class Bookmark {
   }
 
   /**
-   * Reads a bookmark, or makes one. If a new one cannot be written, `save` reports it.
+   * Reads a bookmark, or creates one. If a new one cannot be written, `save` reports that later.
    *
-   * @param begin the cursor if there is none yet
-   * @throws {Error} if there is one that cannot be read: the events that wait would be lost
-   * with a later bookmark, and repeated with an earlier one
+   * @param begin the cursor of a new bookmark
+   * @throws {Error} if an existing bookmark cannot be read. We do not guess: a later position would
+   * lose events, and an earlier one would repeat them
    */
   static async open(path: string, begin: string): Promise<Bookmark> {
     let text: string;
@@ -314,7 +327,7 @@ class Bookmark {
 
   async save(): Promise<void> {
     const options = { write: true, create: true, mode: MODE };
-    // Each time, because somebody may have deleted it.
+    // The file is opened for each save, because somebody may have deleted it.
     using file = await Deno.open(this.#path, options);
     await writeAll(file, this.#bytes);
   }

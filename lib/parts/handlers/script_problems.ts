@@ -1,26 +1,27 @@
 /**
- * Says why the script of a handler cannot run, before or after it has been tried.
+ * Diagnoses why the script of a handler cannot run, both at the start of the agent and after a
+ * failed run.
  *
- * A script is a command line for a shell. Only its first word is judged, and only if that
- * is the whole path of a file: anything else depends on the shell.
+ * A script is a command line for a shell. We examine only its first word, and only if that is an
+ * absolute path, because the meaning of anything else depends on the shell.
  */
 
 import { parseEventFilters } from "../../control/event_filter.ts";
 import { type HandlerEntry, handlerObject } from "./spec.ts";
 
-/** A path without anything that a shell would replace, alone or in quotes. */
+/** Matches a leading absolute path, bare or quoted, in which a shell would expand nothing. */
 const FIRST_PATH =
   /^\s*(?:"(\/[^"$`\\]+)"|'(\/[^']+)'|(\/[\w@%+=:,./-]+))(?=[\s;&|<>]|$)/;
-/** More than the first line of a script, bytes. Linux reads 256 of it. */
+/** How much of a script is read to find its `#!` line, bytes. Linux itself reads 256. */
 const HEAD_BYTES = 512;
 const BYTE_ORDER_MARK = "\ufeff";
 
-/** What will go wrong with handlers, each a sentence without its period. */
+/** Returns warnings about handlers that will not work, each a sentence without its period. */
 export async function handlerWarnings(
   entries: readonly HandlerEntry[],
 ): Promise<string[]> {
   const warnings = new Set<string>();
-  // Many handlers may have the same one.
+  // Each script is examined once, even if many handlers use it.
   const scripts = new Set<string>();
   for (const entry of entries) {
     const { filter = "", script } = handlerObject(entry);
@@ -52,13 +53,13 @@ export async function handlerWarnings(
   return [...warnings];
 }
 
-/** Whether a command begins as only a filter does: `user:deploy:/etc/x.sh`. */
+/** Whether a command looks like a filter whose `=` was forgotten: `user:deploy:/etc/x.sh`. */
 function isFilter(script: string): boolean {
   return /^(user:|query:|member-)/.test(script) &&
     parseEventFilters(script.split(/[\s:,]/, 1)[0] as string) !== undefined;
 }
 
-/** @returns `undefined` if nothing is certain */
+/** Returns why a script cannot run; `undefined` if it can, or if we cannot be sure. */
 export async function scriptProblem(
   script: string,
 ): Promise<string | undefined> {
@@ -71,7 +72,7 @@ export async function scriptProblem(
     if (((mode ?? 0) & 0o111) === 0) {
       return `${path} is not executable; chmod +x makes it so`;
     }
-    // A program need not be readable, if it may be executed.
+    // A binary that everybody may execute need not be readable, so a failed read proves nothing.
     const isProgram = ((mode ?? 0) & 0o001) !== 0;
     return await shebangProblem(path).catch((error) => {
       if (isProgram) return undefined;
@@ -82,12 +83,12 @@ export async function scriptProblem(
     if (error instanceof Deno.errors.PermissionDenied) {
       return `this user may not run ${path}`;
     }
-    // The agent has given up the right to read files.
+    // The agent may have dropped its Deno permission to read files, so it cannot tell.
     return undefined;
   }
 }
 
-/** What is wrong with the line that names the interpreter. */
+/** Returns what is wrong with the `#!` line of a script, if anything. */
 async function shebangProblem(path: string): Promise<string | undefined> {
   const bytes = new Uint8Array(HEAD_BYTES);
   const file = await Deno.open(path);

@@ -10,8 +10,8 @@
  * text form has no options, because everything after the first `=` is the
  * script.
  *
- * Source: serf, `cmd/serf/command/agent/event_handler.go` (ParseEventScript)
- * and `command.go` (readConfig) for the text form and its complaint.
+ * Source: serf, `cmd/serf/command/agent/event_handler.go` (ParseEventScript) and `command.go`
+ * (readConfig) for the text form and its error message.
  */
 
 import { parseDuration } from "../../kit/duration.ts";
@@ -27,16 +27,16 @@ import {
 const ON_FULL = ["wait", "drop", "drop-oldest"] as const;
 export type OnFull = typeof ON_FULL[number];
 
-/** Scripts of one handler that run at the same time. */
+/** The most scripts of one handler that may run at the same time. */
 const CONCURRENCY_MAX = 64;
-/** Part of a file's name. */
+/** The name in `resume` is restricted because it becomes part of a file name. */
 const RESUME_NAME = /^[\w-]{1,64}$/;
 
-/** A handler as an object in a configuration file, whose types are checked. */
+/** A handler as an object in a configuration file. Its types have been checked, its values not. */
 export interface HandlerObject {
-  /** As in the text form; absent or empty for all events. */
+  /** The filter as in the text form; absent or empty for all events. */
   readonly filter?: string;
-  /** Not empty; may contain `=`. */
+  /** The command line. It is not empty, and may contain `=`. */
   readonly script: string;
   /** Time after which the script is killed with all its processes: `30s`. */
   readonly timeout?: string;
@@ -47,22 +47,23 @@ export interface HandlerObject {
   readonly concurrency?: number;
   /** One of `ON_FULL`; `wait` unless given. */
   readonly on_full?: string;
-  /** A name, under which the handler continues after a restart of the agent. */
+  /** The name under which the handler's position is saved, so that it continues after a restart. */
   readonly resume?: string;
 }
 
 export type HandlerEntry = string | HandlerObject;
 
+/** The options of a handler that has its own lane. */
 export interface OwnLane {
   readonly timeoutMs?: number;
   readonly concurrency: number;
   readonly onFull: OnFull;
-  /** Absent unless its events come from the event log. */
+  /** The name of its bookmark; absent unless its events come from the event log. */
   readonly resume?: string;
 }
 
 export interface EventHandler {
-  /** At least one. The script runs once for each filter that matches. */
+  /** There is at least one filter. The script runs once for each filter that matches. */
   readonly filters: readonly EventFilter[];
   readonly script: string;
   /** Absent if the handler runs in the shared lane. */
@@ -72,13 +73,13 @@ export interface EventHandler {
 export class HandlerSpecError extends Error {
   override name = "HandlerSpecError";
 
-  /** @param hint what would be right; may be empty */
+  /** @param hint a suggestion for the user; it may be empty */
   constructor(message: string, readonly hint = "") {
     super(message);
   }
 }
 
-/** The entry as an object, of whatever form it is. */
+/** Converts an entry of either form into the object form. */
 export function handlerObject(entry: HandlerEntry): HandlerObject {
   if (typeof entry !== "string") return entry;
   const equals = entry.indexOf("=");
@@ -86,7 +87,7 @@ export function handlerObject(entry: HandlerEntry): HandlerObject {
   return { filter, script: entry.slice(equals + 1) };
 }
 
-/** The last script for each `EVENT:NAME`, for operators. Source: serf `agent.go` (Stats). */
+/** Maps each `EVENT:NAME` to its last script, for `serf info`. Source: serf `agent.go` (Stats). */
 export function describeHandlers(
   handlers: readonly EventHandler[],
 ): Map<string, string> {
@@ -115,7 +116,11 @@ function readFilter(text: string, script: string): EventFilter[] {
   );
 }
 
-/** @throws {HandlerSpecError} naming the event or the field that is wrong */
+/**
+ * Parses and validates one handler.
+ *
+ * @throws {HandlerSpecError} naming the event or the field that is wrong
+ */
 export function parseHandler(entry: HandlerEntry): EventHandler {
   const object = handlerObject(entry);
   const { filter = "", script, ...options } = object;

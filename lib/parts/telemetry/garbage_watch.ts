@@ -1,5 +1,5 @@
 /**
- * Gives back the memory that a start, or a burst of work, has left behind.
+ * Returns memory to the system after the start of the agent, or after a burst of work.
  *
  * V8 collects old garbage when its heap has grown by 8 MB. After that much work an agent
  * may be idle for hours, and would keep the garbage as long. So when the heap has grown
@@ -8,15 +8,15 @@
  *
  *     measured ──grown by 2 MB, and quiet──▶ collect ──next two measurements──▶ collect, free
  *
- * The second collection gives up the pages that the first has emptied. V8 often keeps these
- * in a pool until it collects again, which an idle agent does only after minutes. The C
- * library keeps its free memory until it is told to free it. Most of that is from the first
- * start of a program, for which Deno parses all files: 17 MB.
+ * The second collection releases the pages that the first has emptied. V8 often keeps these pages
+ * in a pool until it collects again, which an idle agent does only after minutes. The C library
+ * also keeps freed memory until it is asked to return it. Most of that, 17 MB, comes from the first
+ * start of an executable, when Deno parses all files.
  */
 
-/** Growth since the last collection that is worth another one, bytes. */
+/** The growth of the heap since the last collection that justifies another one, bytes. */
 const GARBAGE_BYTES_MIN = 2 * 1_024 * 1_024;
-/** Growth between two measurements up to which the agent is quiet, bytes. */
+/** The agent counts as quiet if its heap grew by at most this between two measurements, bytes. */
 const QUIET_BYTES_MAX = 512 * 1_024;
 /**
  * V8 starts a collection when its heap, together with the buffers outside, has reached a
@@ -28,19 +28,25 @@ const BUFFER_BYTES = 64 * 1_024 * 1_024;
 export class GarbageWatch {
   readonly #free: () => void;
   readonly #collect: () => void;
-  /** The heap after the last collection. */
+  /** The size of the heap after the last collection. */
   #baselineBytes = Infinity;
   #latestBytes = Infinity;
-  /** Collections that are still to come. At first, too: there is the garbage of the start. */
+  /**
+   * The number of follow-up collections that are due. It starts at 1 for the garbage of the start.
+   */
   #collectionsLeft = 1;
 
-  /** @param free has the C library return its free memory */
+  /** @param free makes the C library return its free memory to the system */
   constructor(free: () => void, collect: () => void = startCollection) {
     this.#free = free;
     this.#collect = collect;
   }
 
-  /** @param heapBytes what the heap holds now, garbage included */
+  /**
+   * Takes a periodic measurement, and starts a collection if one is due.
+   *
+   * @param heapBytes the present size of the heap, including garbage
+   */
   handleHeapSize(heapBytes: number): void {
     const isQuiet = heapBytes - this.#latestBytes <= QUIET_BYTES_MAX;
     this.#latestBytes = heapBytes;
@@ -58,10 +64,11 @@ export class GarbageWatch {
   }
 }
 
+/** Provokes a collection by allocating a large buffer and releasing it at once. */
 function startCollection(): void {
   try {
     new ArrayBuffer(BUFFER_BYTES).transfer(0);
   } catch {
-    // The process may not have so much. V8 has collected its garbage to find it.
+    // The allocation may fail. V8 has then already collected its garbage in the attempt.
   }
 }

@@ -15,10 +15,14 @@ import type { LineConnection } from "./line_sink.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 
-/** @throws {Error} if the address is invalid or unknown */
+/**
+ * Opens a UDP socket that sends to `HOST:PORT`.
+ *
+ * @throws {Error} if the address is invalid or unknown
+ */
 export async function openDatagrams(address: string): Promise<LineConnection> {
-  // Only the first address is used: a datagram does not show whether another is
-  // better.
+  // Only the first address of a name is used, because UDP does not show whether a receiver is
+  // there.
   const { host, port } = await withErrorText(
     resolveListenAddress(address),
     ({ message }) => `dial udp: ${message}`,
@@ -36,7 +40,11 @@ export async function openDatagrams(address: string): Promise<LineConnection> {
   };
 }
 
-/** @throws {Error} if nothing accepts the connection */
+/**
+ * Opens a TCP connection to `HOST:PORT`.
+ *
+ * @throws {Error} if nothing accepts the connection
+ */
 export async function openStream(address: string): Promise<LineConnection> {
   const targets = await withErrorText(
     resolveDialAddress(address),
@@ -60,6 +68,7 @@ async function readToEnd(conn: Conn): Promise<void> {
   }
 }
 
+/** Waits for a promise, and rephrases its error for the log. */
 async function withErrorText<T>(
   work: Promise<T>,
   textOf: (error: Error) => string,

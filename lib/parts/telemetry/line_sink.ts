@@ -4,16 +4,16 @@
  *                  push (lines wait, or are dropped and counted)
  *                    │ every 100 ms, or when many wait
  *     idle ──▶ sending ──▶ idle
- *                │ cannot connect or send, or the other side hung up
+ *                │ cannot connect or send, or the receiver hung up
  *                └──▶ backoff ──5 s──▶ idle
  *
- * While away, lines are dropped, because old values would only delay new ones.
- * At most `LINES_WAITING_MAX` lines wait, however slow the other side is;
- * further ones are dropped. Dropped lines are counted and reported later, never
- * within `push`, because reporting changes a metric, which calls `push` again.
+ * During the backoff, lines are dropped, because old values would only delay new ones. At most
+ * `LINES_WAITING_MAX` lines wait, however slow the receiver is; further lines are dropped. Dropped
+ * lines are counted and reported later, never within `push`, because reporting changes a metric,
+ * which would call `push` again.
  *
- * We use no package, because the format is a single line
- * (`telemetry/metric_name.ts`) and the rest is these rules for a slow receiver.
+ * We use no statsd package: the format is a single line (`metric_name.ts`), and the remainder is
+ * these rules for a slow receiver.
  *
  * Source: armon/go-metrics `statsd.go`, `statsite.go` (flushMetrics).
  */
@@ -22,13 +22,13 @@ import { concatBytes, utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
 import { reportError } from "../../platform/mod.ts";
 
-/** Longest time in which lines are collected for one packet, ms. */
+/** The longest time that a line waits for others to fill its packet, ms. */
 const FLUSH_INTERVAL_MS = 100;
-/** This many lines are sent without waiting for more. */
+/** When this many lines wait, they are sent without waiting for the timer. */
 const FLUSH_AT_LINES = 256;
 export const LINES_WAITING_MAX = 4_096;
 const BACKOFF_MS = 5_000;
-/** Longest time in which `close` sends the last lines, ms. */
+/** How long `close` waits for the last lines to be sent, ms. */
 const CLOSE_LIMIT_MS = 200;
 
 export interface LineConnection {
@@ -41,12 +41,18 @@ export interface LineConnection {
 export interface LineSinkOptions {
   /** The receiver as the log names it: `statsd at 127.0.0.1:8125`. */
   readonly target: string;
-  /** Largest write, bytes; longer lines are dropped. */
+  /** The largest write, bytes. A longer line is dropped. */
   readonly packetBytesMax: number;
-  /** @throws {Error} if the other program cannot be reached now */
+  /**
+   * Opens a new connection.
+   *
+   * @throws {Error} if the receiver cannot be reached now
+   */
   connect(): Promise<LineConnection>;
   log(level: LogLevel, text: string): void;
-  /** Called with the number of lines dropped since; never in `push`. */
+  /**
+   * Called with the number of lines dropped since the last call. It is never called within `push`.
+   */
   onDropped(count: number): void;
 }
 
@@ -56,10 +62,10 @@ export class LineSink {
   #lines: Uint8Array[] = [];
   #dropped = 0;
   #connection: LineConnection | undefined;
-  /** The next flush, or the end of the pause after a failure. */
+  /** The timer of the next flush, or of the end of the backoff. */
   #timer: ReturnType<typeof setTimeout> | undefined;
   #sending: Promise<void> = Promise.resolve();
-  /** The last logged error; absent while lines are sent. */
+  /** The last logged error, which is not logged again; absent while sending works. */
   #lastError: string | undefined;
 
   constructor(options: LineSinkOptions) {
@@ -106,7 +112,7 @@ export class LineSink {
   }
 
   async #sendAll(): Promise<void> {
-    // Leaves `push` before dropped lines are reported.
+    // This yields first, so that `onDropped` does not run inside `push`.
     await Promise.resolve();
     try {
       this.#connection ??= await this.#connect();
@@ -118,7 +124,7 @@ export class LineSink {
       }
       if (this.#isSending) this.#state = "idle";
     } catch (error) {
-      // Otherwise `close`, or the end of the connection, has been handled.
+      // In any other state, `close` or the end of the connection has already dealt with it.
       if (this.#isSending) this.#fail((error as Error).message);
     }
   }
@@ -144,6 +150,7 @@ export class LineSink {
     return connection;
   }
 
+  /** Removes as many waiting lines as fit into one write. */
   #takePacket(): Uint8Array | undefined {
     if (this.#lines.length === 0) return undefined;
     let left = this.#options.packetBytesMax;
@@ -151,6 +158,7 @@ export class LineSink {
     return concatBytes(this.#lines.splice(0, end < 0 ? Infinity : end));
   }
 
+  /** Drops the connection and the waiting lines, and starts the backoff. */
   #fail(why: string): void {
     if (this.#state === "closed") return;
     this.#state = "backoff";

@@ -4,10 +4,9 @@
  *     serf-agent.serf.member.join:1.000000|c
  *     serf-agent.HOST.serf.members.alive:3.000000|g
  *
- * The name of the program comes first. If metrics are sent to another machine,
- * the name of this machine follows for gauges, because gauges of several
- * machines cannot be added up. The values of labels are further parts of the
- * name.
+ * The name of the program comes first. If metrics are sent to a receiver, the host name follows for
+ * gauges, because gauges of several machines cannot be added up. The values of labels are appended
+ * to the name.
  *
  * Any member of the cluster can choose names of events and queries, which
  * become parts of metric names. So each character that would end a name, a line
@@ -24,22 +23,22 @@ const TYPES: Readonly<Record<MetricKind, string>> = {
   gauge: "g",
   sample: "ms",
 };
-/** Spaces, control characters, and what some readers take for a newline. */
+/** Matches spaces, control characters, and characters that some readers take for a newline. */
 // deno-lint-ignore no-control-regex
 const BREAKS = /[\s\u0000-\u001f\u007f-\u009f\u2028\u2029]/gu;
-/** What separates the fields of a line. */
+/** Matches the characters that separate the fields of a statsd line. */
 const SEPARATORS = /[:|@#]/g;
 
 export class MetricNames {
   readonly #hostname: string | undefined;
   readonly #shown = new WeakMap<Metric, string>();
 
-  /** @param hostname part of the names of gauges, if given */
+  /** @param hostname is inserted into the names of gauges, if it is given */
   constructor(hostname?: string) {
     this.#hostname = hostname;
   }
 
-  /** The full name, as the dump shows it. */
+  /** The full name of a metric, as `serf metrics` shows it. */
   of(metric: Metric): string {
     const known = this.#shown.get(metric);
     if (known !== undefined) return known;
@@ -55,6 +54,7 @@ export class MetricNames {
     return full;
   }
 
+  /** Formats one value as a statsd line, with its newline. */
   line(metric: Metric, value: number): string {
     const name = this.of(metric).replace(SEPARATORS, "_");
     return `${name}:${value.toFixed(6)}|${TYPES[metric.kind]}\n`;

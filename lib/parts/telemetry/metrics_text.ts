@@ -1,13 +1,13 @@
 /**
- * Formats the metrics of the last minute like the dump of the original:
+ * Formats the metrics of the last minute as HashiCorp's agent dumps them on a signal:
  *
  *     [2026-11-20 13:00:40 +0000 UTC][G] 'serf-agent.runtime.num_goroutines': 22.000
  *     [2026-11-20 13:00:40 +0000 UTC][C] 'serf-agent.serf.member.join': Count: 2
  *         Sum: 2.000 LastUpdated: 2026-11-20 13:00:42.377 +0000 UTC m=+0.151000000
  *
- * (the second is one line). If the values differ, `Min`, `Mean`, `Max` and
- * `Stddev` stand between `Count` and `Sum`. A counter counts its increments.
- * Times are local to the program that prints them.
+ * The second example is one line in the output. If the values differ, `Min`, `Mean`, `Max` and
+ * `Stddev` stand between `Count` and `Sum`. For a counter, `Count` is the number of increments.
+ * Times are in the time zone of the process that prints them.
  *
  * Source: armon/go-metrics `inmem_signal.go`.
  */

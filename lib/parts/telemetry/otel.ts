@@ -5,8 +5,9 @@
  * is configured by the standard variables of OpenTelemetry. Names and units are
  * those of `docs/protocol/metrics.md`; a sample is a histogram.
  *
- * Each point has the name of the member as the attribute `node`. The runtime has fixed
- * the resource before the agent knows its name, so all agents may have the same resource.
+ * Each data point has the name of the member as the attribute `node`. It cannot be an attribute of
+ * the OpenTelemetry resource, because the runtime fixes the resource before the agent knows its
+ * name.
  *
  * Source: OpenTelemetry specification, "Metrics API"; Deno, "OpenTelemetry".
  */
@@ -43,7 +44,7 @@ const UNITS = { "": "", "bytes": "By", "ms": "ms" } as const;
 /** The characters that OpenTelemetry refuses in the name of an instrument. */
 const REFUSED_IN_NAMES = /[^\w./-]/gu;
 const NAME_LENGTH_MAX = 255;
-/** How often we look for metrics that have never changed, ms. */
+/** How often we scan for metrics that have never changed, and so were never exported, ms. */
 const UNCHANGED_EVERY_MS = 10_000;
 
 /**
@@ -81,9 +82,11 @@ export function exportMetrics(metrics: Metrics, node: string): () => void {
 type Recorder = (value: number) => void;
 
 /**
- * Names of events and handlers are parts of the names of metrics, and the runtime silently
- * drops an instrument with an invalid name. So refused characters become `_`, and the
- * attribute `metric` has the name as it was.
+ * Creates the instrument for a metric.
+ *
+ * Metric names contain the names of events and handlers, and the runtime silently drops an
+ * instrument with an invalid name. So invalid characters become `_`, and the attribute `metric`
+ * keeps the original name.
  */
 function recorderOf(meter: Meter, metric: Metric, node: string): Recorder {
   const { kind, unit, meaning, labels } = metric;

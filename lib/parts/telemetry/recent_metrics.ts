@@ -26,21 +26,21 @@ import type { MetricNames } from "./metric_name.ts";
 const INTERVAL_MS = 10_000;
 const INTERVALS_MAX = 6;
 /**
- * Metrics kept in one interval; further ones are ignored. Names from the
- * cluster are limited elsewhere; this limits the names of handler scripts.
+ * The most metrics in one interval; further ones are ignored. Names that come from the cluster are
+ * limited elsewhere, so this mainly limits the names of handler scripts.
  */
 const METRICS_MAX = 1_024;
 
 const KINDS: readonly MetricKind[] = ["gauge", "counter", "sample"];
 
-/** Nobody listens to the summaries of an interval. */
+/** A tally reuses the arithmetic of `Sample`, but must not notify any subscriber. */
 const NO_SUBSCRIBERS = new Audience();
 
-/** The values of any metric in an interval, summarized as those of a sample. */
+/** Summarizes the values of one metric, of any kind, during one interval. */
 class Tally extends Sample {
   lastMs = 0;
 
-  /** The standard deviation of a sample; hence the divisor `count - 1`. */
+  /** The sample standard deviation, which has the divisor `count - 1`. */
   get deviation(): number {
     const { count, sum, sumOfSquares } = this;
     if (count < 2) return 0;
@@ -61,7 +61,7 @@ export class RecentMetrics {
   readonly #startedMs: number;
   #intervals: Interval[] = [];
 
-  /** @param nowMs milliseconds since 1970 */
+  /** @param nowMs the wall clock, in milliseconds since 1970 */
   constructor(names: MetricNames, nowMs: () => number = wallMs) {
     this.#names = names;
     this.#nowMs = nowMs;
@@ -89,7 +89,7 @@ export class RecentMetrics {
   /**
    * All finished intervals, oldest first.
    *
-   * @param shown the name of a metric as the reader sees it; by default the real one
+   * @param shown maps the name of a metric to the name that this reader may see
    */
   report(shown = (name: string): string => name): RpcMetricsReport {
     // After a minute without values, older intervals are still in the list.

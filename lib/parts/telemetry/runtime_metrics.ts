@@ -1,10 +1,9 @@
 /**
- * Measures the process: its memory, its waiting loops, its delay, and the packets that it has
- * missed.
+ * Measures the process: its memory, its waiting asynchronous loops (our equivalent of goroutines),
+ * the delay of its event loop, and the UDP packets that the system has dropped.
  *
- * There is no timer for this, because each one costs an idle agent a tenth of its
- * processor time. Measurements are made when the node's own timer fires, which it does
- * about every second.
+ * This has no timer of its own, because each timer costs an idle agent a tenth of its processor
+ * time. It measures when the node's timer fires, which happens about every second.
  *
  * The names are those of Go's runtime where there is an equivalent. There is
  * none for Go's metrics of the allocator and garbage collector.
@@ -23,9 +22,9 @@ import {
 import { NET_METRICS } from "../../net/metrics.ts";
 import { GarbageWatch } from "./garbage_watch.ts";
 
-/** Least time between two measurements of the delay, ms. */
+/** The shortest time between two measurements of the delay, ms. */
 const DELAY_INTERVAL_MS = 900;
-/** The same for memory. Each of the intervals of 10 s that are kept gets a value. */
+/** The shortest time between two measurements of memory, ms. Each 10 s interval gets a value. */
 const MEMORY_INTERVAL_MS = 9_000;
 
 export const RUNTIME_METRICS = new MetricSet({
@@ -60,8 +59,9 @@ export class RuntimeWatch {
   #memoryFromMs = -Infinity;
 
   /**
-   * @param takeMissed the packets that the system has dropped since the last call
-   * @param freeMemory see `GarbageWatch`
+   * @param loops returns the number of waiting loops
+   * @param takeMissed returns how many packets the system has dropped since the last call
+   * @param freeMemory makes the C library return its free memory, see `GarbageWatch`
    */
   constructor(
     metrics: Metrics,
@@ -76,7 +76,11 @@ export class RuntimeWatch {
     this.#garbage = new GarbageWatch(freeMemory);
   }
 
-  /** Measures what is due. @param lateMs how late the timer was that has fired */
+  /**
+   * Takes the measurements that are due. Call it whenever the node's timer fires.
+   *
+   * @param lateMs how late that timer was
+   */
   timerFired(lateMs: number, nowMs: number): void {
     if (nowMs >= this.#delayFromMs) {
       this.#delayFromMs = nowMs + DELAY_INTERVAL_MS;

@@ -26,7 +26,7 @@ import { LineSink } from "./line_sink.ts";
 import { MetricNames } from "./metric_name.ts";
 import { RecentMetrics } from "./recent_metrics.ts";
 
-/** Largest datagram, bytes; fits into one Ethernet frame. As in the original. */
+/** The largest datagram, bytes. It fits into one Ethernet frame, as in HashiCorp's agent. */
 const DATAGRAM_BYTES_MAX = 1_400;
 const STREAM_WRITE_BYTES_MAX = 16_384;
 const GAUGES_INTERVAL_MS = 10_000;
@@ -38,7 +38,7 @@ export const TELEMETRY_METRICS = new MetricSet({
   ),
 });
 
-/** Where metrics are sent, `HOST:PORT` each; empty for none. */
+/** The receivers of metrics, each as `HOST:PORT`, or empty if there is no such receiver. */
 export interface MetricReceivers {
   readonly statsdAddr: string;
   readonly statsiteAddr: string;
@@ -48,7 +48,7 @@ export interface TelemetryOptions extends MetricReceivers {
   readonly metrics: Metrics;
   hostname(): string;
   log(level: LogLevel, text: string): void;
-  /** For tests. */
+  /** Shortens the interval at which gauges are repeated, for tests. */
   readonly gaugesIntervalMs?: number;
 }
 
@@ -58,8 +58,9 @@ export class Telemetry implements AsyncDisposable {
   readonly #recent = new RecentMetrics(this.#names);
   #receivers: MetricReceivers = { statsdAddr: "", statsiteAddr: "" };
   #sinks: readonly LineSink[] = [];
-  /** All gauges by last value, and those set since the last repeat. */
+  /** The last value of each gauge. */
   readonly #gauges = new Map<Metric, number>();
+  /** The gauges that were set since the last repetition, and so need none. */
   readonly #freshGauges = new Set<Metric>();
   readonly #unsubscribe: () => void;
   readonly #timer: ReturnType<typeof setInterval>;
@@ -78,6 +79,7 @@ export class Telemetry implements AsyncDisposable {
     this.#timer = setInterval(() => this.#repeatGauges(), gaugesIntervalMs);
   }
 
+  /** Changes the receivers. If they are as before, their connections stay open. */
   sendTo({ statsdAddr, statsiteAddr }: MetricReceivers): void {
     const isSame = statsdAddr === this.#receivers.statsdAddr &&
       statsiteAddr === this.#receivers.statsiteAddr;
@@ -106,6 +108,7 @@ export class Telemetry implements AsyncDisposable {
     this.#recent.useNames(this.#names);
   }
 
+  /** The metrics of the last minute; see `RecentMetrics.report`. */
   report(shown?: (name: string) => string): RpcMetricsReport {
     return this.#recent.report(shown);
   }

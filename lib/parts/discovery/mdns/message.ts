@@ -1,5 +1,5 @@
 /**
- * Multicast DNS packets of agents.
+ * Encodes and decodes the multicast DNS packets with which agents find each other.
  *
  * A cluster is a DNS service, `_serf_NAME._tcp.local`, and each agent is an
  * instance of it, named after its node:
@@ -26,7 +26,7 @@ export interface DiscoveredService {
   readonly port: number;
 }
 
-/** The parts of the package that we use. It has no types. */
+/** The functions of the package `dns-packet` that we use. It comes without types. */
 interface DnsCodec {
   encode(packet: Packet): Uint8Array;
   /** @throws when the bytes are not a DNS packet */
@@ -69,16 +69,16 @@ const dns: DnsCodec = dnsPacket;
 export const MDNS_PORT = 5353;
 /** How long others may cache an answer, s. */
 const TTL_S = 120;
-/** How long clients of ordinary DNS may, s. */
+/** How long an ordinary (unicast) DNS client may cache an answer, s. */
 const ORDINARY_TTL_S = 10;
 /** The name that lists all types of services. */
 const ANY_SERVICE = "_services._dns-sd._udp.local";
 /**
- * Most questions and records of a packet. A name may consist of pointers through all
- * names before it, so the work grows with the square of their number.
+ * The most questions and records in a packet that we decode. A compressed name can point through
+ * all earlier names, so the work grows with the square of their number.
  */
 const RECORDS_MAX = 256;
-/** Length of the head, which ends with four numbers of questions and records. */
+/** The length of the DNS header. Its last four fields count the questions and records. */
 const HEAD_BYTES = 12;
 
 export function serviceName(cluster: string): string {
@@ -94,10 +94,11 @@ export function encodeServiceQuestion(cluster: string, id: number): Uint8Array {
 }
 
 /**
- * The answer to a packet; `undefined` if it asks nothing that we can answer.
+ * Builds the response to a query; `undefined` if it asks nothing about our service.
  *
- * @param fromPort of the asker. One with another port than 5353 is an ordinary DNS client:
- * its answer repeats number and question, and may be cached for 10 s only (RFC 6762, 6.7)
+ * @param fromPort the sender's port. A sender with another port than 5353 is an ordinary DNS
+ * client: its response repeats the id and the question, and may be cached for only 10 s (RFC 6762,
+ * 6.7)
  */
 export function answerTo(
   bytes: Uint8Array,
@@ -107,7 +108,8 @@ export function answerTo(
   const packet = decode(bytes);
   if (packet?.type !== "query") return undefined;
   const { questions = [] } = packet;
-  // Each record once: a question of 6 bytes has an answer of 250.
+  // Each record is sent once. Otherwise repeated questions of 6 bytes would each get 250 bytes
+  // back.
   const answers = new Map<string, Answer>();
   for (const question of questions) {
     for (const record of recordsFor(question, service)) {
@@ -121,7 +123,7 @@ export function answerTo(
     type: "response",
     id: isOrdinary ? packet.id : 0,
     flags: dns.AUTHORITATIVE_ANSWER,
-    // Such clients ask one question; a packet of pointers would become a long answer.
+    // Ordinary clients ask one question. Echoing many compressed ones would amplify the response.
     questions: isOrdinary && questions.length === 1 ? questions : [],
     answers: [...answers.values()].map((each) =>
       isOrdinary ? { ...each, ttl: ORDINARY_TTL_S } : each

@@ -28,11 +28,11 @@ import {
 import { systemErrorText } from "../../../net/system_error.ts";
 
 export interface MdnsOptions {
-  /** Name of the interface; empty for the system's choice. */
+  /** The name of the interface; empty to let the system choose. */
   readonly iface: string;
   readonly usesIpv4: boolean;
   readonly usesIpv6: boolean;
-  /** Default 5353; other ports are for tests. */
+  /** The default is 5353. Only tests use other ports. */
   readonly port?: number | undefined;
 }
 
@@ -44,7 +44,7 @@ interface Family {
 
 const IPV4: Family = { name: "IPv4", type: "udp4", group: "224.0.0.251" };
 const IPV6: Family = { name: "IPv6", type: "udp6", group: "ff02::fb" };
-/** Longest packet to read, bytes. */
+/** Longer packets are ignored, bytes. */
 const PACKET_BYTES_MAX = 9_000;
 /** How many agents a poll may find; later polls find the others. */
 const FOUND_MAX = 1_024;
@@ -58,13 +58,13 @@ const FOUND_MAX = 1_024;
  */
 export class MdnsBudget {
   /**
-   * For one host. Each agent asks once a minute over IPv4 and IPv6, and many agents
-   * may start together on one machine.
+   * The limit for one host. Each agent asks once a minute over IPv4 and IPv6, and many agents may
+   * start together on one machine.
    */
   readonly #hosts = new SourceBudgets({ perSecond: 4, burst: 64 }, {
     sourcesMax: 256,
   });
-  /** For all hosts together. About a thousand agents may start together. */
+  /** The limit for all hosts together. It lets about a thousand agents start at once. */
   readonly #all = new Budget({ perSecond: 128, burst: 1_024 });
 
   take(host: string, nowMs: number): boolean {
@@ -147,8 +147,9 @@ export interface MdnsSockets {
 /**
  * Opens a socket for each family, skipping those that do not work.
  *
- * @param port shared with other programs; 0 for one of our own
- * @param prepare gets the address of the interface, if one is chosen
+ * @param port a port that is shared with other programs, or 0 for a private one
+ * @param prepare sets up each socket; it gets the address of the interface, if one was chosen
+ * @throws {Error} if no family works
  */
 async function openAll(
   { iface, usesIpv4, usesIpv6 }: MdnsOptions,
@@ -192,8 +193,9 @@ async function openAll(
 }
 
 /**
- * A machine without IPv6 is harmless. A port held by another program is worth a warning: we
- * still find others, from another port, so discovery seems to work, but they do not find us.
+ * Returns the log line for an address family that cannot be used. A machine without IPv6 is
+ * harmless. A port that another program holds deserves a warning: we still find others from our
+ * private port, so discovery seems to work, but they cannot find us.
  */
 function unavailableLogLine(
   { name }: Family,
@@ -210,7 +212,11 @@ function unavailableLogLine(
   ];
 }
 
-/** The address that selects an interface. @throws {Error} if it lacks this family */
+/**
+ * Returns the address by which a socket selects an interface.
+ *
+ * @throws {Error} if IPv4 is wanted and the interface has no such address
+ */
 function addressOf(iface: string, { type }: Family): string | undefined {
   if (iface === "") return undefined;
   if (type === "udp6") return `::%${iface}`;

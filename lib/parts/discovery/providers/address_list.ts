@@ -10,8 +10,8 @@
  *
  *     {"members": [{"addr": "10.0.0.1:7946"}]}             of `serf members -format=json`
  *
- * An answer counts as a whole or not at all: a page that reports an error must not
- * replace good addresses, even if one of its lines looks like a host.
+ * An answer is accepted whole or not at all: an error page must not replace good addresses, even if
+ * one of its lines looks like a host name.
  */
 
 import { isMap, type JsonRead, readJson } from "../../../kit/json_reader.ts";
@@ -20,15 +20,19 @@ import { TextMistake } from "../../../kit/saved_text.ts";
 import { cutText } from "../../../kit/short_text.ts";
 import { addressDoubt, addressMistake } from "../../../net/seed_address.ts";
 
-/** Addresses of an answer that count; the others are ignored. */
+/** The most addresses that are taken from one answer. Further ones are ignored. */
 export const ADDRESSES_MAX = 1_000;
-/** Of a text that a message quotes, in characters. */
+/** The most characters of an answer that an error message quotes. */
 const QUOTED_MAX = 80;
 
-/** Called with what was probably not meant, as the end of a sentence. */
+/** Receives a warning about a probable mistake, phrased as the end of a sentence. */
 export type Warn = (text: string) => void;
 
-/** @throws {SyntaxError} unless the text has addresses and nothing else */
+/**
+ * Parses an answer in any of the four forms.
+ *
+ * @throws {SyntaxError} unless the text has addresses and nothing else
+ */
 export function parseAddressList(text: string, warn?: Warn): string[] {
   // An IPv6 address with a port begins with a bracket, too.
   const isJson = /^\s*(\{|\[(?![\da-f:]))/i.test(text);
@@ -37,7 +41,11 @@ export function parseAddressList(text: string, warn?: Warn): string[] {
     : limitAddresses(readLines(text), warn);
 }
 
-/** @throws {SyntaxError} if there are none, or one is not an address */
+/**
+ * Validates addresses, removes duplicates, and limits their number.
+ *
+ * @throws {SyntaxError} if the list is empty, or an item is not an address
+ */
 export function checkAddresses(
   addresses: readonly string[],
   warn?: Warn,
@@ -55,7 +63,7 @@ function limitAddresses(
   addresses: readonly string[],
   warn: Warn = () => {},
 ): string[] {
-  // Nobody stops all members at once, but every broken source seems to say so.
+  // An empty list is an error, because a broken source is far more likely than an empty cluster.
   if (addresses.length === 0) throw new SyntaxError("it names no address");
   const all = [...new Set(addresses)];
   const used = all.slice(0, ADDRESSES_MAX);
@@ -67,14 +75,18 @@ function limitAddresses(
   return used;
 }
 
-/** @throws {TextMistake} for the first line that is neither an address nor a comment */
+/**
+ * Reads one address from each line.
+ *
+ * @throws {TextMistake} for the first line that is neither an address nor a comment
+ */
 function readLines(text: string): string[] {
   const addresses: string[] = [];
   for (const [i, line] of text.split("\n").entries()) {
     const address = line.replace(/(^|\s)#.*/, "").trim();
     if (address === "") continue;
     const { what, remedy } = addressMistake(address) ??
-      // Only the settings may have names of members with spaces.
+      // A seed may begin with a member's name, which may have spaces, but only in the settings.
       (/\s/.test(address)
         ? { what: "is no address", remedy: "write one address in each line" }
         : {});
@@ -96,14 +108,19 @@ function quoted(text: string): string {
   return quoteText(cutText(text, QUOTED_MAX));
 }
 
-/** @param member as `serf members -format=json` prints it */
+/** Reads the address of a member as `serf members -format=json` prints it. */
 function addressOfMember(member: JsonRead): string {
   const address = isMap(member) ? member.get("addr") : undefined;
   if (typeof address === "string") return address;
   throw new SyntaxError('a member in its JSON has no "addr"');
 }
 
-/** @throws {TextMistake} if the text is no JSON */
+/**
+ * Reads the addresses in any of the three JSON forms.
+ *
+ * @throws {TextMistake} if the text is not JSON
+ * @throws {SyntaxError} if it has another shape
+ */
 function targetsIn(text: string): string[] {
   const { value } = readJson(text);
   const members = isMap(value) ? value.get("members") : undefined;

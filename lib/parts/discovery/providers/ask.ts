@@ -1,6 +1,6 @@
 /**
- * Asks a provider for the addresses of seeds, once. Not for: what to do when it fails
- * (`net/seed_book.ts`).
+ * Resolves a seed that names a provider, such as `srv:NAME` or `file:PATH`, into addresses. It asks
+ * once; `net/seed_book.ts` handles retries and remembers the last answer.
  */
 
 import { TextMistake } from "../../../kit/saved_text.ts";
@@ -9,9 +9,10 @@ import { type AskOptions, parseProvider, type ProviderSpec } from "./spec.ts";
 const ANSWER_MS_MAX = 10_000;
 
 /**
- * Asks a seed that `schemeOf` takes for a provider.
+ * Asks a provider, and waits at most 10 s.
  *
- * @returns addresses as users write them, at least one
+ * @param seed a seed in which `schemeOf` recognizes a provider
+ * @returns at least one address, in the form in which users write them
  * @throws {Error} with the reason
  */
 export async function askSeed(
@@ -35,6 +36,7 @@ export async function askSeed(
   }
 }
 
+/** Loads the code of a provider only when it is used. */
 async function ask(
   spec: ProviderSpec,
   options: AskOptions,
@@ -55,7 +57,9 @@ async function ask(
   }
 }
 
-/** Rejects at the abort, for work that does not notice it, such as a hanging disk. */
+/**
+ * Rejects as soon as the signal aborts, even if the work ignores it, as a read of a hung disk does.
+ */
 async function orAborted<T>(
   work: Promise<T>,
   signal: AbortSignal,

@@ -1,9 +1,8 @@
 /**
  * Seeds from DNS: SRV records, or all addresses of a name.
  *
- * Other than for addresses to join, a name server can be named, such as the DNS port of
- * another agent. For `dns:` without one, the system resolver is asked, which also reads
- * /etc/hosts.
+ * Unlike a plain host name, these seeds can name the name server to ask, such as the DNS port of
+ * another agent. Without a server, `dns:` uses the system's resolver, which also reads /etc/hosts.
  */
 
 import {
@@ -16,8 +15,8 @@ import { ADDRESSES_MAX } from "./address_list.ts";
 import type { AskOptions, ProviderSpec } from "./spec.ts";
 
 /**
- * Targets of SRV records that are looked up. Each takes two questions, and a cluster of
- * thousands names them all. An agent joins by a few, and finds the others there.
+ * The most SRV targets that are resolved. Each takes two queries, and a large cluster may list
+ * thousands. An agent needs only a few, and learns of the other members from them.
  */
 const TARGETS_MAX = 64;
 
@@ -26,6 +25,7 @@ type Spec<Kind extends ProviderSpec["kind"]> = Extract<
   { kind: Kind }
 >;
 
+/** Resolves `srv:NAME` into the addresses of its targets, each with the port of its record. */
 export async function askSrv(
   { name, server }: Spec<"srv">,
   { signal }: AskOptions,
@@ -48,6 +48,7 @@ export async function askSrv(
   return mergeResults(found);
 }
 
+/** Resolves `dns:NAME` into all its IPv4 and IPv6 addresses. */
 export async function askHosts(
   { name, port, server }: Spec<"dns">,
   { signal, defaultPort }: AskOptions,
@@ -74,7 +75,11 @@ async function addressesOf(
   );
 }
 
-/** What was found, although a part could not be. @throws {Error} if nothing was */
+/**
+ * Merges the successful lookups, and ignores the failed ones.
+ *
+ * @throws {Error} if no lookup found an address
+ */
 function mergeResults(
   results: readonly PromiseSettledResult<string[]>[],
 ): string[] {

@@ -4,8 +4,8 @@
  * We read the EndpointSlices of the service with the token that every pod has. Pods that
  * are not ready count, too: an agent may be ready only when it has found the others.
  *
- * A port named `serf` is the one for gossip. Without it, it is the default port, since
- * the ports of a service are usually those of the application.
+ * The gossip port is the service's port named `serf`. Without such a port we use the default,
+ * because the ports of a service usually belong to the application.
  *
  * The list is read in pages, and only until it has as many addresses as an agent uses. So the
  * cost for the API server does not grow with the service beyond that.
@@ -23,16 +23,16 @@ import { fetchText } from "./lists.ts";
 import type { AskOptions, ProviderSpec } from "./spec.ts";
 
 const PORT_NAME = "serf";
-/** EndpointSlices in one answer. A slice has up to 100 endpoints by default. */
+/** The number of EndpointSlices in one page. A slice has up to 100 endpoints by default. */
 const SLICES_PER_PAGE = 5;
-/** Most pages of one list: enough for slices with a single address each. */
+/** The most pages that are read. It is enough even if each slice has a single address. */
 const PAGES_MAX = ADDRESSES_MAX / SLICES_PER_PAGE;
-/** Longest reason of the API server that we quote, in characters. */
+/** The most characters of the API server's error message that we quote. */
 const REASON_LENGTH_MAX = 500;
 
-/** Has the files `token`, `ca.crt` and `namespace`. Only tests have another one. */
+/** The folder with the pod's `token`, `ca.crt` and `namespace`. Only tests use another one. */
 const POD_FOLDER = "/var/run/secrets/kubernetes.io/serviceaccount";
-/** Where every pod finds the API. */
+/** The environment variables that give every pod the address of the API server. */
 export const POD_VARIABLES = [
   "KUBERNETES_SERVICE_HOST",
   "KUBERNETES_SERVICE_PORT",
@@ -40,8 +40,8 @@ export const POD_VARIABLES = [
 ] as const;
 
 /**
- * The API by its address. Its name is only known to the DNS of the cluster, which pods in the
- * network of their host do not ask, and is not always in its certificate.
+ * Returns the URL of the API server, by its IP address if possible. Its name is known only to the
+ * cluster's DNS, which pods with `hostNetwork` do not use, and is not always in its certificate.
  */
 function apiUrl(): string {
   const [host, port, httpsPort] = POD_VARIABLES.map((name) =>
@@ -76,7 +76,7 @@ export async function askKubernetes(
   { signal, defaultPort, warn }: AskOptions,
   folder = POD_FOLDER,
 ): Promise<string[]> {
-  // Read each time: tokens are replaced every hour.
+  // The files are read each time, because Kubernetes rotates the token every hour.
   const [token, caCert, ownNamespace] = await Promise.all([
     Deno.readTextFile(`${folder}/token`),
     readPem(`${folder}/ca.crt`, "certificate"),
@@ -114,7 +114,9 @@ export async function askKubernetes(
   return checkAddresses(addresses.slice(0, ADDRESSES_MAX), warn);
 }
 
-/** The message of a Status, with which the API refuses. It names the account and the right. */
+/**
+ * Extracts the message from the API's error response. It names the account and the missing right.
+ */
 function reasonIn(body: string): string {
   const { message } = JSON.parse(body);
   return typeof message === "string"
@@ -122,6 +124,7 @@ function reasonIn(body: string): string {
     : "";
 }
 
+/** The addresses in one page, without those of terminating pods. */
 function addressesIn(
   list: SliceList | null,
   defaultPort: number,

@@ -9,9 +9,10 @@ import { httpGet } from "../../../net/http_request.ts";
 import { parseAddressList } from "./address_list.ts";
 import type { AskOptions } from "./spec.ts";
 
-/** Longest answer of a provider, bytes. */
+/** The largest answer of a provider, bytes. */
 export const ANSWER_BYTES_MAX = 8_388_608;
 
+/** Resolves `file:PATH`. The path may be a named pipe. */
 export async function askFile(
   { path }: { readonly path: string },
   { warn }: Pick<AskOptions, "warn">,
@@ -21,7 +22,7 @@ export async function askFile(
 }
 
 /**
- * Runs a command line in a shell. Its standard output counts if it ends with 0.
+ * Resolves `exec:COMMAND`: runs it in a shell, and parses its output if it exits with 0.
  *
  * It has its own process group, which is killed when the time is over.
  */
@@ -32,7 +33,7 @@ export async function askCommand(
   signal.throwIfAborted();
   const program = new Program(shellLine(command), {
     stdin: "null",
-    // For the log of the agent, or the terminal of `serf join`.
+    // Errors go to the agent's own standard error, or to the terminal of `serf join`.
     stderr: "inherit",
     mayBeKilled: true,
   });
@@ -60,6 +61,7 @@ export async function askCommand(
   }
 }
 
+/** Resolves an `http:` or `https:` seed. */
 export async function askWeb(
   { url }: { readonly url: string },
   { signal, warn }: AskOptions,
@@ -68,9 +70,11 @@ export async function askWeb(
 }
 
 /**
- * @param reasonIn finds the reason in the body of a refusal, and may throw if there is none.
- * Without it the body is not quoted: the page of any web server is not fit for our log
- * @throws {Error} unless the server answers with 200
+ * Fetches a document as text.
+ *
+ * @param reasonIn extracts the reason from the body of an error response, and may throw if it finds
+ * none. Without it the body is not quoted, because an arbitrary web page does not belong in our log
+ * @throws {Error} unless the server answers with 200 and a body within the limit
  */
 export async function fetchText(
   url: string,

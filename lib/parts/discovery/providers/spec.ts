@@ -25,7 +25,7 @@ export type ProviderSpec =
   | {
     readonly kind: "dns";
     readonly name: string;
-    /** Of the members; the default port of gossip if absent. */
+    /** The gossip port of the members; the default port if absent. */
     readonly port?: number;
     readonly server?: HostPort;
   }
@@ -34,18 +34,18 @@ export type ProviderSpec =
   | { readonly kind: "http"; readonly url: string }
   | {
     readonly kind: "k8s";
-    /** That of the pod if absent. */
+    /** The namespace of the service; the pod's own namespace if absent. */
     readonly namespace?: string;
     /** Selects EndpointSlices by their labels. */
     readonly selector: string;
   };
 
 export interface AskOptions {
-  /** Gossip port of addresses for which the provider has none. */
+  /** The gossip port for addresses that the provider gives without one. */
   readonly defaultPort: number;
   /** Aborted when nobody needs the answer any more. */
   readonly signal: AbortSignal;
-  /** Called with what an answer probably does not mean, as the end of a sentence. */
+  /** Receives a warning about a probable mistake, phrased as the end of a sentence. */
   readonly warn?: ((text: string) => void) | undefined;
 }
 
@@ -87,6 +87,7 @@ export function parseProvider(seed: string): ProviderSpec {
   }
 }
 
+/** Splits `NAME[@SERVER]`. The port of the server defaults to 53. */
 function splitServer(text: string): { name: string; server?: HostPort } {
   const [name = "", address, ...others] = text.split("@");
   if (address === undefined) return { name };
@@ -103,7 +104,9 @@ function splitServer(text: string): { name: string; server?: HostPort } {
   return { name, server: { host: formatIp(ip), port: readPort(port) } };
 }
 
-/** DNS allows any bytes in names, but members are never found at such names. */
+/**
+ * Validates a DNS name. DNS allows any bytes, but an unusual character is surely a typing mistake.
+ */
 function readName(text: string): string {
   if (/^[\w-]+(\.[\w-]+)*\.?$/.test(text)) return text;
   throw new SyntaxError(`'${text}' is no name in DNS`);
