@@ -58,7 +58,18 @@ function joinedFiles(): CodeSplittingGroup[] {
       name: (id, context) =>
         (shared ??= sharedModules(context)).has(id) ? "shared" : null,
     },
-    { name: "agent", test: modules("cmd/agent") },
+    {
+      name: "agent",
+      // With the parts that every agent opens.
+      test: modules(
+        "cmd/agent",
+        "lib/parts/handlers/open",
+        "lib/parts/journal/open",
+        "lib/parts/plugins/open",
+        "lib/parts/telemetry/open",
+        "lib/parts/tokens/open",
+      ),
+    },
     {
       name: "http_port",
       // With the endpoints of parts. What Consul's clients need is loaded for the first of them.
@@ -167,7 +178,7 @@ function isPartOnDemand(id: string, context: ChunkingContext): boolean {
   // Node's layer takes 30 ms, and the HTTP port needs some of the same file.
   return !importedIds.some((each) => each.startsWith("node:")) &&
     dynamicImporters.some((part) =>
-      context.getModuleInfo(part)?.code?.includes("isOnDemand: true")
+      context.getModuleInfo(part)?.code?.includes('opens: "onDemand"')
     );
 }
 

@@ -15,12 +15,10 @@ import { errorDetails } from "../kit/error_details.ts";
 import type { Counter } from "../kit/metrics.ts";
 import { monotonicMs } from "../net/clock.ts";
 import { RateLimitedLog } from "../net/rate_limited_log.ts";
-import type { EventHandlers } from "../parts/handlers/event_handlers.ts";
-import type { AgentLog } from "../log/log.ts";
+import type { AgentContext } from "../parts/context.ts";
 import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import { SERF_METRICS } from "../serf/metrics.ts";
 import { isQuiet } from "../serf/query/member_queries.ts";
-import type { AgentFiles } from "./agent_files.ts";
 import type { AnswererSource, OpenParts } from "./open_parts.ts";
 import { SharedAddresses } from "../parts/why/shared_addresses.ts";
 import { reportError } from "../platform/mod.ts";
@@ -28,11 +26,15 @@ import { reportError } from "../platform/mod.ts";
 /** Most queries of one name that wait. */
 export const WAITING_MAX = 64;
 
+/** What `AgentEvents` needs of its agent. */
+interface EventReceivers
+  extends Pick<AgentContext, "exchange" | "journal" | "log" | "metrics"> {
+  readonly handlers: Pick<AgentContext["handlers"], "handle">;
+}
+
 export class AgentEvents {
-  readonly #log: Pick<AgentLog, "log">;
-  readonly #files: Pick<AgentFiles, "exchange" | "journal">;
-  readonly #handlers: Pick<EventHandlers, "handle">;
-  readonly #parts: Pick<OpenParts, "sourceOf">;
+  readonly #agent: EventReceivers;
+  readonly #parts: Pick<OpenParts, "answererFor">;
   /** Counts queries that nobody answers. */
   readonly #dropped: Counter;
   /** The queries that wait, by name, while an earlier one is being answered. */
@@ -40,22 +42,15 @@ export class AgentEvents {
   /** Notices members that tell the same address. */
   readonly #addresses = new SharedAddresses();
   readonly #failures = new RateLimitedLog((text) =>
-    this.#log.log("ERR", `agent: ${text}`)
+    this.#agent.log("ERR", `agent: ${text}`)
   );
   readonly #listeners = new Set<(event: SerfEvent) => void>();
   readonly #responders = new Set<(query: QueryEvent) => boolean>();
 
-  constructor(
-    log: Pick<AgentLog, "log">,
-    files: Pick<AgentFiles, "exchange" | "journal" | "metrics">,
-    handlers: Pick<EventHandlers, "handle">,
-    parts: Pick<OpenParts, "sourceOf">,
-  ) {
-    this.#log = log;
-    this.#files = files;
-    this.#handlers = handlers;
+  constructor(agent: EventReceivers, parts: Pick<OpenParts, "answererFor">) {
+    this.#agent = agent;
     this.#parts = parts;
-    this.#dropped = files.metrics.of(SERF_METRICS).queriesDropped;
+    this.#dropped = agent.metrics.of(SERF_METRICS).queriesDropped;
   }
 
   /** @returns a function that ends the subscription */
@@ -79,15 +74,15 @@ export class AgentEvents {
     const isTaken = event.type === "query" && this.#takes(event);
     if (isTaken && isQuiet(event.name)) return;
     // Commands send many of them, and the log says what this member does then.
-    this.#log.log(
+    this.#agent.log(
       isTaken ? "DEBUG" : "INFO",
       `agent: Received event: ${eventText(event)}`,
     );
-    const { exchange, journal } = this.#files;
-    if (!isTaken && !exchange?.takes(event)) this.#handlers.handle(event);
+    const { exchange, handlers, journal } = this.#agent;
+    if (!isTaken && !exchange?.takes(event)) handlers.handle(event);
     journal.addEvent(event);
     for (const line of this.#addresses.see(event)) {
-      this.#log.log("WARN", `agent: ${line}`);
+      this.#agent.log("WARN", `agent: ${line}`);
     }
     for (const listener of this.#listeners) listener(event);
   }
@@ -95,7 +90,7 @@ export class AgentEvents {
   /** @returns whether a part answers the query; handlers then don't see it */
   #takes(query: QueryEvent): boolean {
     const { name } = query;
-    const source = this.#parts.sourceOf(name);
+    const source = this.#parts.answererFor(name);
     if (source === undefined) return false;
     const waiting = this.#waiting.get(name);
     if (waiting === undefined) {

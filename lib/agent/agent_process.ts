@@ -1,4 +1,4 @@
-/** What the process of an agent does for it. An agent within another program has none of it. */
+/** What an agent needs from the process in which it runs. `process.ts` provides it. */
 
 import type { Rights } from "../access/rights.ts";
 import {
@@ -10,35 +10,45 @@ import {
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
-export class AgentProcess {
-  /** Absent until the agent looks for members. */
-  reportSeeds: (() => Promise<RpcSeedsReport>) | undefined;
-  /** Reads the settings again, and changes nothing. */
-  readSettings: (() => Promise<AgentSettings>) | undefined;
+export interface AgentProcess {
+  /** The open files and sockets of the process; `undefined` where the system does not list them. */
+  readonly descriptors: OwnDescriptors | undefined;
+  /** The files and folders that the settings come from. */
+  readonly configPaths: readonly string[];
   /** The warnings about the settings in force, as of the last start or reload. */
-  doubts: readonly string[] = [];
-
+  readonly doubts: readonly string[];
+  /** The metrics of the last minute. Names that these rights may not see are masked. */
+  recentMetrics(rights?: Rights): RpcMetricsReport;
+  /** The state of each seed; `undefined` until the agent begins to join. */
+  reportSeeds(): Promise<RpcSeedsReport | undefined>;
   /**
-   * @param descriptors absent where the system does not tell
-   * @param configPaths the files and folders that the settings come from
+   * Reads the settings again, and applies them.
+   *
+   * @throws {Error} if they have a mistake, or the agent is still joining
    */
-  constructor(
-    readonly descriptors: OwnDescriptors | undefined = undefined,
-    readonly configPaths: readonly string[] = [],
-  ) {}
-
-  /** The metrics of the last minute, with the names that these rights show. */
-  recentMetrics: (rights?: Rights) => RpcMetricsReport = () => (
-    { startedMs: 0, intervals: [] }
-  );
-
-  /** Reads the settings again, and puts them in force. */
-  reload: () => Promise<RpcReloadReport> = () =>
-    Promise.reject(new Error(RpcErrorText.stillJoining));
-
-  /** See `GarbageWatch`. */
-  freeMemory: () => void = () => {};
-
-  /** The keys of the settings that were read last are in force. */
-  onKeys: () => void = () => {};
+  reload(): Promise<RpcReloadReport>;
+  /**
+   * Reads the settings again, and changes nothing.
+   *
+   * @returns `undefined` while the agent is still joining
+   * @throws {Error} if they have a mistake
+   */
+  readSettings(): Promise<AgentSettings | undefined>;
+  /** Notes that the encryption keys which `readSettings` has found last are in force now. */
+  adoptKeys(): void;
+  /** Asks the C library to return unused memory to the system. */
+  freeMemory(): void;
 }
+
+/** For an agent within another program, such as a test. It has no files to read again. */
+export const NO_PROCESS: AgentProcess = {
+  descriptors: undefined,
+  configPaths: [],
+  doubts: [],
+  recentMetrics: () => ({ startedMs: 0, intervals: [] }),
+  reportSeeds: () => Promise.resolve(undefined),
+  reload: () => Promise.reject(new Error(RpcErrorText.stillJoining)),
+  readSettings: () => Promise.resolve(undefined),
+  adoptKeys() {},
+  freeMemory() {},
+};

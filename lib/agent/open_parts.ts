@@ -1,35 +1,34 @@
 /**
- * The open parts of an agent, such as its DNS port, and how a reload changes them.
+ * Takes the parts of one agent through their life cycle, which `lib/parts/part.ts` describes.
  *
- *     settings ──on──▶ open ◀──first question── waits for it, if it is on demand
+ * A reload closes and reopens each part that has a changed setting marked `reopens`:
  *
- * A reload closes and opens those whose settings have changed; `reopens` in the table of
- * settings says which these are.
+ *     close those parts ──▶ apply the new tokens, handlers and so on ──▶ open those parts
  *
- *     close ──▶ new tokens, handlers and so on ──▶ open
+ * In this order no port is ever open without its tokens, whether the reload adds or removes them.
+ * A part that does not open with the new settings is opened with its old settings again.
  *
- * In this order no port is open without its tokens, even for a moment, whether a reload
- * brings or removes them. A part that does not open comes back with its old settings.
- *
- * Opening for a question and opening for a reload take turns, so no part opens twice. Questions
- * do not wait while a reload reads files. A part that they open meanwhile has the old settings,
- * and gets the new ones in the reload's turn.
+ * A request may open a part on demand at any time, also during a reload. Both kinds of opening go
+ * through one queue, so no part opens twice. Requests do not wait while a reload reads its files:
+ * a part that they open meanwhile has the old settings, and gets the new ones at the reload's end.
  */
 
-import { pause } from "../net/clock.ts";
-import { type AgentOfParts, type PartAnswers, PARTS } from "../parts/list.ts";
 import type { Asker } from "../control/port/answers.ts";
-import type { Answerer, OpenPart, Part, ServiceHealth } from "../parts/part.ts";
+import { defined } from "../kit/assert.ts";
+import { pause } from "../net/clock.ts";
+import type { PartServices, StageContexts } from "../parts/context.ts";
+import type { PartAnswers, PartName } from "../parts/list.ts";
+import type { Answerer, OpenPart, Stage, StartUpFact } from "../parts/part.ts";
 import { reportError } from "../platform/mod.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";
 import {
+  declarationOf,
   isOn,
   loadPart,
   mistakesIn,
   openPart,
   PART_NAMES,
-  type PartFile,
-  type PartName,
+  type PartSettings,
 } from "./config/parts.ts";
 import {
   changedSettings,
@@ -37,180 +36,186 @@ import {
   type MergedSettings,
   type SettingName,
   settingOf,
-  SETTINGS,
 } from "./config/table.ts";
 
-export type Running = OpenPart<MergedSettings>;
-
-/** See `OpenPart.answerer`. */
+/** Calls `OpenPart.answerer`, after opening the part if necessary. */
 export type AnswererSource = () => Answerer | Promise<Answerer>;
 
-/** Pause before a port is tried again that the system has not freed yet, ms. */
-const FREE_PAUSE_MS = 5;
-/** A process that is just being started has a copy of each port for a moment. */
-const FREE_TRIES_MAX = 40;
+/** Applies prepared settings, and returns the settings whose files have a new content. */
+export type ApplySettings = () => readonly SettingName[];
 
+/** Pause before a reload tries again to open a part, ms. */
+const REOPEN_PAUSE_MS = 5;
+/**
+ * How often a reload tries. A port that was just closed may not be free yet, because a child
+ * process that is being started has a copy of each socket for a moment.
+ */
+const REOPEN_TRIES_MAX = 40;
+
+/** The state of one part, from its stage on. */
 interface Slot {
-  open(settings: PlainSettings): Promise<Running | undefined>;
-  /** Absent while it is off, or while nobody has needed it. */
-  part: Running | undefined;
-  /** Those that it was opened with, or will be. */
+  readonly name: PartName;
+  /** What `open` gets, also when a reload or a request opens the part. */
+  readonly context: unknown;
+  /** `undefined` while the part is off, or has not been needed yet. */
+  part: OpenPart<PlainSettings> | undefined;
+  /** The settings that the part has, or will be opened with. */
   settings: PlainSettings;
-  /** Set while it opens because somebody needs it. */
-  opening?: Promise<Running> | undefined;
-  /** Whether it opens on demand, and was closed when the last reload was prepared. */
-  isUnprepared?: boolean;
-  /** Whether the agent has ended. */
-  isOver: boolean;
+  /** Set while the part opens on demand. */
+  opening?: Promise<OpenPart<PlainSettings>> | undefined;
+  /** Whether the part opens on demand, and was not open when the last reload was prepared. */
+  hasMissedReload?: boolean;
+  /** Whether the part is closed for good, because the agent ends. */
+  isClosed: boolean;
 }
 
 export class OpenParts {
   readonly #slots = new Map<PartName, Slot>();
-  /** Fulfilled when all parts that were to be opened are open, or have failed. */
-  #turn: Promise<unknown> = Promise.resolve();
+  /** The end of the queue in which requests and reloads open parts. It never rejects. */
+  #queue: Promise<unknown> = Promise.resolve();
 
-  /** Lets questions open the parts that wait for them. */
-  attach(agent: AgentOfParts, settings: PlainSettings): void {
+  // --- Opening and closing --------------------------------------------------
+
+  /**
+   * Opens the parts of a stage, one after the other. Parts that open on demand are only
+   * registered.
+   *
+   * @param cleanup gets a function for each part that closes it. A caller that prefers `close`
+   * discards these functions after a successful start
+   * @throws {SettingError} for the first part that cannot be opened
+   */
+  async open<At extends Stage>(
+    stage: At,
+    context: StageContexts[At],
+    settings: At extends "agent" | "events" ? PartSettings : PlainSettings,
+    cleanup: AsyncDisposableStack,
+  ): Promise<void> {
     for (const name of PART_NAMES) {
-      if (!isOnDemand(name)) continue;
-      const open = (settings: PlainSettings) =>
-        openPart(name, settings, () => openWith(name, agent, settings));
-      const part = undefined;
-      this.#slots.set(name, { open, part, settings, isOver: false });
+      if (declarationOf(name).stage !== stage) continue;
+      const part = isWanted(name, settings) && !isOnDemand(name)
+        ? await openPart(name, context, settings)
+        : undefined;
+      const slot: Slot = { name, context, part, settings, isClosed: false };
+      this.#slots.set(name, slot);
+      cleanup.defer(() => closeSlot(slot));
     }
   }
 
   /**
-   * Opens all parts that are on and not open yet.
+   * Opens the parts on demand whose main setting is set, without waiting for a request.
    *
-   * @param ends closes them
-   * @throws {SettingError} for the first that cannot be opened
+   * @throws {SettingError} for the first part that cannot be opened
    */
-  async openAll(
-    agent: AgentOfParts,
-    settings: PlainSettings,
-    ends: AsyncDisposableStack,
-  ): Promise<readonly Running[]> {
-    const parts: Running[] = [];
-    for (const name of PART_NAMES) {
-      if (isOnDemand(name)) {
-        if (isOn(name, settings)) await this.#need(name);
-        continue;
-      }
-      if (this.#slots.has(name)) continue;
-      const open = (_: unknown, settings: PlainSettings) =>
-        openWith(name, agent, settings);
-      const part = await this.open(name, settings, ends, open);
-      if (part !== undefined) parts.push(part);
+  async openConfigured(): Promise<void> {
+    for (const { name, settings } of this.#slots.values()) {
+      if (isOnDemand(name) && isOn(name, settings)) await this.#need(name);
     }
-    return parts;
   }
 
-  /** Opens a part, if its setting is on. @param open also called by a reload */
-  async open<Name extends PartName, Opened extends Running>(
+  /** Tells the parts that the agent has joined its cluster. */
+  async start(): Promise<void> {
+    for (const { part } of this.#slots.values()) await part?.start?.();
+  }
+
+  /** Closes all parts of a stage at the same time. They begin to close before this returns. */
+  async close(stage: Stage): Promise<void> {
+    const slots = [...this.#slots.values()]
+      .filter(({ name }) => declarationOf(name).stage === stage);
+    await Promise.all(slots.map(closeSlot));
+  }
+
+  // --- Using the parts ------------------------------------------------------
+
+  /** The service of a part; `undefined` if the part has not been opened. */
+  service<Name extends keyof PartServices>(
     name: Name,
-    settings: PlainSettings,
-    ends: AsyncDisposableStack,
-    open: (
-      file: PartFile<Name>,
-      settings: PlainSettings,
-    ) => Promise<Opened | undefined>,
-  ): Promise<Opened | undefined> {
-    const openWith = async (settings: PlainSettings) =>
-      isOn(name, settings)
-        ? await openPart(name, settings, (file) => open(file, settings))
-        : undefined;
-    const part = await openWith(settings);
-    const slot: Slot = { open: openWith, part, settings, isOver: false };
-    this.#slots.set(name, slot);
-    ends.defer(() => closeSlot(slot));
-    return part;
-  }
-
-  /** Closes those that questions have opened. */
-  async closeAsked(): Promise<void> {
-    const asked = [...this.#slots].filter(([name]) => isOnDemand(name));
-    await Promise.all(asked.map(([, slot]) => closeSlot(slot)));
-  }
-
-  /** @returns `undefined` for a query that no open part answers */
-  sourceOf(query: string): AnswererSource | undefined {
-    const name = askedBy(query);
-    if (name === undefined) return undefined;
+  ): PartServices[Name] | undefined {
     const part = this.#slots.get(name)?.part;
-    if (part === undefined && !isOnDemand(name)) return undefined;
+    return part?.service as PartServices[Name] | undefined;
+  }
+
+  /** The rows that parts add to the table which the agent prints when it is up. */
+  get facts(): readonly StartUpFact[] {
+    return [...this.#slots.values()].flatMap(({ part }) => part?.fact ?? []);
+  }
+
+  /** Finds who answers a query of another member; `undefined` if no part does. */
+  answererFor(query: string): AnswererSource | undefined {
+    const slot = this.#slotOfQuery(query);
+    if (slot === undefined) return undefined;
+    if (slot.part === undefined && !isOnDemand(slot.name)) return undefined;
     return async () => {
-      // Queries may still wait when the agent ends.
-      if (this.#slots.get(name)?.isOver) return () => {};
-      const part = await this.#need(name);
+      // Queries may still be waiting when the agent ends.
+      if (slot.isClosed) return () => {};
+      const part = await this.#need(slot.name);
       return await part.answerer?.() ?? (() => {});
     };
   }
 
-  /** The payload of a query of our own, with the proof that other members may want. */
+  /** Returns the payload of a query that this agent sends, with a proof if its part adds one. */
   prove(query: string, payload: Uint8Array, ltime: bigint): Uint8Array {
-    const name = askedBy(query);
-    const part = name && this.#slots.get(name)?.part;
-    return part?.prove?.(payload, ltime) ?? payload;
+    return this.#slotOfQuery(query)?.part?.prove?.(payload, ltime) ?? payload;
   }
 
-  /** `undefined` while the member has no checks. */
-  get health(): ServiceHealth | undefined {
-    return this.#slots.get("checks")?.part?.health;
-  }
-
-  /** What the parts do for clients. */
+  /** A function for each request that a part answers. It opens the part if necessary. */
   get answers(): PartAnswers {
     return Object.fromEntries(PART_NAMES.flatMap((name) => {
-      const { requests = {} }: Part = PARTS[name];
+      const { requests = {} } = declarationOf(name);
       return Object.keys(requests).map((request) => [
         request,
         async (args: unknown, asker: Asker) => {
-          const answer = (await this.#need(name)).answers?.[request];
-          if (answer !== undefined) return await answer(args, asker);
-          const { label = name } = settingOf(name) ?? {};
-          throw new Error(`This agent does not do that; see ${label}`);
+          const { answers } = await this.#need(name);
+          return await defined(answers?.[request], request)(args, asker);
         },
       ]);
     })) as PartAnswers;
   }
 
-  /** Opens a part, unless it is open. */
-  async #need(name: PartName): Promise<Running> {
+  #slotOfQuery(query: string): Slot | undefined {
+    return this.#slots.values().find(({ name }) =>
+      declarationOf(name).queries?.some((each) => each === query)
+    );
+  }
+
+  /** Returns a part, and opens it first if it is not open. */
+  async #need(name: PartName): Promise<OpenPart<PlainSettings>> {
     const slot = this.#slots.get(name);
-    if (slot === undefined || slot.isOver) {
+    if (slot === undefined || slot.isClosed) {
       throw new Error("The agent has shut down");
     }
     if (slot.part !== undefined) return slot.part;
-    return await (slot.opening ??= this.#inTurn(() => openNow(slot)));
+    return await (slot.opening ??= this.#enqueue(() => openOnDemand(slot)));
   }
 
-  #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const turn = this.#turn.then(work);
-    this.#turn = turn.catch(() => {});
-    return turn;
+  #enqueue<Result>(task: () => Promise<Result>): Promise<Result> {
+    const result = this.#queue.then(task);
+    this.#queue = result.catch(() => {});
+    return result;
   }
+
+  // --- Reloading ------------------------------------------------------------
 
   /**
-   * Reads what a reload may change; see `Running`. The parts that it will open again are
-   * checked as for a start.
+   * Has each open part read the new settings, and changes nothing. Parts that the reload may open
+   * are checked as for a start.
+   *
+   * @throws {Error} for the first mistake
    */
-  async prepareReload(
-    next: MergedSettings,
-  ): Promise<() => readonly SettingName[]> {
-    const applies: (() => readonly SettingName[])[] = [];
-    for (const [name, slot] of this.#slots) {
-      const isReopened = hasChanged(name, slot, next);
-      // The readers of an open port would find that its address is taken.
+  async prepareReload(next: PartSettings): Promise<ApplySettings> {
+    const applies: ApplySettings[] = [];
+    for (const slot of this.#slots.values()) {
+      const { name } = slot;
+      const isReopened = needsReopening(slot, next);
+      // A port that stays open is not checked: its readers would find its address taken.
       if ((isReopened || isOnDemand(name)) && isOn(name, next)) {
         const part = await loadPart(name);
         for await (const mistake of mistakesIn(part, next)) throw mistake;
       }
       if (isReopened) continue;
       const { part } = slot;
-      const apply = await part?.prepareReload?.(next);
+      const apply = await part?.reload(next);
       applies.push(() => {
-        slot.isUnprepared = isOnDemand(name) && part === undefined;
+        slot.hasMissedReload = isOnDemand(name) && part === undefined;
         slot.settings = next;
         return apply?.() ?? [];
       });
@@ -219,158 +224,153 @@ export class OpenParts {
   }
 
   /**
-   * Closes the parts whose settings have changed.
+   * Closes the parts that have a changed setting marked `reopens`.
    *
-   * @param losesTokens whether the reload takes the last token away. With its old settings,
-   * a part could then be open to others, so it stays closed if the new ones fail
-   * @returns opens them with the new settings, and says what has failed
+   * @param losesTokens whether the reload removes the last token. A port could then be open to
+   * everybody at its old address, so it stays closed if the new settings fail
+   * @returns a function that opens them with the new settings, and returns what has failed
    */
-  close(
-    next: MergedSettings,
+  closeChanged(
+    next: PlainSettings,
     losesTokens: boolean,
   ): () => Promise<readonly string[]> {
-    const changed = [...this.#slots].filter(([name, slot]) =>
-      hasChanged(name, slot, next)
-    );
-    for (const [, slot] of changed) {
-      // Not awaited: one of its clients may wait for the result of this reload.
-      Promise.resolve(slot.part?.[Symbol.asyncDispose]?.()).catch(reportError);
+    const changed = [...this.#slots.values()]
+      .filter((slot) => needsReopening(slot, next));
+    for (const slot of changed) {
+      // This must not be awaited: a client of the part may be waiting for this very reload.
+      Promise.resolve(slot.part?.close()).catch(reportError);
       slot.part = undefined;
     }
     return () =>
-      this.#inTurn(async () => {
+      this.#enqueue(async () => {
         const problems: (string | undefined)[] = [];
-        for (const [name, slot] of changed) {
-          problems.push(await reopen(name, slot, next, losesTokens));
+        for (const slot of changed) {
+          problems.push(await reopen(slot, next, losesTokens));
         }
-        for (const [name, slot] of this.#slots) {
-          if (slot.isUnprepared) problems.push(await catchUp(name, slot, next));
+        for (const slot of this.#slots.values()) {
+          if (slot.hasMissedReload) problems.push(await catchUp(slot, next));
         }
         return problems.filter((problem) => problem !== undefined);
       });
   }
 
-  /** The settings that the parts were opened with. */
+  /** The values in force of all settings marked `reopens`. A failed reopening keeps old values. */
   get settings(): Partial<MergedSettings> {
     return Object.fromEntries(
-      [...this.#slots].flatMap(([part, { settings }]) =>
-        SETTINGS.filter(({ reopens }) => reopens === part)
-          .map(({ name }) => [name, (settings as MergedSettings)[name]])
+      this.#slots.values().flatMap(({ name, settings }) =>
+        reopeningSettingsOf(name).map((each) => [each, settings[each]])
       ),
     );
   }
 }
 
-/** The part that answers a query of other members. */
-function askedBy(query: string): PartName | undefined {
-  return PART_NAMES.find((name) => {
-    const { queries = [] }: Part = PARTS[name];
-    return (queries as readonly string[]).includes(query);
-  });
-}
-
 function isOnDemand(name: PartName): boolean {
-  const { isOnDemand = false }: Part = PARTS[name];
-  return isOnDemand;
+  return declarationOf(name).opens === "onDemand";
 }
 
-async function openWith(
-  name: PartName,
-  agent: AgentOfParts,
-  settings: PlainSettings,
-): Promise<Running | undefined> {
-  const { open } = await loadPart(name);
-  return await open?.(agent, settings);
+/** Whether a part should be open with these settings, even if no request needs it. */
+function isWanted(name: PartName, settings: PlainSettings): boolean {
+  return declarationOf(name).opens === "always" || isOn(name, settings);
 }
 
-async function openNow(slot: Slot): Promise<Running> {
+/** The settings of a part that are marked `reopens`. */
+function reopeningSettingsOf(name: PartName): (keyof PlainSettings)[] {
+  return Object.entries(declarationOf(name).settings ?? {})
+    .filter(([, { reopens }]) => reopens)
+    .map(([setting]) => setting as keyof PlainSettings);
+}
+
+function needsReopening(
+  { name, settings }: Slot,
+  next: PlainSettings,
+): boolean {
+  const reopening: readonly SettingName[] = reopeningSettingsOf(name);
+  return reopening.length > 0 &&
+    changedSettings(settings, next).some((each) => reopening.includes(each));
+}
+
+async function openOnDemand(slot: Slot): Promise<OpenPart<PlainSettings>> {
   try {
-    // A reload may have opened it while the question waited for its turn.
-    return slot.part ??= await slot.open(slot.settings) ?? {};
+    // A reload may have opened the part while the request waited in the queue.
+    return slot.part ??= await openPart(slot.name, slot.context, slot.settings);
   } finally {
     slot.opening = undefined;
   }
 }
 
 async function closeSlot(slot: Slot): Promise<void> {
-  slot.isOver = true;
-  await slot.opening?.catch(() => {});
-  await slot.part?.[Symbol.asyncDispose]?.();
-}
-
-/** Whether a reload closes a part and opens it again. Those on demand stay open. */
-function hasChanged(
-  name: PartName,
-  { settings }: Slot,
-  next: MergedSettings,
-): boolean {
-  return !isOnDemand(name) &&
-    changedSettings(settings, next)
-      .some((setting) => settingOf(setting)?.reopens === name);
+  slot.isClosed = true;
+  // The request that is opening the part gets the error, if there is one.
+  if (slot.opening !== undefined) await slot.opening.catch(() => {});
+  await slot.part?.close();
 }
 
 /**
  * Opens a part with the new settings, or else with the old ones.
  *
- * @param losesTokens see `OpenParts.close`
- * @returns what has failed
+ * @param losesTokens see `OpenParts.closeChanged`
+ * @returns what has failed; `undefined` if the new settings are in force
  */
 async function reopen(
-  name: PartName,
   slot: Slot,
-  next: MergedSettings,
+  next: PlainSettings,
   losesTokens: boolean,
 ): Promise<string | undefined> {
   const old = slot.settings;
-  const problem = await openAgain(slot, next);
+  const problem = await openWithRetries(slot, next);
   if (problem === undefined) return undefined;
-  const isBack = !losesTokens && await openAgain(slot, old) === undefined;
-  if (!isBack) {
-    slot.settings = { ...old, [name]: DEFAULT_SETTINGS[name as SettingName] };
-  }
+  const main = defined(declarationOf(slot.name).mainSetting, "main setting");
+  const isBack = !losesTokens && await openWithRetries(slot, old) === undefined;
+  // With its main setting off, the next reload sees a change and tries again.
+  if (!isBack) slot.settings = { ...old, [main]: DEFAULT_SETTINGS[main] };
   const outcome = isBack ? "stays as it was" : "is off now";
-  return `${problem}; '${settingOf(name)?.label}' ${outcome}`;
+  return `${problem}; '${settingOf(main)?.label}' ${outcome}`;
 }
 
 /**
- * Gives the new settings to a part on demand that a question has opened during the reload, or
- * opens it if they turn it on.
+ * Finishes a reload for a part on demand that was not open when the reload was prepared. If a
+ * request has opened it since, it gets the new settings. Otherwise it opens if they turn it on.
  *
- * @returns what has failed
+ * @returns what has failed; `undefined` if nothing has
  */
 async function catchUp(
-  name: PartName,
   slot: Slot,
-  next: MergedSettings,
+  next: PlainSettings,
 ): Promise<string | undefined> {
-  slot.isUnprepared = false;
-  if (slot.isOver) return undefined;
+  slot.hasMissedReload = false;
+  if (slot.isClosed) return undefined;
   if (slot.part === undefined) {
-    return isOn(name, next) ? await openAgain(slot, next) : undefined;
+    return isOn(slot.name, next)
+      ? await openWithRetries(slot, next)
+      : undefined;
   }
   try {
-    const apply = await slot.part.prepareReload?.(next);
-    apply?.();
+    const apply = await slot.part.reload(next);
+    apply();
     return undefined;
   } catch (error) {
     return (error as Error).message;
   }
 }
 
-/** @returns why it stays closed; absent if it is open, or off */
-async function openAgain(
+/** @returns why the part did not open; `undefined` if it is open, or the settings turn it off */
+async function openWithRetries(
   slot: Slot,
   settings: PlainSettings,
 ): Promise<string | undefined> {
+  const { name, context } = slot;
   for (let tries = 1;; tries++) {
     try {
-      slot.part = await slot.open(settings);
+      slot.part = isWanted(name, settings)
+        ? await openPart(name, context, settings)
+        : undefined;
       slot.settings = settings;
-      if (slot.isOver) await slot.part?.[Symbol.asyncDispose]?.();
+      // The agent may have ended while the part was opening.
+      if (slot.isClosed) await slot.part?.close();
       return undefined;
     } catch (error) {
-      if (tries === FREE_TRIES_MAX) return (error as Error).message;
-      await pause(FREE_PAUSE_MS);
+      if (tries === REOPEN_TRIES_MAX) return (error as Error).message;
+      await pause(REOPEN_PAUSE_MS);
     }
   }
 }

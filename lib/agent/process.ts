@@ -10,18 +10,14 @@
  * Source: serf `command.go` (Run).
  */
 
+import { defined } from "../kit/assert.ts";
 import { errorDetails } from "../kit/error_details.ts";
-import { shownMetricName } from "../access/command_line.ts";
 import { expectChildren } from "../platform/children.ts";
 import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
 import { CONNECTIONS } from "../net/connection_budget.ts";
 import { Metrics } from "../kit/metrics.ts";
-import { portRows } from "../access/open_ports.ts";
-import type { RpcReloadReport } from "../control/protocol.ts";
-import { ALL_RIGHTS } from "../access/rights.ts";
 import { Agent } from "./agent.ts";
-import { AgentProcess } from "./agent_process.ts";
 import { prepareReload } from "./reloaded_agent.ts";
 import { ConfigError, SettingError } from "../net/start_error.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
@@ -40,7 +36,7 @@ import { Joining } from "./joining.ts";
 import { AgentLog } from "../log/log.ts";
 import { OwnDescriptors } from "./own_descriptors.ts";
 import { Reloader } from "./reload.ts";
-import { openPortsOf } from "./security.ts";
+import { logPorts, logWarnings, RunningProcess } from "./running_process.ts";
 import type { ServiceNotifier } from "./service_notify.ts";
 import {
   awaitEnd,
@@ -49,11 +45,10 @@ import {
   onDumpSignal,
   ProcessSignals,
 } from "./signals.ts";
+import type { ProcessContext } from "../parts/part.ts";
 import { metricsText } from "../parts/telemetry/metrics_text.ts";
-import { Telemetry } from "../parts/telemetry/telemetry.ts";
 import { reportError } from "../platform/mod.ts";
 import { onUncaught } from "../platform/uncaught.ts";
-import { doubtsAbout } from "./doubts.ts";
 
 /** If it is `true`, the runtime has an exporter, unless `deno compile` has built it. */
 const OTEL_VARIABLE = "OTEL_DENO";
@@ -72,8 +67,6 @@ export interface ProcessOptions {
   dropPermissions(settings: AgentSettings, isInit: boolean): void;
 }
 
-/** For gossip, and for commands. */
-const PLAIN_PORTS = 2;
 /** Time before an agent tries again to get its name, ms. */
 const NAME_PAUSE_MS = 30_000;
 
@@ -146,11 +139,16 @@ async function run(
   const merged = await sources.merge();
   console.open(merged.logJson);
   for (const warning of warningsOf(sources.layers)) console.warn(warning);
-  await using ends = new AsyncDisposableStack();
+  await using cleanup = new AsyncDisposableStack();
   const parts = new OpenParts();
-  const watch = await openWatch(options, merged, ends, parts);
-  const { log, metrics, telemetry } = watch;
-  ends.use(onUncaught((error) => {
+  const { log, metrics } = await openLogAndMetrics(
+    options,
+    merged,
+    cleanup,
+    parts,
+  );
+  const telemetry = defined(parts.service("telemetry"), "the telemetry");
+  cleanup.use(onUncaught((error) => {
     log.open();
     log.log(
       "ERR",
@@ -161,11 +159,11 @@ async function run(
   const settings = { ...configured, ...(nodeName && { nodeName }) };
   if (OTEL_REGISTRY in globalThis) {
     const { exportMetrics } = await import("../parts/telemetry/otel.ts");
-    ends.defer(exportMetrics(metrics, settings.nodeName));
+    cleanup.defer(exportMetrics(metrics, settings.nodeName));
   }
   const service = duties.service ??= await openService(options, log);
-  ends.use(ignoreSignals());
-  ends.use(
+  cleanup.use(ignoreSignals());
+  cleanup.use(
     onDumpSignal(() => console.writeError(metricsText(telemetry.report()))),
   );
   if (Deno.pid === 1) duties.init ??= InitProcess.start(log);
@@ -173,28 +171,33 @@ async function run(
   const doubts = await logWarnings(merged, sources, log);
   // Before any peer can reach us.
   duties.descriptors ??= OwnDescriptors.open();
-  const hooks = new AgentProcess(duties.descriptors, sources.given.paths);
-  const memory = duties.memory ??= openMemoryFreer();
-  hooks.freeMemory = () => memory?.free();
-  hooks.doubts = doubts;
-  hooks.recentMetrics = (rights = ALL_RIGHTS) =>
-    telemetry.report((name) => shownMetricName(name, rights));
-  const agent = await Agent.start(settings, log, metrics, hooks, parts);
-  ends.defer(() => agent.shutdown());
+  duties.memory ??= openMemoryFreer();
+  const { descriptors, memory } = duties;
+  const process = new RunningProcess({
+    sources,
+    log,
+    telemetry,
+    service,
+    descriptors,
+    memory,
+    doubts,
+  });
+  const agent = await Agent.start(settings, log, metrics, process, parts);
+  cleanup.defer(() => agent.shutdown());
   let isLast = true;
-  ends.defer(() => isLast ? service?.stopping() : service?.awaitNext());
+  cleanup.defer(() => isLast ? service?.stopping() : service?.awaitNext());
   const rpcAt = await agent.serveRpc();
-  const open = await parts.openAll(agent, settings, ends);
+  await parts.open("ports", agent, settings, cleanup);
+  await parts.openConfigured();
   await logPorts(merged, sources, log);
   warnOfFewFiles(duties.openFilesMax, log);
   options.dropPermissions(settings, duties.init !== undefined);
   console.say("Starting Serf agent RPC...");
-  const ports = open.flatMap(({ fact = [] }) => fact);
-  console.introduce(startUpFacts(settings, agent.bound, rpcAt, ports));
+  console.introduce(startUpFacts(settings, agent.bound, rpcAt, parts.facts));
   const end = new AbortController();
-  ends.defer(() => end.abort());
+  cleanup.defer(() => end.abort());
   // Released before anything is closed, so that a further signal ends a shutdown that hangs.
-  ends.use(signals);
+  cleanup.use(signals);
   /** What follows this agent after the cluster has given its name to another member. */
   const afterLoss = (
     { onConflict }: Pick<AgentSettings, "onConflict">,
@@ -212,47 +215,34 @@ async function run(
     return { nodeName, pauseMs };
   };
   const joining = new Joining(agent, settings, end.signal);
-  hooks.reportSeeds = () => joining.report();
+  process.beginJoining(joining);
   if (!await joining.atStart(console)) {
     await agent.shutdown();
     // The vote about the name can be over before all seeds have answered.
     return await agent.down === "nameLost" ? afterLoss(settings) : 1;
   }
   const reloader = new Reloader(merged, {
-    async prepareReload(next) {
-      const apply = await prepareReload(agent, next);
+    prepareReload(next) {
+      const apply = prepareReload(agent, next);
       return () => {
         log.setLevel(readLogLevel(next.logLevel));
         log.isJson = next.logJson;
         console.open(next.logJson);
-        telemetry.sendTo(next);
         joining.follow(next);
-        return apply();
+        apply();
+        return [];
       };
     },
     setTags: (tags) => agent.tags.reload(tags),
     say: (message) => console.say(message),
   }, parts);
-  hooks.reload = async () => {
-    const report = await reload(reloader, sources, log, service);
-    hooks.doubts = report.warnings ?? [];
-    return report;
-  };
-  let { keyringFile, encryptKey } = merged;
-  hooks.readSettings = async () => {
-    const next = await sources.merge({ isReload: true });
-    ({ keyringFile, encryptKey } = next);
-    return await sources.resolve(next);
-  };
-  hooks.onKeys = () => {
-    reloader.current = { ...reloader.current, keyringFile, encryptKey };
-  };
-  await agent.plugins.replace(settings.plugins);
+  process.allowReloads(reloader);
+  await parts.start();
   // Before the text that tells people, and scripts, that the agent is up.
   signals.add(["interrupt", "terminated"]);
   console.announceLog();
   log.open();
-  if (settings.eventHandlers.length > 0) ends.use(expectChildren());
+  if (settings.eventHandlers.length > 0) cleanup.use(expectChildren());
   service?.ready(() => agent.overdueMs);
   let hasLostName = false;
   agent.down.then((reason) => hasLostName = reason === "nameLost").catch(
@@ -266,7 +256,7 @@ async function run(
         : reloader.current.leaveOnTerminate,
     reload: async () => {
       try {
-        await hooks.reload();
+        await process.reload();
       } catch (error) {
         // The reloader has printed it.
         if (error instanceof ConfigError) return;
@@ -278,38 +268,13 @@ async function run(
   return hasLostName ? afterLoss(reloader.current) : code;
 }
 
-/** Reads the settings again, and tells systemd and the log what has come of it. */
-async function reload(
-  reloader: Reloader,
-  sources: SettingsSources,
-  log: AgentLog,
-  service: ServiceNotifier | undefined,
-): Promise<RpcReloadReport> {
-  service?.reloading();
-  let trouble = "";
-  try {
-    const report = await reloader.reload((prepare) =>
-      sources.mergeAgain(prepare)
-    );
-    trouble = report.problems.join(". ");
-    await logPorts(reloader.current, sources, log);
-    const warnings = await logWarnings(reloader.current, sources, log);
-    return { ...report, warnings };
-  } catch (error) {
-    trouble = (error as Error).message;
-    throw error;
-  } finally {
-    service?.reloaded(trouble);
-  }
-}
-
-/** Opens the log and the metrics, and what gets copies of them. */
-async function openWatch(
+/** Opens the log and the metrics, and the parts that get copies of them. */
+async function openLogAndMetrics(
   { console, env, queueOutput, warnings }: ProcessOptions,
   settings: MergedSettings,
-  ends: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
   parts: OpenParts,
-) {
+): Promise<ProcessContext> {
   const log = new AgentLog({
     level: readLogLevel(settings.logLevel),
     isJson: settings.logJson,
@@ -318,55 +283,13 @@ async function openWatch(
   });
   const metrics = new Metrics();
   queueOutput(log, metrics);
-  await parts.open(
-    "enableSyslog",
-    settings,
-    ends,
-    ({ copyToSyslog }, { syslogFacility }) =>
-      copyToSyslog(log, metrics, syslogFacility),
-  );
+  await parts.open("process", { log, metrics }, settings, cleanup);
   for (const warning of warnings) log.log("WARN", `agent: ${warning}`);
-  const telemetry = ends.use(
-    new Telemetry({
-      metrics,
-      statsdAddr: settings.statsdAddr,
-      statsiteAddr: settings.statsiteAddr,
-      hostname: () => Deno.hostname(),
-      log: (level, text) => log.log(level, text),
-    }),
-  );
   if (!(OTEL_REGISTRY in globalThis) && env(OTEL_VARIABLE) === "true") {
     const why = "the runtime of this executable cannot export metrics";
     log.log("WARN", `agent: ${OTEL_VARIABLE} has no effect: ${why}`);
   }
-  return { log, metrics, telemetry };
-}
-
-/**
- * Logs every open port, and who may use it. An agent that has only those of the original says
- * no more than the original.
- */
-async function logPorts(
-  merged: MergedSettings,
-  { layers }: SettingsSources,
-  log: AgentLog,
-): Promise<void> {
-  const ports = await openPortsOf({ merged, layers });
-  if (ports.length <= PLAIN_PORTS) return;
-  for (const [port, users] of portRows(ports, merged.advertise)) {
-    log.log("INFO", `agent: Open ${port}: ${users}`);
-  }
-}
-
-/** Logs the warnings that `serf agent -check` has, and returns them. */
-async function logWarnings(
-  merged: MergedSettings,
-  { layers }: SettingsSources,
-  log: AgentLog,
-): Promise<readonly string[]> {
-  const all = await doubtsAbout(merged, layers);
-  for (const warning of all) log.log("WARN", `agent: ${warning}`);
-  return all;
+  return { log, metrics };
 }
 
 /** Connects to systemd, if it has started the agent and wants notifications. */

@@ -25,15 +25,23 @@ import {
   type SettingName,
   SETTINGS,
 } from "./config/table.ts";
-import type { OpenParts, Running } from "./open_parts.ts";
+import { readPlugins } from "./config/settings.ts";
+import { parseHandler } from "../parts/handlers/spec.ts";
+import type { ApplySettings, OpenParts } from "./open_parts.ts";
 import { type Pause, pause } from "../net/clock.ts";
 import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 
 /** Longest wait for the files, ms. They are small and not far away. */
 const READ_LIMIT_MS = 10_000;
 
-/** What a reload changes, beside the optional parts of the agent. */
-export interface ReloadTarget extends Required<Pick<Running, "prepareReload">> {
+/** What a reload changes, apart from the parts of the agent. */
+export interface ReloadTarget {
+  /**
+   * Checks the new settings, and changes nothing.
+   *
+   * @throws {Error} for the first mistake
+   */
+  prepareReload(next: MergedSettings): ApplySettings | Promise<ApplySettings>;
   /** @throws {Error} if the new tags cannot be used; the old ones stay */
   setTags(tags: ReadonlyMap<string, string>): Promise<void>;
   /** Prints one message. */
@@ -50,10 +58,9 @@ type ReadSettings = (
 ) => Promise<MergedSettings>;
 
 export class Reloader {
-  /** The settings in force: those that need a restart are still the old ones. */
-  current: MergedSettings;
+  #current: MergedSettings;
   readonly #target: ReloadTarget;
-  readonly #open: OpenParts;
+  readonly #parts: OpenParts;
   readonly #pause: Pause;
   /** Fulfilled when the last reload has put its settings in force, or has failed. */
   #turn: Promise<void> = Promise.resolve();
@@ -66,13 +73,26 @@ export class Reloader {
   constructor(
     settings: MergedSettings,
     target: ReloadTarget,
-    open: OpenParts,
+    parts: OpenParts,
     wait: Pause = pause,
   ) {
-    this.current = settings;
+    this.#current = settings;
     this.#target = target;
-    this.#open = open;
+    this.#parts = parts;
     this.#pause = wait;
+  }
+
+  /** The settings in force. Those that need a restart still have their old values. */
+  get current(): MergedSettings {
+    return this.#current;
+  }
+
+  /**
+   * Notes that the keys of these settings are in force, because `serf keys -encrypt` has applied
+   * them. Later reloads then do not ask for a restart.
+   */
+  adoptKeys({ keyringFile, encryptKey }: MergedSettings): void {
+    this.#current = { ...this.#current, keyringFile, encryptKey };
   }
 
   /** @throws {ConfigError} if the settings are wrong; then nothing has changed */
@@ -99,12 +119,16 @@ export class Reloader {
       problems.push(text);
     };
     target.say("Reloading configuration...");
-    const applies: (() => readonly SettingName[])[] = [];
+    const applies: ApplySettings[] = [];
     const prepare = async (given: MergedSettings) => {
       const next = this.#withoutLate(given);
-      for (const part of [target, this.#open]) {
-        applies.push(await part.prepareReload(next));
-      }
+      const forParts = {
+        ...next,
+        eventHandlers: next.eventHandlers.map(parseHandler),
+        plugins: await readPlugins(next.plugins),
+      };
+      applies.push(await target.prepareReload(next));
+      applies.push(await this.#parts.prepareReload(forParts));
     };
     let given: MergedSettings;
     try {
@@ -144,7 +168,7 @@ export class Reloader {
 
   /** The settings, with the present values of those that need a restart. */
   #withoutLate(given: MergedSettings): MergedSettings {
-    const { clusterName } = this.current;
+    const { clusterName } = this.#current;
     const tags = new Map(given.tags);
     if (given.clusterName !== clusterName) {
       // The tag would make the other members refuse this one.
@@ -152,27 +176,27 @@ export class Reloader {
       if (clusterName !== "") tags.set(CLUSTER_TAG, clusterName);
     }
     const late = SETTINGS.filter(needsRestart)
-      .map(({ name }) => [name, this.current[name]]);
+      .map(({ name }) => [name, this.#current[name]]);
     return { ...given, tags, ...Object.fromEntries(late) };
   }
 
   /** @returns the settings that have changed, or whose files have a new content */
   async #apply(
     next: MergedSettings,
-    applies: readonly (() => readonly SettingName[])[],
+    applies: readonly ApplySettings[],
     complain: (text: string) => void,
   ): Promise<Set<SettingName>> {
-    const before = this.current;
-    const open = this.#open.close(
+    const before = this.#current;
+    const open = this.#parts.closeChanged(
       next,
       hasToken(before) && !hasToken(next),
     );
     const changedFiles = applies.flatMap((apply) => apply());
-    this.current = next;
+    this.#current = next;
     for (const problem of await open()) complain(problem);
-    this.current = { ...next, ...this.#open.settings };
+    this.#current = { ...next, ...this.#parts.settings };
     return new Set([
-      ...changedSettings(before, this.current),
+      ...changedSettings(before, this.#current),
       ...changedFiles,
     ]);
   }

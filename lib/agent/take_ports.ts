@@ -12,7 +12,13 @@ import { resolveEndpoint } from "../net/listener.ts";
 import { checkControlPortFree } from "../control/control_port.ts";
 import { AgentStartError, bindText, starting } from "../net/start_error.ts";
 import type { AgentSettings, PlainSettings } from "./config/agent_settings.ts";
-import { isOn, loadPart, mistakesIn, PART_NAMES } from "./config/parts.ts";
+import {
+  declarationOf,
+  isOn,
+  loadPart,
+  mistakesIn,
+  PART_NAMES,
+} from "./config/parts.ts";
 import type { FileLocks } from "./file_locks.ts";
 
 const HTTP_SCHEME = /^https?:\/\//;
@@ -20,17 +26,17 @@ const HTTP_SCHEME = /^https?:\/\//;
 /**
  * Binds the sockets of gossip. If there are files to protect, it also tries the other ports.
  *
- * @param ends closes the sockets if the start fails
+ * @param cleanup closes the sockets if the start fails
  * @throws {SettingError} which names the agent that has our files, since it may have the port
  */
 export async function takePorts(
   settings: AgentSettings,
   locks: FileLocks,
-  ends: AsyncDisposableStack,
+  cleanup: AsyncDisposableStack,
 ): Promise<SocketPair> {
   try {
     const sockets = await bindNode(settings);
-    ends.defer(() => closeSockets(sockets));
+    cleanup.defer(() => closeSockets(sockets));
     if (locks.areNeeded) await checkPortsFree(settings);
     return sockets;
   } catch (cause) {
@@ -75,6 +81,7 @@ async function checkPortsFree(settings: PlainSettings): Promise<void> {
     const at = await resolveEndpoint(address.replace(HTTP_SCHEME, ""))
       .catch(() => undefined);
     if (at === undefined) continue;
-    await starting(name, part.failure ?? "", () => checkFree(at));
+    const { mainSetting = name } = declarationOf(name);
+    await starting(mainSetting, part.failure ?? "", () => checkFree(at));
   }
 }

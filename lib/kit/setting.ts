@@ -55,8 +55,8 @@ export type SettingRow<Values = PlainValues> =
     readonly needs?: readonly ("read" | "write" | "run")[];
     /** Whether a reload applies a new value. */
     readonly isReloaded?: true;
-    /** The part of the agent that a reload closes and opens again to apply a new value. */
-    readonly reopens?: string;
+    /** Whether a reload applies a new value by closing the part that declares it, and opening it again. */
+    readonly reopens?: true;
     /**
      * Whether it decides who can reach, read or use the agent. A reload that cannot apply it counts
      * as failed, because the operator may have meant to withdraw access.

@@ -1,63 +1,63 @@
-/** The parts in this folder by the settings that turn them on, in the order in which they open. */
+/** All parts of an agent. `part.ts` describes their life cycle. */
 
-import { tokens } from "./tokens/part.ts";
+import type { AnswersTo } from "../control/port/answers.ts";
 import { checks } from "./checks/part.ts";
-import { tlsControl } from "./tls_control/part.ts";
 import { discovery } from "./discovery/part.ts";
 import { dns } from "./dns/part.ts";
-import { encryption } from "./keys/part.ts";
+import { handlers } from "./handlers/part.ts";
 import { http } from "./http/part.ts";
-import { eventLog } from "./journal/part.ts";
-import { syslog } from "./syslog/part.ts";
+import { journal } from "./journal/part.ts";
+import { keys } from "./keys/part.ts";
+import { plugins } from "./plugins/part.ts";
 import { pushedFiles } from "./pushed_files/part.ts";
-import { rollouts } from "./rollout/part.ts";
+import { rollout } from "./rollout/part.ts";
 import { snapshot } from "./snapshot/part.ts";
+import { syslog } from "./syslog/part.ts";
+import { telemetry } from "./telemetry/part.ts";
+import { tlsControl } from "./tls_control/part.ts";
+import { tokens } from "./tokens/part.ts";
 import { why } from "./why/part.ts";
-import type { AnswersTo } from "../control/port/answers.ts";
-import type { Part } from "./part.ts";
 
+/** The parts by the names of their folders, in the order in which they open. */
 export const PARTS = {
-  enableSyslog: syslog,
-  snapshotPath: snapshot,
-  eventLog,
-  tokensFile: tokens,
-  bodiesDir: pushedFiles,
-  discover: discovery,
-  rpcTlsAddr: tlsControl,
-  httpAddr: http,
-  dnsAddr: dns,
+  syslog,
+  telemetry,
+  tokens,
+  pushedFiles,
+  snapshot,
+  journal,
+  plugins,
+  handlers,
+  discovery,
+  tlsControl,
+  http,
+  dns,
+  // These open on demand.
   checks,
-  encryption,
-  rollouts,
+  keys,
+  rollout,
   why,
 };
 
-type AnyPart = (typeof PARTS)[keyof typeof PARTS];
+export type PartName = keyof typeof PARTS;
 
-/** All types of a union at once. */
-type All<Union> = (Union extends unknown ? (one: Union) => void : never) extends
-  (all: infer Each extends object) => void ? Each : never;
-
-/** The settings of all parts. */
-export const PART_ROWS: All<AnyPart["settings"]> = Object.assign(
-  {},
-  ...Object.values<Part>(PARTS).map((part) => part.settings),
-);
+/** The settings that parts declare, in the order of the help and the manual. */
+export const PART_ROWS = {
+  ...syslog.settings,
+  ...snapshot.settings,
+  ...journal.settings,
+  ...tokens.settings,
+  ...pushedFiles.settings,
+  ...discovery.settings,
+  ...tlsControl.settings,
+  ...http.settings,
+  ...dns.settings,
+  ...checks.settings,
+  ...rollout.settings,
+};
 
 /** The requests of clients that parts answer. */
-export const PART_REQUESTS: All<
-  Extract<AnyPart, { requests: unknown }>["requests"]
-> = Object.assign(
-  {},
-  ...Object.values<Part>(PARTS).map((part) => part.requests),
-);
+export const PART_REQUESTS = { ...checks.requests, ...why.requests };
 
-/** What the parts do for clients. */
+/** A function for each of these requests. */
 export type PartAnswers = AnswersTo<typeof PART_REQUESTS>;
-
-/** What the parts need of their agent, all together. */
-export type AgentOfParts = All<
-  Parameters<
-    NonNullable<Awaited<ReturnType<AnyPart["load"]>>["part"]["open"]>
-  >[0]
->;

@@ -1,17 +1,34 @@
 /**
- * An optional part of an agent is a folder, which only `list.ts` names:
+ * The life cycle of a part. A part is one job of an agent, such as its DNS port or its event
+ * handlers. It is a folder in `lib/parts` with an entry in `list.ts`.
  *
- *     checks/part.ts            its settings and requests, which every agent knows
- *     checks/endpoints.ts       loaded with the HTTP port
- *     checks/member_checks.ts   the rest, loaded if the part is on, or if somebody asks for it
+ * Every part goes through the same steps, which `lib/agent/open_parts.ts` drives:
  *
- * It knows its own settings alone, so that these can be in the table of all settings.
+ * 1. Declare. The folder's `part.ts` exports a `Part`: its settings, requests and queries, and
+ *    when it opens. Every agent loads this file, so the file imports little.
+ * 2. Load. `Part.load` imports the rest of the code, which exports a `LoadedPart` named `part`.
+ *    An agent loads only the parts that it uses.
+ * 3. Check. `LoadedPart.readers` find the mistakes in the settings, and change nothing.
+ *    `serf agent -check` ends after this step.
+ * 4. Open. At the part's `Stage` of the start, `LoadedPart.open` gets a context (`context.ts`)
+ *    and the settings, and returns an `OpenPart`. If it throws, the agent does not start.
+ * 5. Start. When the agent has joined its cluster, it calls `OpenPart.start`, if there is one.
+ * 6. Reload, any number of times. `OpenPart.reload` reads the new settings and returns a function
+ *    that applies them. The agent calls these functions only if no part has thrown, so a reload
+ *    with a mistake changes nothing. If a setting marked `reopens` has changed, the agent instead
+ *    checks the part, closes it and opens it again.
+ * 7. Close. The agent calls `OpenPart.close` once. It also does so if a later step of the start
+ *    fails.
+ *
+ * A part declares the types of the settings and of the context that it needs, and imports neither
+ * the agent nor the table of all settings. The compiler checks that the agent offers both.
  */
 
 import type { HostPort } from "../kit/address.ts";
 import type { LogLevel } from "../kit/log.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import type { SettingRow } from "../kit/setting.ts";
+import type { AgentLog } from "../log/log.ts";
 import type { NodeDriver } from "../net/driver.ts";
 import type { QueryEvent } from "../serf/event.ts";
 import type { AgentQueryName } from "../serf/query/member_queries.ts";
@@ -20,68 +37,148 @@ import type { AnyRequest } from "../control/request.ts";
 import type { TagChanges } from "../control/requests.ts";
 import type { OpenPort } from "../access/open_ports.ts";
 import type { ViewSource } from "../views/published.ts";
+import type { Keyring } from "../wire/keyring.ts";
 
-/** By the names of their answers. */
+/**
+ * The moments of a start at which parts open, in this order. The parts of one stage open in the
+ * order of `list.ts`.
+ */
+export type Stage =
+  /** The log and the metrics exist, and nothing else. These parts close last. */
+  | "process"
+  /** The settings are valid, and no port is bound yet. */
+  | "access"
+  /** The agent holds its gossip port and the locks on its files, so it may write them. */
+  | "files"
+  /** All other files are open, so a record of this start will be true. */
+  | "journal"
+  /** The agent exists, but its node does not gossip yet. */
+  | "agent"
+  /** The node starts next, and reports events at once. These parts stop before the node. */
+  | "events"
+  /** The node gossips and the control port is open. These parts close first. */
+  | "ports";
+
+/** Requests of clients, by the names of the functions that answer them. */
 type Requests = Readonly<Record<string, AnyRequest>>;
 
+/** What every agent knows of a part without loading it (step 1). */
 export interface Part {
+  readonly stage: Stage;
+  /**
+   * - `always`: in every agent.
+   * - `ifSet`: only if `mainSetting` is set.
+   * - `onDemand`: for the first of its requests or queries. If `mainSetting` is set, it opens
+   *   after the ports without waiting for one. It then stays open until the agent ends.
+   */
+  readonly opens: "always" | "ifSet" | "onDemand";
+  /**
+   * The name of the setting that turns the part on. The readers run only if it is set, and an
+   * error of `open` is blamed on it, unless the error names another setting.
+   */
+  readonly mainSetting?: string;
   readonly settings?: Readonly<Record<string, SettingRow>>;
-  /** The keys that hold an object of them in files, with an example for each. */
+  /** The keys that hold an object of settings in files, each with an example. */
   readonly outerKeys?: Readonly<Record<string, string>>;
-  /** What it answers to other members. */
+  /** The queries of other members that it answers. */
   readonly queries?: readonly AgentQueryName[];
-  /** What it answers to clients. */
+  /** The requests of clients that it answers. Such a part opens on demand. */
   readonly requests?: Requests;
-  /** Loads its endpoints, with the HTTP port. */
-  endpoints?(): Promise<PartEndpoints>;
-  /** Whether one of these opens it, although its settings do not turn it on. */
-  readonly isOnDemand?: boolean;
-  /** Whether `serf agent -check` and a start read its settings together with the files. */
+  /** Loads what it adds to the HTTP port: a `PartEndpoints` of `http/api.ts`. */
+  endpoints?(): Promise<object>;
+  /** Whether its readers run while the configuration is read, before any part opens. */
   readonly isReadFirst?: boolean;
-  load(): Promise<unknown>;
+  load(): Promise<{ readonly part: object }>;
 }
 
-/** What a part adds to the `App` of the HTTP port, whose type needs those of this file. */
-export interface PartEndpoints {
-  addEndpoints(app: never): void;
-}
-
-/** What the rest of a part exports as `part`. */
-export interface LoadedPart<Settings, Agent = PartAgent> {
-  /** Begins the message if an agent cannot start because of this part. */
+/** The code of a part (steps 2 to 4). */
+export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
+  /** The beginning of the message if an agent cannot start because of this part. */
   readonly failure?: string;
   /**
-   * Turn settings into what the part needs, or throw the reason why a start would fail, by the
-   * setting at fault. `serf agent -check` calls them, too, so they change nothing.
+   * For each setting, a function that throws if a start would fail because of that setting.
+   * `serf agent -check` calls them too, so they must change nothing.
    */
   readonly readers?: {
     readonly [Name in keyof Settings]?: (settings: Settings) => unknown;
   };
   /**
-   * The port that it opens.
+   * Describes the port that the part opens, for the security summary.
    *
-   * @param tokens those that clients need, for people; empty if they need none
+   * @param tokens says in words which tokens clients need; empty if they need none
    */
   port?(settings: Settings, tokens: string): Promise<OpenPort>;
-  /** What keeps no agent from starting, but its clients out; sentences without a period. */
+  /** Finds problems that do not stop a start. Each is a sentence without its period. */
   warnings?(settings: Settings): Promise<readonly string[]>;
   /**
-   * Absent if the agent opens it itself, with `openPart`. `OpenParts` opens the others.
+   * Opens the part. This is a property because the compiler checks the parameters of methods
+   * less strictly.
    *
-   * @throws {Error} with the reason; the agent then does not start
+   * @throws {Error} with the reason, after releasing what it has opened so far
    */
-  open?(
-    agent: Agent,
+  readonly open: (
+    context: Context,
     settings: Settings,
-  ): OpenPart<Settings> | Promise<OpenPart<Settings>>;
+  ) => OpenPart<Settings, Service> | Promise<OpenPart<Settings, Service>>;
 }
 
-type Tags = ReadonlyMap<string, string>;
+/** A part that is open (steps 5 to 7). */
+export interface OpenPart<Settings = unknown, Service = unknown> {
+  /** Begins work that should wait until the agent has joined its cluster. */
+  start?(): Promise<void>;
+  /**
+   * Reads and checks new settings, without applying them yet.
+   *
+   * @throws {Error} with the reason; the reload then changes nothing
+   */
+  reload(
+    next: Settings,
+  ): ApplyReload<Settings> | Promise<ApplyReload<Settings>>;
+  close(): void | Promise<void>;
 
-/** Tags by which a part tells other members something. @param fits whether they have room */
-export type TagChoice = (fits: (tags: Tags) => boolean) => Tags;
+  /** What the agent and other parts may use of it; see `PartServices` in `context.ts`. */
+  readonly service?: Service;
+  /** Its row in the table that the agent prints when it is up. */
+  readonly fact?: StartUpFact;
+  /** A function for each of its `requests`. */
+  readonly answers?: AnswersTo<Requests>;
+  /** Prepares to answer all of its `queries` that wait, such as by reading files. Never throws. */
+  answerer?(): Answerer | Promise<Answerer>;
+  /**
+   * Adds to one of its `queries`, which this agent sends, the proof that receivers ask for.
+   *
+   * @param ltime the Lamport time of the query
+   */
+  prove?(payload: Uint8Array, ltime: bigint): Uint8Array;
+}
 
-/** What ports need of their agent. */
+/**
+ * Applies the settings that a reload has read. It neither waits nor throws.
+ *
+ * @returns the settings whose files have a new content, for the report of the reload
+ */
+export type ApplyReload<Settings = unknown> = () => readonly (keyof Settings)[];
+
+/** The `reload` of a part whose settings all need a restart, or reopen it. */
+export function nothingToReload(): ApplyReload {
+  return () => [];
+}
+
+/** What the agent offers to the parts that open before it exists. */
+export interface ProcessContext {
+  readonly log: AgentLog;
+  readonly metrics: Metrics;
+}
+
+/** What the agent offers at the stage `files`. */
+export interface FilesContext extends ProcessContext {
+  /** The address for gossip, as configured. Its port may be 0. */
+  readonly bind: HostPort;
+  /** The encryption keys; `undefined` without encryption. */
+  readonly keyring: Keyring | undefined;
+}
+
+/** The little that a port needs of its agent. `AgentContext` has all that is on offer. */
 export interface PortAgent {
   /** The name of the agent's own member. */
   readonly name: string;
@@ -89,57 +186,45 @@ export interface PortAgent {
   readonly metrics: Metrics;
   readonly views: ViewSource;
   log(level: LogLevel, text: string): void;
-  /** Sets a line of the section `agent` of `serf info`, or deletes it without a value. */
+  /** Sets an entry of the section `agent` of `serf info`. Without a value, deletes the entry. */
   describe(name: string, value?: string): void;
 }
 
-/** What the parts need that take part in the cluster. */
+/** What a part needs of its agent in order to talk to other members. */
 export interface PartAgent extends PortAgent {
   /** The node that gossips. */
   readonly node: NodeDriver;
-  /** Those of its own member. Changes are fulfilled when another member knows them. */
+  /** The tags of the agent's own member. A change resolves when another member knows it. */
   readonly tags: {
     /** @throws {Error} with the text for the user */
     change(changes: TagChanges): Promise<void>;
-    /** Replaces what the parts say. */
+    /** Replaces the tags that parts publish, beside those of the user. */
     tell(choice: TagChoice): Promise<void>;
   };
-  /** Answers a query of another member, or logs why that cannot be. */
+  /** Answers a query of another member. If that is impossible, it logs the reason. */
   answer(query: QueryEvent, payload: Uint8Array): void;
 }
 
-/** Answers one query. The next one waits until it is done. */
+type Tags = ReadonlyMap<string, string>;
+
+/**
+ * Chooses the tags that a part publishes. The space for tags is small and shared with the user.
+ *
+ * @param fits says whether a candidate fits beside the other tags
+ */
+export type TagChoice = (fits: (tags: Tags) => boolean) => Tags;
+
+/** Answers one query. The next query of the same name waits until it is done. */
 export type Answerer = (query: QueryEvent) => void | Promise<void>;
 
-/** An open part. It is closed when the agent ends, or when a reload opens it anew. */
-export interface OpenPart<Settings = unknown> extends Partial<AsyncDisposable> {
-  /** For the table that the agent prints when it is up. */
-  readonly fact?: StartUpFact;
-  /** What it does for each of its requests. */
-  readonly answers?: AnswersTo<Requests>;
-  /** Prepares the answers to all queries that wait, such as by reading files. Never throws. */
-  answerer?(): Answerer | Promise<Answerer>;
-  /** Only the part that runs the checks of this member has it. */
-  readonly health?: ServiceHealth;
-  /** Adds a proof to a query of our own. @param ltime the time of the query */
-  prove?(payload: Uint8Array, ltime: bigint): Uint8Array;
-  /**
-   * Reads what a reload may change.
-   *
-   * @returns puts it in force, and names the settings whose files have a new content
-   * @throws {Error} with the reason; the reload then changes nothing
-   */
-  prepareReload?(next: Settings): Promise<() => readonly (keyof Settings)[]>;
-}
-
-/** What the checks of a member tell a rollout. */
+/** What a rollout learns from the health checks of its member. */
 export interface ServiceHealth {
   /** The names of the checks whose last result was critical. */
   failing(): readonly string[];
   /**
-   * Runs the checks anew until they pass, or the services have had enough time to start.
+   * Runs the checks again and again until they pass, or the services have had enough time to start.
    *
-   * @returns why the member is not healthy; `undefined` if it is
+   * @returns why the member is unhealthy; `undefined` if it is healthy
    */
   verify(options: Verification): Promise<string | undefined>;
 }
@@ -147,10 +232,10 @@ export interface ServiceHealth {
 export interface Verification {
   /** The names of checks that do not count. */
   readonly ignored: readonly string[];
-  /** Whether to wait for a new report of applications that report by themselves. */
+  /** Whether to wait for a new report from applications that report their own health. */
   readonly awaitsReports: boolean;
   readonly stopSignal: AbortSignal;
-  /** Gets the reason each time that it waits. */
+  /** Called with the reason each time that the verification has to wait. */
   onWait(text: string): void;
 }
 
@@ -158,8 +243,8 @@ export interface Verification {
 export interface StartUpFact {
   readonly label: string;
   readonly value: string | boolean;
-  /** Whether the text has quotes around the value. */
+  /** Whether the value is printed in quotes. */
   readonly isQuoted?: boolean;
-  /** Whether the row is not aligned; the original has one such row. */
+  /** Whether the row is not aligned with the others, like one row of HashiCorp's agent. */
   readonly isRagged?: boolean;
 }

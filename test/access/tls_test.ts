@@ -58,7 +58,7 @@ Deno.test("commands reach an agent over TLS, if its certificate is right", async
     ...files("one"),
   }], { hostname: () => "host" });
   await using ends = new AsyncDisposableStack();
-  await new OpenParts().openAll(a.agent, settings, ends);
+  await new OpenParts().open("ports", a.agent, settings, ends);
   const address = `tls://localhost:${port}`;
   {
     using client = await RpcClient.connect({
@@ -140,8 +140,12 @@ Deno.test("the HTTP port speaks TLS if its address says so", async () => {
     ...files("one"),
   }], { hostname: () => "host" });
   await using ends = new AsyncDisposableStack();
-  const [port] = await new OpenParts().openAll(a.agent, settings, ends);
-  const address = String(port?.fact?.value).replace("127.0.0.1", "localhost");
+  const parts = new OpenParts();
+  await parts.open("ports", a.agent, settings, ends);
+  const address = String(parts.facts[0]?.value).replace(
+    "127.0.0.1",
+    "localhost",
+  );
   const url = `${address}/v1/members`;
   using http = Deno.createHttpClient({ caCerts: [CA] });
   const response = await fetch(url, { client: http });

@@ -20,15 +20,15 @@ class SlowAgent {
   readonly readings: number[][] = [];
   #endReading = () => {};
   readonly #events = new AgentEvents(
-    { log() {} },
     {
+      log() {},
       exchange: undefined,
       journal: new Journal({ now: Date.now }),
       metrics: this.#metrics,
+      handlers: { handle: (event) => void this.handled.push(event) },
     },
-    { handle: (event) => void this.handled.push(event) },
     {
-      sourceOf: (name) =>
+      answererFor: (name) =>
         name === "serf-encrypt" ? () => this.#read() : undefined,
     },
   );
@@ -94,14 +94,14 @@ Deno.test("a part that fails to answer a query loses only that query", async () 
     answered.resolve(id);
   };
   const events = new AgentEvents(
-    { log: (level, text) => void (level === "ERR" && errors.push(text)) },
     {
+      log: (level, text) => void (level === "ERR" && errors.push(text)),
       exchange: undefined,
       journal: new Journal({ now: Date.now }),
       metrics: new Metrics(),
+      handlers: { handle() {} },
     },
-    { handle() {} },
-    { sourceOf: () => () => answer },
+    { answererFor: () => () => answer },
   );
   for (const id of [1, 2]) {
     events.handle(

@@ -151,8 +151,8 @@ Deno.test("a reload keeps the tags file and refuses tags of settings beside it",
   await using a = await TestAgent.start("a", { tagsFile });
   await a.logged(`[INFO] agent: Restored 1 tag(s) from ${tagsFile}`);
   const tags = new Map([["dc", "east"]]);
-  await assert.rejects(
-    prepareReload(a.agent, { ...DEFAULT_SETTINGS, tagsFile, tags }),
+  assert.throws(
+    () => prepareReload(a.agent, { ...DEFAULT_SETTINGS, tagsFile, tags }),
     { message: "Tags config not allowed while using tag files" },
   );
   await a.agent.tags.reload(new Map());

@@ -114,7 +114,7 @@ Deno.test("wrong settings of the DNS port name the mistake", async () => {
     const layers = [{ dnsAddr: "127.0.0.1:0", ...layer }];
     const settings = await readSettings(layers, { hostname: () => "n1" });
     await using ends = new AsyncDisposableStack();
-    const opened = new OpenParts().openAll(agent.agent, settings, ends);
+    const opened = new OpenParts().open("ports", agent.agent, settings, ends);
     await assert.rejects(opened, { name: "AgentStartError", message });
   }
 });

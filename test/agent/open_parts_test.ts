@@ -6,14 +6,22 @@ import {
   type MergedSettings,
   settingOf,
 } from "../../lib/agent/config/table.ts";
-import { loadPart, PART_NAMES } from "../../lib/agent/config/parts.ts";
+import {
+  declarationOf,
+  loadPart,
+  PART_NAMES,
+  type PartSettings,
+} from "../../lib/agent/config/parts.ts";
 import { OpenParts } from "../../lib/agent/open_parts.ts";
 import { Reloader } from "../../lib/agent/reload.ts";
-import type { AnswersTo } from "../../lib/control/port/answers.ts";
-import { PARTS } from "../../lib/parts/list.ts";
-import type { Part } from "../../lib/parts/part.ts";
+import { PART_REQUESTS, PART_ROWS } from "../../lib/parts/list.ts";
 import { type FreeAddress, freeAddress } from "../tools/e2e/ports.ts";
 import { OPERATOR, TestAgent } from "./test_agent.ts";
+
+/** The settings as a reload gives them to parts, without handlers and plug-ins. */
+function forParts(settings: MergedSettings): PartSettings {
+  return { ...settings, eventHandlers: [], plugins: [] };
+}
 
 /** An agent with an HTTP port that follows its settings. */
 class Ports implements AsyncDisposable {
@@ -25,7 +33,7 @@ class Ports implements AsyncDisposable {
   static async open(changes: Partial<MergedSettings>): Promise<Ports> {
     const ports = new Ports({ ...DEFAULT_SETTINGS, ...changes });
     const agent = ports.#ends.use(await TestAgent.start("n1"));
-    await ports.#open.openAll(agent.agent, ports.settings, ports.#ends);
+    await ports.#open.open("ports", agent.agent, ports.settings, ports.#ends);
     return ports;
   }
 
@@ -35,8 +43,8 @@ class Ports implements AsyncDisposable {
     losesTokens = false,
   ): Promise<readonly string[]> {
     const next = { ...this.settings, ...changes };
-    const apply = await this.#open.prepareReload(next);
-    const open = this.#open.close(next, losesTokens);
+    const apply = await this.#open.prepareReload(forParts(next));
+    const open = this.#open.closeChanged(next, losesTokens);
     apply();
     const problems = await open();
     this.settings = { ...next, ...this.#open.settings };
@@ -123,7 +131,7 @@ Deno.test("a reload opens and closes each part that has a port", async (t) => {
   await using agent = await TestAgent.start("n1");
   await using ends = new AsyncDisposableStack();
   const open = new OpenParts();
-  await open.openAll(agent.agent, settings, ends);
+  await open.open("ports", agent.agent, settings, ends);
   const prepareReload = () => Promise.resolve(() => []);
   const target = { prepareReload, setTags: async () => {}, say() {} };
   const reloader = new Reloader(settings, target, open);
@@ -132,8 +140,9 @@ Deno.test("a reload opens and closes each part that has a port", async (t) => {
       await prepare(next);
       return next;
     });
-  for (const name of PART_NAMES) {
-    if ((await loadPart(name)).port === undefined) continue;
+  for (const part of PART_NAMES) {
+    if ((await loadPart(part)).port === undefined) continue;
+    const { mainSetting: name = "" } = declarationOf(part);
     await t.step(name, async () => {
       const at = freeAddress();
       const report = {
@@ -149,12 +158,12 @@ Deno.test("a reload opens and closes each part that has a port", async (t) => {
   }
 });
 
-Deno.test("a reload applies every setting of a part that it can open", async () => {
+Deno.test("a reload applies every setting of a part that it can open", () => {
   for (const part of PART_NAMES) {
-    if ((await loadPart(part)).open === undefined) continue;
-    const { settings }: Part = PARTS[part];
-    for (const [name, row] of Object.entries(settings ?? {})) {
-      assert.ok(row.reopens === part || row.isReloaded, name);
+    const { settings = {}, stage, opens } = declarationOf(part);
+    if (stage !== "ports" && opens !== "onDemand") continue;
+    for (const [name, row] of Object.entries(settings)) {
+      assert.ok(row.reopens || row.isReloaded, name);
     }
   }
 });
@@ -167,10 +176,10 @@ Deno.test("a part that a question opens during a reload gets the new settings", 
       await using test = await TestAgent.start("n1");
       const { answers, parts } = test.agent;
       const ask = async () => await answers.checks(undefined, OPERATOR);
-      const apply = await parts.prepareReload(next);
+      const apply = await parts.prepareReload(forParts(next));
       if (moment === "while files are read") await ask();
       const before = moment === "just before" ? ask() : undefined;
-      const open = parts.close(next, false);
+      const open = parts.closeChanged(next, false);
       apply();
       const opened = open();
       await Promise.all([before, moment === "just after" && ask()]);
@@ -184,43 +193,45 @@ Deno.test("a reload and a question at the same time open a part once", async () 
   await using ends = new AsyncDisposableStack();
   const parts = new OpenParts();
   await using test = await TestAgent.start("n1");
-  ends.defer(() => parts.closeAsked());
-  parts.attach(test.agent, DEFAULT_SETTINGS);
+  await parts.open("agent", test.agent, forParts(DEFAULT_SETTINGS), ends);
   const checks = [new Map([["name", "web"], ["ttl", "1h"]])];
   const next = { ...DEFAULT_SETTINGS, checks };
-  const apply = await parts.prepareReload(next);
-  const open = parts.close(next, false);
+  const apply = await parts.prepareReload(forParts(next));
+  const open = parts.closeChanged(next, false);
   apply();
-  const opened = open().then(() => parts.health);
+  const opened = open().then(() => parts.service("checks"));
   await parts.answers.checks(undefined, OPERATOR);
-  assert.ok(await opened === parts.health);
+  assert.ok(await opened === parts.service("checks"));
   assert.equal((await parts.answers.checks(undefined, OPERATOR)).length, 1);
 });
 
 Deno.test("queries that still wait when the agent ends are left alone", async () => {
   await using test = await TestAgent.start("n1");
-  const source = test.agent.parts.sourceOf("serf-drain");
+  const source = test.agent.parts.answererFor("serf-drain");
   await test.agent.shutdown();
   assert.equal(typeof await source?.(), "function");
 });
 
-Deno.test("a part that is off refuses its requests, and names its setting", async () => {
-  await using ends = new AsyncDisposableStack();
-  const parts = new OpenParts();
-  const refused: string[] = [];
+Deno.test("the list has the settings and requests of every part", () => {
+  const parts = PART_NAMES.map(declarationOf);
+  assert.deepEqual(
+    Object.assign({}, ...parts.map(({ settings }) => settings)),
+    PART_ROWS,
+  );
+  assert.deepEqual(
+    Object.assign({}, ...parts.map(({ requests }) => requests)),
+    PART_REQUESTS,
+  );
+});
+
+Deno.test("each part declares a way of opening that the agent supports", () => {
   for (const name of PART_NAMES) {
-    const { requests = {} }: Part = PARTS[name];
-    // Without its setting, nothing is opened.
-    await parts.open(name, DEFAULT_SETTINGS, ends, () => Promise.resolve({}));
-    for (const request of Object.keys(requests)) {
-      const answer = (parts.answers as AnswersTo<typeof requests>)[request];
-      await assert.rejects(async () => await answer?.({}, OPERATOR), {
-        message: `This agent does not do that; see ${
-          settingOf(name)?.label ?? name
-        }`,
-      });
-      refused.push(request);
-    }
+    const { mainSetting, opens, requests, settings = {}, stage } =
+      declarationOf(name);
+    if (requests !== undefined) assert.equal(opens, "onDemand", name);
+    if (opens === "onDemand") assert.equal(stage, "agent", name);
+    if (opens === "ifSet") assert.ok(mainSetting !== undefined, name);
+    const isReopened = Object.values(settings).some(({ reopens }) => reopens);
+    if (isReopened) assert.equal(opens, "ifSet", name);
   }
-  assert.ok(refused.length > 0);
 });

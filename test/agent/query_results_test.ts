@@ -37,7 +37,7 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
   });
   await using ports = new AsyncDisposableStack();
   const settings = { ...DEFAULT_SETTINGS, httpAddr: address };
-  await new OpenParts().openAll(agent.agent, settings, ports);
+  await new OpenParts().open("ports", agent.agent, settings, ports);
   await using nodes = new Nodes();
   const node = await nodes.start("node", { onLog: () => {} });
   await node.join(agent.gossipAddress);

@@ -6,13 +6,15 @@ import type { Asker } from "../../lib/control/port/answers.ts";
 import type { ArgsOf } from "../../lib/control/request.ts";
 import type * as requests from "../../lib/control/requests.ts";
 import { Agent } from "../../lib/agent/agent.ts";
-import { AgentProcess } from "../../lib/agent/agent_process.ts";
+import { NO_PROCESS } from "../../lib/agent/agent_process.ts";
 import { prepareReload } from "../../lib/agent/reloaded_agent.ts";
 import {
   DEFAULT_SETTINGS,
   type MergedSettings,
   type SettingsLayer,
 } from "../../lib/agent/config/table.ts";
+import { readPlugins } from "../../lib/agent/config/settings.ts";
+import { parseHandler } from "../../lib/parts/handlers/spec.ts";
 import { AgentLog } from "../../lib/log/log.ts";
 import { Joining } from "../../lib/agent/joining.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -75,7 +77,7 @@ export class TestAgent implements AsyncDisposable {
       ...layer,
     }], { hostname: () => "host" });
     const { log, lines } = recordedLog();
-    const process = new AgentProcess();
+    const process = { ...NO_PROCESS };
     const agent = await Agent.start(settings, log, new Metrics(), process);
     // As the process of an agent does.
     const end = new AbortController();
@@ -111,9 +113,13 @@ export class TestAgent implements AsyncDisposable {
   async reload(settings: Partial<MergedSettings>): Promise<void> {
     const next = { ...DEFAULT_SETTINGS, ...settings };
     const { parts } = this.agent;
-    const apply = await prepareReload(this.agent, next);
-    const applyToParts = await parts.prepareReload(next);
-    const open = parts.close(next, false);
+    const apply = prepareReload(this.agent, next);
+    const applyToParts = await parts.prepareReload({
+      ...next,
+      eventHandlers: next.eventHandlers.map(parseHandler),
+      plugins: await readPlugins(next.plugins),
+    });
+    const open = parts.closeChanged(next, false);
     apply();
     applyToParts();
     await open();

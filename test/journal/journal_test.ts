@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
-import { openJournal } from "../../lib/agent/agent_files.ts";
+import { openJournal } from "../../lib/parts/journal/open.ts";
 import { JournalDisk } from "../../lib/parts/journal/disk.ts";
 import {
   Journal,

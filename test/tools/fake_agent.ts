@@ -168,7 +168,7 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
   ) as unknown as PartAnswers;
   return {
     ...emptyAnswers,
-    ...answersOf(whole as AnsweringAgent, undefined),
+    ...answersOf(whole as AnsweringAgent),
     why: ({ node, all }) => agent.why(node, all),
     doctor: ({ all }) => agent.doctor(all),
     forceLeave: ({ node, prune }) => agent.forceLeave(node, prune),

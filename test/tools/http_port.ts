@@ -40,6 +40,6 @@ export async function servePort(
     port,
     url: `http://127.0.0.1:${port}`,
     metrics: target.metrics.of(HTTP_METRICS),
-    [Symbol.asyncDispose]: async () => await http[Symbol.asyncDispose]?.(),
+    [Symbol.asyncDispose]: async () => await http.close(),
   };
 }

@@ -1,63 +1,92 @@
 /**
- * The parts that some settings turn on, and what a start would refuse in them.
+ * Loads, checks and opens single parts; `lib/parts/part.ts` describes their life cycle.
  *
- * The start, `serf agent -check`, the security summary and the reload go through the list of
- * parts, so none of them knows a part by name.
+ * The start, `serf agent -check`, the security summary and the reload all loop over the list of
+ * parts with these functions.
  */
 
 import { fileErrorText } from "../../net/system_error.ts";
-import { type AgentOfParts, PARTS } from "../../parts/list.ts";
-import type { LoadedPart, Part } from "../../parts/part.ts";
+import type { PartServices, StageContexts } from "../../parts/context.ts";
+import { type PartName, PARTS } from "../../parts/list.ts";
+import type { LoadedPart, OpenPart, Part } from "../../parts/part.ts";
 import {
   ConfigError,
   settingAt,
   type SettingError,
   startErrorOf,
 } from "../../net/start_error.ts";
-import type { PlainSettings } from "./agent_settings.ts";
+import type { AgentSettings, PlainSettings } from "./agent_settings.ts";
 import type { SettingName } from "./table.ts";
 
-export type PartName = keyof typeof PARTS;
-
-/** In the order in which they open. */
+/** The names of all parts, in the order in which they open. */
 export const PART_NAMES = Object.keys(PARTS) as PartName[];
 
-/** A part, whichever it is. */
-export type AnyPart = LoadedPart<PlainSettings, AgentOfParts>;
+/** The settings for parts, with the handlers and plug-ins already parsed. */
+export type PartSettings =
+  & PlainSettings
+  & Pick<AgentSettings, "eventHandlers" | "plugins">;
 
-export type PartFile<Name extends PartName> = Awaited<
-  ReturnType<(typeof PARTS)[Name]["load"]>
+/** The code of any part. The types of its context and its service are not known here. */
+export type AnyPart = LoadedPart<PlainSettings, unknown>;
+
+/** What the code of a part may ask for, and the service that it must provide. */
+type Contract<Name extends PartName> = LoadedPart<
+  Name extends "handlers" | "plugins" ? PartSettings : PlainSettings,
+  StageContexts[(typeof PARTS)[Name]["stage"]],
+  Name extends keyof PartServices ? PartServices[Name] : unknown
 >;
 
-export function isOn(
+/** This does not compile if a part needs a setting or a context that its stage does not offer. */
+const CHECKED_PARTS: {
+  readonly [Name in PartName]: Part & {
+    readonly mainSetting?: SettingName;
+    load(): Promise<{ readonly part: Contract<Name> }>;
+  };
+} = PARTS;
+
+/** What a part declares about itself. */
+export function declarationOf(
   name: PartName,
-  settings: Partial<PlainSettings>,
-): boolean {
-  const value = (settings as Readonly<Record<string, unknown>>)[name];
+): Part & { readonly mainSetting?: SettingName } {
+  return CHECKED_PARTS[name];
+}
+
+/** Whether the main setting of a part is set. It is false for a part that has none. */
+export function isOn(name: PartName, settings: PlainSettings): boolean {
+  const value = mainValueOf(name, settings);
   return Array.isArray(value) ? value.length > 0 : Boolean(value);
 }
 
-/** Loads the parts that are on, in the order in which they open. */
+function mainValueOf(name: PartName, settings: PlainSettings): unknown {
+  const { mainSetting } = declarationOf(name);
+  return mainSetting && settings[mainSetting as keyof PlainSettings];
+}
+
+/**
+ * Loads the parts that are on, in the order in which they open.
+ *
+ * @param options.areReadFirst if given, only the parts whose `isReadFirst` has this value
+ */
 export async function partsOf(
   settings: PlainSettings,
   { areReadFirst }: { readonly areReadFirst?: boolean } = {},
 ): Promise<readonly AnyPart[]> {
   const names = PART_NAMES.filter((name) => {
-    const { isReadFirst = false }: Part = PARTS[name];
+    const { isReadFirst = false } = declarationOf(name);
     return isOn(name, settings) &&
-      (areReadFirst ?? isReadFirst) === isReadFirst;
+      (areReadFirst === undefined || areReadFirst === isReadFirst);
   });
   return await Promise.all(names.map(loadPart));
 }
 
 export async function loadPart(name: PartName): Promise<AnyPart> {
-  const { part }: { part: AnyPart } = await PARTS[name].load();
-  return part;
+  const { part } = await declarationOf(name).load();
+  return part as AnyPart;
 }
 
 /**
- * What a start would refuse in the settings of a part. A start reports the first, and
- * `serf agent -check` all.
+ * Yields the mistakes in the settings of a part that would make a start fail. A start reports the
+ * first, and `serf agent -check` reports all.
  */
 export async function* mistakesIn(
   { failure = "", readers = {} }: AnyPart,
@@ -80,26 +109,27 @@ export async function* mistakesIn(
 /**
  * Loads a part and opens it.
  *
- * @throws {SettingError} with what its readers find, so that `serf agent -check` says the
- * same, or else with the reason
+ * @param context the one for the stage of the part
+ * @throws {SettingError} the first mistake that its readers find, so that a start says the same as
+ * `serf agent -check`; if they find none, the reason why it did not open
  */
-export async function openPart<Name extends PartName, Opened>(
-  name: Name,
+export async function openPart(
+  name: PartName,
+  context: unknown,
   settings: PlainSettings,
-  open: (file: PartFile<Name>) => Opened | Promise<Opened>,
-): Promise<Opened> {
-  const file = await PARTS[name].load() as PartFile<Name>;
+): Promise<OpenPart<PlainSettings>> {
+  const part = await loadPart(name);
   try {
-    return await open(file);
+    return await part.open(context, settings);
   } catch (error) {
-    const part = await loadPart(name);
+    const { mainSetting } = declarationOf(name);
+    if (mainSetting === undefined || !isOn(name, settings)) throw error;
     for await (const mistake of mistakesIn(part, settings)) throw mistake;
     const verb = part.port === undefined ? "open" : "listen";
-    const value = (settings as Readonly<Record<string, unknown>>)[name];
-    const reason = fileErrorText(verb, String(value), error);
+    const value = String(mainValueOf(name, settings));
     const cause = settingAt(error)
       ? error
-      : new Error(reason, { cause: error });
-    throw startErrorOf(cause, part.failure ?? "", name);
+      : new Error(fileErrorText(verb, value, error), { cause: error });
+    throw startErrorOf(cause, part.failure ?? "", mainSetting);
   }
 }

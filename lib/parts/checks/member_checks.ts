@@ -7,7 +7,7 @@
  */
 
 import type { AnswersTo } from "../../control/port/answers.ts";
-import type { LoadedPart } from "../part.ts";
+import type { LoadedPart, PartAgent, ServiceHealth } from "../part.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
@@ -15,7 +15,7 @@ import type { ChecksSettings } from "./part.ts";
 import type * as requests from "./requests.ts";
 import { type CheckedSettings, checkWarnings } from "./warnings.ts";
 
-export const part: LoadedPart<CheckedSettings> = {
+export const part: LoadedPart<CheckedSettings, PartAgent, ServiceHealth> = {
   failure: "Invalid check: ",
   readers: { checks: checksOf },
   warnings: checkWarnings,
@@ -30,19 +30,16 @@ export const part: LoadedPart<CheckedSettings> = {
         runChecks: async ({ name }) =>
           name === "" ? await driver.runAll() : [await driver.run(name)],
       } satisfies AnswersTo<typeof requests>,
-      health: driver,
+      service: driver,
       answerer: () => (query) => agent.answer(query, driver.failed()),
-      prepareReload(next) {
+      reload(next) {
         const specs = checksOf(next);
-        return Promise.resolve(() => {
+        return () => {
           driver.replace(specs);
           return [];
-        });
+        };
       },
-      [Symbol.asyncDispose]() {
-        driver.close();
-        return Promise.resolve();
-      },
+      close: () => driver.close(),
     };
   },
 };

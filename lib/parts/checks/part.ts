@@ -21,11 +21,13 @@ const SETTINGS = {
 export type ChecksSettings = ValuesOf<typeof SETTINGS>;
 
 export const checks = {
+  stage: "agent",
+  opens: "onDemand",
+  mainSetting: "checks",
   settings: SETTINGS,
   queries: ["serf-checks"],
   requests,
   endpoints: () => import("./endpoints.ts"),
-  isOnDemand: true,
   isReadFirst: true,
   load: () => import("./member_checks.ts"),
-} satisfies Part;
+} as const satisfies Part;

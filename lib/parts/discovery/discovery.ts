@@ -13,7 +13,12 @@ import { answerMdns, type MdnsOptions, pollMdns } from "./mdns/socket.ts";
 import type { DiscoveredService } from "./mdns/message.ts";
 import { MDNS_METRICS } from "../../net/metrics.ts";
 import { reportError } from "../../platform/mod.ts";
-import type { LoadedPart, OpenPart, PartAgent } from "../part.ts";
+import {
+  type LoadedPart,
+  nothingToReload,
+  type OpenPart,
+  type PartAgent,
+} from "../part.ts";
 import type { DiscoverySettings } from "./part.ts";
 
 /** The pause between two queries, ms. */
@@ -69,7 +74,7 @@ async function discoverFor(
       `agent: Starting mDNS listener on interface ${network.iface}`,
     );
   }
-  return await discover({
+  const discovery = await discover({
     service: {
       cluster,
       instance,
@@ -85,6 +90,10 @@ async function discoverFor(
     log: (level, text) => agent.log(level, text),
     onRefused: () => agent.metrics.of(MDNS_METRICS).refused.add(),
   });
+  return {
+    reload: nothingToReload,
+    close: async () => await discovery[Symbol.asyncDispose](),
+  };
 }
 
 function networkOf(settings: Settings): MdnsOptions {

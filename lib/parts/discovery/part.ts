@@ -11,7 +11,7 @@ const SETTINGS = {
     takes: 'a name for the cluster, such as "web"',
     effect:
       "Find agents that discover the same name on the local network, by multicast DNS, and join them",
-    reopens: "discover",
+    reopens: true,
   },
   mdnsInterface: {
     kind: "text",
@@ -20,28 +20,31 @@ const SETTINGS = {
     takes: 'the name of a network interface, such as "eth0"',
     effect:
       "Network interface for discovery; by default that of '-iface', or the system's choice",
-    reopens: "discover",
+    reopens: true,
   },
   mdnsDisableIpv4: {
     kind: "boolean",
     key: "mdns.disable_ipv4",
     flag: "mdns-disable-ipv4",
     effect: "Discover over IPv6 alone",
-    reopens: "discover",
+    reopens: true,
   },
   mdnsDisableIpv6: {
     kind: "boolean",
     key: "mdns.disable_ipv6",
     flag: "mdns-disable-ipv6",
     effect: "Discover over IPv4 alone",
-    reopens: "discover",
+    reopens: true,
   },
 } satisfies Part["settings"];
 
 export type DiscoverySettings = ValuesOf<typeof SETTINGS>;
 
 export const discovery = {
+  stage: "ports",
+  opens: "ifSet",
+  mainSetting: "discover",
   settings: SETTINGS,
   outerKeys: { mdns: '{"interface": "eth0"}' },
   load: () => import("./discovery.ts"),
-} satisfies Part;
+} as const satisfies Part;

@@ -49,7 +49,12 @@ import {
 import { PACKET_BYTES_MAX, UDP_BYTES_MAX } from "../../wire/dns/writer.ts";
 import { ClientSlots } from "../../control/client_slots.ts";
 import { reachOf } from "../../access/open_ports.ts";
-import type { LoadedPart, OpenPart, PortAgent, StartUpFact } from "../part.ts";
+import {
+  type LoadedPart,
+  nothingToReload,
+  type PortAgent,
+  type StartUpFact,
+} from "../part.ts";
 import {
   type LiveView,
   type Published,
@@ -141,7 +146,14 @@ export const part: LoadedPart<DnsSettings, PortAgent> = {
     };
   },
 
-  open: (agent, settings) => DnsPort.open(agent, settings),
+  async open(agent, settings) {
+    const port = await DnsPort.open(agent, settings);
+    return {
+      fact: port.fact,
+      reload: nothingToReload,
+      close: () => port[Symbol.asyncDispose](),
+    };
+  },
 };
 
 interface Client {
@@ -151,7 +163,7 @@ interface Client {
   isClosed: boolean;
 }
 
-export class DnsPort implements OpenPart {
+export class DnsPort implements AsyncDisposable {
   /** The listening address, with the port that the system chose. */
   readonly at: HostPort;
   readonly #agent: PortAgent;

@@ -12,7 +12,7 @@ const SETTINGS = {
     effect:
       "Address where this agent answers DNS questions about members, over UDP and TCP; no port unless given",
     limitsAccess: true,
-    reopens: "dnsAddr",
+    reopens: true,
   },
   dnsDomain: {
     kind: "text",
@@ -20,14 +20,14 @@ const SETTINGS = {
     key: "dns.domain",
     takes: 'a domain, such as "serf" or "serf.example.com"',
     effect: "Domain of all names that the DNS port knows",
-    reopens: "dnsAddr",
+    reopens: true,
   },
   dnsTtlMs: {
     kind: "duration",
     min: 0,
     key: "dns.ttl",
     effect: "How long others may remember an answer, in whole seconds",
-    reopens: "dnsAddr",
+    reopens: true,
   },
   dnsNegativeTtlMs: {
     kind: "duration",
@@ -36,7 +36,7 @@ const SETTINGS = {
     key: "dns.negative_ttl",
     effect:
       "How long others may remember that a name or record is missing, in whole seconds",
-    reopens: "dnsAddr",
+    reopens: true,
   },
   dnsTransfer: {
     kind: "list",
@@ -44,7 +44,7 @@ const SETTINGS = {
     takes: 'a list of addresses and networks, such as ["10.0.0.53"]',
     effect: "Name servers that may copy all names",
     limitsAccess: true,
-    reopens: "dnsAddr",
+    reopens: true,
   },
   dnsNotify: {
     kind: "list",
@@ -52,14 +52,17 @@ const SETTINGS = {
     takes: 'a list of IP addresses, such as ["10.0.0.53"]',
     effect:
       "Name servers that are told about changes. Their port is 53 unless given",
-    reopens: "dnsAddr",
+    reopens: true,
   },
 } satisfies Part["settings"];
 
 export type DnsSettings = ValuesOf<typeof SETTINGS>;
 
 export const dns = {
+  stage: "ports",
+  opens: "ifSet",
+  mainSetting: "dnsAddr",
   settings: SETTINGS,
   outerKeys: { dns: '{"domain": "serf.example.com"}' },
   load: () => import("./dns_port.ts"),
-} satisfies Part;
+} as const satisfies Part;

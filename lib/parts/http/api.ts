@@ -2,7 +2,6 @@
 
 import type { Admission } from "./admission.ts";
 import { App } from "./app.ts";
-import type { PartEndpoints } from "../part.ts";
 import type { HttpTarget } from "./endpoint.ts";
 import { json } from "./message.ts";
 import { openApiOf } from "./openapi.ts";
@@ -19,6 +18,11 @@ import { addMetrics } from "./routes/metrics.ts";
 import { addPlugins } from "./routes/plugins.ts";
 import { addQueries } from "./routes/queries.ts";
 import { addWhy } from "./routes/why.ts";
+
+/** What the `endpoints` of another part loads. */
+interface PartEndpoints {
+  readonly addEndpoints: (app: App) => void;
+}
 
 /**
  * @param hosts the host names of this agent; see `browser_guard.ts`
@@ -38,7 +42,7 @@ export function makeApi(
   addAgent(app);
   addKeys(app);
   addPlugins(app);
-  for (const { addEndpoints } of parts) addEndpoints(app as never);
+  for (const { addEndpoints } of parts) addEndpoints(app);
   addCoordinates(app);
   addHealth(app);
   addMetrics(app);

@@ -18,7 +18,7 @@ import {
 import { sourceOf } from "../../control/client_slots.ts";
 import { PARTS } from "../list.ts";
 import { isBeyond, reachOf, whereText } from "../../access/open_ports.ts";
-import type { LoadedPart, OpenPart, Part } from "../part.ts";
+import type { LoadedPart, OpenPart } from "../part.ts";
 import { Admission } from "./admission.ts";
 import { makeApi } from "./api.ts";
 import { allowedHost } from "./browser_guard.ts";
@@ -78,7 +78,9 @@ export async function openHttpPort(
   const at = await resolveEndpoint(addressOf(settings));
   const hosts = new Set(hostsOf(settings));
   const parts = await Promise.all(
-    Object.values<Part>(PARTS).flatMap((part) => part.endpoints?.() ?? []),
+    Object.values(PARTS).flatMap((part) =>
+      "endpoints" in part ? part.endpoints() : []
+    ),
   );
   if ("path" in at) await removeDeadSocket(at.path);
   const listener = RpcListener.open(at, certificate);
@@ -103,7 +105,7 @@ export async function openHttpPort(
   agent.describe("http_addr", value);
   return {
     fact: { label: "HTTP addr", value, isQuoted: true },
-    async prepareReload(next) {
+    async reload(next) {
       const nextHosts = hostsOf(next);
       // Without TLS in the new settings, the open port keeps its certificate.
       const replace = isTls(next) ? await certificate?.read(next) : undefined;
@@ -114,7 +116,7 @@ export async function openHttpPort(
       };
     },
     /** Closes the port, and the connections after their answers. */
-    async [Symbol.asyncDispose]() {
+    async close() {
       agent.describe("http_addr");
       isClosed = true;
       const closing = listener.close();

@@ -13,7 +13,7 @@ const SETTINGS = {
     effect:
       "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use; no port unless given",
     limitsAccess: true,
-    reopens: "httpAddr",
+    reopens: true,
   },
   httpAllowHosts: {
     kind: "list",
@@ -31,14 +31,17 @@ const SETTINGS = {
     takes: "a whole number, such as 1000",
     effect:
       "Most streams and waiting requests of the HTTP port at a time; further ones are refused",
-    reopens: "httpAddr",
+    reopens: true,
   },
 } satisfies Part["settings"];
 
 export type HttpSettings = ValuesOf<typeof SETTINGS>;
 
 export const http = {
+  stage: "ports",
+  opens: "ifSet",
+  mainSetting: "httpAddr",
   settings: SETTINGS,
   outerKeys: { http: '{"max_streams": 1000}' },
   load: () => import("./http_port.ts"),
-} satisfies Part;
+} as const satisfies Part;

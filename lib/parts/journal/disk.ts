@@ -34,7 +34,6 @@ import {
   setAside,
 } from "../../net/disk/stored_format.ts";
 import { checkUsable, checkWritable } from "../../net/disk/usable.ts";
-import type { LoadedPart } from "../part.ts";
 import {
   HEAD_LENGTH_MAX,
   highestNumberIn,
@@ -42,7 +41,6 @@ import {
   type Position,
   RecordReader,
 } from "./lines.ts";
-import type { EventLogSettings } from "./part.ts";
 import { MODE, Runs, type StoredRecord, textOfRuns } from "./runs.ts";
 
 const SEGMENT_BYTES = 4_194_304;
@@ -81,20 +79,20 @@ const TORN_RECORD = /^\d/;
  */
 const EMPTY_SEGMENT = /^(?:format .*\n)*(?:[f\d][^\n]*|\0*)$/;
 
-export const part: LoadedPart<EventLogSettings> = {
-  failure: "Error opening the event log: ",
-  readers: {
-    // A full disk does not prevent the start. The agent tries again with each
-    // event.
-    eventLog: ({ eventLog }) =>
-      ignoreDiskFailure(() =>
-        checkUsable(eventLog, async () => {
-          await textOfRuns(eventLog);
-          await checkWritable(eventLog);
-        })
-      ),
-  },
-};
+/**
+ * Checks the folder of the event log before a start, and changes nothing. A full disk does not
+ * prevent the start, because the agent tries again with each event.
+ *
+ * @throws {Error} if the folder cannot be used
+ */
+export async function checkEventLog(folder: string): Promise<void> {
+  await ignoreDiskFailure(() =>
+    checkUsable(folder, async () => {
+      await textOfRuns(folder);
+      await checkWritable(folder);
+    })
+  );
+}
 
 export interface JournalDiskOptions {
   readonly folder: string;

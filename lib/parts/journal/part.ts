@@ -26,7 +26,10 @@ const SETTINGS = {
 
 export type EventLogSettings = ValuesOf<typeof SETTINGS>;
 
-export const eventLog = {
+export const journal = {
+  stage: "journal",
+  opens: "always",
+  mainSetting: "eventLog",
   settings: SETTINGS,
-  load: () => import("./disk.ts"),
-} satisfies Part;
+  load: () => import("./open.ts"),
+} as const satisfies Part;

@@ -30,7 +30,13 @@ import type { Keyring } from "../../wire/keyring.ts";
 import type { FileClaims } from "../../net/disk/file_lock.ts";
 import { fingerprintOf } from "./fingerprint.ts";
 import { keyringSaver, type KeySettings, openKeyring } from "./keyring.ts";
-import type { Answerer, LoadedPart, OpenPart, PartAgent } from "../part.ts";
+import type {
+  Answerer,
+  ApplyReload,
+  LoadedPart,
+  OpenPart,
+  PartAgent,
+} from "../part.ts";
 
 const RULES: Readonly<Record<Exclude<Stage, "plain">, EncryptionRules>> = {
   prepared: { verifyIncoming: false, verifyOutgoing: false },
@@ -75,12 +81,15 @@ export class Encryption implements OpenPart {
   }
 
   /** Keeps the rules that a step has set, even if the reloaded settings allow plaintext. */
-  prepareReload(): Promise<() => readonly []> {
-    return Promise.resolve(() => {
+  reload(): ApplyReload {
+    return () => {
       if (this.#rules !== undefined) this.#setRules(this.#rules);
       return [];
-    });
+    };
   }
+
+  /** It has no timer, socket or open file. */
+  close(): void {}
 
   /** Reads the configuration once, and returns a function that answers each waiting query. */
   async answerer(): Promise<Answerer> {

@@ -2,9 +2,9 @@
 
 import type { Part } from "../part.ts";
 
-export const encryption = {
-  settings: {},
+export const keys = {
+  stage: "agent",
+  opens: "onDemand",
   queries: ["serf-encrypt"],
-  isOnDemand: true,
   load: () => import("./encryption.ts"),
-} satisfies Part;
+} as const satisfies Part;

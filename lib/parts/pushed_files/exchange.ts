@@ -55,7 +55,12 @@ import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
 import { encodePushedStatus, FILES_TAG } from "./pushed_status.ts";
-import type { Answerer, LoadedPart, OpenPart } from "../part.ts";
+import {
+  type Answerer,
+  type FilesContext,
+  type LoadedPart,
+  nothingToReload,
+} from "../part.ts";
 import type { FileSettings } from "./part.ts";
 import { PushedFileKeeper } from "./pushed_files.ts";
 import type { EventHandlers } from "../handlers/event_handlers.ts";
@@ -66,7 +71,7 @@ import { Uploads } from "./uploads.ts";
 const LISTENING = "Error starting listener for bodies: ";
 const PORT_MAX = 65_535;
 
-export const part: LoadedPart<FileSettings> = {
+export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
   failure: "Error opening folder of bodies: ",
   readers: {
     bodiesDir: ({ bodiesDir }) =>
@@ -75,6 +80,21 @@ export const part: LoadedPart<FileSettings> = {
       if (bodiesPort <= PORT_MAX) return;
       throw new AgentStartError(`${LISTENING}invalid port ${bodiesPort}`);
     },
+  },
+
+  async open({ bind, keyring, log, metrics }, settings) {
+    const exchange = await FileExchange.open({
+      settings: { ...settings, bind },
+      keyring,
+      metrics,
+      warn: (text) => log.log("WARN", `agent: ${text}`),
+    });
+    return {
+      service: exchange,
+      answerer: () => exchange.answerer(),
+      reload: nothingToReload,
+      close: () => exchange[Symbol.asyncDispose](),
+    };
   },
 };
 
@@ -105,7 +125,7 @@ export interface FileExchangeOptions {
   warn(text: string): void;
 }
 
-export class FileExchange implements OpenPart {
+export class FileExchange implements AsyncDisposable {
   readonly pushedFiles: PushedFileKeeper;
 
   readonly #tools: FileTools;

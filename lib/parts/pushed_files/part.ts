@@ -32,7 +32,10 @@ const SETTINGS = {
 export type FileSettings = ValuesOf<typeof SETTINGS>;
 
 export const pushedFiles = {
+  stage: "files",
+  opens: "ifSet",
+  mainSetting: "bodiesDir",
   settings: SETTINGS,
   queries: ["serf-config"],
   load: () => import("./exchange.ts"),
-} satisfies Part;
+} as const satisfies Part;

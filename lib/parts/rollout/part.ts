@@ -14,9 +14,10 @@ const SETTINGS = {
 
 export type RolloutSettings = ValuesOf<typeof SETTINGS>;
 
-export const rollouts = {
+export const rollout = {
+  stage: "agent",
+  opens: "onDemand",
   settings: SETTINGS,
   queries: ["serf-drain", "serf-drain-note", "serf-rollout"],
-  isOnDemand: true,
   load: () => import("./rollout.ts"),
-} satisfies Part;
+} as const satisfies Part;

@@ -50,6 +50,7 @@ import { checkDrainReason } from "../../kit/drain_tags.ts";
 import { errorDetails } from "../../kit/error_details.ts";
 import type {
   Answerer,
+  ApplyReload,
   LoadedPart,
   OpenPart,
   PartAgent,
@@ -90,7 +91,8 @@ interface DeployingAgent extends PartAgent {
     AgentPlugins,
     "areLoaded" | "drainLagText" | "downMembers" | "lists"
   >;
-  readonly parts: { readonly health: ServiceHealth | undefined };
+  /** `undefined` while the member has no checks. */
+  readonly health: ServiceHealth | undefined;
   /** Absent if it takes no configs. */
   readonly pushedFiles: PushedFileKeeper | undefined;
   readonly tags:
@@ -149,12 +151,15 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return (query) => this.#answer(query);
   }
 
-  prepareReload(next: RolloutSettings): Promise<() => readonly []> {
-    return Promise.resolve(() => {
+  reload(next: RolloutSettings): ApplyReload {
+    return () => {
       this.#settings = next;
       return [];
-    });
+    };
   }
+
+  /** A running deploy stops with the handlers, and the timer does not keep the process alive. */
+  close(): void {}
 
   #answer(query: QueryEvent): void | Promise<void> {
     if (query.name === DRAIN.name) return this.#answerDrain(query);
@@ -197,10 +202,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   /** Returns the member's drain and health, for the requests whose answers include them. */
   #serviceState(request: RolloutRequest["do"]): Partial<RolloutAnswer> {
     if (request !== "run" && request !== "recall") return {};
-    const { node, parts } = this.#agent;
+    const { node } = this.#agent;
     const isDrained = isDraining(node.engine.localMember().tags);
     if (request === "recall") {
-      return { isDrained, isHealthy: !parts.health?.failing().length };
+      return { isDrained, isHealthy: !this.#agent.health?.failing().length };
     }
     const waitsFor = this.#running?.rollout.waitsFor;
     return { isDrained, ...(waitsFor !== undefined && { waitsFor }) };
@@ -383,11 +388,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     { query, isForced, stopSignal }: RunOrder,
   ): Promise<HandlerResult> {
     const { name, payload, drainMs } = rollout.plan;
-    const { handlers, parts, tags } = this.#agent;
+    const { handlers, tags } = this.#agent;
     const drains = drainMs !== undefined;
     // Record this first, because the handlers may stop the agent.
     if (drains) await tags.stepRollout("deploy", name);
-    const failingBefore = parts.health?.failing() ?? [];
+    const failingBefore = this.#agent.health?.failing() ?? [];
     const event = { ...query, name, payload: utf8Bytes(payload) };
     let { output, failure } = await handlers.perform(event, stopSignal);
     const { failedRollout, isByOperator } = drainReportOf(tags.drainReport);
@@ -398,7 +403,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const getsTrafficBack = endsDrain && !isByOperator;
     const isVerified = endsDrain || !isByOperator && !isForced;
     if (failure === undefined && isVerified) {
-      failure = await parts.health?.verify({
+      failure = await this.#agent.health?.verify({
         ignored: getsTrafficBack ? [] : failingBefore,
         awaitsReports: getsTrafficBack,
         stopSignal,

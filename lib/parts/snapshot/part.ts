@@ -24,6 +24,9 @@ const SETTINGS = {
 export type SnapshotSettings = ValuesOf<typeof SETTINGS>;
 
 export const snapshot = {
+  stage: "files",
+  opens: "ifSet",
+  mainSetting: "snapshotPath",
   settings: SETTINGS,
   load: () => import("./snapshot_file.ts"),
-} satisfies Part;
+} as const satisfies Part;

@@ -1,16 +1,23 @@
-/** The setting `snapshot_path`. Source: serf `serf.go` (Create). */
+/** Opens the file of `snapshot_path`. Source: serf `serf.go` (Create). */
 
 import { checkSnapshotFile } from "../../net/disk/snapshot_disk.ts";
 import { SnapshotStore } from "../../net/disk/snapshot_store.ts";
-import type { LoadedPart } from "../part.ts";
-import type { SnapshotSettings } from "./part.ts";
 import { startText } from "../../net/start_error.ts";
+import { type LoadedPart, nothingToReload } from "../part.ts";
+import type { SnapshotSettings } from "./part.ts";
 
-export const part: LoadedPart<SnapshotSettings> = {
+export const part: LoadedPart<SnapshotSettings, unknown, SnapshotStore> = {
   failure: startText("Failed to setup snapshot: "),
   readers: {
     snapshotPath: ({ snapshotPath }) => checkSnapshotFile(snapshotPath),
   },
-};
 
-export { SnapshotStore };
+  async open(_, settings) {
+    const store = await SnapshotStore.open(settings.snapshotPath, settings);
+    return {
+      service: store,
+      reload: nothingToReload,
+      close: () => store.close(),
+    };
+  },
+};

@@ -11,7 +11,7 @@ const SETTINGS = {
     effect: "Also write the log to the system's log daemon",
     // The log daemon listens on a file, and Deno checks the permission for each line.
     needs: ["read", "write"],
-    reopens: "enableSyslog",
+    reopens: true,
   },
   syslogFacility: {
     kind: "text",
@@ -19,13 +19,16 @@ const SETTINGS = {
     key: "syslog_facility",
     takes: 'the name of a facility, such as "LOCAL0" or "DAEMON"',
     effect: "Facility of the lines that the log daemon gets",
-    reopens: "enableSyslog",
+    reopens: true,
   },
 } satisfies Part["settings"];
 
 export type SyslogSettings = ValuesOf<typeof SETTINGS>;
 
 export const syslog = {
+  stage: "process",
+  opens: "ifSet",
+  mainSetting: "enableSyslog",
   settings: SETTINGS,
   load: () => import("./syslog.ts"),
-} satisfies Part;
+} as const satisfies Part;

@@ -16,10 +16,13 @@
 
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import type { LogLevel } from "../../kit/log.ts";
-import type { Metrics } from "../../kit/metrics.ts";
-import type { LoadedPart, OpenPart } from "../part.ts";
+import {
+  type LoadedPart,
+  nothingToReload,
+  type OpenPart,
+  type ProcessContext,
+} from "../part.ts";
 import { formatTime } from "../../log/line.ts";
-import type { AgentLog } from "../../log/log.ts";
 import { LOG_METRICS } from "../../log/metrics.ts";
 import type { SyslogSettings } from "./part.ts";
 
@@ -53,34 +56,34 @@ const LINE_BYTES_MAX = 8_192;
 
 const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
 
-export const part: LoadedPart<SyslogSettings> = {
+export const part: LoadedPart<SyslogSettings, ProcessContext> = {
   failure: "Syslog setup failed: ",
   readers: {
     async syslogFacility({ syslogFacility: facility }) {
       using _ = await openSyslog({ facility, onDropped() {} });
     },
   },
+  open: copyToSyslog,
 };
 
 /**
- * Copies all further lines of the log to the daemon, until it is disposed of.
+ * Copies all further lines of the log to the daemon, until the part is closed.
  *
  * @throws {Error} if no daemon listens
  */
-export async function copyToSyslog(
-  log: AgentLog,
-  metrics: Metrics,
-  facility: string,
+async function copyToSyslog(
+  { log, metrics }: ProcessContext,
+  { syslogFacility: facility }: SyslogSettings,
 ): Promise<OpenPart> {
   const { syslogDropped } = metrics.of(LOG_METRICS);
   const onDropped = () => syslogDropped.add(1);
   const syslog = await openSyslog({ facility, onDropped });
   log.copyTo((level, text) => syslog.write(level, text).catch(onDropped));
   return {
-    [Symbol.asyncDispose]() {
+    reload: nothingToReload,
+    close() {
       log.copyTo(undefined);
       syslog[Symbol.dispose]();
-      return Promise.resolve();
     },
   };
 }

@@ -12,13 +12,16 @@ const SETTINGS = {
     effect:
       "Second address where this agent takes commands, encrypted with TLS; no port unless given",
     limitsAccess: true,
-    reopens: "rpcTlsAddr",
+    reopens: true,
   },
 } satisfies Part["settings"];
 
 export type TlsControlSettings = ValuesOf<typeof SETTINGS>;
 
 export const tlsControl = {
+  stage: "ports",
+  opens: "ifSet",
+  mainSetting: "rpcTlsAddr",
   settings: SETTINGS,
   load: () => import("./rpc_tls.ts"),
-} satisfies Part;
+} as const satisfies Part;

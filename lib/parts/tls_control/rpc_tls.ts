@@ -41,9 +41,9 @@ export const part: LoadedPart<Settings, PartAgent & RpcTarget> = {
     );
     return {
       // Without the port in the new settings, the open one keeps its certificate.
-      prepareReload: async (next) =>
+      reload: async (next) =>
         next.rpcTlsAddr === "" ? () => [] : await certificates.read(next),
-      [Symbol.asyncDispose]: () => server.shutdown(),
+      close: () => server.shutdown(),
     };
   },
 };

@@ -20,6 +20,9 @@ const SETTINGS = {
 export type TokensSettings = ValuesOf<typeof SETTINGS>;
 
 export const tokens = {
+  stage: "access",
+  opens: "always",
+  mainSetting: "tokensFile",
   settings: SETTINGS,
-  load: () => import("./tokens.ts"),
-} satisfies Part;
+  load: () => import("./open.ts"),
+} as const satisfies Part;

@@ -22,12 +22,11 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
           return await examineAgent(agent, current, { all, asker, surveys });
         },
       } satisfies AnswersTo<typeof requests>,
-      [Symbol.asyncDispose]: () => Promise.resolve(surveys.close()),
-      prepareReload: (next) =>
-        Promise.resolve(() => {
-          current = next;
-          return [];
-        }),
+      reload: (next) => () => {
+        current = next;
+        return [];
+      },
+      close: () => surveys.close(),
     };
   },
 };

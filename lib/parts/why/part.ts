@@ -4,8 +4,8 @@ import type { Part } from "../part.ts";
 import * as requests from "./requests.ts";
 
 export const why = {
-  settings: {},
+  stage: "agent",
+  opens: "onDemand",
   requests,
-  isOnDemand: true,
   load: () => import("./explanations.ts"),
-} satisfies Part;
+} as const satisfies Part;

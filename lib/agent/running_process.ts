@@ -1,0 +1,148 @@
+/** The `AgentProcess` of a real process, which has configuration files and perhaps systemd. */
+
+import { shownMetricName } from "../access/command_line.ts";
+import { portRows } from "../access/open_ports.ts";
+import { ALL_RIGHTS, type Rights } from "../access/rights.ts";
+import {
+  RpcErrorText,
+  type RpcMetricsReport,
+  type RpcReloadReport,
+  type RpcSeedsReport,
+} from "../control/protocol.ts";
+import type { AgentLog } from "../log/log.ts";
+import type { PartServices } from "../parts/context.ts";
+import type { AgentProcess } from "./agent_process.ts";
+import type { AgentSettings } from "./config/agent_settings.ts";
+import type { SettingsSources } from "./config/settings.ts";
+import type { MergedSettings } from "./config/table.ts";
+import { doubtsAbout } from "./doubts.ts";
+import type { MemoryFreer } from "./free_memory.ts";
+import type { Joining } from "./joining.ts";
+import type { OwnDescriptors } from "./own_descriptors.ts";
+import type { Reloader } from "./reload.ts";
+import { openPortsOf } from "./security.ts";
+import type { ServiceNotifier } from "./service_notify.ts";
+
+/** Every agent has two ports: one for gossip, and one for commands. */
+const BASIC_PORTS = 2;
+
+interface RunningProcessOptions {
+  readonly sources: SettingsSources;
+  readonly log: AgentLog;
+  readonly telemetry: PartServices["telemetry"];
+  /** `undefined` unless systemd wants notifications. */
+  readonly service: ServiceNotifier | undefined;
+  readonly descriptors: OwnDescriptors | undefined;
+  readonly memory: MemoryFreer | undefined;
+  /** The warnings about the settings at the start. */
+  readonly doubts: readonly string[];
+}
+
+export class RunningProcess implements AgentProcess {
+  readonly descriptors: OwnDescriptors | undefined;
+  readonly configPaths: readonly string[];
+
+  readonly #options: RunningProcessOptions;
+  #doubts: readonly string[];
+  /** Set when the agent begins to join. */
+  #joining: Joining | undefined;
+  /** Set when the agent has joined. */
+  #reloader: Reloader | undefined;
+  /** The settings that `readSettings` has found last. */
+  #lastRead: MergedSettings | undefined;
+
+  constructor(options: RunningProcessOptions) {
+    this.#options = options;
+    this.descriptors = options.descriptors;
+    this.configPaths = options.sources.given.paths;
+    this.#doubts = options.doubts;
+  }
+
+  /** From now on, `reportSeeds` has an answer. */
+  beginJoining(joining: Joining): void {
+    this.#joining = joining;
+  }
+
+  /** From now on, the settings can be read again. */
+  allowReloads(reloader: Reloader): void {
+    this.#reloader = reloader;
+  }
+
+  get doubts(): readonly string[] {
+    return this.#doubts;
+  }
+
+  recentMetrics(rights: Rights = ALL_RIGHTS): RpcMetricsReport {
+    const { telemetry } = this.#options;
+    return telemetry.report((name) => shownMetricName(name, rights));
+  }
+
+  async reportSeeds(): Promise<RpcSeedsReport | undefined> {
+    return await this.#joining?.report();
+  }
+
+  /** Also reports the outcome to systemd, and logs the ports and warnings again. */
+  async reload(): Promise<RpcReloadReport> {
+    const reloader = this.#reloader;
+    if (reloader === undefined) throw new Error(RpcErrorText.stillJoining);
+    const { log, service, sources } = this.#options;
+    service?.reloading();
+    let failure = "";
+    try {
+      const report = await reloader.reload((prepare) =>
+        sources.mergeAgain(prepare)
+      );
+      failure = report.problems.join(". ");
+      await logPorts(reloader.current, sources, log);
+      this.#doubts = await logWarnings(reloader.current, sources, log);
+      return { ...report, warnings: this.#doubts };
+    } catch (error) {
+      failure = (error as Error).message;
+      throw error;
+    } finally {
+      service?.reloaded(failure);
+    }
+  }
+
+  async readSettings(): Promise<AgentSettings | undefined> {
+    if (this.#reloader === undefined) return undefined;
+    const { sources } = this.#options;
+    const next = this.#lastRead = await sources.merge({ isReload: true });
+    return await sources.resolve(next);
+  }
+
+  adoptKeys(): void {
+    if (this.#lastRead !== undefined) this.#reloader?.adoptKeys(this.#lastRead);
+  }
+
+  freeMemory(): void {
+    this.#options.memory?.free();
+  }
+}
+
+/**
+ * Logs every open port, and who may use it. An agent that has only the ports of HashiCorp's agent
+ * logs nothing, like that agent.
+ */
+export async function logPorts(
+  merged: MergedSettings,
+  { layers }: SettingsSources,
+  log: AgentLog,
+): Promise<void> {
+  const ports = await openPortsOf({ merged, layers });
+  if (ports.length <= BASIC_PORTS) return;
+  for (const [port, users] of portRows(ports, merged.advertise)) {
+    log.log("INFO", `agent: Open ${port}: ${users}`);
+  }
+}
+
+/** Logs the warnings that `serf agent -check` would print, and returns them. */
+export async function logWarnings(
+  merged: MergedSettings,
+  { layers }: SettingsSources,
+  log: AgentLog,
+): Promise<readonly string[]> {
+  const all = await doubtsAbout(merged, layers);
+  for (const warning of all) log.log("WARN", `agent: ${warning}`);
+  return all;
+}

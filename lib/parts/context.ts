@@ -1,0 +1,118 @@
+/**
+ * All that an agent offers to its parts, and all that it uses of them.
+ *
+ * No part imports this file. Each declares the few members that it needs, so that a test can
+ * fake them, and `lib/agent/config/parts.ts` has the compiler compare the two.
+ */
+
+import type { AgentAccess } from "../access/access.ts";
+import type { AgentProcess } from "../agent/agent_process.ts";
+import type { AgentSettings } from "../agent/config/agent_settings.ts";
+import type { FileLocks } from "../agent/file_locks.ts";
+import type { OwnTags } from "../agent/tags/own_tags.ts";
+import type { Answers, RpcTarget } from "../control/port/answers.ts";
+import type { Coordinate } from "../coordinate/coordinate.ts";
+import type { LoggedProblem } from "../log/recent_problems.ts";
+import type { SnapshotStore } from "../net/disk/snapshot_store.ts";
+import type { QueryEvent } from "../serf/event.ts";
+import type { Member } from "../serf/member/member.ts";
+import type { AgentViews } from "../views/agent_views.ts";
+import type { EventHandlers } from "./handlers/event_handlers.ts";
+import type { Journal } from "./journal/journal.ts";
+import type { PartAnswers } from "./list.ts";
+import type {
+  FilesContext,
+  PartAgent,
+  ProcessContext,
+  ServiceHealth,
+} from "./part.ts";
+import type { AgentPlugins } from "./plugins/agent_plugins.ts";
+import type { FileExchange } from "./pushed_files/exchange.ts";
+import type { Telemetry } from "./telemetry/telemetry.ts";
+
+/** The context that `open` gets at each stage. */
+export interface StageContexts {
+  readonly process: ProcessContext;
+  readonly access: ProcessContext;
+  readonly files: FilesContext;
+  readonly journal: ProcessContext;
+  readonly agent: AgentContext;
+  readonly events: AgentContext;
+  readonly ports: AgentContext;
+}
+
+/** The `service` of each part that has one, by the name of the part. */
+export interface PartServices {
+  readonly telemetry: Pick<Telemetry, "report">;
+  readonly tokens: AgentAccess;
+  readonly pushedFiles: FileExchange;
+  readonly snapshot: SnapshotStore;
+  readonly journal: Journal;
+  readonly plugins: AgentPlugins;
+  readonly handlers: EventHandlers;
+  readonly checks: ServiceHealth;
+}
+
+/**
+ * The agent, as its parts see it.
+ *
+ * The node starts after the stage `events`. A part that opens earlier must not use `node`, `tags`,
+ * `answers` or anything about members within `open`.
+ */
+export interface AgentContext extends PartAgent, RpcTarget {
+  // The agent itself.
+
+  readonly tags: OwnTags;
+  readonly views: AgentViews;
+  readonly access: AgentAccess;
+  /** The locks on the files that the agent writes. */
+  readonly locks: FileLocks;
+  /** A folder that survives a restart; `undefined` if the agent keeps nothing on disk. */
+  readonly stateFolder: string | undefined;
+  readonly process: AgentProcess;
+  /** A function for each request of clients, whether the agent or a part answers it. */
+  readonly answers: Answers & PartAnswers;
+  /** The latest lines of the log at this level. */
+  recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
+  /**
+   * Reads the configuration again, without applying it.
+   *
+   * @throws {Error} with the reason
+   */
+  readSettings(): Promise<AgentSettings>;
+
+  // The cluster.
+
+  /** The number of members that count as alive, but do not answer this agent at the moment. */
+  readonly suspectCount: number;
+  /** For how long the node's next timer has been overdue, ms. */
+  readonly overdueMs: number;
+  /** All members, sorted by name. */
+  members(): readonly Member[];
+  /** Returns `undefined` if the agent does not know the coordinate of the member. */
+  coordinate(node: string): Coordinate | undefined;
+  /** Reports an address at which a member may be, so that the node joins it. */
+  discovered(address: string): void;
+  /** Reports that the node, which was started without encryption keys, has keys now. */
+  keyringChanged(): void;
+  /**
+   * Answers a query.
+   *
+   * @throws {Error} if the answer is too late or too long, or the query is already answered
+   */
+  respond(query: QueryEvent, payload: Uint8Array): void;
+  /** Whether a client at one of the agent's ports may answer the query. */
+  hasResponder(query: QueryEvent): boolean;
+
+  // The services of other parts.
+
+  readonly journal: Journal;
+  readonly handlers: EventHandlers;
+  readonly plugins: AgentPlugins;
+  /** Transfers payloads that are too large for gossip; `undefined` without `bodies_dir`. */
+  readonly exchange: FileExchange | undefined;
+  /** The files that were pushed to all members; `undefined` without `bodies_dir`. */
+  readonly pushedFiles: FileExchange["pushedFiles"] | undefined;
+  /** `undefined` until the part with the health checks has opened. */
+  readonly health: ServiceHealth | undefined;
+}

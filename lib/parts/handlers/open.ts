@@ -1,0 +1,54 @@
+/** Connects the event handlers to an agent. */
+
+import type { QueryEvent } from "../../serf/event.ts";
+import type { Journal } from "../journal/journal.ts";
+import type { LoadedPart, PartAgent } from "../part.ts";
+import { EventHandlers, type EventHandlersOptions } from "./event_handlers.ts";
+import type { EventHandler } from "./spec.ts";
+
+interface Settings {
+  readonly eventHandlers: readonly EventHandler[];
+  /** The folder in which handlers that resume keep their positions; empty if there is none. */
+  readonly eventLog: string;
+}
+
+interface HandlingAgent extends Pick<PartAgent, "log" | "metrics" | "node"> {
+  readonly journal: Journal;
+  /** Supplies the payloads that are too large for gossip. */
+  readonly exchange:
+    | Required<Pick<EventHandlersOptions, "inputOf">>
+    | undefined;
+  respond(query: QueryEvent, payload: Uint8Array): void;
+  hasResponder(query: QueryEvent): boolean;
+}
+
+export const part: LoadedPart<Settings, HandlingAgent, EventHandlers> = {
+  open(agent, { eventHandlers, eventLog }) {
+    const { exchange, journal, metrics } = agent;
+    const handlers = new EventHandlers({
+      handlers: eventHandlers,
+      log: (level, text) => agent.log(level, text),
+      self: () => agent.node.engine.localMember(),
+      respond: (query, payload) => agent.respond(query, payload),
+      report: (query, state) =>
+        agent.node.callEngine((engine, nowMs) =>
+          engine.report(query, state, nowMs)
+        ),
+      hasResponder: (query) => agent.hasResponder(query),
+      metrics,
+      ...(eventLog !== "" && { resuming: { journal, folder: eventLog } }),
+      ...(exchange && {
+        inputOf: (event, isLogged) => exchange.inputOf(event, isLogged),
+      }),
+    });
+    return {
+      service: handlers,
+      reload: (next) => () => {
+        // This takes effect with the next event. Running scripts continue.
+        handlers.replace(next.eventHandlers);
+        return [];
+      },
+      close: () => handlers.stop(),
+    };
+  },
+};

@@ -1,0 +1,33 @@
+/**
+ * Puts the tokens of an agent in force: the token of `rpc_auth`, and those of `tokens_file`.
+ * Both change in one step, so that a reload which replaces one by the other leaves no gap.
+ */
+
+import { AgentAccess } from "../../access/access.ts";
+import { setupText } from "../../net/start_error.ts";
+import type { LoadedPart, ProcessContext } from "../part.ts";
+import type { TokensSettings } from "./part.ts";
+
+type Settings = TokensSettings & { readonly rpcAuth: string };
+
+export const part: LoadedPart<Settings, ProcessContext, AgentAccess> = {
+  failure: setupText(""),
+  readers: {
+    async tokensFile({ tokensFile }) {
+      const { readTokensFile } = await import("../../access/access_file.ts");
+      await readTokensFile(tokensFile);
+    },
+  },
+
+  async open({ log, metrics }, settings) {
+    const access = await AgentAccess.open(settings, log, metrics);
+    return {
+      service: access,
+      async reload(next) {
+        const replaceTokens = await access.read(next);
+        return () => replaceTokens() ? ["tokensFile"] : [];
+      },
+      close: () => access.close(),
+    };
+  },
+};
