@@ -55,7 +55,7 @@ export const MEMBER = object({
   )),
   flapping: optional(
     text(
-      "Present if it is flapping: why it is still shown as failed, although it may be back",
+      "Present if it is flapping: why it keeps the state in which it failed, although it may be back",
     ),
   ),
 });

@@ -106,6 +106,6 @@ export function factsOf({ version, stats: { serf = {} } }) {
  */
 export function summaryOf({ ok, checks }) {
   return ok
-    ? [{ name: "health", ok, text: "Runs on time" }]
+    ? [{ name: "health", ok, text: "Works on time" }]
     : checks.filter((check) => !check.ok);
 }
