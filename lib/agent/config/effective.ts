@@ -1,9 +1,10 @@
 /**
- * Shows the settings in force, as text for people and as a configuration file.
+ * Renders the effective settings for `serf agent -check`, as text or as a
+ * configuration file.
  *
- * Secrets are never shown. The text says that they are set, the file leaves them out, and
- * `***` stands for those in headers, commands and URLs. The file also lacks settings that
- * exist only as flags.
+ * Secrets are never shown. The text says only that they are set, the file omits
+ * them, and `***` replaces secrets in headers, commands and URLs. The file also
+ * omits settings that exist only as flags.
  */
 
 import { formatDuration } from "../../kit/duration.ts";
@@ -20,13 +21,22 @@ import {
   type SettingsLayer,
 } from "./table.ts";
 
-/** Longer values push their source to the right. */
+/**
+ * The maximum width of the value column. A longer value pushes its source to
+ * the right.
+ */
 const VALUE_WIDTH_MAX = 32;
+
+const DEFAULT_SOURCE = "default";
 
 type ConfigValue = MergedSettings[SettingName];
 type ConfigObject = Record<string, ConfigValue>;
 
-/** Name, value and source of each setting; a line for each handler and plug-in. */
+/**
+ * Returns lines with the name, value and source of each setting. Settings that
+ * a file or flag has set come before the defaults. Each handler and plug-in
+ * gets its own line.
+ */
 export function effectiveText(
   merged: MergedSettings,
   layers: readonly SettingsLayer[],
@@ -41,10 +51,17 @@ export function effectiveText(
     ...rows.flatMap(({ values }) => values).map(({ length }) => length)
       .filter((length) => length <= VALUE_WIDTH_MAX),
   );
-  return rows.flatMap(({ label, values: [first = "", ...others], source }) => [
-    `${label.padEnd(labelWidth)}  ${first.padEnd(valueWidth)}  ${source}`,
-    ...others.map((value) => `${"".padEnd(labelWidth)}  ${value}`),
-  ]);
+  const ordered = [
+    ...rows.filter(({ source }) => source !== DEFAULT_SOURCE),
+    ...rows.filter(({ source }) => source === DEFAULT_SOURCE),
+  ];
+  return ordered.flatMap(({ label, values, source }) => {
+    const [first = "", ...others] = values;
+    return [
+      `${label.padEnd(labelWidth)}  ${first.padEnd(valueWidth)}  ${source}`,
+      ...others.map((value) => `${"".padEnd(labelWidth)}  ${value}`),
+    ];
+  });
 }
 
 /** The settings as a configuration file, without those that are empty. */
@@ -63,7 +80,10 @@ export function effectiveFile(
   return file;
 }
 
-/** The role has become a tag. */
+/**
+ * The settings that are shown. `role` is left out because it has been merged
+ * into the tags.
+ */
 const IN_FORCE = SETTINGS.filter(({ name, isIgnored }) =>
   name !== "role" && !isIgnored
 );
@@ -71,7 +91,7 @@ const IN_FORCE = SETTINGS.filter(({ name, isIgnored }) =>
 function valueOf({ name, kind }: Setting, merged: MergedSettings): ConfigValue {
   const value = merged[name];
   if (kind === "duration") return formatDuration(value as number);
-  // Members see the tags.
+  // Tags are visible to all members, so they contain no secrets.
   if (kind === "map") return value;
   return kind === "list"
     ? (value as readonly string[]).map(shownSeed)
@@ -83,7 +103,10 @@ function isEmpty(value: ConfigValue): boolean {
   return value === "" || (Array.isArray(value) && value.length === 0);
 }
 
-/** One text, but one for each event handler and plug-in. */
+/**
+ * Formats a value as one line, or as one line for each handler, plug-in or
+ * check.
+ */
 function shownValues(setting: Setting, merged: MergedSettings): string[] {
   const value = valueOf(setting, merged);
   if (isEmpty(value)) return ["(none)"];
@@ -107,7 +130,7 @@ function sourceText(
 ): string {
   const origins = originsOf(name, layers);
   if (name === "tags") origins.push(...originsOf("role", layers));
-  if (origins.length === 0) return "default";
+  if (origins.length === 0) return DEFAULT_SOURCE;
   const names = origins.map((origin) => origin ?? "command line");
   return [...new Set(names)].join(", ");
 }
