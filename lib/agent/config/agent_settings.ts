@@ -7,14 +7,14 @@ import type { CheckedEntry } from "../../parts/plugins/entry.ts";
 import type { ProfileName } from "../../swim/config.ts";
 import type { MergedSettings } from "./table.ts";
 
-/** The settings whose texts are resolved to other values. */
+/** The settings that are parsed or resolved from text into other types. */
 interface ResolvedSettings {
-  /** The port may be 0. */
+  /** The address for gossip. Port 0 lets the system choose. */
   readonly bind: HostPort;
   /** The wildcard that was given, if `bind` is an address that we chose from `interfaceName`. */
   readonly interfaceWildcard: string | undefined;
   readonly advertise: HostPort | undefined;
-  /** Of any length; the keyring checks it. */
+  /** The decoded key. Its length is checked later, by the keyring. */
   readonly encryptKey: Uint8Array | undefined;
   readonly logLevel: LogLevel;
   readonly profile: ProfileName;

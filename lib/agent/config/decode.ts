@@ -1,10 +1,10 @@
 /**
- * Decodes a configuration file.
+ * Decodes a configuration file into a layer of settings.
  *
- * It is one JSON object. Keys match in upper and lower case, types are strict, and
- * `null` counts as absent. A message begins with the words of the original, which
- * lists all problems of a file, sorted. Below them, in the same order, we say on
- * which lines they are and what would be right:
+ * A file is one JSON object. Keys are case-insensitive, types are strict, and
+ * `null` counts as absent. An error message begins like HashiCorp's, with a
+ * sorted list of all problems in the file. Below it, in the same order, we add
+ * the line number and a hint for each:
  *
  *     2 error(s) decoding:
  *
@@ -13,9 +13,10 @@
  *         line 2: did you mean "node_name" instead of "nodename"?
  *         line 3: "protocol" takes a whole number from 2 to 5
  *
- * Not for: checking whether the values make sense together (`config/settings.ts`).
+ * Whether the values make sense together is checked in `config/settings.ts`.
  *
- * Source: serf `config.go` (DecodeConfig), and the messages of mapstructure 1.x.
+ * Source: serf `config.go` (DecodeConfig), and the messages of mapstructure
+ * 1.x.
  */
 
 import { unreachable } from "../../kit/assert.ts";
@@ -47,20 +48,34 @@ import {
 
 export interface DecodedConfig {
   readonly layer: SettingsLayer;
-  /** The message for all its errors. */
+  /**
+   * One message that lists all errors in the file. It is absent if the file is
+   * valid.
+   */
   readonly problem?: string;
-  /** Whether the file may have further settings, which are unknown. */
+  /**
+   * Whether the file could not be read completely, so that `layer` may lack
+   * settings.
+   */
   readonly isUnreadable: boolean;
 }
 
 const HINT_INDENT = "    ";
-/** Most unknown or repeated keys that are named. The wrong file may have thousands. */
+/**
+ * The maximum number of unknown or repeated keys that are reported. An
+ * unrelated file may have thousands.
+ */
 const KEYS_SHOWN = 40;
 const OBJECT_HINT = "the file must be an object: { ... }";
 const KEYRING_HINT = "this is a keyring; keep it outside of a -config-dir, " +
   'and name it in "keyring_file"';
 
-/** Never throws because of the bytes. @param path for messages */
+/**
+ * Decodes the contents of a file. Invalid contents are reported in the result
+ * and never throw.
+ *
+ * @param path the path of the file, for messages
+ */
 export function decodeConfig(bytes: Uint8Array, path: string): DecodedConfig {
   let document: JsonDocument;
   try {
@@ -83,12 +98,15 @@ export function decodeConfig(bytes: Uint8Array, path: string): DecodedConfig {
 
 /** An error in one key, or in all unknown keys. */
 interface Problem {
-  /** The line of the original. */
+  /** The error in the wording of HashiCorp's agent. */
   readonly text: string;
   readonly hints: readonly string[];
 }
 
-/** Its methods return `undefined` for a wrong value, after it was reported. */
+/**
+ * Decodes one file and collects its problems. A method that reads a value
+ * records a problem and returns `undefined` if the value is invalid.
+ */
 class Decoder {
   readonly #document: JsonDocument;
   readonly #path: string;
@@ -102,7 +120,7 @@ class Decoder {
   readonly #badDurations = new Map<string, Problem>();
   /** The path of the key that is being decoded, as the file spells it. */
   #written = "";
-  /** What its value must be. */
+  /** The hint that says what the current key takes. */
   #rule = "";
 
   constructor(document: JsonDocument, path: string) {
@@ -140,13 +158,18 @@ class Decoder {
     return { layer, isUnreadable: isCut, ...this.#summary() };
   }
 
-  /** @returns whether the file is refused for that text, whatever other files say */
+  /**
+   * Reports text after the end of the JSON object.
+   *
+   * @returns whether that text makes the file invalid, regardless of other
+   *   files
+   */
   #reportRest(): boolean {
     const { rest, end } = this.#document;
     if (rest === "") return false;
     const written = settingsIn(rest);
     const names = [...written.keys()].map((key) => `"${key}"`).join(", ");
-    // Before the first key of a further object stands its bracket.
+    // A brace before the first key means that a second object follows.
     const remedy = /^[^"]*\{/.test(rest)
       ? "put the two objects into one, or into two files"
       : /^[,"}]/.test(rest)
@@ -173,6 +196,10 @@ class Decoder {
     return false;
   }
 
+  /**
+   * Reports duplicate keys. A duplicate list of handlers, plug-ins or checks is
+   * always an error.
+   */
   #reportRepeats(): void {
     const repeats = this.#document.repeats.filter(({ outer }) =>
       isKnown(outer)
@@ -195,13 +222,15 @@ class Decoder {
     }
   }
 
-  /** The whole message of a file that has only this problem. */
+  /**
+   * Builds the complete error message for a file that has only this problem.
+   */
   #refusalOf(text: string, hint: string): string {
     return `Error decoding '${this.#path}': 1 error(s) decoding:\n\n` +
       `* ${text}\n${HINT_INDENT}${hint}`;
   }
 
-  /** Moves the keys of inner objects up, as `OUTER.INNER`. */
+  /** Moves the keys of nested objects to the top level, as `OUTER.INNER`. */
   #flatten(
     object: ReadonlyMap<string, JsonRead>,
   ): ReadonlyMap<string, JsonRead> {
@@ -239,6 +268,7 @@ class Decoder {
     return root;
   }
 
+  /** Sets the current key and its hint, for the messages that follow. */
   #enter(written: string, rule: string): void {
     this.#written = written;
     this.#rule = rule;
@@ -327,7 +357,11 @@ class Decoder {
     );
   }
 
-  /** @param value as the file has it */
+  /**
+   * Returns `number` if it is in range.
+   *
+   * @param value the value as written in the file, for the message
+   */
   #ranged(
     key: string,
     number: number,
@@ -343,7 +377,10 @@ class Decoder {
     );
   }
 
-  /** @returns milliseconds; `undefined` for an empty text, too */
+  /**
+   * Parses a duration into milliseconds. Returns `undefined` for an invalid or
+   * empty text.
+   */
   #duration(key: string, text: string): number | undefined {
     try {
       return text === "" ? undefined : parseDuration(text);
@@ -427,7 +464,11 @@ class Decoder {
     this.#problems.push({ text, hints });
   }
 
-  /** @param name of the value at fault, such as `tags[role]` */
+  /**
+   * Records an error, with a hint on what the current key takes.
+   *
+   * @param name the path of the invalid value, such as `tags[role]`
+   */
   #refuse(text: string, name = this.#written): undefined {
     this.#complain(text, this.#hint(this.#rule, name));
   }
@@ -436,12 +477,15 @@ class Decoder {
     this.#warnings.add(`${this.#path}, ${this.#hint(text, name)}`);
   }
 
-  /** @param text what would be right */
+  /** Prefixes a hint with the line number of the value `name`. */
   #hint(text = this.#rule, name = this.#written): string {
     return `line ${this.#placeOf(name).line}: ${text}`;
   }
 
-  /** @param name of a value in the key that is being decoded: `tags[role]`, `x[0].script` */
+  /**
+   * Returns the position in the file of a value within the current key, such as
+   * `tags[role]` or `x[0].script`.
+   */
   #placeOf(name: string): JsonPosition {
     const inner = name.slice(this.#written.length)
       .matchAll(/\[(\d+)\]|\[(.*)\]|\.(\w+)/g)
@@ -451,14 +495,21 @@ class Decoder {
     return this.#document.positions.of([...this.#writtenPath, ...inner]);
   }
 
-  /** Keys of inner objects are written `OUTER.INNER`. */
+  /**
+   * The path of the current key. A flattened key `OUTER.INNER` has two
+   * elements.
+   */
   get #writtenPath(): readonly string[] {
     const { value } = this.#document;
     const isOuter = isMap(value) && value.has(this.#written);
     return isOuter ? [this.#written] : this.#written.split(".");
   }
 
-  /** @param name of the object with these keys; empty for the file */
+  /**
+   * Records one error for all unknown keys of an object.
+   *
+   * @param name the path of the object; empty for the top level
+   */
   #reportUnknown(
     name: string,
     keys: string[],
@@ -492,7 +543,8 @@ class Decoder {
     if (meant === undefined) return [];
     return [
       this.#hint(
-        // Keys of handlers match in one spelling only.
+        // The keys of a handler are case-sensitive, so there a different case
+        // is a misspelling.
         meant === name.toLowerCase() && where === this.#written
           ? `"${name}" and "${meant}" are the same key`
           : `did you mean "${meant}" instead of "${name}"?`,
@@ -501,6 +553,10 @@ class Decoder {
     ];
   }
 
+  /**
+   * Combines all problems into one message. As in HashiCorp's agent, an invalid
+   * duration is the headline only if there is no other error.
+   */
   #summary(): { problem?: string } {
     const order = new Set([...DURATION_ORDER, ...this.#badDurations.keys()]);
     const badDurations = [...order].flatMap((key) =>
@@ -519,13 +575,16 @@ class Decoder {
   }
 }
 
-/** A path of Windows whose backslash JSON has taken for the beginning of a tab or line break. */
+/**
+ * Matches a Windows path in which JSON has read a single backslash as an
+ * escape, as in `C:\temp`.
+ */
 const SPLIT_PATH = /(^|\W)[a-z]:[\b\f\n\r\t](?=\w)/i;
 
-/** The original accepts and ignores this key too. */
+/** HashiCorp's agent also accepts and ignores this key. */
 const IGNORED_KEY = "msgpackusenewtimeformat";
 
-/** The order in which the original checks durations. */
+/** The order in which HashiCorp's agent checks durations. */
 const DURATION_ORDER: readonly string[] = [
   "reconnect_interval",
   "reconnect_timeout",
@@ -544,13 +603,19 @@ const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
   ["resume", "string"],
 ]);
 
-/** Whether it lists handlers, plug-ins or checks. No other list replaces those that are lost. */
+/**
+ * Whether the key lists handlers, plug-ins or checks. Such lists are appended,
+ * so another file cannot make up for entries that are ignored.
+ */
 function isJobList(written: string): boolean {
   const kind = FILE_SETTINGS.get(written.toLowerCase())?.kind;
   return kind === "handlers" || kind === "objects";
 }
 
-/** How an object spells a key: exactly so, or else in another case. */
+/**
+ * Finds a key as the file spells it. An exact match wins over a match in
+ * another case.
+ */
 function findKey(
   root: ReadonlyMap<string, JsonRead>,
   key: string,

@@ -1,4 +1,7 @@
-/** The settings of the gossip engine, as they follow from those of its agent. */
+/**
+ * Derives the configuration of the gossip engine from the settings of the
+ * agent.
+ */
 
 import type { RotationRecord } from "../../serf/query/key_record.ts";
 import { pickValues } from "../../kit/setting.ts";
@@ -19,9 +22,9 @@ import type { Keyring } from "../../wire/keyring.ts";
 import type { AgentSettings, PlainSettings } from "./agent_settings.ts";
 import type { MergedSettings, SettingName } from "./table.ts";
 
-/** Longest time in which member or user events are grouped, ms. */
+/** The longest time for which member or user events are coalesced. */
 const COALESCE_PERIOD_MS = 3_000;
-/** Time without an event that ends the group, ms. */
+/** Coalescing ends early after this time without an event. */
 const QUIESCENT_PERIOD_MS = 1_000;
 
 interface EngineParts {
@@ -33,7 +36,10 @@ interface EngineParts {
     | undefined;
 }
 
-/** The settings of the engine. Those of the same name follow from their rows. */
+/**
+ * Builds the engine's configuration. Settings with the same name in both are
+ * copied by `pickValues`.
+ */
 export function engineConfig(
   settings: AgentSettings,
   { keyring, keyRecord, exchange, rolloutTags }: EngineParts,
@@ -60,13 +66,14 @@ export function engineConfig(
       compression: !settings.disableCompression,
       ...(!settings.facts && { factsMax: 0 }),
       ...(keyring && { keyring }),
-      // A monitor may ask for any level.
+      // The engine logs everything, because `serf monitor` may ask for any
+      // level.
       logLevel: "TRACE",
     },
   };
 }
 
-/** What a reload changes in a running engine. */
+/** Returns the settings that a reload can change in a running engine. */
 export function liveSettings(settings: MergedSettings): LiveSettings {
   return {
     ...pickValues(SERF_SETTINGS, settings),
@@ -76,7 +83,10 @@ export function liveSettings(settings: MergedSettings): LiveSettings {
   };
 }
 
-/** What the engine would refuse, each in the words of a start that fails. */
+/**
+ * Returns an error for each setting that the engine would refuse, with the
+ * message of a failed start.
+ */
 export function engineProblems(
   settings: PlainSettings,
 ): readonly AgentStartError[] {

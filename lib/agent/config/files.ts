@@ -1,12 +1,13 @@
 /**
- * Finds and reads configuration files. Each becomes a layer of settings.
+ * Finds and reads configuration files. Each file becomes a layer of settings.
  *
- * A path names a file, or a directory. Of a directory, the files ending in
- * `.json` are read, in the order of the bytes of their names; its directories
- * are skipped.
+ * A path names a file or a directory. In a directory, the files ending in
+ * `.json` are read, sorted by the bytes of their names. Subdirectories are
+ * skipped.
  *
- * Opening a named pipe waits for a writer, possibly forever. Only a file that the
- * command line names may be one when the agent starts, such as `<(command)`.
+ * Opening a named pipe waits for a writer, possibly forever. So a pipe, such as
+ * `<(command)`, is allowed only at the start, and only if the command line
+ * names it directly.
  *
  * Source: serf `config.go` (ReadConfigPaths).
  */
@@ -20,9 +21,12 @@ import { decodeConfig, type DecodedConfig } from "./decode.ts";
 import type { SettingsLayer } from "./table.ts";
 import type { FolderNames } from "./unread_files.ts";
 
-/** What Emacs and macOS leave beside a file. */
+/**
+ * Matches the lock files of Emacs (`.#x`) and the metadata files of macOS
+ * (`._x`).
+ */
 const LEFT = /^\.[#_]/;
-/** Largest file that is read, bytes. */
+/** The maximum size of a configuration file. */
 const CONFIG_BYTES_MAX = 1 << 20;
 
 export interface ReadOptions {
@@ -69,7 +73,10 @@ export async function* configFiles(
   }
 }
 
-/** Reports settings in files that are not read, and a directory without any that is. */
+/**
+ * Reports settings in the files of a directory that are not read, or a
+ * directory without any `.json` file.
+ */
 async function* lostIn(
   path: string,
   { read, others }: FolderNames,
@@ -87,7 +94,11 @@ async function* lostIn(
   yield { layer: { origin: path, warnings: [warning] }, isUnreadable: false };
 }
 
-/** @throws {ConfigError} for the first file that has an error */
+/**
+ * Reads all files that the paths name, and returns their layers in order.
+ *
+ * @throws {ConfigError} for the first file that has an error
+ */
 export async function readConfigPaths(
   paths: readonly string[],
   options: ReadOptions = {},
@@ -100,7 +111,10 @@ export async function readConfigPaths(
   return layers;
 }
 
-/** @returns `undefined` for a path that is no directory */
+/**
+ * Lists the files of a directory. Returns `undefined` if the path is not a
+ * directory.
+ */
 async function namesIn(path: string): Promise<FolderNames | undefined> {
   if (!(await Deno.stat(path)).isDirectory) return undefined;
   const read: string[] = [];
@@ -117,7 +131,7 @@ async function namesIn(path: string): Promise<FolderNames | undefined> {
   return { read: read.sort(compareText), others };
 }
 
-/** A broken link is still there. */
+/** Whether nothing exists at the path. A broken link counts as existing. */
 function isGone(path: string): Promise<boolean> {
   return Deno.lstat(path)
     .then(() => false, (error) => error instanceof Deno.errors.NotFound);

@@ -1,60 +1,86 @@
 /**
- * Finds settings that somebody has written and that the agent does not read.
+ * Finds settings in text that the agent does not read.
  *
- * HashiCorp's agent reads the first object of a file and ignores the text after it. Of a
- * key that stands twice, the last one counts. Working installations may have such files, so
- * they are accepted with a warning. `lost_guards.ts` decides when they are refused.
+ * HashiCorp's agent reads the first JSON object of a file and ignores the text
+ * after it. If a key appears twice, the last value wins. Working installations
+ * may have such files, so we accept them with a warning. `lost_guards.ts`
+ * decides when they are refused.
  */
 
 import { FILE_SETTINGS, OUTER_KEYS } from "./table.ts";
 
 /** The keys of HashiCorp's agent. */
 export const ORIGINAL_KEYS: ReadonlySet<string> = new Set([
-  ...[
-    "node_name",
-    "role",
-    "tags",
-    "tags_file",
-    "bind",
-    "advertise",
-    "interface",
-  ],
-  ...["encrypt_key", "keyring_file", "log_level", "rpc_addr", "rpc_auth"],
-  ...["protocol", "replay_on_join", "query_response_size_limit"],
-  ...["query_size_limit", "user_event_size_limit", "start_join"],
-  ...["event_handlers", "profile", "snapshot_path", "leave_on_terminate"],
-  ...["skip_leave_on_interrupt", "discover", "mdns", "reconnect_interval"],
-  ...["reconnect_timeout", "tombstone_timeout", "disable_name_resolution"],
-  ...["enable_syslog", "syslog_facility", "retry_join", "retry_max_attempts"],
-  ...["retry_interval", "rejoin_after_leave", "enable_compression"],
-  ...["statsite_addr", "statsd_addr", "broadcast_timeout"],
-  ...["disable_coordinates", "validate_node_names"],
+  "node_name",
+  "role",
+  "tags",
+  "tags_file",
+  "bind",
+  "advertise",
+  "interface",
+  "encrypt_key",
+  "keyring_file",
+  "log_level",
+  "rpc_addr",
+  "rpc_auth",
+  "protocol",
+  "replay_on_join",
+  "query_response_size_limit",
+  "query_size_limit",
+  "user_event_size_limit",
+  "start_join",
+  "event_handlers",
+  "profile",
+  "snapshot_path",
+  "leave_on_terminate",
+  "skip_leave_on_interrupt",
+  "discover",
+  "mdns",
+  "reconnect_interval",
+  "reconnect_timeout",
+  "tombstone_timeout",
+  "disable_name_resolution",
+  "enable_syslog",
+  "syslog_facility",
+  "retry_join",
+  "retry_max_attempts",
+  "retry_interval",
+  "rejoin_after_leave",
+  "enable_compression",
+  "statsite_addr",
+  "statsd_addr",
+  "broadcast_timeout",
+  "disable_coordinates",
+  "validate_node_names",
 ]);
 
-/** @param written the outermost key, in any case */
+/**
+ * Whether a top-level key, in any case, is a setting or a group of settings.
+ */
 export function isKnown(written: string): boolean {
   const key = written.toLowerCase();
   return FILE_SETTINGS.has(key) || Object.hasOwn(OUTER_KEYS, key);
 }
 
-/** Keys in the spelling of their file, each with the first word of its value. */
+/** Maps keys, as their file spells them, to the first word of their value. */
 export type WrittenSettings = ReadonlyMap<string, string>;
 
 /**
- * A comment, a bracket, a text between quotation marks, or a word. The last two may be keys,
- * and a bracket may follow them. `http://` is no key.
+ * Matches one token: a comment, a bracket, a quoted string or a word. A string
+ * or word followed by `:` or `=` is a key, and an opening bracket may follow
+ * it. `http://` is not a key.
  */
 const WORDS =
   /(?<![^\s,{}])(?:(?:#|\/\/).*|\/\*[^]*?(?:\*\/|$))|([{}[\]])|(?:"((?:[^"\\\n]|\\.)*)"|'([\w.]+)'|([a-z][\w.]*))(?:(\s*[:=](?!\/\/))\s*([{[]?))?/gi;
 /** A key at the beginning of a line. */
 const LINE_KEY = /^["']?([a-z][\w.]*)["']?[ \t]*[:=][ \t]*/gim;
-/** The first word of a value is not longer than this, characters. */
+/** How many characters of a value are searched for its first word. */
 const WORD_MAX = 64;
 
 /**
- * The settings in the text after the end of a file: the rest of an object that was closed
- * too early, or further objects, whatever stands between them. Keys without quotes count,
- * too, as in YAML. Comments do not count.
+ * Finds the settings in the text after a file's first object: the remainder of
+ * an object that was closed too early, or further objects. Unquoted keys count
+ * too, as in YAML. Comments are skipped.
  */
 export function settingsIn(rest: string): WrittenSettings {
   const found = new Map<string, string>();
@@ -76,7 +102,10 @@ export function settingsIn(rest: string): WrittenSettings {
   return found;
 }
 
-/** The settings of a file in YAML, TOML or HCL. Indented keys belong to something else. */
+/**
+ * Finds the settings in a YAML, TOML or HCL file. Indented keys are nested, and
+ * are skipped.
+ */
 export function settingsInLines(text: string): WrittenSettings {
   return new Map(
     [...text.matchAll(LINE_KEY)].flatMap(({ 0: start, 1: key = "", index }) =>
@@ -85,7 +114,10 @@ export function settingsInLines(text: string): WrittenSettings {
   );
 }
 
-/** @returns an empty text for an empty value, an empty list or `null` */
+/**
+ * Returns the first word of the value at `start`, or an empty string for an
+ * empty value, an empty list or `null`.
+ */
 function firstWord(text: string, start: number): string {
   const value = text.slice(start, start + WORD_MAX);
   if (/^(null\b|\[\s*\]|#)/.test(value)) return "";

@@ -1,6 +1,7 @@
 /**
- * Binds to a network interface instead of an address: with a wildcard, to the first of its
- * addresses that is not link-local. Any other address must belong to the interface.
+ * Chooses the bind address when a network interface is configured. With a
+ * wildcard address, the agent binds to the interface's first address that is
+ * not link-local. Any other address must belong to the interface.
  *
  * Source: serf `command.go` (setupAgent).
  */
@@ -11,7 +12,9 @@ import type { AddressChoice } from "../../serf/member/address_watch.ts";
 import { ConfigError } from "../../net/start_error.ts";
 
 /**
- * @param addresses those of the interface, in the system's order
+ * Returns the address to bind to on the interface `name`.
+ *
+ * @param addresses the addresses of the interface, in the system's order
  * @throws {ConfigError} if none of them can be used
  */
 export function addressOnInterface(
@@ -32,9 +35,9 @@ export function addressOnInterface(
 }
 
 /**
- * The addresses of an interface that are not link-local, the best one first.
+ * Returns the addresses of an interface that are not link-local, best first.
  *
- * @param wildcard its family comes first
+ * @param wildcard `0.0.0.0` or `::`; addresses of the same family are preferred
  */
 export function interfaceChoices(
   name: string,

@@ -1,8 +1,10 @@
 /**
- * The sources of settings, one layer each: whose value counts, and who has given it.
+ * Merges layers of settings, and tracks which layer each value came from.
  *
- * Later layers win, by the rule of the value's kind. Nothing is checked here: a bad value does
- * no harm if a later layer replaces it.
+ * Each configuration file is a layer, and the command line is the last one. A
+ * later layer replaces a single value, and adds to a list or map. Nothing is
+ * validated here, because a bad value does no harm if a later layer replaces
+ * it.
  *
  * Source: serf `config.go` (MergeConfig).
  */
@@ -22,9 +24,9 @@ import {
 } from "./table.ts";
 
 /**
- * An empty text in a later layer closes these ports. For other settings it has no effect:
- * generated files have empty texts for variables that are not set, and those must not take away
- * a key, a name or a snapshot.
+ * An empty text in a later layer turns these features off. For other settings
+ * it has no effect: generated files contain empty texts for unset variables,
+ * and those must not remove a key, a name or a snapshot.
  */
 const CLOSED_BY_EMPTY_TEXT: readonly SettingName[] = [
   "httpAddr",
@@ -39,7 +41,8 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
     for (const { name, kind, key = "" } of SETTINGS) {
       if (!says(layer, name)) continue;
       const value = layer[name];
-      // An empty text has no meaning of its own, and a zero only for our settings.
+      // An empty text restores the default. So does 0 for HashiCorp's settings;
+      // for ours, 0 is a value.
       const isDefault = value === "" || value === 0 && ORIGINAL_KEYS.has(key);
       merged[name] = isDefault
         ? DEFAULT_SETTINGS[name]
@@ -49,13 +52,17 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   return merged as MergedSettings;
 }
 
-/** Whether a layer has an opinion about a setting. */
+/**
+ * Whether a layer sets this setting. Empty lists and maps, and most empty
+ * texts, do not count.
+ */
 function says(layer: SettingsLayer, name: SettingName): boolean {
   const value = layer[name];
   if (value === undefined) return false;
   if (name === "protocolVersion") return (layer.protocolVersion ?? 0) > 0;
   if (value === "") {
-    // Tags beside a file of tags are refused, so a layer with tags can mean only this.
+    // Tags together with a tags file are an error, so a layer with tags and an
+    // empty `tags_file` must mean to turn the file off.
     const replacesFile = name === "tagsFile" && says(layer, "tags");
     return replacesFile || CLOSED_BY_EMPTY_TEXT.includes(name);
   }
@@ -64,10 +71,11 @@ function says(layer: SettingsLayer, name: SettingName): boolean {
 }
 
 /**
- * Names the values that are empty, zero or false and follow another value. Programs and releases
- * differ in which of the two counts.
+ * Warns about each empty, zero or false value that follows another value for
+ * the same setting. HashiCorp's agent and our releases differ in which of the
+ * two wins.
  *
- * @returns a sentence for each, without its period
+ * @returns one sentence for each, without a final period
  */
 export function emptyValueWarnings(layers: readonly SettingsLayer[]): string[] {
   return SETTINGS.flatMap((setting) => {
@@ -102,10 +110,11 @@ function isCollected(kind: SettingKind | undefined): boolean {
 }
 
 /**
- * Where the value of a setting comes from: the last layer that has an opinion,
- * or all that add to a list or map.
+ * Returns where the value of a setting comes from: the last layer that sets it,
+ * or all layers that add to a list or map.
  *
- * @returns paths, and `undefined` for the command line; empty for a default
+ * @returns file paths, with `undefined` for the command line; empty if the
+ *   default applies
  */
 export function originsOf(
   name: SettingName,
@@ -124,8 +133,9 @@ function layersWith(
 }
 
 /**
- * What helps if the system refuses an address; follows the name of its setting. The ends of the
- * messages are the same on all systems, see `lib/net/system_error.ts`.
+ * Hints for errors from binding an address. A hint is printed after the name of
+ * the setting. The patterns match on all systems, because
+ * `lib/net/system_error.ts` normalises the messages.
  */
 const REFUSALS: readonly (readonly [RegExp, string])[] = [
   [
@@ -151,8 +161,9 @@ const REFUSALS: readonly (readonly [RegExp, string])[] = [
 ];
 
 /**
- * The message of an error, with a second line that names the place at fault, and what it
- * takes. The table describes lists and tags only as files have them, not as flags.
+ * Returns the message of an error, plus a line that names the file and line, or
+ * the flag, at fault and what it takes. Flags for lists and tags get no such
+ * line, because `takes` describes their JSON form.
  */
 export function explainError(
   { message, setting: name, item, remedy }: SettingError,
@@ -173,7 +184,7 @@ export function explainError(
   const [, refusal] = REFUSALS.find(([end]) => end.test(message)) ?? [];
   const known = remedy ?? refusal;
   if (places.length > 0) {
-    // It is a path already; the file that it names is at fault.
+    // The value is a valid path, so the file that it names must be at fault.
     const hint = known ??
       (takes === PATH ? "names that path" : `takes ${takes}`);
     return `${message}\n    ${places.join(", ")}: "${key}" ${hint}`;

@@ -1,9 +1,12 @@
 /**
- * Decides whether an agent may start although it does not read some settings: those after the
- * end of a file, in a file with another ending, or after a stray word on the command line.
+ * Decides whether an agent may start although some settings are not read:
+ * settings after the end of a file's object, in a file that does not end in
+ * `.json`, or after a stray word on the command line.
  *
- * It refuses to start only if it would then run without a guard. If another source gives the
- * guard, as the real file does beside its template, there is only a warning.
+ * A "guard" is a setting whose silent loss would be dangerous, such as a key, a
+ * token or a handler. The agent refuses to start only if it would run without a
+ * guard. If another source supplies the guard, as a real file does next to its
+ * template, the agent only warns.
  */
 
 import { ConfigError } from "../../net/start_error.ts";
@@ -16,7 +19,10 @@ import {
   type UnreadSettings,
 } from "./table.ts";
 
-/** What keeps strangers out. The settings of one group can replace each other. */
+/**
+ * The settings that restrict access. Settings in the same group can substitute
+ * for each other.
+ */
 const LOCKS: readonly (readonly SettingName[])[] = [
   ["encryptKey", "keyringFile"],
   ["rpcAuth", "tokensFile"],
@@ -24,7 +30,9 @@ const LOCKS: readonly (readonly SettingName[])[] = [
   ["bind", "interfaceName"],
   ["rpcAddr"],
 ];
-/** These count as guards, too, in a text that was clearly meant to be read. */
+/**
+ * Further guards. They count only in text that was clearly meant to be read.
+ */
 const OTHER_GUARDS: readonly SettingName[] = [
   "label",
   "clusterName",
@@ -32,14 +40,21 @@ const OTHER_GUARDS: readonly SettingName[] = [
   "plugins",
   "checks",
 ];
+/** Matches a bind address that listens on all interfaces. */
 const EVERYWHERE = /^(0\.0\.0\.0|\[?::\]?|)(:\d*)?$/;
 
-/** Whether a setting keeps strangers out. Without their settings, other ports stay closed. */
+/**
+ * Whether a setting restricts access. The other ports are not listed, because
+ * they stay closed when their settings are lost.
+ */
 export function isLock(name: SettingName): boolean {
   return LOCKS.some((group) => group.includes(name));
 }
 
-/** The guards among some settings, without those whose value protects no more than the default. */
+/**
+ * Returns the guards among the written settings, except values that protect no
+ * more than the default.
+ */
 export function guardsIn(written: WrittenSettings): SettingName[] {
   return [...written].flatMap(([key, value]) => {
     const name = FILE_SETTINGS.get(key.toLowerCase())?.name;
@@ -50,13 +65,20 @@ export function guardsIn(written: WrittenSettings): SettingName[] {
   });
 }
 
-/** @param layers all sources, with the command line */
+/**
+ * Returns an error for each piece of unread text whose guard no other source
+ * supplies.
+ *
+ * @param layers all sources, including the command line
+ */
 export function lostGuards(layers: readonly SettingsLayer[]): ConfigError[] {
   return unreadIn(layers).filter((unread) => isLost(unread, layers))
     .map(({ refusal }) => new ConfigError(refusal));
 }
 
-/** The warnings about the unread settings that `lostGuards` does not refuse. */
+/**
+ * Returns warnings for the unread settings that `lostGuards` does not refuse.
+ */
 export function unreadWarnings(layers: readonly SettingsLayer[]): string[] {
   const harmless = unreadIn(layers).filter((unread) => !isLost(unread, layers));
   return [...new Set(harmless.map(({ warning }) => warning))];

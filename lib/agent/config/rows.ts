@@ -1,7 +1,7 @@
 /**
- * What each setting of an agent says about itself, in the order in which people look for
- * them. The rows of the engine stand beside its own settings, in `lib/serf/config.ts` and
- * `lib/swim/config.ts`, and those of optional parts in `lib/parts`.
+ * Declares the settings of an agent, one row each, in the order in which the
+ * documentation lists them. The engine's rows are in `lib/serf/config.ts` and
+ * `lib/swim/config.ts`, and the rows of optional parts are in `lib/parts`.
  *
  * Source: serf `config.go` (Config, DefaultConfig), and `docs/agent/options`.
  */
@@ -13,7 +13,7 @@ import { SERF_SETTINGS } from "../../serf/config.ts";
 import { SWIM_SETTINGS } from "../../swim/config.ts";
 import type { HandlerEntry } from "../../parts/handlers/spec.ts";
 
-/** The type of a value by its kind. */
+/** Maps each kind of setting to the type of its value. */
 export interface KindValues extends PlainValues {
   /** Texts or objects, see `handlers/spec.ts`; sources are appended. */
   readonly handlers: readonly HandlerEntry[];
@@ -26,10 +26,16 @@ const ADDRESS =
 const ADDRESSES = 'a list of addresses, such as ["10.0.0.1:7946"]';
 const METRICS_ADDRESS = 'an address with a port, such as "127.0.0.1:8125"';
 const INTERFACE = 'the name of a network interface, such as "eth0"';
-/** What a setting needs whose files the agent also writes. */
+/**
+ * The permissions for a setting that names a file which the agent reads and
+ * writes.
+ */
 const FILES = ["read", "write"] as const;
 
-/** The rows of the engine, by name to say where in the table they stand. */
+/**
+ * The engine's rows, destructured so that each can take its own position in the
+ * table.
+ */
 const {
   protocolVersion,
   broadcastTimeoutMs,

@@ -1,15 +1,17 @@
 /**
- * Turns the sources of settings into what an agent and its engine are started with.
+ * Turns the sources of settings into the values that an agent and its engine
+ * start with.
  *
  *     defaults, files, flags ──merge──▶ MergedSettings ──resolve──▶ AgentSettings
  *     (layers of raw values)            (raw values)               (typed, resolved)
  *                                                                        │
  *                                       DriverConfig ◀──engineConfig─────┘
  *
- * There are two steps, as in the original. The merge checks the layers together
- * and prints warnings. Resolving turns texts into values, and asks the resolver
- * and the machine's network interfaces. Both report mistakes in the order of the
- * original, and stop at the first by default.
+ * There are two steps, as in HashiCorp's agent. Merging combines the layers,
+ * checks rules between settings and prints warnings. Resolving parses texts
+ * into values, and consults DNS and the machine's network interfaces. Both
+ * steps report errors in the same order as HashiCorp's agent, and by default
+ * stop at the first.
  *
  * Source: serf `config.go` (MergeConfig, AddrParts), `command.go` (readConfig,
  * setupAgent), `serf.go` (Create).
@@ -48,13 +50,16 @@ import {
 
 /** Gossip port of an address without a port. */
 export const DEFAULT_BIND_PORT = 7946;
-/** An address without a host. IPv6 without brackets has more colons. */
+/**
+ * Matches a port without a host, such as `:7946`, but not an IPv6 address
+ * without brackets.
+ */
 const PORT_ALONE = /^(\[\])?:[^:]*$/;
 const NO_INTERFACE = "route ip+net: no such network interface";
-/** Shortest pause between joins, and shortest broadcast timeout, ms. */
+/** The minimum for the retry interval and for the broadcast timeout. */
 const WAIT_MS_MIN = 1_000;
 
-/** The machine that settings are checked against. */
+/** The access to the machine that validation needs. Tests replace it. */
 export interface ConfigWorld {
   hostname(): string;
   readonly lookup?: Lookup;
@@ -64,41 +69,62 @@ export interface ConfigWorld {
   say?(message: string): void;
 }
 
-/** What a command line says about settings. */
+/** The sources of settings that the command line names. */
 export interface GivenSources {
   /** Files and directories, in their order. */
   readonly paths: readonly string[];
-  /** The valid flags, and what is wrong with the others. */
+  /**
+   * The layer of the valid flags. `flagMistakes` has the errors of the others.
+   */
   readonly flags: SettingsLayer;
   readonly flagMistakes: readonly ConfigError[];
   readonly world: ConfigWorld;
 }
 
-/** The sources of an agent's settings, at the start and for reloads. */
+/**
+ * Reads, merges and resolves an agent's settings, at the start and for each
+ * reload.
+ */
 export class SettingsSources {
-  /** What each source says, by the last `merge`. */
-  layers: readonly SettingsLayer[] = [];
+  #layers: readonly SettingsLayer[] = [];
   #merged: MergedSettings | undefined;
 
   constructor(readonly given: GivenSources) {}
 
-  /** Whether standard output is JSON, as far as the sources were read. */
+  /** The layers that the last `merge` has read. */
+  get layers(): readonly SettingsLayer[] {
+    return this.#layers;
+  }
+
+  /**
+   * Whether the log is JSON. Before the first merge, only the flags are
+   * considered.
+   */
   get isJson(): boolean {
     return (this.#merged ?? this.given.flags).logJson ?? false;
   }
 
-  /** @throws {ConfigError} with the first mistake */
+  /**
+   * Reads the files, and merges them with the flags.
+   *
+   * @throws {ConfigError} for the first error
+   */
   async merge(options: ReadOptions = {}): Promise<MergedSettings> {
     const { paths, flags, flagMistakes: [mistake], world } = this.given;
     if (mistake !== undefined) throw mistake;
-    this.layers = [...await readConfigPaths(paths, options), flags];
+    this.#layers = [...await readConfigPaths(paths, options), flags];
     const [lost] = lostGuards(this.layers);
     if (lost !== undefined) throw lost;
     this.#merged = mergeSettings(this.layers, world);
     return this.#merged;
   }
 
-  /** @throws {ConfigError} with the first mistake */
+  /**
+   * Resolves merged settings, and checks that no two of them write the same
+   * file.
+   *
+   * @throws {ConfigError} for the first error
+   */
   async resolve(
     merged: MergedSettings,
     world = this.given.world,
@@ -109,11 +135,13 @@ export class SettingsSources {
   }
 
   /**
-   * Like `merge`, for a reload. Also finds the mistakes with which the next start would fail,
-   * but looks up no names: a name server that is away must not keep a reload from working.
+   * Like `merge`, but for a reload. It also finds the errors that would make
+   * the next start fail. It does not resolve host names, so that a reload works
+   * while DNS is down.
    *
    * @param prepare reads the files that the new settings name
-   * @throws {ConfigError} with a message that is already explained
+   * @throws {ConfigError} whose message already includes the hint of
+   *   `explainError`
    */
   async mergeAgain(
     prepare: (next: MergedSettings) => Promise<void>,
@@ -133,7 +161,10 @@ export class SettingsSources {
   }
 }
 
-/** What they say in vain, each a sentence without its period. */
+/**
+ * Returns the warnings about settings that have no effect, each without a final
+ * period.
+ */
 export function warningsOf(layers: readonly SettingsLayer[]): string[] {
   return [
     ...layers.flatMap(({ warnings = [] }) => warnings),
@@ -142,10 +173,17 @@ export function warningsOf(layers: readonly SettingsLayer[]): string[] {
   ];
 }
 
-/** Called with each mistake. If it returns, the search for mistakes goes on. */
+/**
+ * Is called with each error. If it returns instead of throwing, validation
+ * continues.
+ */
 type ReportMistake = (error: SettingError) => void;
 
-/** @param item the one of a list at fault */
+/**
+ * Builds an error for a setting.
+ *
+ * @param item the invalid item, if the setting is a list
+ */
 function mistakeIn(
   setting: SettingName,
   message: string,
@@ -160,11 +198,11 @@ function refuse(error: SettingError): never {
 }
 
 /**
- * Merges the layers and applies the rules between settings: the node's name
- * defaults to the machine's, the role becomes a tag, and waits that are too
- * short become 1 s. Handlers with a mistake are left out if `report` returns.
+ * Merges the layers and applies the rules between settings: the node name
+ * defaults to the host name, the role becomes a tag, and waits that are too
+ * short become 1 s. Invalid handlers are left out if `report` returns.
  *
- * @throws {ConfigError} what `report` throws
+ * @throws {ConfigError} if `report` throws it
  */
 export function mergeSettings(
   layers: readonly SettingsLayer[],
@@ -226,8 +264,10 @@ export function mergeSettings(
 }
 
 /**
- * @returns `undefined` if there were mistakes and `report` did not throw
- * @throws {ConfigError} what `report` throws
+ * Parses and resolves the merged settings.
+ *
+ * @returns `undefined` if there were errors and `report` did not throw
+ * @throws {ConfigError} if `report` throws it
  */
 export async function resolveSettings(
   merged: MergedSettings,
@@ -235,7 +275,10 @@ export async function resolveSettings(
   report: ReportMistake = refuse,
 ): Promise<AgentSettings | undefined> {
   let isValid = true;
-  /** A step without a result ends the search, or makes all results void. */
+  /**
+   * Runs one step and reports its error. After an error the returned value is a
+   * placeholder, which is safe because no settings are returned then.
+   */
   const attempt = async <T>(step: () => T | Promise<T>): Promise<T> => {
     try {
       return await step();
@@ -294,7 +337,12 @@ export async function resolveSettings(
   };
 }
 
-/** @throws {ConfigError} for the first mistake */
+/**
+ * Validates the plug-in entries. The plug-in code is loaded only if there are
+ * any.
+ *
+ * @throws {ConfigError} for the first invalid entry
+ */
 export async function readPlugins(
   entries: readonly RawEntry[],
 ): Promise<readonly CheckedEntry[]> {
@@ -308,7 +356,11 @@ export async function readPlugins(
   );
 }
 
-/** @throws {ConfigError} if a text is not `KEY=VALUE` */
+/**
+ * Parses the values of `-tag`.
+ *
+ * @throws {ConfigError} if a text is not `KEY=VALUE`
+ */
 export function parseTags(texts: readonly string[]): Map<string, string> {
   return new Map(texts.map((text) => {
     const equals = text.indexOf("=");
@@ -317,7 +369,11 @@ export function parseTags(texts: readonly string[]): Map<string, string> {
   }));
 }
 
-/** @throws {ConfigError} if the level does not exist */
+/**
+ * Parses the name of a log level, in any case.
+ *
+ * @throws {ConfigError} if the level does not exist
+ */
 export function readLogLevel(text: string): LogLevel {
   const level = parseLogLevel(text);
   if (level !== undefined) return level;
@@ -344,7 +400,7 @@ function checkDiscovery(
     const text = `Invalid mDNS network interface: ${NO_INTERFACE}`;
     report(mistakeIn("mdnsInterface", text));
   }
-  // The original checks this only if an interface is named.
+  // HashiCorp's agent checks this only if an interface is named.
   if (discover !== "" && mdnsDisableIpv4 && mdnsDisableIpv6) {
     const text = "Invalid mDNS configuration: both IPv4 and IPv6 are disabled";
     report(mistakeIn("mdnsDisableIpv4", text));
@@ -362,11 +418,12 @@ export function hasUsableSeed(
 }
 
 /**
- * Checks the form of a seed. Nothing is looked up: a name may be unknown now and known later.
+ * Checks the syntax of a seed. Names are not resolved, since a name that is
+ * unknown now may exist later.
  *
- * @param canJoin whether another way leads to the cluster. A wrong address is then only a
- * warning; see `trouble_ahead.ts`
- * @throws {ConfigError} if it can never name a member
+ * @param canJoin whether another seed or mDNS can lead to the cluster. An
+ *   invalid address then causes only a warning; see `trouble_ahead.ts`
+ * @throws {ConfigError} if the seed can never name a member
  */
 async function checkSeed(
   setting: "startJoin" | "retryJoin",
@@ -378,11 +435,10 @@ async function checkSeed(
       "../../parts/discovery/providers/spec.ts"
     );
     const what = `Invalid seed '${shownSeed(seed)}'`;
-    return await blaming(what, setting, () => void parseProvider(seed), {
-      item: seed,
-    });
+    await blaming(what, setting, () => parseProvider(seed), { item: seed });
+    return;
   }
-  // Scripts give an empty variable to the first agent of a cluster.
+  // Scripts pass an empty variable as the seed of a cluster's first agent.
   if (seed === "" || canJoin) return;
   const mistake = addressMistake(seed);
   if (mistake === undefined) return;
@@ -423,7 +479,7 @@ async function readAddress(
     `Invalid ${setting} address`,
     setting,
     () => {
-      // For `bind` it means `0.0.0.0`, which others cannot reach.
+      // For `bind`, a missing host means `0.0.0.0`, which cannot be advertised.
       if (setting === "advertise" && PORT_ALONE.test(text)) {
         throw new SyntaxError(`address ${text}: missing host in address`);
       }
@@ -451,7 +507,10 @@ function isInterface(name: string, world: ConfigWorld): boolean {
   }
 }
 
-/** Turns any error of a step into a mistake in the setting. */
+/**
+ * Runs a step, and rethrows any error as a `ConfigError` for the setting, with
+ * `what` as its prefix.
+ */
 async function blaming<T>(
   what: string,
   setting: SettingName,

@@ -1,10 +1,12 @@
 /**
- * Refuses settings that would have the agent write over its own files: a snapshot in the
- * place of the keyring, or a plug-in's file among those of the configuration.
+ * Refuses settings that would make the agent overwrite its own files, such as a
+ * snapshot with the path of the keyring, or a plug-in that writes into the
+ * configuration directory.
  *
- * Two settings may name one file if the agent only reads it, such as a certificate with
- * its key. Plug-ins whose content the operator chooses may write files that the agent only
- * reads: this is how certificates, tokens and settings reach all members.
+ * Two settings may name the same file if the agent only reads it, such as a
+ * certificate with its key. Plug-ins whose content the operator chooses may
+ * write files that the agent only reads; this is how certificates, tokens and
+ * settings are distributed.
  */
 
 import { folderOf } from "../../net/disk/paths.ts";
@@ -14,22 +16,24 @@ import { PATH } from "../../kit/setting.ts";
 import type { AgentSettings } from "./agent_settings.ts";
 import { type SettingName, SETTINGS, type SettingsLayer } from "./table.ts";
 
-/** A file, or a folder with all that is in it. */
+/** A file or directory that a setting uses. */
 interface UsedPath {
-  /** Without links. */
+  /** The path with all links resolved. */
   readonly path: string;
-  /** For people: "'keyring_file'". */
+  /** Its user, for messages: "'keyring_file'". */
   readonly owner: string;
-  /** At fault, if the agent writes there; `undefined` if it only reads. */
+  /** The setting that writes there, or `undefined` if the path is only read. */
   readonly setting?: SettingName | undefined;
 }
 
 const CONFIGURATION = "the configuration";
 
 /**
- * @param configPaths files and folders of the configuration
- * @param layers what `settings` were merged from
- * @throws {ConfigError} for the first file that would serve two settings
+ * Checks that no file is written for one purpose and also used for another.
+ *
+ * @param configPaths the configuration files and directories
+ * @param layers the layers from which `settings` were merged
+ * @throws {ConfigError} for the first conflict
  */
 export function checkFilesApart(
   settings: AgentSettings,
@@ -71,7 +75,8 @@ export function checkFilesApart(
     plugins.map(() => origin)
   );
   for (const [i, { name, kind, plugin }] of settings.plugins.entries()) {
-    // Several may write parts of one file. `checkEntries` compares them.
+    // Several plug-ins may write blocks of one file; `checkEntries` compares
+    // those.
     if (plugin.file === undefined || plugin.part !== undefined) continue;
     const origin = origins[i];
     // A plug-in that replaces the file that declares it would remove itself.
@@ -86,14 +91,20 @@ export function checkFilesApart(
   }
 }
 
-/** Whether a kind of plug-in can give a file the content that its reader expects. */
+/**
+ * Whether this kind of plug-in may write a file that the agent reads, because
+ * it can produce the expected content.
+ */
 function mayWrite(kind: string, { owner, setting }: UsedPath): boolean {
   if (setting !== undefined) return false;
   return kind === "config-sync" ||
     kind === "template" && owner !== "'tls_key_file'";
 }
 
-/** Whether they are one file. A new `*.json` in a folder of the configuration belongs to it. */
+/**
+ * Whether two paths conflict. A written `*.json` file also conflicts with the
+ * configuration directory that contains it.
+ */
 function isSame(a: UsedPath, b: UsedPath): boolean {
   return a.path === b.path ||
     a.owner === CONFIGURATION && b.setting !== undefined &&

@@ -1,9 +1,10 @@
 /**
- * Every setting of an agent, in one table.
+ * Lists every setting of an agent in one table.
  *
- * Types, defaults, files, flags, help, `serf agent -check`, error hints and the table
- * in `docs/configuration.md` follow from it. A new setting is a row in `rows.ts` or in
- * a part (`lib/parts`), and the code that uses it.
+ * Types, defaults, file keys, flags, help, `serf agent -check`, error hints and
+ * the table in `docs/configuration.md` are all derived from it. To add a
+ * setting, add a row to `rows.ts` or to a part (`lib/parts`), and the code that
+ * uses it.
  */
 
 import type { ValuesOf } from "../../kit/setting.ts";
@@ -13,7 +14,10 @@ import { type KindValues, type Row, ROWS } from "./rows.ts";
 
 export type SettingKind = keyof KindValues;
 
-/** What a source without an opinion says, and what a value must be, unless its row says more. */
+/**
+ * For each kind of setting: its default value and the description of valid
+ * values. A row can override both.
+ */
 const KINDS: {
   readonly [Kind in SettingKind]: readonly [
     empty: KindValues[Kind],
@@ -45,27 +49,34 @@ export type SettingName = keyof typeof ROWS;
 export type MergedSettings = ValuesOf<typeof ROWS, KindValues>;
 
 /**
- * What one source of settings says. An absent setting leaves earlier layers as they are, and
- * so do an empty list, most empty texts, and a `protocolVersion` that is not positive.
+ * The settings from one source. An absent setting keeps the value of earlier
+ * layers. So do an empty list, most empty texts, and a `protocolVersion` that
+ * is not positive.
  */
 export type SettingsLayer = Partial<MergedSettings> & {
-  /** Path of the file that says this; absent for the command line. */
+  /** The path of the file. It is absent for the command line. */
   readonly origin?: string;
-  /** In which lines of that file the settings are. */
+  /** The line number of each setting in that file. */
   readonly lines?: ReadonlyMap<SettingName, number>;
-  /** The same for the items of lists. */
+  /** The line number of each item of a list. */
   readonly itemLines?: ReadonlyMap<unknown, number>;
-  /** What it says in vain, each a sentence without its period. */
+  /**
+   * Warnings about settings that have no effect, each without a final period.
+   */
   readonly warnings?: readonly string[];
   readonly unread?: readonly UnreadSettings[];
 };
 
-/** Settings that a source has and the agent does not read; see `lost_guards.ts`. */
+/**
+ * Settings that a source contains but the agent does not read; see
+ * `lost_guards.ts`.
+ */
 export interface UnreadSettings {
+  /** The guards among them: settings whose silent loss would be dangerous. */
   readonly guards: readonly SettingName[];
-  /** The message if no other source gives one of the guards. */
+  /** The error if no other source supplies one of the guards. */
   readonly refusal: string;
-  /** The message otherwise, a sentence without its period. */
+  /** The warning otherwise, without a final period. */
   readonly warning: string;
 }
 
@@ -74,7 +85,7 @@ export type Setting = Row & {
   readonly takes: string;
   /** Name of the flag, without the dash. */
   readonly flagName?: string;
-  /** Its key, or else its flag. */
+  /** Its name in messages: the key, or the flag if it has no key. */
   readonly label: string;
 };
 
@@ -107,7 +118,9 @@ export const FILE_SETTINGS: ReadonlyMap<string, FileSetting> = new Map(
   ).map((setting) => [setting.key, setting]),
 );
 
-/** Whether a setting encrypts, concerns the access of strangers, or says which commands run. */
+/**
+ * Whether a setting concerns encryption or access, or lists commands to run.
+ */
 export function isGuard(
   { holds, isSecret, kind, limitsAccess }: Setting,
 ): boolean {
@@ -115,12 +128,14 @@ export function isGuard(
     kind === "handlers" || kind === "objects";
 }
 
-/** Whether it is a key or a token, or the file with them. */
+/**
+ * Whether the setting is a key or a token, or names a file that contains them.
+ */
 export function isSecretOrFile(setting: Setting | undefined): boolean {
   return setting?.isSecret === true || setting?.holds !== undefined;
 }
 
-/** Whether a running agent keeps the old value. */
+/** Whether a change takes effect only after a restart. */
 export function needsRestart({ isReloaded, reopens }: Setting): boolean {
   return isReloaded === undefined && reopens === undefined;
 }
@@ -130,12 +145,15 @@ export function isSocket({ limitsAccess }: Setting, value: unknown): boolean {
   return limitsAccess === true && String(value).startsWith("unix:");
 }
 
-/** @returns `undefined` for no name */
+/** Finds a setting by its name in `MergedSettings`. */
 export function settingOf(name: string | undefined): Setting | undefined {
   return SETTINGS.find((setting) => setting.name === name);
 }
 
-/** The settings with different values. The role counts as a tag. */
+/**
+ * Returns the names of the settings that differ. A changed role is reported as
+ * `tags`.
+ */
 export function changedSettings(
   a: Partial<MergedSettings>,
   b: Partial<MergedSettings>,

@@ -1,9 +1,9 @@
-/** Finds out which setting somebody means by a key that does not exist. */
+/** Suggests the setting that a user meant by an unknown key. */
 
 import { nearest } from "../../kit/nearest.ts";
 import { FILE_SETTINGS, SETTINGS } from "./table.ts";
 
-/** What people bring from files of Consul and others, and our keys for it. */
+/** Maps keys of Consul and similar programs to ours. */
 const FOREIGN_KEYS: ReadonlyMap<string, string> = new Map([
   ["bind_addr", "bind"],
   ["bind_address", "bind"],
@@ -16,14 +16,20 @@ const FOREIGN_KEYS: ReadonlyMap<string, string> = new Map([
   ["node_meta", "tags"],
   ["protocol_version", "protocol"],
 ]);
-/** Settings of Consul for clouds and for other data centers, which have no likeness here. */
+/**
+ * Matches Consul's settings for clouds and other data centers, which have no
+ * equivalent here.
+ */
 const FOREIGN_ENDING = /_(wan|ec2|gce|azure)$/;
 
-/** @returns its key, or the flag of a setting that has none; empty if nothing is like it */
+/**
+ * Returns the key of the setting that was probably meant, or its flag if it has
+ * no key. The result has neither if no setting is similar.
+ */
 export function settingMeantBy(
   name: string,
 ): { readonly key?: string | undefined; readonly flag?: string } {
-  // People who know the flags write their names: "join", "retry_max".
+  // Users often write the name of the flag as the key: "join", "retry_max".
   const flag = name.replaceAll("_", "-");
   const namesake = SETTINGS.find(({ flagName }) => flagName === flag);
   if (namesake !== undefined && namesake.key === undefined) return { flag };

@@ -1,11 +1,14 @@
 /**
- * Looks for settings in the files of a directory that are not read, because their names do
- * not end in `.json`: `serf.json.txt`, `SERF.JSON`, `serf.conf`.
+ * Looks for settings in the files of a configuration directory that are not
+ * read because their names do not end in `.json`: `serf.json.txt`, `SERF.JSON`,
+ * `serf.conf`.
  *
- * Beside files that are read, most of them are meant so, and only those with a guard count: a
- * key, a token, an address that keeps strangers out.
+ * If the directory also has files that are read, most other files are skipped
+ * on purpose. They are then reported only if they contain a guard, such as a
+ * key, a token or a bind address.
  *
- * Not for: copies, and files that agents keep beside their settings.
+ * Backup copies, and the state files that agents keep next to their settings,
+ * are not reported.
  */
 
 import { isMap, readFirstJson } from "../../kit/json_reader.ts";
@@ -27,23 +30,38 @@ import {
   type UnreadSettings,
 } from "./table.ts";
 
-/** Most files that are looked at. */
+/** The maximum number of files that are inspected. */
 const FILES_MAX = 100;
+/** Matches backup copies, samples and files left by package managers. */
 const COPY =
   /~$|\.(bak|backup|old|orig|save|disabled|off|example|sample|template|dist|rpm\w+|dpkg-\w+|ucf-\w+)$/i;
 /** A file that somebody has renamed so that it is not read, such as `web.json.removed`. */
 const ASIDE = /\.json[._-]/i;
-/** A file of tags may have the names of settings. */
+/**
+ * Matches the names of state files. A tags file may have keys that look like
+ * settings.
+ */
 const KEPT = /tag|key|token|snap/i;
+/**
+ * Matches names that were clearly meant to be read, such as `SERF.JSON` or
+ * `serf.json.txt`.
+ */
 const MEANT = /\.json(\.txt)?\s*$/i;
-/** How settings begin, perhaps after comments. A script that writes some does not. */
+/**
+ * Matches the start of a JSON object or a comment, but not a script that writes
+ * settings.
+ */
 const BEGINNING = /^\s*(\{|\/[/*])/;
-/** Formats with a setting on each line. Scripts have such lines, too, but other endings. */
+/**
+ * Matches formats with one setting on each line. Scripts have similar lines,
+ * but other extensions.
+ */
 const OTHER_FORMAT = /\.(ya?ml|toml|hcl|ini|conf|cfg)$/i;
 
 /**
- * @param names of the files in the directory that are read, and of the others
- * @returns an entry for each of the others that has settings
+ * Inspects the files of a directory that are not read.
+ *
+ * @returns an entry for each file that contains settings worth reporting
  */
 export async function unreadFiles(
   directory: string,
@@ -98,19 +116,22 @@ export interface FolderNames {
   readonly others: readonly string[];
 }
 
-/** @returns none if the text also has other keys; `undefined` if it is not JSON */
+/**
+ * Returns the settings in a JSON text. The result is empty if the text also has
+ * foreign keys, and `undefined` if it is not JSON.
+ */
 function settingsInJson(text: string): WrittenSettings | undefined {
   try {
     const { value } = readFirstJson(text);
     const isOurs = isMap(value) && [...value.keys()].every(isKnown);
     return isOurs ? settingsIn(text) : new Map();
   } catch {
-    // JSON may have comments.
+    // The text may be JSON with comments.
     return BEGINNING.test(text) ? settingsIn(text) : undefined;
   }
 }
 
-/** The name under which it would be read. */
+/** Suggests a name under which the file would be read. */
 function readableName(name: string): string {
   return `${name.trim().replace(/(\.json)?(\.\w+)?$/i, "")}.json`;
 }

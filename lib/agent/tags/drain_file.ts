@@ -1,14 +1,15 @@
 /**
- * The file that keeps a drain between runs of the agent. It has the name of the snapshot with
- * `.drain` added, and exists only while the member is drained:
+ * Stores a drain across restarts of the agent. The file has the name of the
+ * snapshot (or the tags file) plus `.drain`, and exists only while the member
+ * is drained:
  *
  *     {"operator":{"reason":"new disk"},"rollout":"deploy","format":1,"serf":"0.2.1"}
  *
- * An empty file means no drain, because a file that is mounted by itself cannot be removed. A
- * file that cannot be read is set aside. It still shows that there was a drain, so the member
- * starts drained.
+ * An empty file means no drain, because a file that is itself a mount point
+ * cannot be removed. An unreadable file is renamed. It still shows that there
+ * was a drain, so the member starts drained.
  *
- * A write that fails does not stop a drain. It is reported, and tried again.
+ * A failed write does not prevent the drain. It is logged and retried.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -25,7 +26,9 @@ import { fileErrorText, isSystemError } from "../../net/system_error.ts";
 import type { AgentLog } from "../../log/log.ts";
 import { reportError } from "../../platform/mod.ts";
 
-/** What lasts of a drain. It is empty if the member is not drained. */
+/**
+ * The persistent state of a drain. It is empty if the member is not drained.
+ */
 export interface StoredDrain {
   /** An operator's drain. The reason may be empty. */
   readonly operator?: { readonly reason: string };
@@ -39,9 +42,9 @@ const STORED = openObject({
 });
 
 const SUFFIX = ".drain";
-/** Like the snapshot. */
+/** The same permissions as the snapshot. */
 const MODE = 0o600;
-/** Time until a write that has failed is tried again, ms. */
+/** The delay before a failed write is retried. */
 const RETRY_MS = 5_000;
 const UNREADABLE: StoredDrain = {
   operator: { reason: "the stored drain could not be read" },
@@ -50,17 +53,20 @@ const UNREADABLE: StoredDrain = {
 export class DrainFile {
   readonly #path: string;
   readonly #log: Pick<AgentLog, "log">;
-  /** What the file had at the start. */
-  restored: StoredDrain = {};
-  /** The text that the file has, and the text that it should have. Empty for no drain. */
+  #restored: StoredDrain = {};
+  /**
+   * The text that the file has (`undefined` if unknown), and the text that it
+   * should have. An empty text means no drain.
+   */
   #written: string | undefined = "";
   #wanted = "";
   /** Whether the file must be set aside before it is written. */
   #isUnreadable = false;
   /** Why the last write has failed. */
   #failure: string | undefined;
-  /** Why a file that was written may still get lost. */
+  /** Why the file may be lost even though it was written. */
   #doubt: string | undefined;
+  /** Resolves when the last queued write has finished. */
   #turn: Promise<void> = Promise.resolve();
   #retry: ReturnType<typeof setTimeout> | undefined;
   #isClosed = false;
@@ -70,7 +76,12 @@ export class DrainFile {
     this.#log = log;
   }
 
-  /** Never throws. @param neighbour the snapshot, or another file that the agent keeps */
+  /**
+   * Opens the drain file and reads it. Never throws.
+   *
+   * @param neighbour the snapshot or tags file, next to which the drain file is
+   *   stored
+   */
   static async open(
     neighbour: string,
     log: Pick<AgentLog, "log">,
@@ -85,11 +96,19 @@ export class DrainFile {
     return file;
   }
 
+  /** The drain that the file contained at the start. */
+  get restored(): StoredDrain {
+    return this.#restored;
+  }
+
   get path(): string {
     return this.#path;
   }
 
-  /** Why the next start may not find the drain as it is now, as part of a sentence. */
+  /**
+   * A phrase that says why a restart may not restore the current state, if that
+   * is so.
+   */
   get warning(): string | undefined {
     const isDrained = this.#wanted !== "";
     if (this.#failure === undefined) return isDrained ? this.#doubt : undefined;
@@ -99,13 +118,13 @@ export class DrainFile {
       ` (${this.#failure})`;
   }
 
-  /** Never throws; see `warning`. */
+  /** Stores the drain. Never throws; a failure shows in `warning`. */
   save(drain: StoredDrain): Promise<void> {
     this.#wanted = encodeDrain(drain);
     return this.#writeInTurn();
   }
 
-  /** Tries a write that has failed for the last time. */
+  /** Retries a failed write one last time, and stops the retry timer. */
   close(): Promise<void> {
     this.#isClosed = true;
     return this.#writeInTurn();
@@ -120,20 +139,21 @@ export class DrainFile {
       refuseNewer(path, stored);
       const drain = decodeJson(STORED, stored);
       if (drain !== undefined) {
-        this.restored = drain;
+        this.#restored = drain;
         this.#written = this.#wanted = encodeDrain(drain);
         return;
       }
     } catch (error) {
       if (isSystemError(error, "ENOENT")) return;
-      // A name that is too long, or a folder that is closed to us, shows no drain.
+      // If even lstat fails (the name is too long, or the directory is
+      // inaccessible), nothing shows that there was a drain.
       if (!await Deno.lstat(path).then(() => true, () => false)) return;
       problem = error instanceof NewerFileError
         ? error.reason
         : fileErrorText("open", path, error);
     }
     this.#log.log("WARN", `agent: ${problem}, so this member starts drained`);
-    this.restored = UNREADABLE;
+    this.#restored = UNREADABLE;
     this.#written = undefined;
     this.#isUnreadable = true;
     await this.save(UNREADABLE);
@@ -184,12 +204,16 @@ function encodeDrain({ operator, rollout }: StoredDrain): string {
   return JSON.stringify({ operator, rollout, ...FORMAT_FIELDS });
 }
 
-/** @throws {Error} the system's error */
+/**
+ * Replaces the file, or removes it if `contents` is empty.
+ *
+ * @throws {Error} the system's error
+ */
 async function writeOrRemove(path: string, contents: string): Promise<void> {
   if (contents !== "") {
     return await replaceFile(path, utf8Bytes(contents), { mode: MODE });
   }
-  // Both also work on a full disk.
+  // Removing and truncating both work on a full disk.
   try {
     await Deno.remove(path);
   } catch (error) {
@@ -197,7 +221,10 @@ async function writeOrRemove(path: string, contents: string): Promise<void> {
   }
 }
 
-/** Whether a file is on another file system than its folder, as in a container. */
+/**
+ * Whether a file is on a different file system than its directory, as with a
+ * single file mounted into a container.
+ */
 async function isMountedAlone(path: string): Promise<boolean> {
   try {
     const [file, folder] = await Promise.all(

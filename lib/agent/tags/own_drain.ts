@@ -1,14 +1,16 @@
 /**
- * The drain of this member: who has ordered it, and what lasts of it over a restart.
+ * Tracks the drain of this member: who ordered it, and how it survives a
+ * restart.
  *
- * | Ordered by              | Is kept in                                                     |
- * | ----------------------- | -------------------------------------------------------------- |
- * | an operator, at runtime | the tags file if there is one, otherwise the drain file        |
- * | the settings            | nothing: they say it again at the next start                   |
+ * | Ordered by              | Stored in                                                       |
+ * | ----------------------- | --------------------------------------------------------------- |
+ * | an operator, at runtime | the tags file if there is one, otherwise the drain file         |
+ * | the settings            | nowhere, since the settings apply again at the next start       |
  * | a rollout               | the drain file, from the start of its handlers to their success |
  *
- * An operator's drain is among the tags of the user (`own_tags.ts`). That of a rollout is not
- * (`rollout_drain.ts`), so neither can end the other by accident.
+ * An operator's drain is one of the user's tags (`own_tags.ts`). A rollout's
+ * drain is kept separately (`rollout_drain.ts`), so neither can end the other
+ * by accident.
  */
 
 import {
@@ -18,9 +20,12 @@ import {
 import { quoteText } from "../../kit/quote.ts";
 import type { AgentLog } from "../../log/log.ts";
 import { DRAIN_TAG, isDraining } from "../../views/member.ts";
+import type { DrainStep } from "../../parts/rollout/drain.ts";
 import type { AgentSettings } from "../config/agent_settings.ts";
 import type { DrainFile } from "./drain_file.ts";
 import {
+  afterStep,
+  afterUndo,
   type RolloutDrain,
   rolloutReason,
   unfinishedRollout,
@@ -31,16 +36,30 @@ type Tags = ReadonlyMap<string, string>;
 
 export class OwnDrain {
   readonly #file: DrainFile | undefined;
-  /** The tags of an operator's drain from the last run. */
-  restored: Tags;
-  rollout: RolloutDrain;
+  #restored: Tags;
+  #rollout: RolloutDrain;
 
   /** @param file absent if the agent keeps no files */
   constructor(file?: DrainFile) {
     const { operator, rollout } = file?.restored ?? {};
     this.#file = file;
-    this.restored = operator ? drainTags(operator.reason) : new Map();
-    this.rollout = rollout === undefined ? {} : { failed: rollout };
+    this.#restored = operator ? drainTags(operator.reason) : new Map();
+    this.#rollout = rollout === undefined ? {} : { failed: rollout };
+  }
+
+  /** The tags of an operator's drain from the previous run. */
+  get restored(): Tags {
+    return this.#restored;
+  }
+
+  /** Applies a step of the rollout `name`. Call `save` to store the result. */
+  stepRollout(step: DrainStep, name: string): void {
+    this.#rollout = afterStep(this.#rollout, step, name);
+  }
+
+  /** Ends the drain that a failed rollout has left. Call `save` to store the result. */
+  undoFailedRollout(): void {
+    this.#rollout = afterUndo(this.#rollout);
   }
 
   /** Reads the drain of the last run, and logs it. Never throws. */
@@ -57,7 +76,7 @@ export class OwnDrain {
     const file = await DrainFile.open(neighbour, log);
     const drain = new OwnDrain(file);
     const reason = file.restored.operator?.reason ??
-      rolloutReason(drain.rollout);
+      rolloutReason(drain.#rollout);
     if (reason !== undefined) {
       const why = reason === "" ? "" : ` (${quoteText(reason)})`;
       log.log(
@@ -70,21 +89,24 @@ export class OwnDrain {
   }
 
   /**
-   * The tags of the user at the start, with the drain of the last run.
+   * Returns the user's tags at the start: the configured tags plus the drain of
+   * the previous run.
    *
-   * @param tagsFile empty if there is none; takes over a drain from before it was configured
-   * @param fits whether tags have room; the reason is left out if it has none
+   * @param tagsFile the path of the tags file, or empty. A restored drain is
+   *   moved into it, for the case that it was configured only after the drain
+   * @param fits whether tags are within the size limit; if not, the reason is
+   *   omitted
    */
   async restore(
     configured: Tags,
     tagsFile: string,
     fits: (tags: Tags) => boolean,
   ): Promise<Tags> {
-    if (this.restored.size === 0) return configured;
-    if (!fits(new Map([...configured, ...this.restored]))) {
-      this.restored = drainTags("");
+    if (this.#restored.size === 0) return configured;
+    if (!fits(new Map([...configured, ...this.#restored]))) {
+      this.#restored = drainTags("");
     }
-    const tags = new Map([...configured, ...this.restored]);
+    const tags = new Map([...configured, ...this.#restored]);
     if (tagsFile !== "") {
       // If that fails, the drain file keeps the drain.
       await writeTagsFile(tagsFile, tags)
@@ -94,12 +116,14 @@ export class OwnDrain {
   }
 
   /**
-   * The tags that rollouts add to those of the user. An operator's drain keeps its own reason.
+   * Returns the tags that rollouts add to the user's tags. An operator's drain
+   * keeps its own reason.
    *
-   * @param fits whether tags have room; the reason is left out if it has none
+   * @param fits whether tags are within the size limit; if not, the reason is
+   *   omitted
    */
   rolloutTags(ofUser: Tags, fits: (tags: Tags) => boolean): Tags {
-    const reason = rolloutReason(this.rollout);
+    const reason = rolloutReason(this.#rollout);
     if (reason === undefined || isDraining(ofUser)) return new Map();
     const explained = drainTags(reason);
     return reason.length <= DRAIN_REASON_BYTES_MAX && fits(explained)
@@ -108,12 +132,12 @@ export class OwnDrain {
   }
 
   /**
-   * Never throws; see `report`.
+   * Stores the drain. Never throws; a failure shows in `report`.
    *
-   * @param keepsOperator whether a drain among the user's tags is to be stored, too
+   * @param keepsOperator whether a drain among the user's tags is also stored
    */
   async save(ofUser: Tags, keepsOperator: boolean): Promise<void> {
-    const rollout = unfinishedRollout(this.rollout);
+    const rollout = unfinishedRollout(this.#rollout);
     const reason = ofUser.get(DRAIN_REASON_TAG) ?? "";
     await this.#file?.save({
       ...(keepsOperator && isDraining(ofUser) && { operator: { reason } }),
@@ -122,12 +146,12 @@ export class OwnDrain {
   }
 
   /**
-   * The section `drain` of `serf info`, which `serf drain` reads. It is empty if the member is
-   * not drained and all is well.
+   * Returns the section `drain` of `serf info`, which `serf drain` reads. It is
+   * empty if the member is not drained and there is no warning.
    */
   report(ofUser: Tags): ReadonlyMap<string, string> {
     const lines = new Map<string, string>();
-    const { current, failed } = this.rollout;
+    const { current, failed } = this.#rollout;
     if (isDraining(ofUser)) lines.set("operator", "true");
     if (current !== undefined) lines.set("rollout", current.name);
     if (failed !== undefined) lines.set("failed_rollout", failed);
@@ -143,7 +167,7 @@ export class OwnDrain {
   }
 }
 
-/** @param reason may be empty */
+/** Returns the tags of a drain. An empty reason is omitted. */
 function drainTags(reason: string): Tags {
   const tags = new Map([[DRAIN_TAG, "yes"]]);
   return reason === "" ? tags : tags.set(DRAIN_REASON_TAG, reason);

@@ -1,30 +1,33 @@
 /**
- * The tags of an agent: those of its user, the number of a port, and what its parts say.
+ * Manages the tags of an agent: the user's tags, fixed tags such as the number
+ * of a port, and the tags that parts add.
  *
- * Those of the user come from the settings or from the tags file, but never from both. They
- * change one after another: each change reads the current set and writes the next one, so two
- * at once would undo each other.
+ * The user's tags come from the settings or from the tags file, never from
+ * both. Changes are serialised: each reads the current set and writes the next,
+ * so concurrent changes would undo each other.
  *
  *     check the next set ──▶ write it to the tags file ──▶ announce it
  *          │                      │                             │
  *          └─ refused ────────────┴─ nothing has changed        └─ the next change
  *                                                                  may begin
  *
- * A reload applies the tags of the settings, but keeps other changes:
+ * A reload applies the tags of the settings, but keeps changes made at runtime:
  *
  * | Tags come from | After a reload                                         |
  * | -------------- | ------------------------------------------------------ |
  * | the tags file  | the tags that the file has now; the settings have none |
  * | settings       | those of the settings, with the changes by `serf tags` |
  *
- * Users may edit the tags file. Then the next change starts from the edited tags. If the file
- * cannot be read, the change is refused and the file stays as it is. If it is gone, it is
- * written again. If another agent has the file, changes are refused.
+ * Users may edit the tags file; the next change then starts from the edited
+ * tags. If the file cannot be read, the change is refused and the file stays as
+ * it is. If it was deleted, it is written again. If another agent has locked
+ * it, changes are refused.
  *
- * A drain also lasts without a tags file, and rollouts have a drain of their own; see
- * `own_drain.ts`.
+ * A drain survives a restart even without a tags file, and rollouts have a
+ * drain of their own; see `own_drain.ts`.
  *
- * Source: serf `agent.go` (setupAgent, loadTagsFile, SetTags), `ipc.go` (handleTags).
+ * Source: serf `agent.go` (setupAgent, loadTagsFile, SetTags), `ipc.go`
+ * (handleTags).
  */
 
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
@@ -40,15 +43,17 @@ import type { TagChanges } from "../../control/requests.ts";
 import { DRAIN_TAG, isDraining } from "../../views/member.ts";
 import type { DrainStep } from "../../parts/rollout/drain.ts";
 import { OwnDrain } from "./own_drain.ts";
-import { afterStep, afterUndo } from "./rollout_drain.ts";
 import { readTagsFile, refuseOtherTags, writeTagsFile } from "./tags_file.ts";
 
 type TagSettings = Pick<AgentSettings, "tags" | "tagsFile">;
 
 /**
- * @returns no tags if the file does not exist yet
- * @throws {AgentStartError} if the file cannot be used, or the settings also
- * have tags
+ * Returns the user's tags at the start, from the tags file if one is configured
+ * and otherwise from the settings. A tags file that does not exist yet means no
+ * tags.
+ *
+ * @throws {AgentStartError} if the file cannot be used, or if the settings also
+ *   have tags
  */
 export async function openTags(
   { tags, tagsFile }: TagSettings,
@@ -81,15 +86,18 @@ export class OwnTags {
   readonly #drain: OwnDrain;
   readonly #locks: FileClaims | undefined;
   #ofUser: Tags;
-  /** What `change` has done since the start, and the drain of the last run. */
+  /**
+   * The changes made at runtime, plus the restored drain. A reload applies them
+   * on top of the settings.
+   */
   readonly #changed: Map<string, string | undefined>;
   #ofParts: TagChoice = () => new Map();
   /** Fulfilled when the last requested change has been made. */
   #turn: Promise<unknown> = Promise.resolve();
 
   /**
-   * @param settings their tags include those that `drain` has restored
-   * @param fixed those of the agent itself that never change
+   * @param settings their tags include the drain that `drain` has restored
+   * @param fixed tags of the agent itself, which never change
    */
   constructor(
     driver: NodeDriver,
@@ -140,7 +148,7 @@ export class OwnTags {
           throw error;
         }
         for (const [name, value] of changes) this.#changed.set(name, value);
-        if (endsDrain) this.#drain.rollout = afterUndo(this.#drain.rollout);
+        if (endsDrain) this.#drain.undoFailedRollout();
         await this.#saveDrain(next);
         return next;
       });
@@ -152,8 +160,8 @@ export class OwnTags {
   }
 
   /**
-   * Applies the tags of reloaded settings, as the table above says, and logs which others it
-   * has kept. Waits and throws like `change`.
+   * Applies the tags of reloaded settings, as the table at the top describes,
+   * and logs which runtime changes it has kept. Waits and throws like `change`.
    */
   async reload(configured: Tags): Promise<void> {
     await this.#inTurn(async (stored, isEdited) => {
@@ -170,21 +178,24 @@ export class OwnTags {
   }
 
   /**
-   * Changes the drain that rollouts have put on this member. Does not wait until a peer knows:
-   * the command of the rollout asks the load balancers.
+   * Changes the drain that rollouts have put on this member. It does not wait
+   * for the broadcast, because the rollout command checks the load balancers
+   * itself.
    *
-   * @param name of the rollout
-   * @throws {Error} if `drain` or `deploy` cannot be announced; nothing has changed then
+   * @param name the name of the rollout
+   * @throws {Error} if `drain` or `deploy` cannot be announced; nothing has
+   *   changed then
    */
   async stepRollout(step: DrainStep, name: string): Promise<void> {
     const turn = this.#turn.then(async () => {
       if (step === "drain" || step === "deploy") {
         this.#check(new Map(this.#ofUser).set(DRAIN_TAG, "yes"));
       }
-      this.#drain.rollout = afterStep(this.#drain.rollout, step, name);
+      this.#drain.stepRollout(step, name);
       await this.#saveDrain(this.#ofUser);
       if (step === "deploy") return;
-      // The agent may be leaving, or no peer confirms it in time.
+      // This fails if the agent is leaving or no peer confirms the tags in
+      // time, so only log it.
       this.#announce().catch((error: Error) =>
         this.#log.log("DEBUG", `agent: Telling of a drain: ${error.message}`)
       );
@@ -198,17 +209,20 @@ export class OwnTags {
     return this.#drain.report(this.#ofUser);
   }
 
-  /** Replaces what the parts say. Fulfilled when a peer knows. */
+  /**
+   * Replaces the tags that parts add. Resolves when a peer has received them.
+   */
   async tell(choice: TagChoice): Promise<void> {
     this.#ofParts = choice;
     await this.#announce();
   }
 
   /**
-   * Waits for earlier changes, but not until a peer knows of them.
+   * Runs a change after all earlier changes are stored, without waiting for
+   * their broadcasts. Then waits for the broadcast of this change.
    *
-   * @param decide gets the tags in the file, if there is one, and whether somebody else has
-   * changed them; returns the new tags, if they must be announced
+   * @param decide gets the tags in the file, if there is one, and whether they
+   *   were edited externally; returns the new tags if they must be announced
    */
   async #inTurn(
     decide: (stored?: Tags, isEdited?: boolean) => Promise<Tags | undefined>,
@@ -232,18 +246,28 @@ export class OwnTags {
     await (await turn).announced;
   }
 
-  /** @throws {Error} if these tags cannot be announced */
+  /**
+   * Checks the size of the tags, and that the engine still accepts changes.
+   *
+   * @throws {Error} if these tags cannot be announced
+   */
   #check(ofUser: Tags): void {
     this.#driver.engine.checkTags(this.#required(ofUser));
   }
 
-  /** The tags that are announced in any case. */
+  /**
+   * Returns the tags that must always be announced, however little space is
+   * left.
+   */
   #required(ofUser: Tags): Tags {
     const ofRollouts = this.#drain.rolloutTags(ofUser, () => false);
     return new Map([...ofUser, ...ofRollouts, ...this.#fixed]);
   }
 
-  /** Parts get the room that the other tags leave, and then the reason of a rollout does. */
+  /**
+   * Announces all tags. The space left by the required tags goes first to
+   * parts, and then to the reason of a rollout's drain.
+   */
   async #announce(): Promise<void> {
     const others = this.#required(this.#ofUser);
     const fits = (tags: Tags) => {

@@ -1,27 +1,28 @@
 /**
- * The drain that rollouts put on a member. It is kept apart from an operator's drain, and the
- * member is drained while either of them is in force.
+ * The state machine of the drain that rollouts put on a member. It is separate
+ * from an operator's drain, and the member is drained while either is in force.
  *
  *     none ──drain──▶ current ──deploy──▶ current, begun ──succeed──▶ none
  *       ▲                │                      └──fail, or the agent ends──▶ failed
  *       └───giveBack─────┘
  *
- * `failed` ends with a later rollout that succeeds, or when an operator ends the drain. A later
- * rollout that gives its drain back leaves `failed` as it was. An operator cannot end the drain
- * of the current rollout, because its handlers may be stopping the service.
+ * `failed` ends when a later rollout succeeds, or when an operator ends the
+ * drain. `giveBack` cancels a drain before its handlers have begun, and leaves
+ * `failed` as it was. An operator cannot end the drain of the current rollout,
+ * because its handlers may be stopping the service.
  */
 
 import { unreachable } from "../../kit/assert.ts";
 import type { DrainStep } from "../../parts/rollout/drain.ts";
 
 export interface RolloutDrain {
-  /** The rollout that is at work here, and whether its handlers have begun. */
+  /** The rollout that is running here, and whether its handlers have begun. */
   readonly current?: { readonly name: string; readonly hasBegun: boolean };
   /** The name of a rollout whose handlers have begun here, and have not succeeded. */
   readonly failed?: string;
 }
 
-/** @param name of the rollout that takes the step */
+/** Returns the state after the rollout `name` has taken a step. */
 export function afterStep(
   { failed }: RolloutDrain,
   step: DrainStep,
@@ -43,7 +44,7 @@ export function afterStep(
   }
 }
 
-/** An operator has ended the drain. */
+/** Returns the state after an operator has ended the drain. */
 export function afterUndo({ current }: RolloutDrain): RolloutDrain {
   return current === undefined ? {} : { current };
 }

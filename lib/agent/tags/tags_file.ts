@@ -26,10 +26,17 @@ import { fileErrorText } from "../../net/system_error.ts";
 
 /** Only the owner can read a new file, because tags may be confidential. */
 const NEW_FILE_MODE = 0o600;
-/** Largest file, bytes; tags have at most 512. */
+/**
+ * The maximum size of the file. The encoded tags themselves have at most 512
+ * bytes.
+ */
 const FILE_BYTES_MAX = 1_048_576;
 
-/** @throws {Error} if the settings have tags too, as neither should win */
+/**
+ * Checks that the settings have no tags when a tags file is configured.
+ *
+ * @throws {SettingError} if they have, since it is unclear which should win
+ */
 export function refuseOtherTags(tags: ReadonlyMap<string, string>): void {
   if (tags.size === 0) return;
   throw new SettingError("Tags config not allowed while using tag files", {
@@ -39,9 +46,12 @@ export function refuseOtherTags(tags: ReadonlyMap<string, string>): void {
 }
 
 /**
- * @param warn gets a sentence about a tag that is lost
+ * Reads the tags from the file.
+ *
+ * @param warn is called for each duplicate key, whose first value is ignored
  * @returns `undefined` if there is no file
- * @throws {Error} `Failed to read tags file: ...`, `Failed to decode tags file: ...`
+ * @throws {Error} `Failed to read tags file: ...`, `Failed to decode tags file:
+ *   ...`
  */
 export async function readTagsFile(
   path: string,
@@ -70,7 +80,12 @@ export async function readTagsFile(
   }
 }
 
-/** @throws {Error} `Failed to write tags file: ...`; the old file is then unchanged */
+/**
+ * Replaces the file atomically.
+ *
+ * @throws {Error} `Failed to write tags file: ...`; the old file is then
+ *   unchanged
+ */
 export async function writeTagsFile(
   path: string,
   tags: ReadonlyMap<string, string>,
@@ -84,7 +99,11 @@ export async function writeTagsFile(
   }
 }
 
-/** @throws {TextMistake} with the message of Go */
+/**
+ * Decodes the text of a tags file.
+ *
+ * @throws {TextMistake} with Go's error message
+ */
 export function decodeTagsFile(text: string): Map<string, string> {
   return tagsIn(readJson(text));
 }
