@@ -1,25 +1,38 @@
-/** Commands that do several things, of which the first argument names one: `serf token list`. */
+/**
+ * Runs commands whose first argument names an action, such as `serf token
+ * list`, and checks the arguments and flags of each action.
+ */
 
 import type { AgentCall } from "./command.ts";
 import type { FlagTable } from "./flags.ts";
 
 export interface Action<Table extends FlagTable> {
-  /** How many words may follow its name; none unless given. */
+  /**
+   * How many arguments may follow the name of the action. The default is none.
+   */
   readonly words?: readonly [min: number, max: number];
-  /** What they are, for somebody who gives too few or too many: `one name`. */
+  /**
+   * Describes the arguments in the error about too few or too many: `one name`.
+   */
   readonly takes?: string;
-  /** Whether it also takes an empty name, which the agent will refuse. */
+  /**
+   * Whether an empty first argument is passed on. The agent then reports the
+   * error.
+   */
   readonly mayBeEmpty?: true;
   /** The flags of the command that it uses. */
   readonly flags?: readonly string[];
-  /** Whether it changes nothing, so that it may ignore other flags, with a warning. */
+  /**
+   * Whether the action changes nothing. Other flags then cause a warning
+   * instead of an error.
+   */
   readonly onlyReads?: true;
-  /** The exit code after a mistake in the words or flags; 1 unless given. */
+  /** The exit code for wrong arguments or flags. The default is 1. */
   readonly refusalCode?: number;
   run(call: AgentCall<Table>, ...words: string[]): Promise<number>;
 }
 
-/** Makes the `run` of a command out of its actions. */
+/** Returns a `run` function that dispatches on the first argument. */
 export function runByName<Table extends FlagTable>(
   command: string,
   actions: Readonly<Record<string, Action<Table>>>,
@@ -40,10 +53,12 @@ export function runByName<Table extends FlagTable>(
 }
 
 /**
- * Runs an action, unless it does not take what was given. A flag that it would ignore may have
- * been the most important one: `-dry-run`.
+ * Checks the arguments and flags of an action, and runs it.
  *
- * @param shown the action as the user has typed it
+ * An action that changes something refuses flags that it does not use, because
+ * ignoring a flag such as `-dry-run` would do harm.
+ *
+ * @param shown the action as the user typed it, for messages
  */
 export async function runAction<Table extends FlagTable>(
   call: AgentCall<Table>,
@@ -72,6 +87,7 @@ export async function runAction<Table extends FlagTable>(
   return action.refusalCode ?? refused;
 }
 
+/** The error message for a missing or unknown action. */
 export function unknownAction(names: readonly string[]): string {
   return `The action must be ${
     names.length > 3

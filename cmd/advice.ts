@@ -1,14 +1,15 @@
 /**
- * Says how a command line is understood that somebody may have meant otherwise.
+ * Builds warnings about command lines that are valid but probably not what the
+ * user meant.
  *
- * Flags end at the first argument that is none, as in HashiCorp's program, so a stray word
- * or an empty variable switches off all flags after it:
+ * As in HashiCorp's Serf, flags end at the first argument that is not a flag. A
+ * stray word or an empty variable therefore disables all flags after it:
  *
  *     serf agent -rejoin true -encrypt=KEY        -encrypt is not read
- *     serf agent "$UNSET" -encrypt=KEY            neither
+ *     serf agent "$UNSET" -encrypt=KEY            -encrypt is not read
  *
- * Arguments are named by their place and never shown, because each may be a secret. All
- * sentences come without a period.
+ * Warnings name an ignored argument by its position and do not quote it,
+ * because it may be a secret. They have no final period.
  */
 
 import { nearest } from "../lib/kit/nearest.ts";
@@ -18,18 +19,25 @@ import { dashlessFlag, meantFlag, pastedQuote, pastedSpace } from "./pasted.ts";
 
 type Parsed = Omit<ParsedFlags<FlagTable>, "values">;
 
+/** The end of a command line that is ignored because the flags ended early. */
 export interface IgnoredPart {
   /** Where it begins: `argument 3 (after -rejoin)`. */
   readonly place: string;
-  /** The same, with the flags in it: `argument 3 and, after it, -tag`. */
+  /**
+   * `position` followed by the ignored flags: `argument 3 and, after it, -tag`.
+   */
   readonly text: string;
-  /** The flags in it, by name, whether they exist or not. */
+  /** The names of the ignored flags, including names that do not exist. */
   readonly flags: readonly string[];
-  /** What was probably meant, for the end of a sentence; may be empty. */
+  /** A suggested fix, to be appended to a sentence. May be empty. */
   readonly remedy: string;
 }
 
-/** What follows the flags of a command that takes nothing else; `undefined` for nothing. */
+/**
+ * Describes the arguments after the flags of a command that takes only flags.
+ *
+ * @returns `undefined` if there are no such arguments
+ */
 export function ignoredPart(
   table: FlagTable,
   args: readonly string[],
@@ -56,7 +64,7 @@ export function ignoredPart(
   ];
   const names = later.map((flag) => `-${flag}`).join(", ");
   const last = given.at(-1)?.name ?? "";
-  // For `-join A B`, where B is ignored.
+  // In `-join A B`, the user meant two addresses, but B is ignored.
   const several = table[last]?.kind === "list"
     ? `for several, repeat -${last}`
     : "";
@@ -75,9 +83,10 @@ export function ignoredPart(
 }
 
 /**
- * What a command ignores that takes only flags.
+ * Returns the warnings for arguments given to a command that takes only flags.
  *
- * @param hint what the person probably meant, if it says more than flags
+ * @param hint an additional sentence, specific to the command, about what the
+ *   user probably meant
  */
 export function ignoredAdvice(
   table: FlagTable,
@@ -95,7 +104,10 @@ export function ignoredAdvice(
 const EMPTY = "is empty, perhaps a variable that is not set";
 const PASTED_QUOTE = "a quote of a word processor that no shell takes away";
 
-/** The right form of `-rejoin true`, which sets nothing; empty for anything else. */
+/**
+ * Suggests `-rejoin=true` for `-rejoin true`: a boolean flag never takes a
+ * separate value. Returns an empty string for any other pair of words.
+ */
 function tornBoolean(table: FlagTable, flag: string, word: string): string {
   const name = flag.replace(/^--?/, "");
   const isYes = /^(true|yes|on|1)$/i.test(word);
@@ -105,14 +117,18 @@ function tornBoolean(table: FlagTable, flag: string, word: string): string {
   return isTorn ? `write -${name}=${isYes}` : "";
 }
 
-/** What is odd about the arguments of a command that takes some. */
+/**
+ * Returns warnings about the positional arguments of a command that accepts
+ * them.
+ */
 export function oddArguments(
   table: FlagTable,
   args: readonly string[],
   { positionals, at }: Parsed,
 ): string[] {
   const [first] = positionals;
-  // What follows is meant to be no flag.
+  // With `--`, the user has said explicitly that the remaining words are not
+  // flags.
   if (first === undefined || args.includes("--")) return [];
   const late = flagsIn(positionals)
     .find((name) => nearest(name, Object.keys(table)) !== undefined);
@@ -123,7 +139,7 @@ export function oddArguments(
     advice.push(`"${first}" is taken for an argument; ${boolean}`);
   }
   for (const [i, word] of positionals.entries()) {
-    // Later arguments are payloads, in which such a space may be meant.
+    // Later arguments are payloads, in which a no-break space may be intended.
     const space = i === 0 ? pastedSpace(word) : undefined;
     const quote = pastedQuote(word);
     const place = `Argument ${args.indexOf(word, at) + 2}`;
@@ -144,8 +160,9 @@ export function oddArguments(
 }
 
 /**
- * What is odd about the words themselves. Pairs are taken literally, as in the original, so
- * `a=1,b=2` is one.
+ * Returns warnings about suspicious `key=value` flags and trailing carriage
+ * returns. As in HashiCorp's Serf, pairs are taken literally, so `a=1,b=2` is a
+ * single pair.
  */
 export function wordAdvice(
   table: FlagTable,
@@ -158,8 +175,9 @@ export function wordAdvice(
       ? []
       : [`-${name} ${quoteText(text)} ${oddity}`];
   });
-  // All last arguments do in a script that was saved with CRLF. `deno run` removes the
-  // character, so `build/run.sh` has the same advice.
+  // In a script saved with CRLF, the last argument of each line ends with a
+  // carriage return. `deno run` removes that character, so `build/run.sh`
+  // repeats this warning.
   const at = args.findIndex((arg) => /[^\r\n]\r$/.test(arg));
   if (at >= 0) {
     advice.push(
@@ -170,6 +188,7 @@ export function wordAdvice(
   return advice;
 }
 
+/** Describes what looks wrong in a `key=value` pair, if anything does. */
 function oddityOf(name: string, pair: string): string | undefined {
   const [, key = "", value = ""] = /^([^=]+)=([^]*)$/.exec(pair) ?? [];
   if (key !== key.trim() || /^\s/.test(value)) {
@@ -180,7 +199,8 @@ function oddityOf(name: string, pair: string): string | undefined {
   if (quote !== undefined) {
     return `has ${quote} in its value, ${PASTED_QUOTE}`;
   }
-  // A value such as "x=1,y=2" is a list of its own.
+  // A value such as "x=1,y=2" is probably a deliberate list, and gets no
+  // warning.
   return /^[^=,]*[,\s]\s*[\w.-]+=/.test(value)
     ? `is one pair: ${quoteText(key)} with the value ${quoteText(value)}; ` +
       `for several, repeat -${name}`

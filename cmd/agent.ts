@@ -1,7 +1,8 @@
 /**
  * `serf agent`: runs a node of the cluster until it is told to stop.
  *
- * Most of its flags follow from the table of settings (`config/table.ts`).
+ * Most of its flags are generated from the table of settings
+ * (`config/table.ts`).
  */
 
 import {
@@ -45,12 +46,12 @@ import { OutputQueue, type OutputWatcher } from "./output_queue.ts";
 import { agentNeeds } from "./permissions.ts";
 import type { OutputStream } from "./terminal.ts";
 
+/** The flags that are not settings. */
 const OTHER_FLAGS = {
   "check": booleanFlag(`
-    Checks the configuration, shows the settings that are
-    in force and where each comes from, and ends: with 0
-    if an agent could be started with them, else with 1
-    after a list of all that is wrong.`),
+    Validate the configuration, show the effective settings
+    and the source of each, and exit. Exits with 1 and lists
+    all errors if an agent could not start with them.`),
   "config-dir": listFlag(`config-dir=DIRECTORY
     Directory of configuration files: all of its files
     ending in .json, in the order of their names. May be
@@ -63,14 +64,15 @@ const OTHER_FLAGS = {
     `format=text
     Output of -check: 'text'; 'json' for a configuration
     file with all settings but the secrets; 'report' for a
-    JSON document with all that was found.`,
+    JSON document with all findings.`,
     "text",
   ),
   "user": textFlag(`user=NAME
-    With -check, and as root: checks with the rights of this
-    user, as whom the agent will run as a service.`),
+    With -check, as root: check with the permissions of this
+    user, under which the agent will run as a service.`),
 };
 
+/** Builds the flag of a setting, including its help text. */
 function flagOf(setting: Setting): Flag<unknown> {
   const { name, kind, flag = "", effect, help = effect } = setting;
   const value = DEFAULT_SETTINGS[name];
@@ -85,7 +87,7 @@ function flagOf(setting: Setting): Flag<unknown> {
 const FLAG_KINDS = {
   boolean: booleanFlag,
   integer: integerFlag,
-  // Read together with those of files.
+  // Parsed later, so that errors are reported like those in files.
   duration: textFlag,
   text: textFlag,
   map: pairFlag,
@@ -105,9 +107,10 @@ const FLAGS: Readonly<Record<string, Flag<unknown>>> = {
   ),
 };
 
-/** All flags in alphabetical order; the type has only `OTHER_FLAGS`. */
+/** All flags in alphabetical order. The type lists only `OTHER_FLAGS`. */
 export const AGENT_FLAGS = Object.fromEntries(
-  // Each start sorts them, and names alone take a tenth of the time.
+  // This runs at every start. Sorting the names is ten times faster than
+  // sorting the entries.
   Object.keys(FLAGS).sort().map((name) => [name, FLAGS[name]]),
 ) as FlagTable as typeof OTHER_FLAGS;
 
@@ -171,7 +174,11 @@ export const command: Command = {
   },
 };
 
-/** Where settings are, the valid ones of the command line, and what is wrong with others. */
+/**
+ * Converts the parsed command line into sources of settings: the paths of
+ * configuration files, a layer with the valid flags, and errors for the invalid
+ * flags.
+ */
 function sourcesOf(
   args: readonly string[],
   parsed: ParsedFlags<typeof AGENT_FLAGS>,
@@ -193,7 +200,8 @@ function sourcesOf(
         `-${flagName} is empty and does nothing, perhaps a variable that is not set`,
       );
     }
-    // An empty one is mostly a variable that is not set, and counts as not given.
+    // An empty value usually comes from an unset variable, and counts as not
+    // given.
     if (own.every(({ text }) => text === "")) continue;
     const value = texts[flagName];
     try {
@@ -239,7 +247,9 @@ function sourcesOf(
   return { paths, flags: { ...flags, warnings, unread }, flagMistakes };
 }
 
-/** The flag that a word names, perhaps misspelled. */
+/**
+ * Returns the name of the flag that matches `given` exactly or most closely.
+ */
 function flagMeantBy(given: string): string | undefined {
   const names = Object.keys(AGENT_FLAGS);
   return names.includes(given) ? given : nearest(given, names);
@@ -250,16 +260,25 @@ function settingOfFlag(given: string): Setting | undefined {
   return SETTINGS.find(({ flagName }) => name && flagName === name);
 }
 
-/** Whether an agent must not start without a flag that was given, whatever its files say. */
+/**
+ * Whether ignoring this flag must prevent the start, regardless of the
+ * configuration files. This is true for event handlers and for the flags that
+ * are not settings.
+ */
 function mustNotBeLost(given: string): boolean {
   const setting = settingOfFlag(given);
-  // The others name files of settings, or only check them.
+  // Flags that are not settings either name configuration files or belong to
+  // -check.
   return setting === undefined
     ? flagMeantBy(given) !== undefined
     : setting.kind === "handlers";
 }
 
-/** Milliseconds; 0 when nothing is given. */
+/**
+ * Parses the value of a duration flag into milliseconds. An empty text is 0.
+ *
+ * @throws {ConfigError} if the text is not a duration
+ */
 function readDuration(flagName: string, text: string): number {
   try {
     return text === "" ? 0 : parseDuration(text);
@@ -270,7 +289,7 @@ function readDuration(flagName: string, text: string): number {
   }
 }
 
-/** Counts and logs the lines that are dropped because nobody reads them. */
+/** Returns a watcher that counts and logs the output lines that are dropped. */
 function watchOutput(
   stream: OutputStream,
   log: AgentLog,

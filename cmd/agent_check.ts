@@ -1,8 +1,10 @@
 /**
- * `serf agent -check`: says whether an agent could be started, and with which settings.
+ * `serf agent -check`: reports whether an agent could start, and with which
+ * settings.
  *
- * `json` prints a configuration file, or nothing, and messages go to standard error.
- * `report` prints one JSON document with everything, for programs.
+ * The format `json` prints a configuration file if the settings are valid, and
+ * writes messages to standard error. The format `report` prints one JSON
+ * document with all findings.
  */
 
 import { checkConfiguration, type CheckReport } from "../lib/agent/check.ts";
@@ -11,6 +13,11 @@ import type { GivenSources } from "../lib/agent/config/settings.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
 import type { Terminal } from "./terminal.ts";
 
+/**
+ * Validates the configuration and prints the result.
+ *
+ * @returns the exit code: 0 if an agent could start, otherwise 1
+ */
 export async function checkAgent(
   sources: GivenSources,
   terminal: Terminal,
@@ -21,7 +28,8 @@ export async function checkAgent(
     return 1;
   }
   if (user !== "") {
-    // This loads all code that the next check needs, which may be in a folder of root.
+    // Run the check once as root to load all its code, which the other user may
+    // not be able to read.
     await checkConfiguration(sources);
     const { becomeUser } = await import("../lib/net/become_user.ts");
     try {
@@ -40,7 +48,9 @@ export async function checkAgent(
   const file = settings && effectiveFile(settings) as JsonValue;
   if (format === "report") {
     const document = {
-      ...{ valid: file !== undefined, problems, notes },
+      valid: file !== undefined,
+      problems,
+      notes,
       ...(file !== undefined && { settings: file }),
       ...(security && { security: security.document }),
     };

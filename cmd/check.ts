@@ -1,4 +1,7 @@
-/** `serf check`: the health checks of the services on the agent's machine. */
+/**
+ * `serf check`: manages the health checks of the services on the agent's
+ * machine.
+ */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import {
@@ -19,14 +22,14 @@ import { givenOptions } from "./given_options.ts";
 
 const FLAGS = {
   "http": textFlag(`http=URL
-    For add: passes if the URL answers with 200 to 299.`),
+    For add: passes if the URL returns status 200 to 299.`),
   "tcp": textFlag(`tcp=HOST:PORT
     For add: passes if the port accepts connections.`),
   "exec": textFlag(`exec=COMMAND
-    For add: passes if the command ends with exit status 0,
+    For add: passes if the command exits with status 0,
     warns with 1, and is critical with any other.`),
   "ttl": textFlag(`ttl=DURATION
-    For add: passes while the application reports so in time.`),
+    For add: the application must report this often.`),
   "set": listFlag(`set=KEY=VALUE
     For add: another option, such as interval=5s, timeout=2s,
     rise=2, fall=3 or service=admin. May be given several
@@ -36,7 +39,10 @@ const FLAGS = {
     runs.`),
 };
 
-/** The exit code without a result: no agent, no such check, or none that has one. */
+/**
+ * The exit code when there is no result: the agent is unreachable, the check
+ * does not exist, or no check has produced a result.
+ */
 const UNKNOWN = 3;
 
 type CheckCall = AgentCall<typeof FLAGS>;
@@ -65,19 +71,18 @@ const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
 export const command: Command = agentCommand({
   help: `check ${Object.keys(ACTIONS).join("|")} [name] [options]
     Shows, runs and adds health checks of the services on this machine.
-    While one fails, load balancers and others that follow the cluster give
-    this member no work.
+    While a check fails, load balancers and other programs that follow the
+    cluster send this member no traffic.
 
-      list                    how each is, since when, and its last output
+      list                    the state of each, its age, and its last output
       run [NAME]              runs one or all now; exit code 0 if they pass,
                               1 after a warning, 2 if one is critical, 3 if
                               there is no result
       pass|warn|fail NAME [TEXT]
-                              reports for an application, if its check has a
-                              ttl
+                              reports the state of a check that has a ttl
       add NAME                writes a file into the agent's configuration,
-                              so that the check stays, and reloads the agent
-      remove NAME             the opposite
+                              so that the check persists, and reloads the agent
+      remove NAME             removes that file, and reloads the agent
     $ serf check add web -http=http://127.0.0.1:8080/health
     $ serf check run web`,
   flags: FLAGS,
@@ -96,7 +101,9 @@ async function listChecks(call: CheckCall): Promise<number> {
   });
 }
 
-/** Exit codes by the result, as plug-ins of Nagios have them. */
+/**
+ * The exit code for each result, following the convention of Nagios plug-ins.
+ */
 const CODES: Readonly<Record<Level, number>> = {
   passing: 0,
   warning: 1,
@@ -108,18 +115,23 @@ async function runChecks(call: CheckCall, name = ""): Promise<number> {
   await call.withClient("Error running", async (client) => {
     const rows = await client.call(requests.runChecks, { name });
     const results = rows.flatMap(({ level }) => level ? [CODES[level]] : []);
-    // An application that has not reported yet is no reason for an alarm.
+    // A ttl check without a report has no result, and does not affect the exit
+    // code.
     if (results.length > 0) code = Math.max(...results);
     return call.print(renderingOf(rows.map(resultOf)));
   });
   return code;
 }
 
-/** The result of one run, which alone may not change the state. */
+/**
+ * Replaces the state of a check by the result of its last run. The two differ
+ * until `rise` or `fall` runs in a row agree.
+ */
 function resultOf({ level, ...row }: CheckReport): CheckReport {
   return { ...row, state: level ?? row.state, since: row.checked ?? row.since };
 }
 
+/** Returns the action that reports this state for a ttl check. */
 function reporting(state: Level): Action<typeof FLAGS>["run"] {
   return (call, name = "", output = "") =>
     call.withClient("Error reporting", async (client) => {
@@ -145,7 +157,8 @@ async function add(call: CheckCall, name = ""): Promise<number> {
     });
   }
   return await call.withClient("Error adding", async (client) => {
-    // HashiCorp's agents have no checks, and say so here.
+    // Fail before writing a file if the agent is HashiCorp's, which has no
+    // checks.
     await client.call(requests.checks);
     const { path, trouble } = await addEntry(client, file, text);
     const first = renderingOf(await firstResult(client, spec));
@@ -156,6 +169,7 @@ async function add(call: CheckCall, name = ""): Promise<number> {
   }, WRITING);
 }
 
+/** Builds the configuration entry of a new check from the flags. */
 function entryOf({ values }: CheckCall, name: string): Map<string, JsonRead> {
   const entry = new Map<string, JsonRead>([["name", name]]);
   const kinds = ["http", "tcp", "exec", "ttl"] as const;
@@ -168,6 +182,10 @@ function entryOf({ values }: CheckCall, name: string): Map<string, JsonRead> {
   return entry;
 }
 
+/**
+ * Runs a new check once. A ttl check cannot be run, so its current state is
+ * returned.
+ */
 async function firstResult(
   client: RpcClient,
   { name, target }: CheckSpec,
@@ -179,7 +197,7 @@ async function firstResult(
   return rows.filter((row) => row.name === name);
 }
 
-/** A line for each check, with the first line of its output. */
+/** Renders one row for each check, with the first line of its output. */
 function renderingOf(rows: readonly CheckReport[]): Rendering {
   const cells = rows.map((
     { name, service, state, held_until: held, since, output },

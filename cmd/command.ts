@@ -1,10 +1,10 @@
 /**
- * What a subcommand is, and what those that talk to an agent share: flags, the call, and
- * the ways to answer.
+ * Defines the interface of a subcommand, and the shared code of commands that
+ * talk to an agent: flag handling, the connection, and output.
  *
- * A command is a file in this folder that exports `command`, or a function that makes
- * one from the table of all commands. It prints only through the `Terminal` that it is
- * given, so that tests can read the output.
+ * A command is a file in this folder that exports `command`, or a function that
+ * builds it from the table of all commands. A command prints only through the
+ * `Terminal` that it is given, so that tests can read the output.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
@@ -38,24 +38,33 @@ import type { Environment, Permission, Terminal } from "./terminal.ts";
 
 export interface Command {
   /**
-   * The content of its help; `undefined` for a command without help.
+   * Returns the help text, or `undefined` if the command has none.
    *
-   * @param args the arguments after the command's name, which may select an action
+   * @param args the arguments after the command's name, which may select an
+   *   action
    */
   help(
     environment: Environment,
     args?: readonly string[],
   ): HelpText | undefined;
-  /** @param args the arguments after the command's name @returns the exit code */
+  /**
+   * Runs the command.
+   *
+   * @param args the arguments after the command's name
+   * @returns the exit code
+   */
   run(args: readonly string[], terminal: Terminal): Promise<number>;
 }
 
+/** Maps the name of each command to a function that loads it. */
 export type Commands = ReadonlyMap<string, () => Promise<Command>>;
 
 /**
- * Reads a command's flags.
+ * Parses a command's flags, and prints an error with the usage if they are
+ * invalid.
  *
- * @returns `undefined` after a mistake, which it has explained; the exit code must be 1
+ * @param isAnywhere whether flags may follow positional arguments
+ * @returns `undefined` after an error; the caller must then exit with a failure
  */
 export function readFlags<Table extends FlagTable>(
   command: Command,
@@ -86,7 +95,10 @@ function explainFlagError(
 }
 
 /**
- * Reports a mistake that is not in the flags, with the usage. As JSON, only the complaint.
+ * Prints an error about the arguments, followed by the usage. The JSON format
+ * omits the usage.
+ *
+ * @returns the exit code 1
  */
 export function failUsage(
   command: Command,
@@ -99,36 +111,48 @@ export function failUsage(
   return 1;
 }
 
-/** See `RpcClient.connect`. */
+/** The timeout of `RpcClient.connect`, repeated here for the countdown. */
 const CONNECT_MS_MAX = 10_000;
 
+/** The definition from which `agentCommand` builds a command. */
 export interface AgentCommand<Table extends FlagTable> extends HelpText {
   readonly flags?: Table;
   /**
-   * Whether `run` checks `-format`. Commands that have this flag in the original report
-   * an unreachable agent first. The others check it before they do anything.
+   * Whether `run` validates `-format` itself. Where HashiCorp's command has
+   * this flag, it reports an unreachable agent before an invalid format, and so
+   * do we. All other commands validate the format first.
    */
   readonly checksFormatLate?: boolean;
   readonly takesArguments?: boolean;
-  /** Whether flags may also follow them. The original's commands refuse that. */
+  /**
+   * Whether flags may also follow the arguments. HashiCorp's commands do not
+   * allow that.
+   */
   readonly takesFlagsAnywhere?: boolean;
   /**
-   * The flags that are refused after an argument; others get a warning there. A command that
-   * sends or changes something names those that choose its targets, or takes flags anywhere.
+   * The flags that are an error after an argument; other flags only cause a
+   * warning there. A command that sends or changes something must list the
+   * flags that select its targets, unless it takes flags anywhere.
    */
   readonly refusesLate?: readonly string[];
-  /** Whether every argument that looks like a flag is refused, also a misspelled one. */
+  /**
+   * Whether any later argument that looks like a flag is an error, even if it
+   * is misspelled.
+   */
   refusesAllLate?(values: FlagValues<Table>): boolean;
   /**
-   * Whether a local agent may just be starting, as in a script that starts it and gives it an
-   * order. Other commands fail at once if there is none: scripts ask with them whether it runs.
+   * Whether to wait briefly for a local agent that refuses connections, because
+   * a script may have just started it. Other commands fail immediately, since
+   * scripts use them to test whether an agent is running.
    */
   readonly waitsForStart?: boolean;
-  /** Whether it does its work alone, so that no flags say where an agent is. */
+  /**
+   * Whether the command works without an agent, and so has no `-rpc-*` flags.
+   */
   readonly needsNoAgent?: boolean;
-  /** What a person who gives arguments that are ignored probably wants; a sentence. */
+  /** A sentence that is added to the warning about ignored arguments. */
   readonly advice?: string;
-  /** The exit code after a mistake in the flags; 1 by default. */
+  /** Returns the exit code for invalid flags. The default is 1. */
   failureCode?(args: readonly string[]): number;
   run(call: AgentCall<Table>): Promise<number>;
 }
@@ -137,6 +161,10 @@ interface CommonValues extends ConnectionValues {
   readonly "format": string;
 }
 
+/**
+ * Builds a command from its definition. The command adds `-format` and the
+ * connection flags, parses and checks the command line, and then calls `run`.
+ */
 export function agentCommand<Table extends FlagTable>(
   parts: AgentCommand<Table>,
 ): Command {
@@ -198,24 +226,36 @@ export function agentCommand<Table extends FlagTable>(
 }
 
 export interface ClientOptions {
-  /** The permissions that it needs, besides the connection. */
+  /**
+   * The Deno permissions that the work needs besides the network. All others
+   * are dropped.
+   */
   readonly needs?: readonly Permission[];
-  /** What a person is told who waits for it. */
+  /** The countdown to show while the work runs. */
   readonly wait?: Wait;
-  /** Follows the reason if the agent does not know a request. */
+  /** Is appended to the error if the agent does not support a request. */
   readonly lackText?: string;
-  /** Answers, if there is no connection. By default this is a failure. */
+  /**
+   * Handles a failed connection and returns the exit code. By default the
+   * command fails.
+   */
   doWithout?(reason: string): number;
 }
 
-/** One call of such a command. The ways to answer return the exit code. */
+/**
+ * One invocation of a command: its flags and arguments, and the methods to
+ * reach the agent and print results. The methods that print a result or an
+ * error return the exit code.
+ */
 export class AgentCall<Table extends FlagTable = FlagTable> {
   constructor(
     private readonly command: Command,
     readonly terminal: Terminal,
     readonly values: FlagValues<Table> & CommonValues,
     readonly positionals: readonly string[],
-    /** The command's own flags that were given, by name, without -format. */
+    /**
+     * The names of the command's own flags that were given, except `-format`.
+     */
     readonly given: readonly string[],
     private readonly waitsForStart = false,
   ) {}
@@ -225,8 +265,9 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
   }
 
   /**
-   * Prints a result that may end with a failure. The text tells of it; programs that read
-   * the JSON also find it on standard error.
+   * Prints a result and returns 1 if there is a failure. The result's text must
+   * already mention the failure. With the JSON format, the failure is also
+   * written to standard error.
    */
   conclude(result: Rendering, failure: string | undefined): number {
     this.print(result);
@@ -235,7 +276,7 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     return 1;
   }
 
-  /** Says how it goes. Programs that read JSON get only the result. */
+  /** Prints a progress message, but only in the text format. */
   tell(text: string): void {
     if (this.values.format === "text") this.terminal.out(text);
   }
@@ -244,15 +285,19 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     return fail(this.values.format, text, this.terminal, advice);
   }
 
-  /** Reports an error of this program. Only such messages may have lines of advice. */
+  /**
+   * Reports a local error, whose message may end with indented lines of advice.
+   * Do not use it for errors from the agent, whose text could imitate such
+   * lines.
+   */
   failHere(complaint: string, { message }: Error): number {
     const [reason, ...advice] = message.split(ADVICE);
     return this.fail(`${complaint}: ${reason}`, advice);
   }
 
   /**
-   * Prints the help for a command line that asks for nothing, or the usage if it has words
-   * that were ignored.
+   * Prints the full help if there were no arguments, and otherwise only the
+   * usage, so that the warning about ignored arguments stays visible.
    */
   showHelp(): number {
     const help = this.command.help(this.terminal);
@@ -266,10 +311,14 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     return failUsage(this.command, complaint, this.terminal, format);
   }
 
+  /** Returns the flags that were given and are not in `used`. */
   flagsBeside(used: readonly string[]): readonly string[] {
     return this.given.filter((name) => !used.includes(name));
   }
 
+  /**
+   * Runs `work` and, in the text format, shows a countdown if it takes long.
+   */
   countDown<Result>(
     wait: Wait,
     work: () => Promise<Result>,
@@ -280,8 +329,8 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
   }
 
   /**
-   * Does some work that takes as long as some queries to all members, one after the other,
-   * and pauses between them.
+   * Runs `work` with a countdown whose limit is the time of `queries`
+   * cluster-wide queries in sequence, plus `pausesMs`.
    */
   askMembers<Result>(
     client: RpcClient,
@@ -293,9 +342,11 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
   }
 
   /**
-   * Connects to the agent, calls `work`, and closes the connection.
+   * Connects to the agent, drops unneeded permissions, calls `work`, and closes
+   * the connection. Errors are printed and result in the exit code 1.
    *
-   * @param complaint precedes the reason in the message when `work` fails
+   * @param complaint the prefix of the error message if `work` fails
+   * @throws {FlagError} if `work` throws it
    */
   async withClient(
     complaint: string,

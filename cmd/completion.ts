@@ -1,10 +1,12 @@
 /**
- * `serf completion SHELL`: a script that completes commands, flags and their values.
+ * `serf completion SHELL`: prints a script that completes commands, flags and
+ * their values.
  *
- * The scripts are made from the help of the commands, so a new command, action or flag
- * needs no change here. Hand-written because the libraries for this start the program each
- * time the user presses Tab, which is slow; these scripts hold all the words, and start it
- * only for the names of members. What other members are called never reaches a shell as code.
+ * The scripts are generated from the help texts, so a new command, action or
+ * flag needs no change here. Completion libraries start the program on every
+ * Tab, which is slow. These scripts contain all the words, and start the
+ * program only to list members. Member names are filtered, so a shell never
+ * evaluates them as code.
  */
 
 import { oneLine } from "../lib/kit/visible.ts";
@@ -17,14 +19,20 @@ import type { Environment } from "./terminal.ts";
 export interface KnownFlag {
   readonly name: string;
   readonly takesValue: boolean;
-  /** Some words, or what the shell must look up: `@files` or `@members`. */
+  /**
+   * The completions of its value: words separated by spaces, `@files` or
+   * `@members`.
+   */
   readonly offer: string;
 }
 
 export interface KnownCommand {
   readonly name: string;
   readonly flags: readonly KnownFlag[];
-  /** The same for each argument. */
+  /**
+   * The completions of each positional argument, in the form of
+   * `KnownFlag.offer`.
+   */
   readonly places: readonly string[];
 }
 
@@ -70,6 +78,7 @@ export const completionOf = (commands: Commands): Command => ({
   },
 });
 
+/** Loads all commands and extracts their completions from their help texts. */
 export async function knownCommands(
   commands: Commands,
   environment: Environment,
@@ -91,20 +100,27 @@ export async function knownCommands(
       .map((word) =>
         word === "command" ? `${names} connection` : offerFor(word)
       );
-    // Its usage is that of HashiCorp's program.
+    // Its usage line follows HashiCorp's and says `name`, which `offerFor` does
+    // not recognise.
     if (name === "force-leave") places[0] = "@members";
     return { name, flags, places };
   }));
 }
 
-/** @param word in a help, what stands for a value or an argument: `FILE`, `list|run` */
+/**
+ * Returns the completions for a placeholder of a help text, such as `FILE` or
+ * `list|run`.
+ */
 function offerFor(word: string): string {
   if (/^(file|path|dir|directory|folder|\/.*)$/i.test(word)) return "@files";
   if (/^(node\d?|<name>)$/i.test(word)) return "@members";
   return word.includes("|") ? word.replaceAll("|", " ") : "";
 }
 
-/** Names with other characters would need quotes, or be taken for flags. */
+/**
+ * Extracts the names from the output of `serf members`. It skips names that
+ * would need quoting or look like flags.
+ */
 const NAMES_ONLY = String
   .raw`sed -n 's/^\([A-Za-z0-9][A-Za-z0-9._-]*\)  .*/\1/p'`;
 
@@ -120,7 +136,8 @@ function bashScript(commands: readonly KnownCommand[]): string {
   for (const { name, flags } of commands) {
     for (const { name: flag, offer } of flags) {
       if (offer === "") continue;
-      // For `agent -node=` it is a new name.
+      // Members are offered per command, because `agent -node=` takes a new
+      // name.
       const at = offer === "@members" ? `"${name} -${flag}"` : `*" -${flag}"`;
       patterns.set(offer, (patterns.get(offer) ?? new Set()).add(at));
     }

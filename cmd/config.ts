@@ -1,4 +1,7 @@
-/** `serf config`: brings a file to all members, shows who has which version, and goes back. */
+/**
+ * `serf config`: distributes a file to all members, shows who has which
+ * version, and rolls back.
+ */
 
 import { unknownAction } from "./actions.ts";
 import { agentCommand, type Command, failUsage } from "./command.ts";
@@ -8,7 +11,10 @@ import { readEarlier } from "../lib/operator/pushed_files.ts";
 import { booleanFlag, integerFlag } from "./flags.ts";
 import { readPayloadFile } from "./large_payload.ts";
 
-/** Earlier releases only take pushes. */
+/**
+ * Explains the error from an agent that lacks these requests. Older releases
+ * support only plain pushes.
+ */
 const OPTIONS = {
   lackText: "This agent is HashiCorp's, or has an earlier release. Choose " +
     "another one with -rpc-addr",
@@ -16,17 +22,17 @@ const OPTIONS = {
 
 const PUSH: Command = agentCommand({
   help: `config push [options] name file
-    Pushes a file to every member under a name, also to those that join later,
-    and waits until they use it. The plug-in config-sync writes it where it
-    belongs. The file '-' is standard input. Exits with 1 if a member refuses it
-    or does not answer. With -canary or -batch, some members try it first, and if
-    one refuses it, all have the old one again.
+    Pushes a file under a name to all members, including those that join later,
+    and waits until they use it. The plug-in config-sync writes it to its path.
+    The file '-' is standard input. Exits with 1 if a member refuses the file or
+    does not answer. With -canary or -batch, some members try it first, and if
+    one refuses it, all return to the previous version.
     $ serf config push app ./app.conf
     $ serf config push -canary=web1 -batch=1/3 app ./app.conf`,
   flags: {
     ...PUSH_FLAGS,
     "allow-empty": booleanFlag(`
-      Push the file although it is empty. Without this, a
+      Push the file even if it is empty. Without this, a
       terminal gets an error, and a script a warning.`),
   },
   takesFlagsAnywhere: true,
@@ -39,7 +45,8 @@ const PUSH: Command = agentCommand({
     const content = await readPayloadFile(path, call);
     if (content === undefined) return 1;
     if (content.length === 0 && !call.values["allow-empty"]) {
-      // Mostly, a copy has failed. But a script may push a list that is empty on some days.
+      // An empty file usually means that a copy failed. But a script may push a
+      // list that is sometimes empty, so scripts only get a warning.
       if (call.terminal.isTerminal) {
         return call.fail(
           `Error: ${path} is empty. If all members shall have an empty file, push ` +
@@ -62,7 +69,7 @@ const PUSH: Command = agentCommand({
 const STATUS: Command = agentCommand({
   help: `config status [options] [name]
     Shows the newest version of each pushed file, or of one, and which members
-    have it. Exits with 1 if a member has another one, or has refused it.`,
+    have it. Exits with 1 if a member has another version or has refused it.`,
   takesArguments: true,
 
   async run(call) {
@@ -78,7 +85,7 @@ const STATUS: Command = agentCommand({
 
 const VERSIONS: Command = agentCommand({
   help: `config versions [options] name
-    Lists the last versions of a pushed file, the newest first. 'serf config
+    Lists the recent versions of a pushed file, newest first. 'serf config
     show' prints one of them, and 'serf config rollback' returns to one.`,
   takesArguments: true,
 
@@ -133,8 +140,8 @@ const SHOW: Command = agentCommand({
 
 const ROLLBACK: Command = agentCommand({
   help: `config rollback [options] name
-    Pushes an earlier version of a file again, the one before unless another is
-    given, and waits as 'serf config push' does.
+    Pushes an earlier version of a file again, by default the previous one, and
+    waits like 'serf config push'.
     $ serf config rollback app`,
   flags: {
     "version": integerFlag(
@@ -174,9 +181,9 @@ export const command: Command = {
   help: (environment, [action = ""] = []) =>
     ACTIONS.get(action)?.help(environment) ?? ({
       help: `config push|status|versions|show|rollback [options] [name] [file]
-        Brings a file to all members, shows which member has which version, and
-        returns to an earlier one. The agents need 'bodies_dir' in their
-        configuration. For the options of the others: serf config ACTION -help
+        Distributes a file to all members, shows who has which version, and
+        rolls back to an earlier one. The agents need 'bodies_dir' in their
+        configuration. For the options of an action: serf config ACTION -help
         $ serf config push -canary=web1 app ./app.conf
         $ serf config rollback app`,
       flags: PUSH.help(environment)?.flags ?? {},

@@ -1,5 +1,6 @@
 /**
- * The connection of a command to its agent: the flags for it, and what may be wrong.
+ * Connects a command to its agent: defines the `-rpc-*` flags, and explains
+ * connection errors.
  *
  * Source: `docs/protocol/cli.md` 1.5.
  */
@@ -11,11 +12,15 @@ import type { Environment, Terminal } from "./terminal.ts";
 
 const ADDRESS_DEFAULT = "127.0.0.1:7373";
 
-/** An agent that can have been started by the script that now calls us. */
+/**
+ * Matches local addresses, where the calling script may have just started an
+ * agent.
+ */
 const LOCAL_ADDRESS = /^((tls:\/\/)?(127\.|localhost:|\[::1\]|:)|unix:)/;
 /** The end of an error message if no agent listens at an address. */
 const NOBODY_THERE = /(connection refused|no such file or directory)$/;
 
+/** Hints for connection errors, selected by the end of the error message. */
 const HINTS: readonly (readonly [RegExp, string])[] = [
   [
     NOBODY_THERE,
@@ -43,7 +48,10 @@ const HINTS: readonly (readonly [RegExp, string])[] = [
   ],
 ];
 
-/** The flags that say where the agent is, and the variables with their defaults. */
+/**
+ * The connection flags, and the environment variables that supply their
+ * defaults.
+ */
 const VARIABLES = {
   "rpc-addr": "SERF_RPC_ADDR",
   "rpc-auth": "SERF_RPC_AUTH",
@@ -53,8 +61,8 @@ const VARIABLES = {
 export type ConnectionValues = Readonly<Record<keyof typeof VARIABLES, string>>;
 
 /**
- * The value of such a variable, without the white space that files with CRLF leave at its
- * end.
+ * Returns the environment variable of a flag. It is trimmed, because files with
+ * CRLF line endings leave a carriage return at its end.
  */
 function variableFor(
   flag: keyof ConnectionValues,
@@ -63,7 +71,7 @@ function variableFor(
   return (environment.env(VARIABLES[flag]) ?? "").trim();
 }
 
-/** Their defaults come from the environment. */
+/** Returns the connection flags, with defaults from the environment. */
 export function agentFlags(
   environment: Environment,
 ): Readonly<Record<keyof ConnectionValues, Flag<string>>> {
@@ -87,6 +95,7 @@ export function agentFlags(
   };
 }
 
+/** The text of `serf help connection`. */
 export const CONNECTION: HelpText = {
   help: `COMMAND [options]
     How a command finds its agent. The variables are for all commands; an option
@@ -133,6 +142,9 @@ async function readAuthority(path: string): Promise<string> {
   return await readPem(path, "certificate", { mayBePipe: true });
 }
 
+/**
+ * Returns advice if the agent's certificate was signed by an unknown authority.
+ */
 export function issuerAdvice(reason: string, caFile: string): string[] {
   if (!reason.endsWith("UnknownIssuer")) return [];
   return [
@@ -143,21 +155,25 @@ export function issuerAdvice(reason: string, caFile: string): string[] {
   ];
 }
 
-/** Tells a person how to fix it, and names the variable that is wrong. */
+/**
+ * Prints a hint for a connection error, and names the environment variable if
+ * the address or token came from one.
+ */
 export function explainFailure(
   reason: string,
   values: ConnectionValues,
   terminal: Terminal,
 ): void {
   const [, text] = HINTS.find(([end]) => end.test(reason)) ?? [];
-  // Programs see only what the original prints.
+  // Scripts get no hint, so that they see the same output as from HashiCorp's
+  // Serf.
   if (text !== undefined && terminal.isTerminal) terminal.err(`${text}\n`);
   const flag = /authentication/i.test(reason) ? "rpc-auth" : "rpc-addr";
   const value = variableFor(flag, terminal);
   if (value === "" || value !== values[flag]) return;
   const what = flag === "rpc-auth" ? "This token" : "This address";
   const detail = /^["']|["']$/.test(value)
-    // `docker run --env-file` keeps them.
+    // `docker run --env-file` does not remove quotes.
     ? ", with quotes in it"
     : value === terminal.env(VARIABLES[flag])
     ? ""

@@ -5,27 +5,29 @@ import type { DoctorReport, Level } from "../lib/parts/why/check.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 
-/** The list of keys and the questions to members take up to this. */
+/**
+ * The longest time that the agent needs to list the keys and ask other members.
+ */
 const EXAMINATION_MS_MAX = 5_000;
 
-/** By the worst of the checks. */
+/** The exit code for the worst level among the checks. */
 const EXIT_CODES: Readonly<Record<Level, number>> = { ok: 0, warn: 1, fail: 2 };
 
 export const command: Command = agentCommand({
   help: `doctor [options]
-    Finds problems of an agent and of its ways to other members: UDP, TCP and
-    long packets, the addresses that it joins, keys, queues, files, names and
-    tags. Says what to do about each problem. With -format=json it lists the
-    checks that have passed, too.
+    Finds problems of an agent and of its connections to other members: UDP,
+    TCP and large packets, seeds, keys, queues, files, names and tags. Says what
+    to do about each problem. With -format=json it also lists the checks that
+    have passed.
 
-    The exit code is 0 if all is well, 1 for warnings and 2 if something does
+    The exit code is 0 if all checks pass, 1 for warnings and 2 if something does
     not work or the agent does not answer. Notes about the log and the
     configuration do not change it.
     $ serf doctor`,
   flags: {
     "all": booleanFlag(`
-      Also ask the other members how they and their plug-ins
-      are, and compare their wall clocks.`),
+      Also ask the other members for their state and that of
+      their plug-ins, and compare their wall clocks.`),
   },
   advice: "`serf why NODE` is about another member",
   async run(call) {
@@ -44,7 +46,10 @@ export const command: Command = agentCommand({
   },
 });
 
-/** The problems, the worst first, and then the notes, with their numbers in the whole list. */
+/**
+ * Renders failures, then warnings, then notes. Each keeps its number from the
+ * full list of checks.
+ */
 export function doctorText({ checks }: DoctorReport): string {
   const numbered = checks.map((check, i) => ({ ...check, number: i + 1 }));
   const problems = (["fail", "warn", "ok"] as const).flatMap((worst) =>

@@ -1,4 +1,4 @@
-/** `serf drain`: asks the programs that follow the cluster for no new work for a member. */
+/** `serf drain`: tells load balancers to send a member no new traffic. */
 
 import { checkDrainReason } from "../lib/kit/drain_tags.ts";
 import { oneLine } from "../lib/kit/visible.ts";
@@ -10,9 +10,9 @@ import { AGENT_CHOICE } from "./late_flags.ts";
 export const command: Command = agentCommand({
   help: `drain [options] [node]
     Takes a member out of the load balancers, for example before maintenance:
-    its tag drain=yes tells the programs that follow the cluster to give it no
-    new work. If its agent has a snapshot, that lasts over restarts, until
-    -undo. Without a node, this is the agent itself. Another one must allow it
+    its tag drain=yes tells the programs that follow the cluster to send it no
+    new traffic. If its agent has a snapshot, the drain survives restarts until
+    -undo. The default node is the agent itself. Any other node must allow this
     with "allow_drain": true in its configuration.
     $ serf drain -reason="new disk" web3
     $ serf drain -undo web3`,
@@ -21,8 +21,8 @@ export const command: Command = agentCommand({
       Why, in at most 100 bytes. 'serf members' and 'serf why'
       show it.`),
     "undo": booleanFlag(`
-      End the drain, so that the member gets work again. This
-      also ends the drain after a failed rollout.`),
+      End the drain, so that the member gets traffic again.
+      This also ends the drain after a failed rollout.`),
   },
   takesArguments: true,
   refusesLate: AGENT_CHOICE,

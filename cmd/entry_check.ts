@@ -1,6 +1,8 @@
 /**
- * Checks a new file of checks or plug-ins together with the other files of the configuration,
- * with the agent's own readers. Only then do limits show, and two entries for one name or file.
+ * Validates a new file of checks or plug-ins together with the existing
+ * configuration, using the agent's own parsers. Some errors appear only in the
+ * combination: exceeded limits, and two entries with the same name or target
+ * file.
  */
 
 import { configFiles, readConfigPaths } from "../lib/agent/config/files.ts";
@@ -12,11 +14,13 @@ import {
 import { readChecks } from "../lib/parts/checks/entry.ts";
 
 /**
- * Mistakes that the configuration has without the file do not count: it may be incomplete yet,
- * or name files that only the agent can read.
+ * Checks that adding a file keeps the configuration valid. Errors that exist
+ * without the new file are ignored, because the configuration may still be
+ * incomplete or name files that only the agent can read.
  *
- * @param path of the new file, under a name that the agent does not read
- * @throws {Error} if the agent would refuse its configuration because of this file
+ * @param path the new file, under a temporary name that the agent does not read
+ * @throws {Error} if the agent would refuse its configuration because of this
+ *   file
  */
 export async function checkNewEntry(
   path: string,

@@ -1,15 +1,17 @@
 /**
- * Files that commands write into the folder of an agent's configuration: one for each entry
- * of a setting, such as a plug-in.
+ * Adds and removes files in an agent's configuration directory. Each file holds
+ * one entry of a list setting, such as a plug-in or a check.
  *
- *     look ──▶ plugin-NAME.json ──▶ reload ──▶ how is it doing?
- *                                      │ refused
- *                                      └──▶ undo ──▶ reload
+ *     validate ──▶ write plugin-NAME.json ──▶ reload ──▶ report its status
+ *                                               │ refused
+ *                                               └──▶ undo ──▶ reload
  *
- * Commands take turns in a folder, from the first change to the last reload. A signal may cause
- * a reload at any time, so a file gets its name only when it is complete and checked.
+ * A command locks the directory from its first change to its last reload. A
+ * signal can trigger a reload at any time, so a file gets its final name only
+ * when it is complete and validated.
  *
- * A file of its own, because HashiCorp's agent refuses a file with these keys.
+ * Entries get files of their own because HashiCorp's agent refuses a file with
+ * these keys.
  */
 
 import { readConfigPaths } from "../lib/agent/config/files.ts";
@@ -33,33 +35,39 @@ import type { Flag } from "./flags.ts";
 import { reportOf } from "./plugin/status.ts";
 import { takeTurn, type Turn } from "./take_turn.ts";
 
+/** The permissions that a command needs to add or remove an entry. */
 export const WRITING: ClientOptions = { needs: ["read", "write", "run"] };
 
-/** Users that services run the agent as, by our documents and packages. */
+/**
+ * The user names under which our packages and documented services run the
+ * agent.
+ */
 const SERVICE_USERS = ["serf", "_serf"];
-/** For its owner, and for the group of the agent. */
+/** The owner may read and write the file, and the agent's group may read it. */
 const SHARED_MODE = 0o640;
 
 type Entries = readonly ReadonlyMap<string, JsonRead>[];
 
-/** The settings that have entries. */
+/** The names of the settings that are lists of objects. */
 type EntrySetting = {
   [Name in SettingName]: MergedSettings[Name] extends Entries ? Name : never;
 }[SettingName];
 
-/** What an entry is. */
+/** Describes a kind of entry, for `remove`. */
 interface EntryKind {
   readonly setting: EntrySetting;
+  /** Its name in messages: `check` or `plug-in`. */
   readonly word: string;
-  /** What remains without it, as the end of a sentence. */
+  /** Is appended to the message "Removed PATH", to say what stays in place. */
   readonly rest?: string;
 }
 
 /**
- * Writes a new file, and lets the agent read it.
+ * Writes a new file into the agent's configuration directory and reloads the
+ * agent.
  *
- * @returns also what `reload` returns
- * @throws {Error} if the agent refuses it; then nothing has changed
+ * @returns the path of the file, and the warnings that `reload` returns
+ * @throws {Error} if the agent refuses the file; nothing has changed then
  */
 export async function addEntry(
   client: RpcClient,
@@ -85,9 +93,11 @@ export async function addEntry(
 }
 
 /**
- * Lets the agent read its files, or calls `undo` if it refuses them.
+ * Reloads the agent. If it refuses the configuration, calls `undo` and throws
+ * its error.
  *
- * @returns lines about other settings that are not in force; empty for none
+ * @returns lines about unrelated settings that could not be applied, or an
+ *   empty string
  */
 async function reload(
   client: RpcClient,
@@ -100,8 +110,8 @@ async function reload(
     const { message } = error as Error;
     if (message.startsWith(RpcErrorText.reloadedPartly)) return `${message}\n`;
     await undo();
-    // Another reload may have read the change meanwhile. If this one is refused, too, the
-    // first refusal says why.
+    // A concurrent reload may have applied the change, so reload again. If that
+    // fails too, the first error is the more useful one.
     await client.reload().catch(() => {});
     throw error;
   }
@@ -112,9 +122,10 @@ function turnIn(folder: string): Promise<Turn> {
 }
 
 /**
- * Writes a new file for an agent that is not asked, and returns its path.
+ * Writes a new file without contacting the agent, and returns its path.
  *
- * @throws {Error} if the agent would refuse the folder because of it; then nothing has changed
+ * @throws {Error} if the file would make the configuration invalid; nothing has
+ *   changed then
  */
 export async function writeEntry(
   folder: string,
@@ -128,11 +139,13 @@ export async function writeEntry(
 }
 
 /**
- * Only the agent and whoever gives this command can read the file, since it may have passwords
- * in it.
+ * Creates and validates the file. Only the current user and the agent can read
+ * it, since it may contain passwords.
  *
- * @param configPaths all that the agent reads, as far as we know
- * @param agent as whom it runs; the user of a service unless given
+ * @param configPaths the agent's configuration files and directories, as far as
+ *   we know them
+ * @param agent the account of the agent; the default is the first of
+ *   `SERVICE_USERS` that exists
  */
 async function createEntry(
   path: string,
@@ -156,6 +169,10 @@ async function createEntry(
     }));
 }
 
+/**
+ * Makes the file readable for the group of `reader`, unless that user can
+ * already read it.
+ */
 async function shareWith(
   reader: Account | undefined,
   path: string,
@@ -166,7 +183,8 @@ async function shareWith(
     await Deno.chown(path, null, reader.gid);
     await Deno.chmod(path, SHARED_MODE);
   } catch {
-    // Only root and members of the group may do that. The reload says whether it matters.
+    // Only root and members of the group may change it. If the agent cannot
+    // read the file, the reload reports that.
   }
 }
 
@@ -188,7 +206,10 @@ async function firstFolder(
   return undefined;
 }
 
-/** Removes the file of an entry. If the agent refuses the reload, the file returns. */
+/**
+ * Removes the file of an entry and reloads the agent. If the agent refuses the
+ * reload, the file is restored.
+ */
 export async function remove(
   call: AgentCall<{ readonly dir: Flag<string> }>,
   kind: EntryKind,
@@ -222,7 +243,12 @@ export async function remove(
   }, WRITING);
 }
 
-/** @throws {Error} if no file configures the entry, or if it has more than that */
+/**
+ * Returns the path of the file that defines an entry.
+ *
+ * @throws {Error} if no file defines it, or if the file also contains other
+ *   settings
+ */
 async function fileOf(
   paths: readonly string[],
   { setting, word }: EntryKind,
@@ -239,6 +265,10 @@ async function fileOf(
   return path;
 }
 
+/**
+ * Finds an entry by name, and returns it with the layer of the file that
+ * defines it.
+ */
 export async function configuredEntry(
   paths: readonly string[],
   setting: EntrySetting,

@@ -9,8 +9,9 @@ export const ALONE_WARNING =
   "Warning: the agent knows no other live member, so only it has got the event so far.\n";
 
 /**
- * Warns if the agent is the only live member. Does not ask with a token: it may allow nothing but
- * the event, and the agent would log the question as a refused request.
+ * Warns if the agent is the only live member. The check is skipped when a token
+ * is used: the token may allow only the event, and the agent would log a
+ * refused request.
  */
 async function warnIfAlone(call: AgentCall, client: RpcClient): Promise<void> {
   if (call.values["rpc-auth"] !== "") return;
@@ -32,7 +33,7 @@ export const command: Command = agentCommand({
       `
       Lets members that get several events of this name
       within a short time deliver only the latest. Turn it
-      off when each event counts.`,
+      off if every event matters.`,
       true,
     ),
     "file": textFlag(`file=FILE

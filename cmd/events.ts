@@ -1,4 +1,4 @@
-/** `serf events`: the records of an agent's journal, for programs and pipes. */
+/** `serf events`: prints the records of an agent's journal as JSON lines. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { oneLine } from "../lib/kit/visible.ts";
@@ -8,20 +8,27 @@ import { booleanFlag, textFlag } from "./flags.ts";
 import { formatFlag } from "./format.ts";
 import { untilInterrupted } from "./watch.ts";
 
-/** How long the agent waits for new records before it answers with none, ms. */
+/** How long the agent waits for new records before it returns an empty page. */
 const WAIT_MS = 30_000;
-/** Most records that the agent is asked for at once. */
+/** The maximum number of records in one page. */
 const PAGE_SIZE = 512;
-/** Most bytes of them. A record about thousands of members comes alone. */
+/**
+ * The maximum size of one page. A larger record, about thousands of members,
+ * gets a page of its own.
+ */
 const PAGE_BYTES = 262_144;
 
-/** For the help: how far back the records go. */
+/** The paragraph of the help that says how long records are kept. */
 export const REACH =
   `An agent with an event log on disk (-event-log=DIR) keeps 64 MiB by default,
-about two million events. Any other one keeps its newest 1,024 records, until
-it ends.`;
+about two million events. Without one, it keeps its newest 1,024 records in
+memory.`;
 
-/** Reads records a page at a time, up to the newest one. @param follow whether to go on then */
+/**
+ * Reads the journal page by page, up to the newest record.
+ *
+ * @param follow whether to keep waiting for new records after that
+ */
 export async function* pagesOf(
   client: RpcClient,
   since: string,
@@ -36,11 +43,15 @@ export async function* pagesOf(
   do {
     page = await client.readEvents({ ...query, since: page?.next ?? since });
     yield page;
-    // Earlier releases do not say whether there is more, and fill each page but the last.
+    // Older releases do not send `hasMore`, but fill every page except the
+    // last.
   } while (follow || (page.hasMore ?? page.records.length === PAGE_SIZE));
 }
 
-/** Says how far back they go, if the agent has no event log on disk. */
+/**
+ * Returns a note on how far back the records go, if the agent has no event log
+ * on disk.
+ */
 export function reachText(
   { inMemorySince }: Pick<RpcEventPage, "inMemorySince">,
 ): string {
@@ -67,8 +78,8 @@ export const command: Command = agentCommand({
     $ serf events -follow`,
   flags: {
     "since": textFlag(`since=CURSOR
-      Begin after the record with this "id", or with the
-      records of the last time, such as 1h. By default all.`),
+      Begin after the record with this "id", or this long ago,
+      such as 1h. By default all records are shown.`),
     "follow": booleanFlag("Wait for new records, until interrupted."),
     "format": formatFlag("'text' and 'json' are the same."),
   },
@@ -77,7 +88,8 @@ export const command: Command = agentCommand({
     call.withClient("Error reading events", async (client) => {
       const { terminal, values: { follow, since } } = call;
       await untilInterrupted(terminal, async () => {
-        // A program that continues knows how far the records go back.
+        // Skip the note about retention for a program that resumes from a
+        // cursor.
         let isNew = !/^\w{8}-/.test(since);
         for await (const page of pagesOf(client, since, follow)) {
           if (page.lost > 0) {

@@ -1,15 +1,18 @@
 /**
- * Checks the expressions of a command before anything is sent. An agent would only close the
- * connection, and members that get a wrong one with a query never answer.
+ * Validates regular expressions in filters before anything is sent. With an
+ * invalid expression, the agent would just close the connection, and members
+ * would never answer a query.
  */
 
 import { needsCompiler, type Selection } from "../lib/kit/selection.ts";
 import { FlagError } from "./flags.ts";
 
 /**
- * @param options.isWhole whether the whole text must match, so that the agent puts the
- * expression between `^` and `$`, where even `*` is right
- * @throws {FlagError} for the first that does not compile, in Go's words
+ * Compiles all expressions of a selection.
+ *
+ * @param options.isWhole whether the whole text must match. The agent then puts
+ *   the expression between `^` and `$`, where even a lone `*` is valid
+ * @throws {FlagError} with Go's error message, for the first invalid expression
  */
 export async function checkExpressions(
   selection: Selection,
@@ -35,8 +38,8 @@ export async function checkExpressions(
 const WILDCARD = /^(?=.*\w)[\w-]*\*[\w*-]*$/;
 
 /**
- * Explains expressions that are probably meant as wildcards: `web-*` does not match
- * `web-1`.
+ * Returns a hint for each expression that looks like a shell wildcard: `web-*`
+ * does not match `web-1`.
  */
 export function wildcardAdvice(
   { name = "", status = "", tags = new Map() }: Selection,

@@ -17,18 +17,19 @@ export interface Flag<T> {
   readonly kind: "boolean" | "value" | "list";
   readonly default: T;
   /**
-   * What the help says, in lines of at most 58 characters: first how the flag is written,
-   * without the dash, then its description. If the first line is empty, the name and the
-   * default value stand there. One line alone is a description.
+   * The help text, in lines of at most 58 characters. The first line shows how
+   * the flag is written, without the dash, and the others describe it. If the
+   * first line is empty or the text has only one line, the name and the default
+   * value are shown.
    */
   readonly help: string;
-  /** Whether each value is `key=value`, one pair. */
+  /** Whether each value is one `key=value` pair. */
   readonly takesPairs?: true;
   /**
-   * Reads one value.
+   * Parses one value.
    *
-   * @throws {ValueError | RangeError} for an invalid value; the complaint quotes the
-   * message
+   * @throws {ValueError | RangeError} for an invalid value; its message becomes
+   *   part of the `FlagError`
    */
   read(text: string): T extends readonly string[] ? string : T;
 }
@@ -43,20 +44,23 @@ export type FlagValues<Table extends FlagTable> = {
 export interface ParsedFlags<Table extends FlagTable> {
   readonly values: FlagValues<Table>;
   readonly positionals: readonly string[];
-  /** The place of the first one among the arguments, from 0. */
+  /** The index in the arguments of the first positional argument. */
   readonly at: number;
-  /** Each flag as it was given, in order, for lists that share one order. */
+  /**
+   * The flags in command-line order. `-config-file` and `-config-dir` need
+   * their relative order.
+   */
   readonly given: readonly { readonly name: string; readonly text: string }[];
 }
 
 /**
- * A mistake in the flags. Its message is empty for a request for help that only the flag
- * parser recognises, such as `-help=1`.
+ * An error in the flags. The message is empty for a request for help that only
+ * the flag parser recognises, such as `-help=1`.
  */
 export class FlagError extends Error {
   override name = "FlagError";
 
-  /** @param remedy what to type, for somebody who does not know Go's words */
+  /** @param remedy a hint on what to type, since Go's messages are terse */
   constructor(
     message: string,
     readonly remedy = "",
@@ -66,10 +70,11 @@ export class FlagError extends Error {
   }
 }
 
+/** An invalid value for a flag. */
 export class ValueError extends SyntaxError {
   override name = "ValueError";
 
-  /** @param takes what the flag takes; ends a sentence */
+  /** @param takes completes the sentence "-NAME takes ..." */
   constructor(message: string, readonly takes: string, options?: ErrorOptions) {
     super(message, options);
   }
@@ -93,7 +98,7 @@ export function pairFlag(help: string): Flag<readonly string[]> {
   return { ...listFlag(help), takesPairs: true };
 }
 
-/** A whole number of 64 bits; beyond 2^53 it is rounded. */
+/** A 64-bit integer. Values beyond 2^53 are rounded. */
 export function integerFlag(help: string, value = 0): Flag<number> {
   return { kind: "value", default: value, help, read: readInteger };
 }
@@ -116,10 +121,11 @@ export function shownFlag(name: string, flag: Flag<unknown>): string {
 }
 
 /**
- * Reads a command's arguments.
+ * Parses a command's arguments.
  *
- * @param isAnywhere whether flags may follow other arguments: `plugin status web -watch`. By
- * default they end at the first argument that does not look like one. They always end at `--`
+ * @param isAnywhere whether flags may follow positional arguments, as in
+ *   `plugin status web -watch`. By default flags end at the first positional
+ *   argument. They always end at `--`
  * @throws {FlagError} with the line for standard error
  */
 export function parseFlags<Table extends FlagTable>(
@@ -177,10 +183,12 @@ export function parseFlags<Table extends FlagTable>(
 }
 
 /**
- * The argument after a flag, which is its value. Go takes any. But `-node $UNSET
- * -encrypt=KEY` means no member named "-encrypt=KEY", and `-encrypt = KEY` no key "=".
+ * Validates the argument that follows a flag as its value. Go accepts anything
+ * here, but we refuse likely accidents: `-node $UNSET -encrypt=KEY` is not
+ * meant to name a member "-encrypt=KEY", and `-encrypt = KEY` is not meant to
+ * set the key "=".
  *
- * @throws {FlagError} without the value in its message, which may be a secret
+ * @throws {FlagError} whose message omits the value, which may be a secret
  */
 function separateValue(
   table: FlagTable,
@@ -201,6 +209,7 @@ function separateValue(
   return value;
 }
 
+/** Refuses a known flag that is written with a typographic dash or space. */
 function refusePastedFlag(arg: string, table: FlagTable): void {
   const name = meantFlag(arg);
   const mark = pastedMark(arg);
@@ -211,8 +220,12 @@ function refusePastedFlag(arg: string, table: FlagTable): void {
   );
 }
 
+/**
+ * Builds the error for an unknown flag, with a suggestion if a known flag is
+ * similar.
+ */
 function unknownFlag(name: string, table: FlagTable): FlagError {
-  // What follows may be a secret: `-encrypt:KEY`.
+  // Show only the name, since the remainder may be a secret: `-encrypt:KEY`.
   const shown = /^[\w.-]*/.exec(name)?.[0] || name;
   const complaint = `flag provided but not defined: -${shown}`;
   if (name === `${shown}\r`) {
@@ -296,6 +309,10 @@ function readDuration(text: string, minMs: number): number {
   throw new ValueError(RANGE_ERROR, durationForm(text.slice(1)));
 }
 
+/**
+ * Describes the syntax of a duration, with examples derived from the invalid
+ * `text`.
+ */
 export function durationForm(text: string): string {
   const examples = /^\d{1,9}$/.test(text)
     ? `${text}s, ${text}m or ${text}h`
@@ -304,8 +321,8 @@ export function durationForm(text: string): string {
 }
 
 /**
- * Splits each `key=value` at its first `=`. The last value of a key counts. Source:
- * `docs/protocol/cli.md` 1.6.
+ * Splits each `key=value` at its first `=`. If a key is repeated, the last
+ * value wins. Source: `docs/protocol/cli.md` 1.6.
  *
  * @throws {FlagError} `Invalid tag: 'TEXT'` when there is no `=` or no key
  */

@@ -10,20 +10,24 @@ import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
 import { AGENT_CHOICE } from "./late_flags.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Longest wait for the news to spread, ms, and how many go together. */
+/** The longest time that the agent waits for a forced leave to be broadcast. */
 const LEAVE_MS_MAX = 5_000;
+/** How many forced leaves the agent broadcasts together. */
 const AT_ONCE = 128;
-/** See `lib/agent/forced_leaves.ts`. */
+/**
+ * The outcome for a member that failed more recently than `-older-than`; see
+ * `lib/agent/forced_leaves.ts`.
+ */
 const TOO_YOUNG = "not gone for so long";
 
 const FLAGS = {
   "match": textFlag(`match=REGEXP
-    All failed members whose whole name matches, instead of
-    a name. With -prune, those that have left as well.`),
+    Select all failed members whose whole name matches. With
+    -prune, also select matching members that have left.`),
   "older-than": durationFlag(`older-than=24h
-    Only members that are gone for this long: all of them,
-    or those that -match or the name selects.`),
-  "dry-run": booleanFlag("Only show the members that would be moved."),
+    Only members that have been gone for this long: all of
+    them, or those that -match or the name selects.`),
+  "dry-run": booleanFlag("Only show the members that would be affected."),
   "prune": booleanFlag(
     "Forget the member at once, instead of listing it as left.",
   ),
@@ -65,9 +69,9 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Forces out the members that the flags select, or only shows them.
+ * Forces the selected members to leave, or with `-dry-run` only lists them.
  *
- * @param node only this one
+ * @param node restricts the selection to the member with this name
  */
 async function forceOutAll(
   call: AgentCall<typeof FLAGS>,
@@ -81,7 +85,8 @@ async function forceOutAll(
     })).filter(({ name }) => node === undefined || name === node);
     const nodes = members.map(({ name }) => name);
     if (call.values["dry-run"]) {
-      // HashiCorp's agents can be asked, too, unless the age counts.
+      // Only the age filter needs a request that HashiCorp's agents lack, so
+      // skip it if possible.
       const ages = goneMs > 0 && nodes.length > 0
         ? await client.forceLeaveAll({ nodes, prune, goneMs, isDryRun: true })
         : new Map<string, string>();
@@ -116,15 +121,16 @@ async function forceOutAll(
 }
 
 /**
- * Says why nothing will change. The agent still sends the message, since other members may
- * know one of this name.
+ * Warns if the member is unknown or alive, so that the command will have no
+ * effect. The forced leave is still sent, since other members may know this
+ * name.
  */
 async function hintAtMember(
   name: string,
   client: RpcClient,
   terminal: Terminal,
 ): Promise<void> {
-  // A token may allow to force members out, but not to list them.
+  // A token may allow forced leaves but not listing members.
   const members = await client.members().catch(() => undefined);
   if (members === undefined) return;
   const shown = oneLine(name);

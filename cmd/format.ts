@@ -1,11 +1,12 @@
 /**
- * The `-format` flag: text for people, JSON for programs.
+ * Prints results according to the `-format` flag: text for people, JSON for
+ * programs.
  *
- * JSON is one document, also after a failure: `{ "error": "Error connecting ..." }`. The
- * error line also goes to standard error, because HashiCorp's `members`, `info` and `query`
- * print it in any format, and scripts look for it. The names in a document never change
- * their meaning; new ones may be added. Only mistakes in the flags are reported as text in
- * any format.
+ * JSON output is always one document, even after a failure: `{ "error": "Error
+ * connecting ..." }`. The error line also goes to standard error, because
+ * HashiCorp's `members`, `info` and `query` print it in any format, and scripts
+ * look for it. Fields may be added to a document, but never change their
+ * meaning. Errors in the flags are always reported as text.
  */
 
 import { quoteText } from "../lib/kit/quote.ts";
@@ -22,7 +23,7 @@ export function formatFlag(text = "Either 'text' or 'json'."): Flag<string> {
   return textFlag(`format=text\n${text}`, "text");
 }
 
-/** Whether the format exists. If not, says so. */
+/** Returns whether the format is valid, and prints an error if it is not. */
 export function checkFormat(format: string, terminal: Terminal): boolean {
   if (FORMATS.includes(format)) return true;
   terminal.out(`Encoding error: Invalid output format "${format}"\n`);
@@ -40,7 +41,11 @@ export function render(format: string, { text, json }: Rendering): string {
   return format === "json" ? `${renderJson(json)}\n` : text;
 }
 
-/** @returns the exit code, 1 for an unknown format */
+/**
+ * Prints a result in the given format.
+ *
+ * @returns the exit code: 0, or 1 for an unknown format
+ */
 export function print(
   format: string,
   terminal: Terminal,
@@ -51,14 +56,15 @@ export function print(
   return 0;
 }
 
-/** Begins the lines below a message that say where its reason is, and what to do. */
+/** Separates an error message from each indented line of advice below it. */
 export const ADVICE = "\n    ";
 
 /**
- * Reports a failure.
+ * Prints an error.
  *
- * @param text a line without its newline; a list of errors may follow
- * @param advice further lines
+ * @param text the message, without a final newline
+ * @param advice lines to print indented below it
+ * @returns the exit code 1
  */
 export function fail(
   format: string | undefined,
@@ -67,7 +73,8 @@ export function fail(
   advice: readonly string[] = [],
 ): number {
   const parts = [text, ...advice];
-  // An agent's reason may be part of it. People should not take it for a line of ours.
+  // The text may contain an agent's message. Escape it so that it cannot
+  // imitate our own lines.
   const shown = terminal.isTerminal ? parts.map(visibleEntry) : parts;
   const line = `${shown.join(ADVICE)}\n`;
   const json = { error: parts.join(ADVICE).trimEnd() };
@@ -76,11 +83,15 @@ export function fail(
   return 1;
 }
 
+/** Returns the value of `-format` without parsing the other arguments. */
 export function formatOf(args: readonly string[]): string {
   return valueOf("format", args) ?? "text";
 }
 
-/** The last value of a flag, for commands that ignore all other arguments. */
+/**
+ * Returns the last value of a flag, for commands that ignore all other
+ * arguments.
+ */
 export function valueOf(
   flag: string,
   args: readonly string[],
@@ -92,12 +103,12 @@ export function valueOf(
 }
 
 // --- Columns ------------------------------------------------------------------------
-// Laid out as ryanuber/columnize does it; `docs/protocol/cli.md` 1.7 and 1.8. Names, tags
-// and reasons come from other members, and none can look like more than one cell.
+// The layout is that of ryanuber/columnize; see `docs/protocol/cli.md` 1.7 and 1.8. Names, tags
+// and reasons come from other members, so cells are escaped and cannot imitate column gaps.
 
 /**
- * Rows of cells, aligned. The last cell of a row is not padded, but an empty one leaves the
- * gap before it.
+ * Aligns rows of cells in columns. The last cell of a row is not padded, but
+ * the gap before it is printed even if the cell is empty.
  */
 export function renderColumns(rows: readonly (readonly string[])[]): string {
   const table = rows.map((row) => row.map(cellText));
@@ -116,23 +127,25 @@ export function renderColumns(rows: readonly (readonly string[])[]): string {
   ).join("\n");
 }
 
-/** A value in one line, without anything that looks like the gap between two columns. */
+/**
+ * Escapes white space in a value that could look like a line break or a column
+ * gap.
+ */
 export function cellText(value: string): string {
   return trimWhere(value, (char) => char === " ").replace(
-    // Second blanks, and all other white space. At the top of the file, it would delay each start.
+    // Matches repeated spaces and all other white space. The pattern is inline
+    // because a module constant would be compiled at every start.
     /(?<= ) |(?! )\p{White_Space}/gu,
     (char) => char === " " ? "\\x20" : quoteText(char).slice(1, -1),
   );
 }
 
-/**
- * Without white space around it (Go's unicode.IsSpace), and with one newline at the end.
- */
+/** Trims white space (Go's unicode.IsSpace) and appends one newline. */
 export function trimmed(text: string): string {
   return `${trimWhere(text, (char) => /\p{White_Space}/u.test(char))}\n`;
 }
 
-/** Code points, which is what the columns of the original count. */
+/** Counts code points, as HashiCorp's Serf does for column widths. */
 function lengthOf(text: string): number {
   let length = 0;
   for (const _ of text) length++;

@@ -1,4 +1,7 @@
-/** Options of an entry on a command line: `-set=KEY=VALUE`, several times. */
+/**
+ * Parses the `-set=KEY=VALUE` flags that give the options of a plug-in or a
+ * check.
+ */
 
 import type { JsonRead } from "../lib/kit/json_reader.ts";
 import { nearest } from "../lib/kit/nearest.ts";
@@ -13,10 +16,11 @@ import { parsePairs } from "./flags.ts";
 import { pastedQuote } from "./pasted.ts";
 
 /**
- * The options as a file has them.
+ * Converts the `KEY=VALUE` texts into the typed values of a configuration file.
  *
- * @param owner whose options they are, for messages
- * @throws {SyntaxError} if one does not exist or has no `=`
+ * @param owner the kind of plug-in or check, for messages
+ * @throws {SyntaxError} if an option is unknown or its value is invalid
+ * @throws {FlagError} if a text has no `=`
  */
 export function givenOptions(
   texts: readonly string[],
@@ -44,7 +48,10 @@ export function givenOptions(
   return options;
 }
 
-/** Lists may be written as in JSON, or as words. */
+/**
+ * Converts a text to the type of its option. A list may be a JSON array or
+ * shell words.
+ */
 function valueOf(key: string, { type }: OptionSpec, text: string): JsonRead {
   switch (type) {
     case "number":
@@ -90,7 +97,12 @@ function listOf(key: string, text: string): JsonRead {
   }
 }
 
-/** @throws {SyntaxError} for what only a shell can do, with the form that works */
+/**
+ * Splits a command into words.
+ *
+ * @throws {SyntaxError} if the command needs a shell; the message shows how to
+ *   write it with `sh -c`
+ */
 function commandOf(key: string, text: string): readonly string[] {
   const { words, shellChar } = wordsOf(key, text);
   if (shellChar === undefined) return words;

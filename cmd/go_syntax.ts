@@ -1,10 +1,10 @@
 /**
- * Values in Go syntax, as `fmt` prints them with `%#v`.
+ * Formats values in Go syntax, as `fmt` prints them with `%#v`.
  *
- * `serf monitor` shows the fields of events in this form. It is meant for people, but
- * some scripts parse it. The original shows an integer in decimal if it arrived in a
- * single byte, which makes it a signed one, and in hexadecimal otherwise. The size
- * follows from the value.
+ * `serf monitor` shows the fields of events in this form, and some scripts
+ * parse it. HashiCorp's Serf prints an integer in decimal if msgpack encoded it
+ * in a single byte, which decodes as a signed type, and otherwise in
+ * hexadecimal. We infer the encoded size from the value.
  */
 
 import { quoteText } from "../lib/kit/quote.ts";
@@ -13,7 +13,10 @@ import { sortedEntries } from "../lib/kit/json_writer.ts";
 
 const SINGLE_BYTE_MAX = 127;
 
-/** The value of a field. Inside lists and maps the types are spelled out. */
+/**
+ * Formats a top-level field. Go prints nil and byte slices differently inside
+ * lists and maps.
+ */
 export function fieldInGoSyntax(value: RecordValue): string {
   if (value === null) return "<nil>";
   if (value instanceof Uint8Array) return `[]byte${bytesInGoSyntax(value)}`;

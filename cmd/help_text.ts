@@ -1,5 +1,5 @@
 /**
- * The text that explains a command. Its layout is that of all of Serf's help texts.
+ * Renders help texts in the layout that HashiCorp's Serf uses.
  *
  * Source: `docs/protocol/cli.md` 1.2.
  */
@@ -8,7 +8,7 @@ import { type Flag, type FlagTable, shownFlag } from "./flags.ts";
 
 export interface HelpText {
   /**
-   * How to call the command, then below it what it does, and command lines to copy:
+   * The usage line, then the description, then examples that begin with `$`:
    *
    *     members [options]
    *       Lists the members that a running agent knows.
@@ -24,7 +24,10 @@ interface HelpParts {
   readonly examples: readonly string[];
 }
 
-/** Takes a help text apart, without the white space that belongs to its source. */
+/**
+ * Splits a help text into its parts, and removes the indentation of the source
+ * code.
+ */
 export function partsOfHelp({ help }: HelpText): HelpParts {
   const [usage = "", first = "", ...others] = help.split("\n");
   const margin = /^ */.exec(first)?.[0] ?? "";
@@ -57,7 +60,10 @@ export function renderHelp(text: HelpText | undefined): string {
   return lines.join("\n");
 }
 
-/** The description of a flag. Those of settings are one long line, which is broken. */
+/**
+ * Returns the lines that describe a flag. Long lines, which settings have, are
+ * wrapped.
+ */
 export function flagText({ help }: Flag<unknown>): readonly string[] {
   return help.replace(/^.*\n/, "").split("\n").flatMap((line) =>
     line.trim().match(/^.{1,58}$|(?=\S)(?:.{1,54}(?=\s|$)|\S+)/g) ?? []
@@ -74,9 +80,10 @@ function flagLines(label: string, text: readonly string[]): string[] {
 }
 
 /**
- * What follows a mistake: how the command is called, and where all its options are.
+ * Returns the short usage that follows an error, with a pointer to `-help`.
  *
- * HashiCorp's commands print their whole help, which hides the mistake above it.
+ * HashiCorp's commands print their whole help here, which scrolls the error out
+ * of view.
  */
 export function usageText(text: HelpText | undefined): string {
   if (text === undefined) return "";

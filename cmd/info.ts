@@ -1,4 +1,4 @@
-/** `serf info`: what an agent reports about itself. */
+/** `serf info`: prints the status and statistics of an agent. */
 
 import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
@@ -17,8 +17,8 @@ export const command: Command = agentCommand({
     $ serf info -ready`,
   flags: {
     "ready": booleanFlag(`
-      Only say whether the agent takes commands, for health
-      probes. One that wants another token does.`),
+      Only report whether the agent accepts commands, for
+      health probes. A refused token also counts as ready.`),
   },
   checksFormatLate: true,
 
@@ -50,10 +50,10 @@ export const command: Command = agentCommand({
 });
 
 /**
- * Sections and their entries, both sorted; a section may be empty.
+ * Renders the sections and their entries, both sorted. A section may be empty.
  *
- * The script of a handler may have several lines. People see them on one line, so
- * that no tag or script can pass for another entry.
+ * The script of a handler may have several lines. On a terminal each value is
+ * escaped to one line, so that no tag or script can imitate another entry.
  */
 function statsText(stats: RpcStats, isForPeople: boolean): string {
   const shown = isForPeople ? oneLine : (text: string) => text;

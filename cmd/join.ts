@@ -1,9 +1,10 @@
 /**
  * `serf join`: merges the agent's cluster with others.
  *
- * This command, and not the agent, asks the providers of addresses. So a client that may
- * only tell an agent to join can't make it read files or run programs, and it works with
- * HashiCorp's agents, too.
+ * The command resolves address providers such as `file:` and `exec:` itself,
+ * and sends the agent plain addresses. So a client with the right to join
+ * cannot make the agent read files or run programs, and providers also work
+ * with HashiCorp's agents.
  */
 
 import { schemeOf, shownSeed } from "../lib/net/seed_scheme.ts";
@@ -16,13 +17,17 @@ import { AGENT_CHOICE } from "./late_flags.ts";
 import { liveCount, ownMember } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Gossip port of the addresses for which a provider has none. */
+/**
+ * The gossip port that is assumed when a provider returns an address without a
+ * port.
+ */
 const DEFAULT_PORT = 7946;
-/** Longest wait for addresses that do not answer, ms. */
+/** The longest wait for addresses that do not answer. */
 const JOIN_MS_MAX = 10_000;
 /**
- * The exit code is 0 all the same, as with HashiCorp's: scripts run the same join on
- * every machine, also on the one that they name.
+ * Is printed when the agent has joined only itself. The exit code is still 0,
+ * as in HashiCorp's Serf, because scripts run the same join on every machine,
+ * including the one that they name.
  */
 const ALONE_TEXT =
   "Only this agent itself has answered, so it has not joined any other.\n" +
@@ -31,9 +36,9 @@ const ALONE_TEXT =
 export const command: Command = agentCommand({
   help: `join [options] address ...
     Tells a running agent to join a cluster, by the addresses of one or more
-    of its members. An address is a host with or without a port, or a place
-    that has addresses: srv:NAME, dns:NAME, file:PATH, exec:COMMAND, a URL
-    or k8s:service=NAME.
+    of its members. An address is a host with or without a port, or a source
+    of addresses: srv:NAME, dns:NAME, file:PATH, exec:COMMAND, a URL or
+    k8s:service=NAME.
     $ serf join 10.0.0.1`,
   waitsForStart: true,
   flags: {
@@ -82,6 +87,10 @@ export const command: Command = agentCommand({
   },
 });
 
+/**
+ * Resolves the seeds that name a provider, and returns their addresses without
+ * duplicates.
+ */
 async function askProviders(
   seeds: readonly string[],
   terminal: Terminal,
@@ -106,7 +115,10 @@ async function askProviders(
   return [...new Set(answers.flat())];
 }
 
-/** Leaves out the agent itself, which would count as a member that was contacted. */
+/**
+ * Removes the agent's own address, which would otherwise count as a contacted
+ * member.
+ */
 async function withoutAgent(
   client: RpcClient,
   addresses: readonly string[],
@@ -121,7 +133,10 @@ async function withoutAgent(
   );
 }
 
-/** Says that an address is malformed, which the agent took for a name. */
+/**
+ * Prints a hint for a malformed address, which the agent has tried to resolve
+ * as a host name.
+ */
 function hintAtAddresses(
   addresses: readonly string[],
   terminal: Terminal,

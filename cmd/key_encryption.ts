@@ -16,10 +16,16 @@ import { renderColumns } from "./format.ts";
 import type { KeysCall } from "./keys.ts";
 
 const FAILURE = "Error turning on encryption";
-/** Queries one after the other, if nothing has to be repeated. */
+/**
+ * The number of queries in sequence if no step is repeated. It sets the
+ * countdown.
+ */
 const ROUNDS = 8;
 
-/** What the members do after each step. */
+/**
+ * The progress message for the step to each stage. The names of the members
+ * follow it.
+ */
 const DOES: Readonly<Record<Stage, string>> = {
   plain: "",
   prepared: "Taking the key on",
@@ -27,7 +33,12 @@ const DOES: Readonly<Record<Stage, string>> = {
   encrypted: "Refusing plaintext on",
 };
 
-/** Runs the command. @returns 0 if all members encrypt, and refuse plaintext */
+/**
+ * Takes all members through the stages of encryption.
+ *
+ * @returns the exit code, which is 0 if all members encrypt and refuse
+ *   plaintext
+ */
 export async function encryptCluster(call: KeysCall): Promise<number> {
   return await call.withClient(
     FAILURE,
@@ -77,6 +88,7 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
   });
 }
 
+/** Prints the next step for `-dry-run`. */
 function preview(call: KeysCall, survey: StageSurvey): number {
   const step = nextStep(survey);
   const next = step === undefined
@@ -88,7 +100,11 @@ function preview(call: KeysCall, survey: StageSurvey): number {
   });
 }
 
-/** @param why by name of the member */
+/**
+ * Reports that encryption cannot proceed.
+ *
+ * @param why the obstacle at each member, by name
+ */
 function stop(
   call: KeysCall,
   survey: StageSurvey,

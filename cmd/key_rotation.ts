@@ -1,8 +1,9 @@
 /**
- * `serf keys -rotate`: replaces the key of the cluster, with a proof for each step.
+ * `serf keys -rotate`: replaces the cluster's key, and verifies each step on
+ * all members before the next one begins.
  *
- * The texts name keys by fingerprint only. A new key that we have made is never shown: it
- * is in the keyring files of the members.
+ * The output names keys only by fingerprint. A generated key is never shown; it
+ * exists only in the members' keyring files.
  */
 
 import { decodeBase64 } from "../lib/kit/base64.ts";
@@ -28,13 +29,23 @@ import type { KeysCall } from "./keys.ts";
 
 const FAILURE = "Error changing the key";
 const KEY_BYTES: readonly number[] = [16, 24, 32];
-/** Rounds of questions and orders to all members, if no step is repeated. */
+/**
+ * The number of queries in sequence if no step is repeated. It sets the
+ * countdown.
+ */
 const ROUNDS = 12;
-/** What members without encryption answer, ours and HashiCorp's. */
+/**
+ * The start of the answer from a member without encryption, in both
+ * implementations.
+ */
 const NO_KEYS = "Keyring is empty";
 
 type Rings = ClusterKeys["keyrings"];
 
+/**
+ * Starts, resumes or aborts a rotation, as the flags say, and returns the exit
+ * code.
+ */
 export async function rotateKeys(call: KeysCall): Promise<number> {
   const { resume, abort, new: given, "keep-old": keepOldMs } = call.values;
   if (resume && abort) {
@@ -45,7 +56,7 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
       "-new is only for a new change, without -resume or -abort",
     );
   }
-  // A time that the operator has chosen also holds for members that have left.
+  // An explicit -keep-old also applies to members that have left.
   const waits = call.given.includes("keep-old")
     ? { keepOldMs, keepLeftMs: keepOldMs }
     : undefined;
@@ -70,7 +81,12 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
   );
 }
 
-/** @throws {Error} without the key in its message */
+/**
+ * Reads and validates the value of `-new`. The value `-` means standard input.
+ *
+ * @returns the key in base64, or `undefined` if none was given
+ * @throws {Error} if the key is invalid; the message does not contain it
+ */
 async function givenKey(text: string): Promise<string | undefined> {
   if (text === "") return undefined;
   const key = text === "-"
@@ -120,6 +136,10 @@ async function rotate(
   return report(call, record, keys.keyrings, end);
 }
 
+/**
+ * Prints the outcome of a rotation, and lists the members that may lose the new
+ * key.
+ */
 function report(
   call: KeysCall,
   { to, from }: RotationRecord,
@@ -139,10 +159,13 @@ function report(
     : stuck && stuckText(stuck);
   const json = {
     changed: error === undefined,
-    ...{ to, from },
+    to,
+    from,
     error: error ?? null,
     failed: Object.fromEntries(stuck?.why ?? []),
-    ...{ unseen, unsaved, unreached },
+    unseen,
+    unsaved,
+    unreached,
     before: Object.fromEntries(before),
     after: Object.fromEntries(keyrings),
   };
@@ -166,11 +189,15 @@ function report(
   return call.print({ text, json });
 }
 
-/** A paragraph about some members; empty if there are none. */
+/**
+ * Returns a paragraph that lists the members, or an empty string if there are
+ * none.
+ */
 function noteOn(names: readonly string[], text: string): string {
   return names.length === 0 ? "" : `\n${text}:\n${sortedList(names)}\n`;
 }
 
+/** Prints the next step for `-dry-run`. */
 function preview(
   call: KeysCall,
   record: RotationRecord,
@@ -196,6 +223,10 @@ function preview(
   return call.print({ text, json });
 }
 
+/**
+ * Reports that the rotation cannot begin because some members have not listed
+ * their keys.
+ */
 function failEarly(call: KeysCall, { unknown, record }: KeySurvey): number {
   if ([...unknown.values()].every((why) => why.startsWith(NO_KEYS))) {
     throw new Error(
@@ -217,7 +248,7 @@ function failedRows(why: ReadonlyMap<string, string>): string {
   return renderColumns([...why].map((entry) => ["failed:", ...entry]));
 }
 
-/** What a step does, and what was proven before it. */
+/** Describes a step, and what has been verified before it. */
 function stepText(step: RotationStep, { keyrings }: ClusterKeys): string {
   const all = keyrings.size === 1
     ? "All members"
@@ -273,7 +304,7 @@ function sortedList(names: readonly string[]): string {
   return shortList(names.toSorted());
 }
 
-/** The keys of each member, before and after. */
+/** Renders the keys of each member before and after the rotation. */
 function ringsTable(before: Rings, after: Rings): string {
   const names = [...new Set([...before.keys(), ...after.keys()])].sort();
   const hasAfter = after.size > 0;

@@ -1,6 +1,7 @@
 /**
- * `serf keys -status`: which keys each member has and how it uses them, by fingerprint, and
- * how far a cluster is on its way to encryption.
+ * `serf keys -status`: shows the fingerprints of each member's keys, whether
+ * the member encrypts, and how far the cluster has progressed towards
+ * encryption.
  */
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
@@ -19,12 +20,18 @@ const BEGIN = "Name a keyring_file with the same key in the configuration of " +
   "each agent, and\nrun `serf keys -encrypt`. No agent has to be restarted";
 const GO_ON = "`serf keys -encrypt` takes it";
 
-/** Runs the command. @returns 0 if all members have one key and are at one stage */
+/**
+ * Asks all members and prints their key status.
+ *
+ * @returns the exit code, which is 0 if all members have the same keys and are
+ *   at the same stage
+ */
 export async function showKeyStatus(call: AgentCall): Promise<number> {
   return await call.withClient("Error asking for keys", async (client) => {
+    // These members did not answer, so we must not report them as having no
+    // key.
     const survey = await call.askMembers(client, () => surveyStages(client));
     const { keyrings, habits, unknown, failed, left, record } = survey;
-    // We know nothing about these, which is not the same as having no key.
     const silent = [...survey.members.keys()]
       .filter((name) => unknown.get(name) === NO_ANSWER && !habits.has(name));
     const followers = [...survey.members].filter(([name]) =>
@@ -33,7 +40,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     if (followers.length === 0) throw new Error("no member has answered");
     const members = followers.map(([name, { key, stage }]) => ({
       name,
-      // They do not list their keys before all members encrypt.
+      // Members do not list their keyring until the whole cluster encrypts.
       keys: keyrings.get(name) ?? (stage === "plain" ? [] : [key]),
       stage,
       kept: isKept(habits.get(name)),
@@ -42,8 +49,10 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     const byStage = progressOf(
       new Map(members.map(({ name, stage }) => [name, stage])),
     );
-    // A member that `-encrypt` has brought to this stage still sends plaintext to members without
-    // the key. Unlike one that was configured so, it does not list its keys.
+    // A member that `-encrypt` has brought to the stage `sending` still sends
+    // plaintext to members without the key, so it is not cut off. A member that
+    // was configured to this stage does not; we recognise it because it lists
+    // its keys.
     const adapts = (name: string) =>
       survey.members.get(name)?.stage === "sending" && !keyrings.has(name);
     const progress = {
@@ -87,7 +96,12 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
     call.print({
       text: `${text}\n`,
       json: {
-        ...{ stage, next, behind, apart, failed, silent },
+        stage,
+        next,
+        behind,
+        apart,
+        failed,
+        silent,
         left: [...left.keys()].sort(),
         rotation: rotation ? { to: rotation.to, from: rotation.from } : null,
         members,
@@ -108,7 +122,10 @@ const HABITS: Readonly<Record<Stage, readonly string[]>> = {
   encrypted: ["encrypted", "encrypted"],
 };
 
-/** Whether the keys are in a file; `null` if the agent has not looked. */
+/**
+ * Whether the member has saved its keys in a file, or `null` if that is
+ * unknown.
+ */
 function isKept(habits: KeyHabits | undefined): boolean | null {
   if (habits?.savesKeys === false) return false;
   return habits?.file === undefined ? null : habits.file.trouble === "";

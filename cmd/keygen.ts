@@ -5,7 +5,7 @@ import { textFlag } from "./flags.ts";
 import { meantFlag } from "./pasted.ts";
 import { fail, formatFlag, formatOf, print, valueOf } from "./format.ts";
 
-/** For AES-256. Agents also accept keys of 16 and 24 bytes. */
+/** The key size of AES-256. Agents also accept keys of 16 and 24 bytes. */
 const KEY_BYTES = 32;
 
 const FLAGS = {
@@ -33,7 +33,8 @@ export const command: Command = {
       arg !== format && arg !== file &&
       !Object.hasOwn(FLAGS, meantFlag(arg) ?? "")
     );
-    // The original ignores all arguments.
+    // HashiCorp's command ignores all arguments, so unknown ones only get a
+    // warning.
     if (others.length > 0) {
       terminal.err("This command ignores all but -keyring-file and -format.\n");
     }

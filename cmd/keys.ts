@@ -13,6 +13,9 @@ import { queryLimitMs } from "./progress.ts";
 
 const DAY_MS = 86_400_000;
 
+/**
+ * The messages of the single-step actions, which are those of HashiCorp's Serf.
+ */
 const STEPS = {
   list: {
     begin: "Asking all members for installed keys...",
@@ -109,12 +112,12 @@ const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
 export const command: Command = agentCommand({
   help: `keys [options]...
     Changes the keys that encrypt the traffic between members, in the whole
-    cluster while it runs. -rotate replaces the key: it installs a new one on
-    all members, uses it, and removes the old one, each step once the one
-    before is proven on all. -install, -use and -remove are the single steps.
+    cluster while it runs. -rotate replaces the key: it installs a new key on
+    all members, switches to it, and removes the old key, and verifies each step
+    on all members first. -install, -use and -remove are the single steps.
     Exactly one of these, -list and -status must be given.
 
-    An agent with a keyring file keeps a change beyond its next start.
+    An agent with a keyring file keeps a change across restarts.
     $ serf keys -status
     $ serf keys -rotate`,
   waitsForStart: true,
@@ -136,12 +139,14 @@ export const command: Command = agentCommand({
   },
 });
 
+/** Sends one key request to all members and prints the report. */
 async function takeStep(call: KeysCall, action: KeyAction): Promise<number> {
   const { terminal, values } = call;
   const { begin, failure } = STEPS[action];
   return await call.withClient(failure, async (client) => {
     call.tell(`==> ${begin}\n`);
-    // Asked for now, because the agent answers one request after the other.
+    // Fetch the limit first, because the agent answers requests strictly in
+    // order.
     const limitMs = terminal.isTerminal ? await queryLimitMs(client) : 0;
     let report = NO_REPORT;
     let error: string | undefined;
@@ -162,8 +167,13 @@ async function takeStep(call: KeysCall, action: KeyAction): Promise<number> {
     return call.conclude({
       text: endText(action, report, reason),
       json: {
-        ...{ action, error: error ?? null, nodes, responses, errors, messages },
-        // Only a list counts them.
+        action,
+        error: error ?? null,
+        nodes,
+        responses,
+        errors,
+        messages,
+        // Only the action `list` counts keys.
         keys: keyCounts ?? null,
       },
     }, error && `${failure}: ${error}`);

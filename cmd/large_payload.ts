@@ -1,29 +1,39 @@
-/** What the commands share that send a file to the cluster. */
+/**
+ * Reads a file and reports progress, for the commands that send a file to the
+ * cluster.
+ */
 
 import { FILE_BYTES_MAX } from "../lib/parts/pushed_files/limits.ts";
 import { concatBytes } from "../lib/kit/bytes.ts";
 import type { AgentCall } from "./command.ts";
 import type { Wait } from "./progress.ts";
 
-/** Two members copy the payload before the command returns. */
+/**
+ * The countdown while two other members copy the payload, which the command
+ * waits for.
+ */
 export const SENDING: Wait = {
   what: "Copying it to other members",
   limitMs: 10_000,
 };
 
-/** @returns `undefined` after a failure, which has been reported */
+/**
+ * Reads a file, or standard input for `-`, up to the size that can be sent.
+ *
+ * @returns `undefined` after an error, which has already been printed
+ */
 export async function readPayloadFile(
   path: string,
   call: AgentCall,
 ): Promise<Uint8Array | undefined> {
   try {
-    // Deno does not open the second one for most programs.
+    // Deno does not let most programs open /dev/stdin by its path.
     const { readable } = path === "-" || path === "/dev/stdin"
       ? Deno.stdin
       : await Deno.open(path);
     const parts: Uint8Array[] = [];
     let size = 0;
-    // A pipe has no size beforehand.
+    // The size of a pipe is not known in advance, so count while reading.
     for await (const part of readable) {
       parts.push(part);
       size += part.length;
@@ -42,7 +52,10 @@ export async function readPayloadFile(
   }
 }
 
-/** How many members would have it if the agent died now. */
+/**
+ * Says how many other members have a copy, and would keep it if the agent died
+ * now.
+ */
 export function copiesText(copies: number): string {
   if (copies === 0) return "No other member has it yet.";
   return copies === 1

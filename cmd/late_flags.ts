@@ -1,10 +1,11 @@
 /**
- * Finds flags that stand after the first argument, where they are not read as flags.
+ * Finds "late" flags: flags after the first positional argument, where they are
+ * no longer parsed as flags.
  *
- * For most flags that is worth a warning (`advice.ts`), because a payload may look like a
- * flag. But `serf query restart -tag=role=web` would restart every member. So a command that
- * sends or changes something refuses the flags that choose its targets, unless `--` precedes
- * them.
+ * Most late flags only get a warning (`advice.ts`), because a payload may look
+ * like a flag. But `serf query restart -tag=role=web` would restart every
+ * member. So a command that sends or changes something refuses late flags that
+ * select its targets, unless `--` precedes them.
  */
 
 import { FlagError, type FlagTable, type ParsedFlags } from "./flags.ts";
@@ -12,15 +13,21 @@ import { meantFlag } from "./pasted.ts";
 
 type Arguments = Pick<ParsedFlags<FlagTable>, "positionals" | "at">;
 
-/** The flags that choose the agent. As a payload, the token would go to all members. */
+/**
+ * The flags that select the agent. A late `-rpc-auth` would send the token to
+ * all members as the payload.
+ */
 export const AGENT_CHOICE: readonly string[] = ["rpc-addr", "rpc-auth"];
 
-/** What follows the name of a flag: nothing, or a value. A sentence is a payload. */
+/**
+ * Matches what may follow the name of a flag: nothing, or one value. Several
+ * words are a payload.
+ */
 const AFTER_NAME = /^(=|\s*$|\s+\S+$)/;
 
 /**
- * The mistake, if a flag that is refused there follows an argument. Its message has no value of a
- * flag, which may be a secret.
+ * Returns an error if a refused flag follows a positional argument. The message
+ * omits the flag's value, which may be a secret.
  */
 export function lateFlagError(
   isRefused: (name: string) => boolean,
@@ -45,8 +52,9 @@ export function lateFlagError(
 }
 
 /**
- * The arguments without a `--` between them, so that `NAME -- PAYLOAD` means the same as
- * `-- NAME PAYLOAD`. As the last argument, or after another `--`, it is an argument itself.
+ * Removes a `--` between positional arguments, so that `NAME -- PAYLOAD` means
+ * the same as `-- NAME PAYLOAD`. A `--` at the end, or after another `--`, is
+ * an ordinary argument.
  */
 export function withoutSeparator(
   args: readonly string[],

@@ -11,7 +11,8 @@ export const command: Command = agentCommand({
     Makes the agent leave the cluster gracefully and stop. The other
     members then list it as left, not as failed.
     $ serf leave`,
-  // To check them. `serf leave web2` would otherwise stop the wrong agent.
+  // Arguments are accepted so that they can be checked: `serf leave web2` must
+  // not stop a different agent.
   takesArguments: true,
   refusesLate: AGENT_CHOICE,
 

@@ -80,7 +80,10 @@ export const STATUSES: readonly string[] = [
   "failed",
 ];
 
-/** Says that a word is no status. Real expressions are left alone. */
+/**
+ * Prints a hint if `-status` is an unknown word or a list with commas. Regular
+ * expressions get no hint.
+ */
 function hintAtStatus(status: string, terminal: Terminal): void {
   const words = status.split(/\s*,\s*/);
   const wrong = words.find((word) => !STATUSES.includes(word));
@@ -121,7 +124,9 @@ export function membersText(
   }));
 }
 
-/** An empty list is null, as Go writes a list that was never filled. */
+/**
+ * Builds the JSON document. An empty list is `null`, as Go encodes a nil slice.
+ */
 function membersJson(members: readonly RpcMember[]): JsonValue {
   if (members.length === 0) return { members: null };
   return {

@@ -1,11 +1,11 @@
 /**
- * The subcommands, and how a command line selects one.
+ * Lists the subcommands and dispatches a command line to one of them.
  *
- * A command's file is loaded only when the command is run, so that calls start
- * quickly: most commands need nothing that the agent needs.
+ * A command's file is loaded only when the command runs. This keeps start-up
+ * fast, since most commands need none of the agent's code.
  *
- * The rules and exit codes are those of the dispatcher that the original uses
- * (mitchellh/cli). One difference is deliberate: `serf help` and `serf help COMMAND` print
+ * The rules and exit codes are those of mitchellh/cli, which HashiCorp's Serf
+ * uses. One difference is deliberate: `serf help` and `serf help COMMAND` print
  * help on standard output and succeed. Source: `docs/protocol/cli.md` 1.2.
  */
 
@@ -20,7 +20,7 @@ import { firstUncaught } from "../lib/platform/uncaught.ts";
 /** Exit code for a command that is unknown or missing. */
 const UNKNOWN_COMMAND_EXIT_CODE = 127;
 
-/** All commands, in the order of the alphabet. `overview.ts` says what they do. */
+/** All commands in alphabetical order. Their summaries are in `overview.ts`. */
 export const COMMANDS: Commands = new Map(Object.entries({
   "agent": async () => (await import("./agent.ts")).command,
   "check": async () => (await import("./check.ts")).command,
@@ -98,7 +98,7 @@ async function run(
     terminal.err(unknownCommandText(words[at] ?? ""));
     return at < 0 && isHelpWanted ? 0 : UNKNOWN_COMMAND_EXIT_CODE;
   }
-  // Flags mean nothing before the command.
+  // Flags before the name of the command are an error.
   const hasMisplacedFlags = words.slice(0, at)
     .some((arg) => arg !== "" && arg !== "-version");
   if (isHelpWanted || hasMisplacedFlags) {
@@ -114,14 +114,16 @@ async function run(
   return await command.run(commandArgs, terminal);
 }
 
-/** Most characters of an argument that are shown. */
+/** The maximum number of characters of an argument that an error quotes. */
 const SHOWN_MAX = 64;
 
 /**
- * Refuses arguments that are not UTF-8. Values of flags are not shown, as they may be secrets.
+ * Refuses arguments that are not valid UTF-8. The error omits the values of
+ * flags, which may be secrets.
  *
- * The runtime replaces each other byte by U+FFFD, so a tag, a name, a key or a path would
- * silently become another one. A typed U+FFFD looks the same, and is refused as well.
+ * The runtime replaces each invalid byte by U+FFFD, which would silently change
+ * a tag, name, key or path. A U+FFFD that the user typed cannot be told apart,
+ * and is refused as well.
  *
  * @throws {NotTextError} for the first such argument
  */
@@ -134,6 +136,10 @@ export function refuseBrokenText(args: readonly string[]): void {
   );
 }
 
+/**
+ * Identifies an argument for an error: by its flag if it has one, otherwise by
+ * quoting it.
+ */
 function placeOf(args: readonly string[], at: number): string {
   const arg = args[at] as string;
   const [, flag] = /^(-[^=\ufffd]*)=/.exec(arg) ?? [];
@@ -148,7 +154,8 @@ function placeOf(args: readonly string[], at: number): string {
 export async function runProgram(): Promise<never> {
   useCoreTimers();
   const terminal = new ProcessTerminal();
-  // An agent listens too, and has logged the error by the time that it is printed here.
+  // A running agent has its own listener, which logs the error before it is
+  // printed here.
   const uncaught = firstUncaught();
   try {
     Deno.exitCode = await Promise.race([

@@ -18,7 +18,7 @@ const REMOTE_ENDED_TEXT =
 
 const TOKEN_ENDED_TEXT = "Or your token has expired or was revoked.\n";
 
-/** How long an interrupted monitor waits for the agent to confirm, ms. */
+/** How long an interrupted monitor waits for the agent to confirm the stop. */
 const STOP_WAIT_MS = 1_000;
 
 export const command: Command = agentCommand({
@@ -45,12 +45,16 @@ export const command: Command = agentCommand({
       const { terminal, values: { format, "log-level": level } } = call;
       const isJson = format === "json";
       const streams: bigint[] = [];
-      /** @returns the error if the agent refuses its log */
+      /**
+       * Streams events and the log until the connection closes. Returns the
+       * error if the agent refuses the log.
+       */
       const follow = async (): Promise<Error | "closed"> => {
         const events = await client.stream("*", (event) => {
           terminal.out(isJson ? eventLine(event) : eventText(event));
         }).catch((error: Error) => {
-          // The log needs more than the events, so tell the right that is enough.
+          // The log needs the right `admin`, so name that right and not just
+          // `stream`.
           const message = error.message.replace(/'stream'$/, "'admin'");
           throw new Error(message, { cause: error });
         });
@@ -64,7 +68,8 @@ export const command: Command = agentCommand({
         await client.closed;
         return "closed";
       };
-      // We listen before the first line is printed: a script may send the signal then.
+      // Install the signal listener before the first line is printed, since a
+      // script may send SIGINT as soon as it sees output.
       const end = await untilInterrupted(terminal, follow);
       if (end instanceof Error) {
         call.fail(`Error starting monitor: ${end.message}`);
@@ -98,8 +103,8 @@ export function eventText(event: RecordValue): string {
 }
 
 /**
- * An event as one line of JSON, with the names of the RPC protocol: `{"event": {"Event":
- * "user", ...}}`.
+ * Renders an event as one line of JSON, with the field names of the RPC
+ * protocol: `{"event": {"Event": "user", ...}}`.
  */
 export function eventLine(event: RecordValue): string {
   return jsonLine({ event: jsonOf(event) });

@@ -1,16 +1,16 @@
 /**
- * Output for a process that must continue whatever happens to its reader: a pipe that
- * nobody reads, Ctrl-S on a terminal, a disk that hangs. A thread that may block for ever
- * does one write at a time.
+ * Buffers the output of an agent, which must keep running even if its reader is
+ * stuck: a pipe that is not read, Ctrl-S on a terminal, a disk that hangs.
+ * Writes happen one at a time, on a thread that may block forever.
  *
  *     push ──▶ waiting ──▶ writing ──▶ written
  *                │            │ write fails: the reader is gone, the disk is full
- *                │            └──▶ away ──1 s──▶ tried again
- *                └ full, or away: dropped and counted
+ *                │            └──▶ backoff ──1 s──▶ the next push tries again
+ *                └ queue full, or in backoff: dropped and counted
  *
- * While away, everything is dropped, since old lines would only delay new ones. A full
- * queue drops the newest lines. So the output is complete up to a gap, which is reported in
- * its place once it has ended.
+ * During the backoff everything is dropped, since old lines would only delay
+ * new ones. A full queue drops the newest lines. So the output is complete up
+ * to a gap, and the gap is reported when writing resumes.
  */
 
 import { Budget, type BudgetRate } from "../lib/kit/budget.ts";
@@ -19,28 +19,34 @@ import { systemErrorText } from "../lib/net/system_error.ts";
 import { reportError } from "../lib/platform/mod.ts";
 
 /**
- * Most characters that wait. An agent that joins 10,000 members writes half as much at once
- * at the level DEBUG, which a working reader takes within a second.
+ * The capacity of the queue. An agent that joins 10,000 members at log level
+ * DEBUG writes half of this in one burst, which a working reader consumes
+ * within a second.
  */
 export const WAITING_CHARACTERS_MAX = 4 << 20;
-/** Most bytes of one write. A blocking write returns only when all are written. */
+/**
+ * The maximum size of one write. A blocking write returns only when all its
+ * bytes are written.
+ */
 const WRITE_BYTES_MAX = 16_384;
 /**
- * Beyond this rate of writes, lines are collected for the next one. To pass bytes to another
- * thread costs more than to handle a user event.
+ * Above this rate of writes, lines are batched. Passing bytes to another thread
+ * costs more than handling a user event.
  */
 const WRITES: BudgetRate = { perSecond: 4, burst: 20 };
-/** Pause before the next attempt to write to a full pipe that does not block, ms. */
+/** The pause before retrying a write to a full non-blocking pipe. */
 const RETRY_MS = 20;
-/** Pause after a failure, ms. */
+/** How long output is dropped after a failed write. */
 const AWAY_MS = 1_000;
 
 export interface OutputWatcher {
-  /** Some lines were dropped. @param lines how many */
+  /** Is called each time lines are dropped, with their number. */
   onDropped(lines: number): void;
-  /** Lines are dropped from now on. @param reason in a few words */
+  /** Is called when a gap in the output begins, with a short reason. */
   onTrouble(reason: string): void;
-  /** Lines are written again. @param lines how many were dropped before them */
+  /**
+   * Is called when a gap ends, with the total number of lines dropped in it.
+   */
   onRecovery(lines: number): void;
 }
 
@@ -59,9 +65,9 @@ export class OutputQueue {
   #state: "idle" | "writing" | "away" = "idle";
   #writing: Promise<void> = Promise.resolve();
   #waiting = "";
-  /** Why lines are dropped; `undefined` while none are. */
+  /** Why lines are being dropped, or `undefined` if they are not. */
   #trouble: "full" | "failed" | undefined;
-  /** Lines dropped since the trouble began. */
+  /** The number of lines dropped in the current gap. */
   #missing = 0;
   /** Whether the last written line is incomplete. */
   #isTorn = false;
@@ -70,9 +76,12 @@ export class OutputQueue {
     this.#options = { pause, now: monotonicMs, ...options };
   }
 
-  /** Writes the text soon, or drops it. Never waits. @param text complete lines */
+  /** Queues one or more complete lines, or drops them. Never blocks. */
   push(text: string): void {
-    if (this.#state === "away") return this.#drop(text);
+    if (this.#state === "away") {
+      this.#drop(text);
+      return;
+    }
     if (this.#waiting.length + text.length > WAITING_CHARACTERS_MAX) {
       this.#drop(text);
       this.#startTrouble("full", "it is not read");
@@ -84,6 +93,7 @@ export class OutputQueue {
     this.#writing = this.#writeAll();
   }
 
+  /** Waits until the queued text is written, but at most `limitMs`. */
   async flush(limitMs: number): Promise<void> {
     if (this.#state !== "writing") return;
     const isOver = new AbortController();
@@ -94,7 +104,7 @@ export class OutputQueue {
     isOver.abort();
   }
 
-  // --- Inside ---------------------------------------------------------------
+  // --- Writing and dropping -------------------------------------------------
 
   async #writeAll(): Promise<void> {
     // Everything that is pushed synchronously becomes one write.
@@ -119,6 +129,10 @@ export class OutputQueue {
     this.#state = "idle";
   }
 
+  /**
+   * Empties the queue. Adds a newline first if a failed write left a line
+   * incomplete.
+   */
   #take(): string {
     const text = this.#waiting;
     this.#waiting = "";
@@ -140,7 +154,11 @@ export class OutputQueue {
     }
   }
 
-  /** @param rest the unwritten part of the current text */
+  /**
+   * Drops all pending output and starts the backoff.
+   *
+   * @param rest the unwritten part of the current text
+   */
   #fail(rest: Uint8Array, reason: string): void {
     this.#state = "away";
     this.#drop(new TextDecoder().decode(rest) + this.#waiting);

@@ -1,8 +1,10 @@
 /**
- * Tells a person when `serf query -tag role=web` also reaches the role `webhook`.
+ * Warns when a filter matches more than intended, as when `serf query -tag
+ * role=web` also reaches the role `webhook`.
  *
- * The expressions of a query match any part of a value, as in HashiCorp's Serf. Those of
- * `serf members` and `serf rollout` must match the whole value, so people expect that here.
+ * The expressions of a query match any part of a value, as in HashiCorp's Serf.
+ * The expressions of `serf members` and `serf rollout` must match the whole
+ * value, so users expect the same here.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
@@ -11,12 +13,16 @@ import { filterMembers, needsCompiler } from "../lib/kit/selection.ts";
 import { shortList } from "../lib/kit/visible.ts";
 import type { AgentCall } from "./command.ts";
 
-/** Somebody who writes an anchor knows that the expression matches parts. */
+/**
+ * A user who writes an anchor already knows about partial matches, and gets no
+ * note.
+ */
 const ANCHOR = /[$^]/;
 
 /**
- * Prints a line for each expression that selects a live member by a part of its tag. Does not
- * ask with a token: it may allow only the query, and the agent would log a refused request.
+ * Prints a note for each expression that selects a live member by only a part
+ * of its tag. The check is skipped when a token is used: the token may allow
+ * only the query, and the agent would log a refused request.
  */
 export async function notePartialMatches(
   { terminal, values }: Pick<AgentCall, "terminal" | "values">,

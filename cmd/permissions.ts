@@ -1,10 +1,10 @@
 /**
- * The permissions that a running agent still needs.
+ * Computes the Deno permissions that a running agent still needs.
  *
- * Deno grants permissions before the command line names files and scripts
- * (`build/permissions.ts`). An agent without them drops these rights, and an attacker who
- * takes it over cannot use them. Deno can drop the permission for all files, but not for
- * all except one.
+ * Deno grants permissions before the command line names any files or scripts
+ * (`build/permissions.ts`). An agent whose settings do not need a permission
+ * drops it, so an attacker who takes over the process cannot use it. Deno can
+ * drop the permission for all files, but not for all files except one.
  */
 
 import type { PlainSettings } from "../lib/agent/config/agent_settings.ts";
@@ -12,7 +12,10 @@ import { isSocket, SETTINGS } from "../lib/agent/config/table.ts";
 import { type Scheme, schemeOf } from "../lib/net/seed_scheme.ts";
 import type { Permission } from "./terminal.ts";
 
-/** Seeds are asked for as long as the agent runs. */
+/**
+ * The permissions of seed providers. They are kept because seeds are resolved
+ * again while the agent runs.
+ */
 const SEED_NEEDS: Partial<Record<Scheme, readonly Permission[]>> = {
   file: ["read"],
   k8s: ["read", "env"],
@@ -24,13 +27,13 @@ export function agentNeeds(
   { hasConfigFiles, isInit }: {
     /** A reload reads these files, which may then name scripts, plug-ins and other seeds. */
     readonly hasConfigFiles: boolean;
-    /** As process 1, the agent asks all other processes to end when it ends. */
+    /** As process 1, the agent signals all other processes when it exits. */
     readonly isInit: boolean;
   },
 ): readonly Permission[] {
   // A reload also reads the name and the interfaces of the machine.
   const needs: Permission[] = ["sys"];
-  // Plug-ins write files, and seeds from Kubernetes are found by variables.
+  // Plug-ins write files, and Kubernetes seeds read environment variables.
   if (hasConfigFiles) needs.push("read", "write", "run", "env");
   // Sending a signal counts as running a program.
   if (isInit) needs.push("run");

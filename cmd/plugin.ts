@@ -1,6 +1,6 @@
 /**
- * `serf plugin`: keeps other programs in step with the cluster. Each action is in
- * `plugin/`.
+ * `serf plugin`: manages plug-ins, which keep other programs in sync with the
+ * cluster. The actions are implemented in `plugin/`.
  */
 
 import { type Action, runByName } from "./actions.ts";
@@ -65,14 +65,14 @@ export const command: Command = agentCommand({
   help: `plugin ${Object.keys(ACTIONS).join("|")} [name] [options]
     Keeps other programs, such as load balancers, in step with the cluster.
 
-      list             the kinds of plug-ins that there are
+      list             the available kinds of plug-ins
       show KIND        its options, and what the other program needs
       install KIND     configures one and reloads the agent
-      remove NAME      the opposite; the other program keeps what it has
+      remove NAME      removes one; the other program keeps its last state
       status [NAME]    whether each is in step, its last change and error
       render NAME      what it would write now, or KIND with -set
-      release NAME     uses a list that was held because many members failed
-      new NAME         writes a template, or a script, to begin with
+      release NAME     applies changes that were held as many members failed
+      new NAME         writes a starter template or script
     $ serf plugin show haproxy
     $ serf plugin install haproxy -where=role=web -set=backend=web`,
   flags: FLAGS,

@@ -1,8 +1,8 @@
 /**
- * Tells a person how long a request will still take, once it has taken two seconds.
+ * Shows a countdown on the terminal once a request has taken two seconds.
  *
- * The time is that of the slowest case: members that do not answer. Most requests end
- * earlier. `Terminal.showTimeLeft` shows the line and takes it away.
+ * The countdown assumes the worst case, in which some members do not answer, so
+ * most requests end earlier. `Terminal.showTimeLeft` draws the line.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
@@ -10,23 +10,33 @@ import { monotonicMs, pause } from "../lib/net/clock.ts";
 import type { RpcMember } from "../lib/control/protocol.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Shorter work needs no line. */
+/** The countdown appears only after this time. */
 const PATIENCE_MS = 2_000;
 const STEP_MS = 1_000;
 
-/** Gossip interval and multiplier of a query's time in the profile lan. */
+/**
+ * The gossip interval times the query timeout multiplier, both of the profile
+ * `lan`.
+ */
 const QUERY_STEP_MS = 200 * 16;
 
+/** The limit that is shown until the real limit is known. */
 const UNKNOWN_LIMIT_MS = 5_000;
 
-/** What a person waits for. */
+/** Describes a wait, for its countdown. */
 export interface Wait {
-  /** A function is called each time that it is shown. */
+  /** The label. A function is called again for each update. */
   readonly what: string | (() => string);
-  /** How long it takes at most, ms; a function is called only when that is shown. */
+  /**
+   * The longest possible duration. A function is called only if the countdown
+   * appears.
+   */
   readonly limitMs: number | (() => Promise<number>);
 }
 
+/**
+ * Runs `work`, and shows a countdown while it runs if the output is a terminal.
+ */
 export async function countDown<Result>(
   terminal: Terminal,
   { what, limitMs }: Wait,
@@ -40,7 +50,8 @@ export async function countDown<Result>(
     let knownMs = UNKNOWN_LIMIT_MS;
     if (typeof limitMs === "number") knownMs = limitMs;
     else {
-      // If the agent does not tell the limit, the work fails too, and says why.
+      // Ignore errors: if the agent cannot answer this, the work also fails and
+      // reports why.
       limitMs().then((ms) => knownMs = ms).catch(() => {});
     }
     while (!over.signal.aborted) {
@@ -49,7 +60,7 @@ export async function countDown<Result>(
       await pause(STEP_MS, over.signal);
     }
   };
-  // A terminal that is gone does not stop the work.
+  // A closed terminal must not stop the work.
   show().catch(() => {});
   try {
     return await work();
@@ -60,8 +71,9 @@ export async function countDown<Result>(
 }
 
 /**
- * How long a query takes that has no time of its own, ms, with the profile lan: the agent
- * waits longer the more members there are. See `lib/serf/query/running_query.ts`.
+ * Estimates the default timeout of a query with the profile `lan`. It grows
+ * with the logarithm of the cluster size; see
+ * `lib/serf/query/running_query.ts`.
  */
 export async function queryLimitMs(
   client: Pick<RpcClient, "stats">,
@@ -70,7 +82,10 @@ export async function queryLimitMs(
   return QUERY_STEP_MS * Math.max(1, Math.ceil(Math.log10(live + 1)));
 }
 
-/** The member that an agent is; `undefined` if the token may not ask. */
+/**
+ * Returns the agent's own member, or `undefined` if the request fails, as with
+ * a restricted token.
+ */
 export async function ownMember(
   client: RpcClient,
 ): Promise<RpcMember | undefined> {
@@ -82,7 +97,10 @@ export async function ownMember(
   }
 }
 
-/** How many live members the agent knows; `undefined` if the token may not ask. */
+/**
+ * Returns the number of live members, or `undefined` if the request fails, as
+ * with a restricted token.
+ */
 export async function liveCount(
   client: Pick<RpcClient, "stats">,
 ): Promise<number | undefined> {
@@ -91,7 +109,7 @@ export async function liveCount(
     const countOf = (name: string) => Number(serf?.get(name) ?? 0);
     return countOf("members") - countOf("failed") - countOf("left");
   } catch {
-    // The requests of the command itself report other errors.
+    // The command's own requests will report any other error.
     return undefined;
   }
 }

@@ -33,8 +33,8 @@ export const command: Command = agentCommand({
     answers can come. An answer may have about 950 bytes, and a handler that
     fails or prints nothing sends none.
 
-    For scripts, use -results: it tells how the handlers of each member have
-    ended, takes 64 KiB of output from each, and exits with 1 unless all have
+    For scripts, use -results: it reports how the handlers ended on each
+    member, takes 64 KiB of output from each, and exits with 1 unless all have
     succeeded. All members run at the same time; 'serf rollout' goes in waves.
     $ serf query load
     $ serf query -results -tag 'role=^web$' restart`,
@@ -149,6 +149,7 @@ export class Answers {
     private readonly isJson: boolean,
   ) {}
 
+  /** Prints a text, unless the format is JSON. */
   tell(text: string): void {
     if (!this.isJson) this.terminal.out(text);
   }
@@ -165,7 +166,8 @@ export class Answers {
     this.#count++;
     if (this.isJson) return;
     this.tell(`Response from '${from}': `);
-    // Further lines are indented for people, who could take them for those of another member.
+    // Indent further lines, so that they cannot be mistaken for another
+    // member's response.
     if (this.terminal.isTerminal) {
       this.tell(text.replace(/\n$/, "").replaceAll("\n", "\n    "));
     } else {
@@ -176,13 +178,17 @@ export class Answers {
     this.tell("\n");
   }
 
-  /** @param hasAcks whether members were asked for them */
+  /**
+   * Prints the totals, or the JSON document.
+   *
+   * @param hasAcks whether the query requested acks
+   */
   end(hasAcks: boolean): void {
     if (hasAcks) this.tell(`Total Acks: ${this.#acks.length}\n`);
     this.tell(`Total Responses: ${this.#count}\n`);
     if (!this.isJson) return;
     const document = {
-      // Go writes a list that was never filled as null.
+      // Go encodes a nil slice as null.
       Acks: this.#acks.length > 0 ? this.#acks : null,
       Responses: this.#answers,
     };

@@ -14,11 +14,14 @@ import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
 
 const INDENT = "    ";
-/** Room for `999ms`, so that the columns are the same in most runs. */
+/** Wide enough for `999ms`, so that the columns are the same in most runs. */
 const TIME_WIDTH_MIN = 5;
 const DAY_MS = 86_400_000;
 
-/** Sends the query, and prints the results. After Ctrl-C it prints those that have come. */
+/**
+ * Sends the query and prints the results. After Ctrl-C it prints the results
+ * received so far.
+ */
 export async function askForResults(
   call: Pick<AgentCall, "conclude" | "countDown" | "terminal">,
   client: RpcClient,
@@ -49,8 +52,9 @@ export async function askForResults(
 }
 
 /**
- * A row for each member, and a summary. An output of one line stands in the row. All else is
- * indented below it, so that no output can look like the row of another member.
+ * Renders one row for each member, and a summary. A single line of output is
+ * shown in the row. Longer output is indented below it, so that it cannot
+ * imitate another member's row.
  */
 export function renderResults(
   results: readonly MemberResult[],
@@ -84,7 +88,9 @@ function summaryOf(results: readonly MemberResult[]): string {
   return `${succeeded.length} of ${results.length} succeeded`;
 }
 
-/** What follows the time in the row of a member, and the lines below the row. */
+/**
+ * Returns the remark at the end of a member's row, and the lines below the row.
+ */
 function detailsOf(
   result: MemberResult,
   now: Date,
@@ -94,7 +100,7 @@ function detailsOf(
     const time = timeText(new Date(failedSinceMs), now);
     return { remark: `failed since ${time}`, below: [] };
   }
-  // The state says it all.
+  // This state needs no explanation.
   if (state === "no-handler") return { remark: "", below: [] };
   const output = linesOf(result.output);
   const stderr = linesOf(result.stderr);
@@ -104,7 +110,8 @@ function detailsOf(
     ...stderr.map((line) => `stderr: ${line}`),
   ];
   if (state !== "ok") {
-    // The reason of a failure ends with the last line that the handler has printed.
+    // The error already ends with the handler's last line, so do not repeat a
+    // single line.
     const [only] = [...output, ...stderr];
     const isRepeated = all.length === 1 && only !== undefined &&
       error.endsWith(only);
@@ -119,7 +126,10 @@ function linesOf(text: string): string[] {
   return text === "" ? [] : text.replace(/\r?\n$/, "").split(/\r?\n/);
 }
 
-/** The local time of day, with the date if that is a day or more ago. */
+/**
+ * Formats the local time of day, and adds the date if the time is at least a
+ * day ago.
+ */
 function timeText(time: Date, now: Date): string {
   const twoDigits = (number: number) => `${number}`.padStart(2, "0");
   const clock = [time.getHours(), time.getMinutes()].map(twoDigits).join(":");

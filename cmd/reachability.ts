@@ -7,7 +7,7 @@ import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 import { untilInterrupted } from "./watch.ts";
 
-/** Asks for an ack and nothing else. */
+/** An internal query that members only acknowledge. */
 const PING_QUERY = "_serf_ping";
 
 const TROUBLESHOOTING = `
@@ -96,9 +96,11 @@ export function timesText(queryMs: number, lastAckMs: number): string {
 }
 
 /**
- * As many acks as live members count as success, as in the original, whoever sent them.
+ * Renders the verdict. As in HashiCorp's Serf, the test succeeds if the number
+ * of acks equals the number of live members, regardless of who sent them.
  *
- * @param found sorted names: of the members that are alive, and of those that acked
+ * @param found the sorted names of the live members and of the members that
+ *   acked
  */
 export function verdictText(
   { live, acks, hasDuplicates }: {

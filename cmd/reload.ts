@@ -1,4 +1,7 @@
-/** `serf reload`: lets an agent read its configuration again, and says what has changed. */
+/**
+ * `serf reload`: makes an agent read its configuration again, and reports what
+ * has changed.
+ */
 
 import { strangerText } from "../lib/agent/other_agent.ts";
 import {
@@ -12,23 +15,26 @@ import type { Rendering } from "./format.ts";
 import { AGENT_CHOICE } from "./late_flags.ts";
 
 const COMPLAINT = "Error reloading";
-/** The agent reads its files for at most 10 s, and tells others its tags for 5 s. */
+/**
+ * The agent reads its files for at most 10 s, and then broadcasts its tags for
+ * at most 5 s.
+ */
 const LIMIT_MS = 15_000;
 
 export const command: Command = agentCommand({
   help: `reload [options]
-    Reloads the configuration of a running agent, as SIGHUP does, and says
-    what has changed and what needs a restart. It exits with 1 if the
-    configuration has a mistake, which changes nothing, if something could not
-    be put in force, or if a setting that decides who can use the agent needs
-    a restart. If the agent has tokens, this needs one with the right admin.
+    Reloads the configuration of a running agent, as SIGHUP does, and reports
+    what has changed and what needs a restart. Exits with 1 if the configuration
+    is invalid (then nothing changes), if a setting could not be applied, or if
+    a setting that controls access needs a restart. If the agent has tokens,
+    this command needs a token with the right admin.
     $ serf reload`,
   flags: {
     "pid": integerFlag(`pid=PID
-      Process of the agent. If the agent cannot be asked,
-      for example because it wants a token, this process
-      gets a SIGHUP, and its log says what has changed.
-      No other program gets one.`),
+      Process id of the agent. If the request is refused, for
+      example without a token, this process gets a SIGHUP,
+      and its log says what has changed. A process that is
+      not an agent gets no signal.`),
   },
   refusesLate: AGENT_CHOICE,
 
@@ -59,7 +65,8 @@ export const command: Command = agentCommand({
         } catch (error) {
           const { message } = error as Error;
           const isUnknown = message === RpcErrorText.unsupportedCommand;
-          // The agent would do it for somebody else, or later.
+          // These refusals concern only this request; a signal would still
+          // work.
           const isRefusal = message === RpcErrorText.stillJoining ||
             isTokenRefusal(message);
           if (pid > 0 && (isUnknown || isRefusal)) return sendSignal(message);

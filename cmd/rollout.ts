@@ -1,8 +1,9 @@
 /**
- * `serf rollout`: deploys to the members of a cluster, some at a time.
+ * `serf rollout`: deploys to the members of a cluster in waves.
  *
- * Not for: how a rollout goes (`lib/operator/steering.ts`), and the part of the members
- * (`lib/parts/rollout/rollout.ts`).
+ * This file handles flags and results. The rollout itself is run by
+ * `lib/operator/steering.ts`, and the members' side is in
+ * `lib/parts/rollout/rollout.ts`.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
@@ -50,25 +51,26 @@ const FLAGS = {
     given several times, and then all of them must match.`),
   "batch": textFlag(
     `
-    Members that go together: a number, or a share such as
-    1/3.`,
+    How many members are in one wave: a number, or a
+    fraction such as 1/3.`,
     "1",
   ),
   "canary": textFlag(`canary=NODE
-    The member that goes first, alone. If it fails, all stops.`),
+    The member that goes first, alone. If it fails, the
+    rollout stops.`),
   "max-failed": integerFlag(
     "How many members may fail before no further wave begins.",
   ),
   "drain": booleanFlag(`
-    Drain each member before its handlers run, and end that
-    after they and its checks have succeeded. A member that
-    was drained by 'serf drain' stays so.`),
+    Drain each member before its handlers run, until they
+    and its checks have succeeded. A member that was drained
+    by 'serf drain' stays drained.`),
   "force": booleanFlag(`
     Run the waves as planned, even if one leaves no server.
     Without -drain, also accept checks that fail afterwards.`),
   "drain-wait": durationFlag(
     `drain-wait=5s
-    How long a drained member finishes its work.`,
+    Time for a drained member to finish open requests.`,
     5_000,
   ),
   "settle": durationFlag(
@@ -80,19 +82,19 @@ const FLAGS = {
   "timeout": durationFlag(
     `timeout=10m
     How long the handlers and checks of a member may take.
-    After that they go on, but the member counts as unknown.`,
+    After that they keep running, but the result is unknown.`,
     600_000,
   ),
   "resume": booleanFlag(`
-    Continue a rollout that has stopped, as it was begun.
+    Continue a rollout that has stopped, with its own options.
     No member is deployed twice.`),
   "retry": booleanFlag(`
     With -resume, also run the members again that failed, or
     whose agents have restarted since.`),
   "abort": booleanFlag(`
-    End all rollouts of <name>, whoever has begun them.
+    End all rollouts of <name>, whoever started them.
     Handlers that still run are killed, and their members
-    have failed.`),
+    count as failed.`),
   "status": booleanFlag("Only show how the last rollout went."),
 };
 
@@ -128,7 +130,8 @@ export const command: Command = agentCommand({
     const others = call.flagsBeside(["status", "abort", "resume", "retry"])
       .filter((flag) => flag !== "force" || mode !== "resume");
     if (mode !== undefined && others.length > 0) {
-      // Scripts repeat the call with -resume.
+      // This is only a warning, because scripts repeat the original command
+      // line with -resume added.
       const names = others.map((name) => `-${name}`).join(", ");
       terminal.err(
         `Ignoring ${names}: -${mode} is about the rollout as it was begun.\n`,
@@ -167,7 +170,11 @@ export const command: Command = agentCommand({
   },
 });
 
-/** @throws {SyntaxError} for a batch that cannot be read */
+/**
+ * Builds the plan of a new rollout from the flags.
+ *
+ * @throws {SyntaxError} if `-batch` or `-max-failed` is invalid
+ */
 function planOf(
   name: string,
   payload: string,
@@ -190,6 +197,7 @@ function planOf(
   };
 }
 
+/** Starts or resumes a rollout, and prints its report. */
 async function deploy(
   call: Call,
   client: RpcClient,
@@ -197,7 +205,8 @@ async function deploy(
   task: Task,
 ): Promise<number> {
   let push: PushEnd | undefined;
-  // As in `serf config push`, members that cannot try a file have no part in its waves.
+  // When a staged push is resumed, members that cannot try a file are left out
+  // of the waves, as in `serf config push`.
   const pushedName = task.kind === "resume" ? pushedNameOf(name) : undefined;
   const able = pushedName === undefined
     ? undefined
@@ -211,7 +220,8 @@ async function deploy(
     call,
     new ClientCluster(client, name, able),
     task,
-    // The waves of `serf config push` only try the file.
+    // The waves of a staged push only try the file, so the real push still has
+    // to follow.
     async (plan) => {
       if (pushedNameOf(plan.name) === undefined) return;
       const { pushTried } = await import("./config/push.ts");
@@ -239,7 +249,12 @@ async function deploy(
   }, error);
 }
 
-/** @throws {RolloutError} if a member cannot be reached */
+/**
+ * Aborts all rollouts with this name. The exit code is 1 if a member is still
+ * busy.
+ *
+ * @throws {RolloutError} if a member cannot be reached
+ */
 async function abort(
   call: Call,
   cluster: RolloutCluster,
@@ -253,7 +268,11 @@ async function abort(
   return namesIn(members, "draining", "running").length > 0 ? 1 : 0;
 }
 
-/** @throws {RolloutError} if no member remembers a rollout */
+/**
+ * Prints the state of the last rollout.
+ *
+ * @throws {RolloutError} if no member remembers a rollout
+ */
 async function showStatus(
   call: Call,
   cluster: RolloutCluster,

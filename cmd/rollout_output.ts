@@ -1,4 +1,6 @@
-/** Shows a rollout: as it happens, and as a report at the end. */
+/**
+ * Prints the progress of a rollout while it runs, and its report at the end.
+ */
 
 import { formatDuration } from "../lib/kit/duration.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
@@ -27,16 +29,17 @@ import { untilInterrupted } from "./watch.ts";
 
 /** Moves to the start of the line and clears it. */
 const CLEAR_LINE = "\r\x1b[2K";
-/** Waves with more members are shown by their number. */
+/** For larger waves, only the number of members is shown. */
 const NAMES_MAX = 5;
 
 type Members = Rollout["members"];
 
 /**
- * Runs a rollout until it ends or the user interrupts it, and shows how it goes.
+ * Runs a rollout until it ends or the user interrupts it, and prints its
+ * progress.
  *
- * @param conclude see `Steering.run`
- * @returns `error`: why it has stopped, if it has
+ * @param conclude is called after the last wave; see `Steering.run`
+ * @returns the final state, and `error` if the rollout stopped early
  */
 export async function steer(
   { terminal, values }: AgentCall,
@@ -67,7 +70,10 @@ export async function steer(
   }
 }
 
-/** Prints a line for each member that has ended, and on a terminal how many are at work. */
+/**
+ * Prints a line for each member that has finished. On a terminal, a status line
+ * counts the members of the wave that are still busy.
+ */
 class LiveScreen implements RolloutScreen {
   #members: Members = new Map();
   #wave: readonly string[] = [];
@@ -141,9 +147,10 @@ class LiveScreen implements RolloutScreen {
 }
 
 /**
- * `7 ok, 1 failed, 2 waiting`.
+ * Counts the members by state: `7 ok, 1 failed, 2 waiting`.
  *
- * @param gone further members, which are no longer in the cluster
+ * @param gone the number of additional members that are no longer in the
+ *   cluster
  */
 export function countsText(members: Members, gone = 0): string {
   const groups = Map.groupBy(members.values(), ({ state }) => state);
@@ -151,7 +158,11 @@ export function countsText(members: Members, gone = 0): string {
   return [...counts, ...(gone > 0 ? [`${gone} gone`] : [])].join(", ");
 }
 
-/** All members with their states, after a title. @param gone as in `countsText` */
+/**
+ * Renders a title and a table of all members with their states.
+ *
+ * @param gone as in `countsText`
+ */
 export function statusText(title: string, members: Members, gone = 0): string {
   const rows = [...members].map(([node, { state, text }]) =>
     text ? [node, state, text] : [node, state]
@@ -162,7 +173,8 @@ export function statusText(title: string, members: Members, gone = 0): string {
 }
 
 /**
- * How to go on with a rollout that has stopped; empty if nothing is left to do.
+ * Returns the commands that continue a stopped rollout, or an empty string if
+ * nothing is left to do.
  */
 export function adviceText(
   rollout: Rollout,
@@ -192,7 +204,10 @@ export function adviceText(
 
 type Absences = Pick<Steering, "missed" | "unconfirmed">;
 
-/** How a rollout has ended that has not stopped. */
+/**
+ * Returns "Done" for a completed rollout, and names any members that were
+ * absent.
+ */
 export function doneText({ missed, unconfirmed }: Absences): string {
   const names = (members: Absences["missed"]) => shortList([...members.keys()]);
   const gaps = [
@@ -202,7 +217,10 @@ export function doneText({ missed, unconfirmed }: Absences): string {
   return gaps.length === 0 ? "Done" : `Done, but ${gaps.join(", and ")}`;
 }
 
-/** Names the members that a rollout has not reached; empty if there are none. */
+/**
+ * Lists the members that a rollout has not reached. Returns an empty string if
+ * there are none.
+ */
 export function absenceText(
   { plan }: Rollout,
   { missed, unconfirmed }: Absences,
@@ -230,7 +248,11 @@ export function absenceJson(
   return { away: listOf(missed), unconfirmed: listOf(unconfirmed) };
 }
 
-/** @param error why it has stopped; absent if it has not */
+/**
+ * Builds the JSON report of a rollout.
+ *
+ * @param error why the rollout stopped early, or `null`
+ */
 export function reportJson(
   { id, plan: { name, payload }, members, gone }: Rollout,
   error: string | null = null,

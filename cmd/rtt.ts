@@ -25,7 +25,7 @@ export const command: Command = agentCommand({
     $ serf rtt web1 web2`,
   takesArguments: true,
 
-  // The names are counted once the agent is reached, as in the original.
+  // As in HashiCorp's Serf, the arguments are checked only after connecting.
   run: (call) =>
     call.withClient("Error getting coordinates", async (client) => {
       const [first, second] = call.positionals;
@@ -60,19 +60,19 @@ export const command: Command = agentCommand({
     }),
 });
 
-/** @param rttNs whole nanoseconds */
+/** Formats the result. `rttNs` is in whole nanoseconds. */
 export function rttText(first: string, second: string, rttNs: number): string {
   const ms = threeDecimals(secondsOf(rttNs) * 1_000);
   return `Estimated ${oneLine(`${first} <-> ${second}`)} rtt: ${ms} ms\n`;
 }
 
 /**
- * A number as Go's `%.3f` writes it: a value exactly in the middle between two
- * results is rounded to the even one, while `toFixed` rounds it up.
+ * Formats a number like Go's `%.3f`, which rounds ties to even, whereas
+ * `toFixed` rounds them up.
  */
 function threeDecimals(value: number): string {
-  // The middles are odd multiples of 1/2000. Since 2000 is 16 times 125, those
-  // among them that a double holds exactly are the odd multiples of 1/16.
+  // Ties are odd multiples of 1/2000. Since 2000 is 16 times 125, the only ties
+  // that a double represents exactly are the odd multiples of 1/16.
   const isMiddle = Number.isInteger(value * 16) && value * 16 % 2 !== 0;
   if (!isMiddle) return value.toFixed(3);
   const below = Math.floor(value * 1_000);

@@ -1,16 +1,16 @@
-/** `serf seeds`: where an agent looks for members, and whom it finds there. */
+/** `serf seeds`: shows an agent's seeds, and the members at their addresses. */
 
 import type { RpcSeed, RpcSeedsReport } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { renderColumns } from "./format.ts";
 
-/** The usual patience of a resolver whose name server does not answer. */
+/** The usual timeout of a resolver whose name server does not answer. */
 const RESOLVING_MS_MAX = 10_000;
 
 export const command: Command = agentCommand({
   help: `seeds [options]
-    Shows the seeds of a running agent, the addresses that each of them
-    stands for now, and the member at each address. Exits with 2 when fewer
+    Shows the seeds of a running agent, the addresses that each seed currently
+    resolves to, and the member at each address. Exits with 2 when fewer
     members are alive than the agent expects.
     $ serf seeds`,
   run: (call) =>

@@ -1,8 +1,10 @@
 /**
- * `serf simulate`: estimates how fast news spreads in a cluster of a given size.
+ * `serf simulate`: estimates how fast updates spread in a cluster of a given
+ * size.
  *
- * The cluster runs in this process, in virtual time, with the engine of the agents. The
- * output compares it with the formula of the convergence simulator on Serf's website.
+ * The cluster runs in this process, in virtual time, with the same engine as
+ * real agents. The output compares it with the formula of the convergence
+ * simulator on Serf's website.
  */
 
 import { type CurveNeeds, curveNeeds } from "../lib/sim/runs/curves.ts";
@@ -22,15 +24,18 @@ import { formatFlag } from "./format.ts";
 import { monotonicMs } from "../lib/net/clock.ts";
 import { simulationJson, simulationText } from "./simulate_output.ts";
 
-/** A shorter simulation does not tell how long it takes, ms. */
+/** The countdown appears only after this time. */
 const PATIENCE_MS = 2_000;
 /** Larger clusters need more memory than most machines have. */
 const NODES_MAX = 10_000;
 const NODES_MIN = 3;
-/** What longer simulations need is said beforehand, s. */
+/**
+ * A simulation that is expected to take this long prints its estimated time and
+ * memory first.
+ */
 const LONG_SECONDS = 30;
 
-/** A fraction, at least 0 and below 1. */
+/** Returns a flag for a fraction that is at least 0 and below 1. */
 function shareFlag(help: string): Flag<number> {
   return {
     kind: "value",
@@ -53,13 +58,13 @@ const FLAGS = {
     is sent. With 0 it is sent in a healthy cluster, and
     2% of the nodes (20 at most) crash afterwards.`),
   "fanout": integerFlag(`fanout=3
-    Nodes told per gossip round, instead of the profile's.`),
+    Gossip targets per round, instead of the profile's.`),
   "format": formatFlag(),
   "interval": durationFlag(`interval=200ms
     Time between gossip rounds, instead of the profile's.`),
   "latency": durationFlag(
     `latency=1ms
-    The least time that a packet takes. A random time of up
+    Minimum latency of a packet. A random time of up
     to the same length is added.`,
     1,
   ),
@@ -88,7 +93,7 @@ export const command: Command = agentCommand({
     For comparison it shows the formula of the convergence simulator on
     Serf's website, which covers only gossip.
 
-    A quiet node gossips news at once. The event in a busy cluster is sent
+    A quiet node gossips updates immediately. The event in a busy cluster is sent
     while all nodes gossip, and waits for the next round at each node.
 
     Nothing is sent, and no agent is needed. The exit code is 1 when some
@@ -163,6 +168,7 @@ export const command: Command = agentCommand({
   },
 });
 
+/** Returns an error message if the flags or arguments are invalid. */
 function complaintAbout(
   settings: Settings,
   positionals: readonly string[],
@@ -194,7 +200,10 @@ function gigabytes(bytes: number): string {
   return `${(bytes / 1e9).toFixed(1)} GB`;
 }
 
-/** Said beforehand, since the process would end only after long work. */
+/**
+ * Returns an error message if the simulation would exceed the heap limit.
+ * Without this check, the process would crash only after a long time.
+ */
 export function complaintAboutMemory(
   nodes: number,
   needs: CurveNeeds,

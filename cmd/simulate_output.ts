@@ -21,15 +21,20 @@ export interface Simulated {
   readonly seed: number;
 }
 
-/** Most rows of a curve in the text. */
+/** The maximum number of rows of a curve in the text output. */
 const ROWS_MAX = 24;
-/** Width of the bar for all nodes. */
+/** The width of the bar at 100 %. */
 const BAR_WIDTH = 30;
-/** The formula never reaches all nodes; the original stops at this share. */
+/**
+ * The formula never reaches all nodes. The simulator on Serf's website stops at
+ * this share.
+ */
 export const MODEL_ALL = 0.9999;
 const SHARES = [0.5, 0.9, 0.99, 1] as const;
 
-/** How news spreads, as measured or by the formula. */
+/**
+ * How an update spreads over time, either measured or predicted by the formula.
+ */
 interface Spread {
   reachedMs(share: number): number | undefined;
   shareAt(ms: number): number;
@@ -56,9 +61,10 @@ export function simulationText(
 ): string {
   const { nodes, loss, failed, fanout, intervalMs } = model;
   const { crashed, quiet, falseFailures } = report;
-  const [join, event, busy, failure] = [
-    ...[report.join, report.event, report.busyEvent, report.failure],
-  ].map(measured) as [Spread, Spread, Spread, Spread];
+  const join = measured(report.join);
+  const event = measured(report.event);
+  const busy = measured(report.busyEvent);
+  const failure = measured(report.failure);
   const formula = byFormula(model);
   const times = (name: string, { reachedMs }: Spread) =>
     name.padEnd(18) +
@@ -94,7 +100,7 @@ ${
 
    time   failure
 ${
-    // Nothing happens for a long time, for which one row is enough.
+    // Show only one row for the time before the first detection.
     seconds.filter((_, i) => (seconds[i + 1] ?? Infinity) >= firstMs)
       .map((ms) => row(ms, [failure], failure)).join("\n")}
 
@@ -106,7 +112,10 @@ Live nodes called failed: ${falseFailures}
 `;
 }
 
-/** The shares at one time, and a bar for one of them. */
+/**
+ * Renders the share of each curve at one time, and a bar for the curve
+ * `barred`.
+ */
 function row(ms: number, spreads: readonly Spread[], barred: Spread): string {
   const shares = spreads.map((each) =>
     percentText(each.shareAt(ms), 1).padStart(10)
@@ -115,7 +124,10 @@ function row(ms: number, spreads: readonly Spread[], barred: Spread): string {
   return `${timeText(ms).padStart(7)}${shares.join("")}  ${bar}`.trimEnd();
 }
 
-/** Times from 0 to at least the end, at most `ROWS_MAX` steps. */
+/**
+ * Returns evenly spaced times from 0 to at least `endMs`, in at most `ROWS_MAX`
+ * steps.
+ */
 function stepsMs(endMs: number, stepMs: number): number[] {
   const steps = Math.ceil(endMs / stepMs);
   const stride = Math.max(1, Math.ceil(steps / ROWS_MAX));
@@ -131,7 +143,10 @@ function percentText(share: number, digits = 0): string {
   return `${(100 * share).toFixed(digits)}%`;
 }
 
-/** The result for programs. Times are milliseconds, shares are from 0 to 1. */
+/**
+ * Builds the JSON result. Times are in milliseconds, and shares range from 0 to
+ * 1.
+ */
 export function simulationJson(
   { profile, seed }: Simulated,
   model: GossipModel,

@@ -1,10 +1,10 @@
 /**
- * The curves of `serf simulate` as a picture (SVG): the share of nodes that know of a
- * piece of news, over time. The axis of time is logarithmic, because an event takes
- * milliseconds and a failure seconds.
+ * Draws the curves of `serf simulate` as SVG: the share of nodes that have
+ * received an update, over time. The time axis is logarithmic, because an event
+ * takes milliseconds and a failure seconds.
  *
- * The curves differ in colour and in their dashes, and the picture follows the reader's
- * choice of a light or dark screen.
+ * The curves differ in both colour and dash pattern, and the picture follows
+ * the reader's light or dark theme.
  */
 
 import type { Curve, CurveReport } from "../lib/sim/runs/curves.ts";
@@ -21,11 +21,14 @@ const LEFT = 60;
 const RIGHT = WIDTH - 20;
 const TOP = 70;
 const BOTTOM = HEIGHT - 50;
-/** The axis begins here, ms. News is never faster. */
+/** The start of the time axis. No update arrives sooner. */
 const FROM_MS = 1;
 const MODEL_STEPS = 100;
 
-/** On a light and on a dark screen, and the dashes. */
+/**
+ * For each curve: its colour in the light theme, its colour in the dark theme,
+ * and its dash pattern.
+ */
 const STYLES = [
   ["#1f6feb", "#58a6ff", "none"],
   ["#bc4c00", "#f0883e", "8 3"],
@@ -36,7 +39,7 @@ const STYLES = [
 
 type Point = readonly [ms: number, share: number];
 
-/** @param title what was simulated, in a line */
+/** Returns the SVG document. `title` describes the simulation in one line. */
 export function simulationPlot(
   title: string,
   model: GossipModel,
@@ -102,7 +105,7 @@ ${text((LEFT + RIGHT) / 2, HEIGHT - 12, "time until nodes know")}
 `;
 }
 
-/** A step for each node that learns of the news. */
+/** Returns a staircase with one step for each node that receives the update. */
 function pointsOf({ timesMs, of }: Curve): Point[] {
   return timesMs.flatMap((ms, i) =>
     [i, i + 1].map((count): Point => [ms, count / of])

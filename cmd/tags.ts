@@ -8,7 +8,7 @@ import { formatFlag } from "./format.ts";
 import { AGENT_CHOICE } from "./late_flags.ts";
 import { ownMember } from "./progress.ts";
 
-/** Longest wait for another member to know the change, ms. */
+/** The longest time that the agent waits for the change to be broadcast. */
 const CHANGE_MS_MAX = 5_000;
 
 export const command: Command = agentCommand({
@@ -36,7 +36,7 @@ export const command: Command = agentCommand({
     return await call.withClient("Error setting tags", async (client) => {
       const set = parsePairs(given);
       const isDraining = isYes(set.get("drain"));
-      // Loaded here, because few changes of tags are about a drain.
+      // Loaded on demand, because most tag changes do not concern a drain.
       const drain = isDraining || deleted.includes("drain")
         ? await import("../lib/operator/drain.ts")
         : undefined;
@@ -63,13 +63,12 @@ export const command: Command = agentCommand({
         call.terminal.err(`${doubt}.\n`);
       }
       if (drain !== undefined) {
-        // A token for tags need not allow to read.
+        // A token that may change tags may lack the right to read.
         const report = await drain.ownDrainReport(client).catch(() =>
           undefined
         );
-        for (
-          const warning of report ? drain.drainWarnings(report, isDraining) : []
-        ) {
+        const warnings = report ? drain.drainWarnings(report, isDraining) : [];
+        for (const warning of warnings) {
           call.terminal.err(`Warning: ${warning}.\n`);
         }
       }
@@ -77,7 +76,8 @@ export const command: Command = agentCommand({
         text: "Successfully updated agent tags\n",
         json: {
           set,
-          // A tag that was deleted and set was set.
+          // Deletions are applied first, so a tag that is in both lists ends up
+          // set.
           deleted: [...new Set(deleted)].filter((key) => !set.has(key)),
         },
       });

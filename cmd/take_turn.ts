@@ -1,21 +1,28 @@
-/** Lets commands that change the same file or folder run one after another. */
+/**
+ * Serialises commands that change the same file or directory, with a lock file.
+ */
 
 import { takeLock } from "../lib/net/disk/file_lock.ts";
 
-/** Longest wait for other commands, ms. Each of them may wait for a reload of the agent. */
+/**
+ * The longest wait for the lock. It is generous, since each holder may wait for
+ * a reload of the agent.
+ */
 const WAIT_MS = 60_000;
 
+/** Releases the lock when it is disposed. */
 export interface Turn extends AsyncDisposable {
-  /** Why other commands are not kept out; absent if they are. */
+  /** Why the lock could not be created. It is absent if we hold the lock. */
   readonly doubt?: string;
 }
 
 /**
- * Waits until no other command has the lock. Where no lock can be made, the command goes on:
- * its own write says best what is wrong, or succeeds in a folder that it cannot change.
+ * Waits for the lock and takes it. If the lock file cannot be created, the
+ * command continues without it: its own write will either fail with a clearer
+ * error, or succeed because only the directory is read-only.
  *
- * @param what the file or folder, for the message
- * @throws {Error} if the wait is too long
+ * @param what the file or directory, for the error message
+ * @throws {Error} if another command still holds the lock after `WAIT_MS`
  */
 export async function takeTurn(lockPath: string, what: string): Promise<Turn> {
   const holder = `another command (process ${Deno.pid})`;

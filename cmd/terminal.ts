@@ -1,11 +1,11 @@
 /**
- * The process as a command sees it: two output streams, the environment, Ctrl-C, and
- * the permissions that it still has.
+ * Gives a command access to its process: the two output streams, the
+ * environment, Ctrl-C, and Deno's permissions.
  *
- * Output is written synchronously, so that nothing is lost when the process ends right
- * after it. When its reader has gone away (`serf members | head -1`), the process ends
- * silently, as the broken-pipe signal would end it. An agent must not depend on its
- * reader, so its output is queued (`output_queue.ts`).
+ * Output is written synchronously, so nothing is lost if the process exits
+ * right afterwards. If the reader has gone away (`serf members | head -1`), the
+ * process exits silently, as it would on SIGPIPE. An agent must not depend on
+ * its reader, so its output is queued (`output_queue.ts`).
  */
 
 import { utf8Text } from "../lib/kit/bytes.ts";
@@ -14,7 +14,7 @@ import { visibleLine, visibleText } from "../lib/kit/visible.ts";
 import { isDebuggerClosing } from "../lib/platform/debugger_guard.ts";
 import type { OutputQueue } from "./output_queue.ts";
 
-/** What a process can give up. It always needs the network. */
+/** The permissions that a process can drop. It always needs the network. */
 const PERMISSIONS = ["read", "write", "run", "sys", "env"] as const;
 
 export type Permission = typeof PERMISSIONS[number];
@@ -32,7 +32,11 @@ export type OpenQueue = (
 ) => OutputQueue;
 
 export interface Environment {
-  /** @throws {NotTextError} when it is not UTF-8 */
+  /**
+   * Returns the value of an environment variable.
+   *
+   * @throws {NotTextError} if the value is not valid UTF-8
+   */
   env(name: string): string | undefined;
 }
 
@@ -42,10 +46,12 @@ export interface TerminalSize {
 }
 
 /**
- * Where a command writes. Strangers cannot control it: control characters in names, tags
- * and answers of other members are made visible, except in a pipe or a file. Line feeds
- * remain, since commands need them for their layout, and keep each name on its line
- * themselves (`oneLine`).
+ * The output and environment of a command.
+ *
+ * Names, tags and responses come from other members, so control characters are
+ * escaped, except when standard output is a pipe or a file. Line feeds are
+ * kept, because commands need them for their layout; a command must escape them
+ * in foreign text itself (`oneLine`).
  */
 export abstract class Terminal implements Environment {
   /** Whether standard output is a terminal, where a person reads it. */
@@ -56,30 +62,33 @@ export abstract class Terminal implements Environment {
     this.control(this.isTerminal ? visibleText(text) : text);
   }
 
-  /** Writes bytes that need not be text to standard output: answers to a query. */
+  /** Writes arbitrary bytes, such as a query response, to standard output. */
   outBytes(bytes: Uint8Array): void {
     if (this.isTerminal) this.out(utf8Text(bytes));
     else this.outRaw(bytes);
   }
 
-  /** Writes to standard error, for people: requested help, complaints about flags, hints. */
+  /** Writes to standard error: requested help, errors in flags, and hints. */
   err(text: string): void {
     this.errRaw(visibleText(text));
   }
 
-  /** Writes our own control sequences to standard output, or what is safe. */
+  /**
+   * Writes to standard output without escaping. Use it only for our own control
+   * sequences and text that is already safe.
+   */
   abstract control(text: string): void;
   protected abstract outRaw(bytes: Uint8Array): void;
   protected abstract errRaw(text: string): void;
 
   abstract env(name: string): string | undefined;
-  /** Only for terminals. */
+  /** Returns the size of the window. Call it only if `isTerminal` is true. */
   abstract size(): TerminalSize;
   /**
-   * Tells a person how long something will still take, on standard error. The next output
-   * replaces the line. Programs never see it: both streams must be terminals.
+   * Shows the remaining time on standard error. The next output replaces the
+   * line. Nothing is shown unless both streams are terminals.
    *
-   * @param leftMs 0 or less if it takes longer than it should
+   * @param leftMs the remaining time; 0 or less if the work is overdue
    */
   abstract showTimeLeft(what: string, leftMs: number): void;
   abstract hideTimeLeft(): void;
@@ -89,12 +98,14 @@ export abstract class Terminal implements Environment {
    * @returns a function that stops listening
    */
   abstract onInterrupt(listener: () => void): () => void;
-  /** Gives up all other permissions, except for the network, until the process ends. */
+  /** Permanently drops all permissions except these and the network. */
   abstract keepOnly(permissions: readonly Permission[]): void;
   /**
-   * Queues all further output. What nobody reads is dropped, and the process continues.
+   * Queues all further output. If the reader is stuck, output is dropped and
+   * the process continues.
    *
-   * @param open makes the queue of a stream; `write` writes to this stream
+   * @param open creates the queue for a stream, given the function that writes
+   *   to it
    */
   abstract queueOutput(open: OpenQueue): void;
 }
@@ -102,18 +113,21 @@ export abstract class Terminal implements Environment {
 /** The code that shells report for a process that SIGPIPE has ended. */
 const BROKEN_PIPE_EXIT_CODE = 141;
 
-/** How long the end of the process waits for queued output to be read, ms. */
+/** How long the process waits at exit for queued output to be written. */
 const FLUSH_LIMIT_MS = 500;
 
 /** Returns to the start of the line and clears it. */
 const CLEAR_LINE = "\r\x1b[K";
-/** The size of a terminal that does not tell it. */
+/** The size that is assumed if the terminal reports none. */
 const SIZE_DEFAULT: TerminalSize = { columns: 80, rows: 24 };
 
 export class ProcessTerminal extends Terminal {
   readonly isTerminal = Deno.stdout.isTerminal();
   readonly #encoder = new TextEncoder();
-  /** Read variables, since they may be needed again once the permission is gone. */
+  /**
+   * Caches the variables that were read, since they may be needed after the
+   * permission is dropped.
+   */
   readonly #variables = new Map<string, string | undefined>();
   #outQueue: OutputQueue | undefined;
   #errQueue: OutputQueue | undefined;
@@ -146,14 +160,15 @@ export class ProcessTerminal extends Terminal {
       try {
         writeWhole(Deno.stderr, this.#encoder.encode(text));
       } catch {
-        // There is no other place to complain, and the command can still do its work.
+        // There is nowhere left to report the error, and the command can still
+        // do its work.
       }
     }
   }
 
   showTimeLeft(what: string, leftMs: number): void {
     if (!this.isTerminal || !Deno.stderr.isTerminal()) return;
-    // A longer line would not be cleared as a whole.
+    // A line that wraps could not be cleared completely.
     const { columns } = this.size();
     this.err(
       cutText(`${visibleLine(what)}, ${timeLeftText(leftMs)}`, columns - 1),
@@ -179,7 +194,8 @@ export class ProcessTerminal extends Terminal {
   keepOnly(permissions: readonly Permission[]): void {
     for (const name of [...PERMISSIONS, "ffi", "import"] as const) {
       if (permissions.some((kept) => kept === name)) continue;
-      // After a slow start. A program that ends soon can keep it.
+      // Disabling the debugger needs this permission and may still be under way
+      // after a slow start. A short-lived command can keep it.
       if (name === "sys" && isDebuggerClosing) continue;
       giveUp(name);
     }
@@ -200,8 +216,9 @@ export class ProcessTerminal extends Terminal {
 }
 
 /**
- * Gives up a permission for good. A program that reads its code from files has a right of
- * its own for them (`build/permissions.ts`), and keeps it: any part can be loaded later.
+ * Drops a permission permanently. A program that loads its code from files has
+ * a separate read permission for them (`build/permissions.ts`). It keeps that
+ * one, because any module may be loaded later.
  */
 function giveUp(name: Deno.PermissionDescriptor["name"]): void {
   if (name === "read") {
@@ -211,7 +228,7 @@ function giveUp(name: Deno.PermissionDescriptor["name"]): void {
   Deno.permissions.revokeSync({ name });
 }
 
-/** `about 40 s left`, `about 3 min left`. */
+/** Formats the remaining time: `about 40 s left`, `about 3 min left`. */
 export function timeLeftText(ms: number): string {
   if (ms <= 0) return "still waiting";
   const seconds = Math.ceil(ms / 1_000);
@@ -242,8 +259,8 @@ function writeWhole(
       if (error instanceof Deno.errors.BrokenPipe) {
         Deno.exit(BROKEN_PIPE_EXIT_CODE);
       }
-      // This includes a full pipe that does not block. It is unknown how much of the
-      // text was written, so another attempt might repeat a part.
+      // This includes a full non-blocking pipe. We cannot know how much was
+      // written, so a retry might duplicate output.
       throw error;
     }
   }

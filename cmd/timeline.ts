@@ -1,4 +1,4 @@
-/** `serf timeline`: the journal of an agent, told for people. */
+/** `serf timeline`: prints an agent's journal as readable lines. */
 
 import { oneLine, shortList, visibleEntry } from "../lib/kit/visible.ts";
 import type { RpcEventPage } from "../lib/control/protocol.ts";
@@ -6,6 +6,7 @@ import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, REACH, reachText, shownTime } from "./events.ts";
 import { textFlag } from "./flags.ts";
 
+/** Parses a line of the audit log; see `docs/access.md`. */
 const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
 
 const MEMBER_TEXTS: Readonly<Record<string, string>> = {
@@ -83,7 +84,7 @@ function whatHappened(record: TimelineRecord): string {
   const type = String(record["type"]);
   const told = MEMBER_TEXTS[type];
   const members = record["members"] as unknown as readonly MemberRecord[];
-  // The disk may have damaged the name of the field.
+  // A record that was damaged on disk may lack the field.
   if (told !== undefined && Array.isArray(members)) {
     const names = shortList(members.map(({ name }) => name));
     const checks = Object.entries(members[0]?.tags ?? {})
@@ -107,7 +108,7 @@ function whatHappened(record: TimelineRecord): string {
   }
 }
 
-/** Tells a line of the log of changes, see `docs/access.md`. */
+/** Rewrites a line of the audit log as a readable sentence. */
 function changeLine(text: string): string {
   const [, token, from, change, result] = CHANGE.exec(text) ?? [];
   if (change === undefined) return `change: ${text}`;

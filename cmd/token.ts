@@ -87,6 +87,7 @@ export const command: Command = agentCommand({
 const RELOAD_HINT =
   "Running agents notice it after a `serf reload`, and not before.\n";
 
+/** Edits the tokens file while holding its lock, and prints the result. */
 async function change(
   call: Call,
   edit: (name: string, values: Values) => Promise<Rendering>,
@@ -178,7 +179,10 @@ async function entriesOf(
   }
 }
 
-/** A time from now, in ms; 0 for never. */
+/**
+ * Returns the flag `-expires`. Its value is the token's lifetime in
+ * milliseconds, or 0 if it never expires.
+ */
 function expiryFlag(): Flag<number> {
   return {
     kind: "value",

@@ -1,8 +1,9 @@
 /**
- * `serf top`: the cluster as one agent sees it, live in a terminal.
+ * `serf top`: shows the cluster live in a terminal, as one agent sees it.
  *
- * Only lines that have changed are written, so it is quiet on a slow connection. There
- * are no colours. If standard output is no terminal, it prints one picture and ends.
+ * Only changed lines are redrawn, so it works well on a slow connection. It
+ * uses no colours. If standard output is not a terminal, it prints one frame
+ * and exits.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
@@ -23,20 +24,25 @@ import type { Terminal, TerminalSize } from "./terminal.ts";
 import { CLEAR, lookUntilInterrupted } from "./watch.ts";
 
 const PAUSE_MS = 2_000;
-/** Round trips that are asked for in one look; the others keep their last value. */
+/**
+ * The maximum number of coordinates that one poll fetches. The others keep
+ * their last value.
+ */
 const ASKED_MAX = 50;
 const ROWS_DEFAULT = 20;
 const ROWS_MAX = 1_000;
-/** What `linesOf` adds to the members, and a row for the cursor. */
+/**
+ * The rows that `linesOf` prints besides the members, plus one for the cursor.
+ */
 const FRAME_ROWS = 6;
-/** What needs attention comes first. */
+/** The sort order of statuses: the ones that need attention come first. */
 const STATUSES: readonly string[] = ["failed", "leaving", "alive", "left"];
 
 export const command: Command = agentCommand({
   help: `top [options]
     Shows the cluster live: members by status and round trip, events and queries
     per second, and the state of this agent. Ctrl-C ends it. In a pipe, it prints
-    one picture and ends.
+    the state once and exits.
     $ serf top`,
   flags: {
     "rows": integerFlag(
@@ -75,10 +81,10 @@ export type Picture = {
   readonly name: string;
   readonly health_score: number;
   readonly queued: number;
-  /** Since the last look; 0 at the first one. */
+  /** The rates since the previous poll. They are 0 after the first poll. */
   readonly events_per_second: number;
   readonly queries_per_second: number;
-  /** In the order of the list; `rtt_ms` is null if it is unknown. */
+  /** The members in display order. `rtt_ms` is null if it is unknown. */
   readonly members: readonly {
     readonly name: string;
     readonly address: string;
@@ -87,9 +93,15 @@ export type Picture = {
   }[];
 };
 
-/** Asks the agent again and again, and remembers what it needs for comparisons. */
+/**
+ * Polls the agent. It caches coordinates, and keeps the previous counters to
+ * compute rates.
+ */
 class Observer {
   readonly #coordinates = new Map<string, Coordinate>();
+  /**
+   * The index of the live member whose coordinate the next poll fetches first.
+   */
   #asked = 0;
   #before: { atMs: number; events: number; queries: number } | undefined;
 
@@ -125,7 +137,10 @@ class Observer {
     };
   }
 
-  /** Our own coordinate, and those of some members in turn. */
+  /**
+   * Fetches our own coordinate and those of the next `ASKED_MAX` members,
+   * round-robin.
+   */
   async #askCoordinates(
     self: string,
     members: readonly Pick<RpcMember, "name" | "status">[],
@@ -155,7 +170,7 @@ class Observer {
 
 type Row = Picture["members"][number];
 
-/** By status, then the most distant ones first. */
+/** Sorts by status, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
   return STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) ||
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);
@@ -189,12 +204,17 @@ export function linesOf(picture: Picture, rows: number): string[] {
   ];
 }
 
-/** Two digits suffice, and change seldom. */
+/**
+ * Rounds a rate to about two digits, so that the line rarely needs redrawing.
+ */
 function rateText(perSecond: number): string {
   return perSecond >= 10 ? perSecond.toFixed(0) : perSecond.toFixed(1);
 }
 
-/** Writes only the lines that differ from the last picture. */
+/**
+ * Draws frames, and rewrites only the lines that differ from the previous
+ * frame.
+ */
 export class Screen {
   #lines: readonly string[] = [];
   #size: TerminalSize = { columns: 0, rows: 0 };
@@ -213,7 +233,8 @@ export class Screen {
       const line = lines[i] ?? "";
       if (line === (this.#lines[i] ?? "")) continue;
       terminal.control(`\x1b[${i + 1};1H`);
-      // In the last column, the cursor would stay on the character.
+      // Leave the last column empty: there the cursor stays on the character,
+      // and the erase below would delete it.
       terminal.out(cutText(line, columns - 1));
       terminal.control("\x1b[K");
     }

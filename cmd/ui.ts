@@ -1,4 +1,4 @@
-/** `serf ui`: the address of the dashboard. */
+/** `serf ui`: prints the URL of the dashboard. */
 
 import { splitHostPort } from "../lib/kit/address.ts";
 import { isWildcard } from "../lib/net/interfaces.ts";
@@ -26,9 +26,11 @@ export const command: Command = agentCommand({
 });
 
 /**
- * @param address where the HTTP port listens
- * @param rpcAddress leads to the same machine; it replaces an address that only means
- * "all addresses"
+ * Builds the URL of the dashboard.
+ *
+ * @param address the address on which the HTTP port listens
+ * @param rpcAddress supplies the host if `address` is a wildcard, since it
+ *   leads to the same machine
  */
 export function dashboardUrl(address: string, rpcAddress: string): string {
   const [, scheme = "http://", endpoint = ""] =

@@ -1,4 +1,7 @@
-/** `serf version`: prints our version, the Serf protocols that we speak, and the kind of file. */
+/**
+ * `serf version`: prints our version, the supported Serf protocols, and the
+ * kind of executable.
+ */
 
 import { COMMIT, VERSION } from "../lib/kit/version.ts";
 import { executableKind } from "../lib/platform/launcher.ts";
@@ -10,7 +13,7 @@ const PROTOCOL_MAX = 5;
 const PROTOCOL_MIN = 2;
 
 export const command: Command = {
-  // As in the original, `serf version -h` prints an empty line.
+  // As in HashiCorp's Serf, `serf version -h` prints an empty line.
   help: () => undefined,
 
   run(args, terminal) {
@@ -19,7 +22,8 @@ export const command: Command = {
       terminal.err("With -v, each command only prints the version.\n");
     }
     const kind = executableKind();
-    // Scripts take the first or the last of the two lines, so only people get a third one.
+    // Scripts read the first or the last of two lines, so the third line
+    // appears only on a terminal.
     const kindLine = terminal.isTerminal ? `Executable: ${kind}\n` : "";
     const code = print(format, terminal, {
       text: renderVersion(VERSION, COMMIT) + kindLine,
@@ -35,8 +39,8 @@ export const command: Command = {
 };
 
 /**
- * The two lines of `serf version`. Scripts parse the second one. The commit stands in
- * parentheses, as in HashiCorp's own builds.
+ * Renders the two lines of `serf version`. Scripts parse the second line. The
+ * commit is in parentheses, as in HashiCorp's builds.
  */
 export function renderVersion(version: string, commit?: string): string {
   return version + (commit === undefined ? "\n" : ` (${commit})\n`) +

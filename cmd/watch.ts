@@ -1,24 +1,25 @@
 /**
- * Work that the user may interrupt, and results that are printed again whenever they have
- * changed.
+ * Runs work that Ctrl-C can interrupt, and implements `-watch`, which prints a
+ * result again whenever it changes.
  *
- * On a terminal the new text replaces the old one. Elsewhere it is appended, text after an
- * empty line and JSON as the next document, so that a program can read one after the other.
+ * On a terminal the new text replaces the old. Otherwise it is appended: text
+ * after an empty line, and JSON as another document, so that a program can read
+ * the results in sequence.
  */
 
 import { pause } from "../lib/net/clock.ts";
 import { render, type Rendering } from "./format.ts";
 import type { Terminal } from "./terminal.ts";
 
-/** Pause between two looks, ms. */
+/** The pause between two polls. */
 const PAUSE_MS = 1_000;
 
 /** Moves to the upper left corner and clears the screen. */
 export const CLEAR = "\x1b[H\x1b[2J";
 
 /**
- * Waits for some work, but only until the user presses Ctrl-C. Only the end of the
- * connection or of the process stops the work itself.
+ * Waits for `work`, but returns early when the user presses Ctrl-C. The work is
+ * not cancelled; it ends with the connection or the process.
  */
 export async function untilInterrupted<Result>(
   terminal: Terminal,
@@ -35,6 +36,10 @@ export async function untilInterrupted<Result>(
   }
 }
 
+/**
+ * Polls and shows each result until the user presses Ctrl-C. Returns the exit
+ * code 0.
+ */
 export async function lookUntilInterrupted<Result>(
   terminal: Terminal,
   pauseMs: number,
@@ -54,9 +59,9 @@ export async function lookUntilInterrupted<Result>(
 }
 
 /**
- * Shows a result now, and again whenever it has changed.
+ * Prints a result now, and again whenever it has changed.
  *
- * @param look asks for it; an error ends the watch
+ * @param poll fetches the result; an error ends the watch
  */
 export async function watch(
   { terminal, values: { format } }: {

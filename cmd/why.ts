@@ -1,4 +1,7 @@
-/** `serf why`: the cause of the state of a member, and what was seen of it. */
+/**
+ * `serf why`: explains the state of a member, and lists what was observed about
+ * it.
+ */
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { WhyLine, WhyReport } from "../lib/parts/why/report.ts";
@@ -6,20 +9,24 @@ import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 
 const COMPLAINT = "Error explaining";
-/** See `lib/parts/why/diagnosis.ts`. */
+/**
+ * The longest time that a diagnosis takes; see `lib/parts/why/diagnosis.ts`.
+ */
 const ANSWER_MS_MAX = 5_000;
-/** Lines of the history that people are shown; JSON has all. */
+/**
+ * How many lines of the timeline the text output shows. JSON has all of them.
+ */
 const LINES_SHOWN = 30;
 
 export const command: Command = agentCommand({
   help: `why [options] NODE
-    Says why a member has failed, flaps, is slow or gets no work: crashed, cut
-    off, overloaded, a failing check and so on, and what to do. Below is what
-    was seen of it in the last ten minutes.
+    Says why a member has failed, flaps, is slow or gets no traffic: crashed,
+    cut off, overloaded, a failing check and so on, and what to do. It also
+    lists what was observed about the member in the last ten minutes.
 
     By default this is what one agent knows. With -all every member is asked,
-    which tells a sick member from a sick network. HashiCorp's agents do not
-    answer, and do not have this command.
+    which tells a faulty member from a faulty network. HashiCorp's agents do
+    not answer, and do not have this command.
     $ serf why web3
     $ serf why -all web3`,
   flags: {

@@ -1,12 +1,13 @@
 /**
- * Gives a file to all members, and waits until they use it.
+ * Pushes a file to all members and waits until they use it.
  *
- *     with waves:  keep ──▶ wave ──▶ wave ──all use it──▶ push ──▶ wait for the others
- *                             └──one refuses──▶ all go back, nothing is pushed
- *     otherwise:                                        push ──▶ wait for all
+ *     staged:  store ──▶ wave ──▶ wave ──all use it──▶ push ──▶ wait for the others
+ *                          └──one refuses──▶ all roll back, nothing is pushed
+ *     plain:                                           push ──▶ wait for all
  *
- * The waves are those of `serf rollout`. Members of earlier releases cannot try a version:
- * they get it with the push.
+ * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`.
+ * Members of older releases cannot try a version, so they get it with the final
+ * push.
  */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -41,18 +42,28 @@ import { countsText, steer } from "../rollout_output.ts";
 import type { PushCall } from "./push_flags.ts";
 import { awayText, nodesJson, nodesText } from "./status.ts";
 
-/** Longest time until members notice that a push has stopped, ms. */
+/**
+ * The longest time that members need to notice a stopped push and roll back.
+ */
 const RETURN_MS = 20_000;
 
+/** The outcome of a push. */
 export interface PushEnd {
-  /** The rest for people; that the file was pushed has been said. */
+  /** The text that remains to be printed after the line "Config pushed". */
   readonly text: string;
   readonly json: Readonly<Record<string, JsonValue>>;
-  /** Whether all members use it, as far as we may know. */
+  /**
+   * Whether all members use the file. Also true if we did not wait or may not
+   * ask.
+   */
   readonly isFine: boolean;
 }
 
-/** @returns the exit code: 1 unless all members use the file */
+/**
+ * Pushes a file, in waves if the flags ask for that, and prints the outcome.
+ *
+ * @returns the exit code, which is 1 unless all members use the file
+ */
 export async function pushFile(
   call: PushCall,
   client: RpcClient,
@@ -80,10 +91,11 @@ export async function pushFile(
 }
 
 /**
- * Pushes the file of a push in waves that was interrupted, once all waves have it.
+ * Completes an interrupted staged push after `serf rollout -resume` has run its
+ * remaining waves.
  *
- * @returns `undefined` if the rollout is one of handlers
- * @throws {RolloutError} if it cannot be pushed
+ * @returns `undefined` if the rollout runs handlers and is not a staged push
+ * @throws {RolloutError} if the staged version can no longer be read
  */
 export async function pushTried(
   call: AgentCall,
@@ -115,13 +127,17 @@ function displaceOf({ values }: PushCall): readonly string[] {
 }
 
 interface PushOptions {
-  /** How long to wait for the members; `undefined` for not at all. */
+  /** How long to wait for the members, or `undefined` not to wait. */
   readonly timeoutMs: number | undefined;
-  /** Configs that the members may forget to make room. */
+  /** The names of pushed files that members may evict to free space. */
   readonly displace: readonly string[];
 }
 
-/** @throws {Error} with the text for the user if it was not pushed */
+/**
+ * Pushes the file to all members at once.
+ *
+ * @throws {Error} with a message for the user if the push or the wait fails
+ */
 async function pushToAll(
   call: AgentCall,
   client: RpcClient,
@@ -167,7 +183,13 @@ async function pushToAll(
 
 // --- Waves --------------------------------------------------------------------------
 
-/** @param push gives the file to all, when the members of all waves use it */
+/**
+ * Has the members try the file wave by wave. If a wave fails, waits until they
+ * have rolled back.
+ *
+ * @param push pushes the file to all members; it is called after the last wave
+ *   has succeeded
+ */
 async function pushInWaves(
   call: PushCall,
   client: RpcClient,

@@ -1,4 +1,7 @@
-/** How `serf config push` and `rollback` go; what they do is loaded later. */
+/**
+ * The flags of `serf config push` and `rollback`. They are separate from
+ * `push.ts`, which is loaded on demand.
+ */
 
 import type { AgentCall } from "../command.ts";
 import { booleanFlag, durationFlag, textFlag } from "../flags.ts";
@@ -8,11 +11,11 @@ export const PUSH_FLAGS = {
     The member that tries it first, alone. If it refuses,
     nothing is pushed.`),
   "batch": textFlag(`batch=N
-    Members that try it together before the next ones do: a
-    number, or a share such as 1/3. Without it, all at once.`),
+    How many members try it in each wave: a number, or a
+    fraction such as 1/3. By default all at once.`),
   "settle": durationFlag(
     `settle=10s
-    Pause between two such waves.`,
+    Pause between two waves.`,
     10_000,
   ),
   "timeout": durationFlag(
@@ -21,8 +24,8 @@ export const PUSH_FLAGS = {
     60_000,
   ),
   "displace": textFlag(`displace=NAMES
-    Configs that all members may forget if there is no room,
-    separated by commas. A push that needs this names them.`),
+    Pushed files that members may evict if space runs out,
+    separated by commas. The error of a push lists them.`),
   "wait": booleanFlag(
     "Wait until the members use it. -wait=false does not.",
     true,

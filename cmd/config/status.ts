@@ -1,4 +1,7 @@
-/** `serf config status` and `versions`: who has which version of a file, and all of them. */
+/**
+ * `serf config status` and `versions`: show which member has which version of a
+ * pushed file, and list its versions.
+ */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";

@@ -5,7 +5,7 @@ import { booleanFlag, listFlag, pairFlag, textFlag } from "../flags.ts";
 
 export const FLAGS = {
   "where": pairFlag(`where=KEY=VALUE
-    For install and render: the members that count, by name,
+    For install and render: selects members by name,
     status, role or tag.NAME, such as -where=role=web. May be
     given several times.`),
   "set": listFlag(`set=KEY=VALUE

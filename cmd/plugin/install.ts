@@ -1,6 +1,6 @@
 /**
- * `serf plugin install`: a file for each plug-in in the folder of the agent's
- * configuration, and a reload.
+ * `serf plugin install`: writes a file for the plug-in into the agent's
+ * configuration directory, and reloads the agent.
  */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -27,9 +27,12 @@ import { givenOptions } from "../given_options.ts";
 import type { PluginCall } from "./flags.ts";
 import { reportOf, statusText } from "./status.ts";
 
-/** Longest wait for the first result of a new plug-in, and the pause between looks, ms. */
+/** The longest wait for the first result of a new plug-in. */
 const FIRST_RESULT_MS = 5_000;
-/** How long a program may take to tell about itself; see `lib/parts/plugins/command.ts`. */
+/**
+ * How long the inspection of the other program may take; see
+ * `lib/parts/plugins/command.ts`.
+ */
 const INSPECTION_MS_MAX = 30_000;
 const LOOK_EVERY_MS = 100;
 
@@ -97,7 +100,10 @@ export async function install(call: PluginCall, use: string): Promise<number> {
   }, WRITING);
 }
 
-/** Adds what the other program tells about itself to the given options. */
+/**
+ * Inspects the other program, and adds the options found there to the given
+ * ones.
+ */
 async function completed(
   kind: PluginKind,
   given: RawEntry,
@@ -113,7 +119,12 @@ function findingText({ isGood, text, advice }: Finding): string {
   return advice === undefined ? line : `${line}\n    ${advice}`;
 }
 
-/** @throws {SyntaxError} if the plug-in could not write anything, or an agent would warn of it */
+/**
+ * Validates an entry more strictly than an agent does.
+ *
+ * @throws {SyntaxError} if the plug-in could not write anything, or if an agent
+ *   would warn about it
+ */
 export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   const [checked] = await checkEntries([entry]) as [CheckedEntry];
   const { plugin } = checked;
@@ -125,7 +136,12 @@ export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   throw new SyntaxError(`${checked.name}: ${trouble}`);
 }
 
-/** Waits until the new plug-in is in step or has failed, but not for long. */
+/**
+ * Polls until the new plug-in is in sync, held or failed, and returns its
+ * status. After `FIRST_RESULT_MS` it returns the status as it is.
+ *
+ * @throws {Error} if the agent has not started the plug-in by then
+ */
 async function firstStatus(
   client: RpcClient,
   name: string,
@@ -145,7 +161,11 @@ async function firstStatus(
   }
 }
 
-/** @throws {SyntaxError} if an option does not exist or has no `=` */
+/**
+ * Builds the configuration entry of a plug-in from the flags.
+ *
+ * @throws {SyntaxError} if an option is unknown or invalid
+ */
 export function entryOf(
   { values }: PluginCall,
   kind: PluginKind,
@@ -154,8 +174,7 @@ export function entryOf(
   const entry = new Map<string, JsonRead>([["use", kind.name]]);
   if (values.name !== "") entry.set("name", values.name);
   if (where.size > 0) entry.set("where", where);
-  for (
-    const [key, value] of givenOptions(values.set, kind.options, kind.name)
-  ) entry.set(key, value);
+  const options = givenOptions(values.set, kind.options, kind.name);
+  for (const [key, value] of options) entry.set(key, value);
   return entry;
 }

@@ -1,4 +1,4 @@
-/** `serf plugin list` and `show`: the kinds that there are. */
+/** `serf plugin list` and `show`: describe the available kinds of plug-ins. */
 
 import { formatDuration } from "../../lib/kit/duration.ts";
 import type { OptionSpec } from "../../lib/kit/options.ts";
@@ -39,7 +39,7 @@ export async function showKind(
       `${kind.name}: ${kind.about}`,
       "",
       "Options:",
-      // Columns lose the white space in front of them.
+      // Indent afterwards, because `renderColumns` trims its cells.
       ...renderColumns(rows).split("\n").map((line) => `  ${line}`),
       "",
       "In the other program:",
@@ -54,7 +54,10 @@ function isRequired({ default: value, isOptional }: OptionSpec): boolean {
   return value === undefined && !isOptional;
 }
 
-/** As a configuration file has it; `undefined` for a required option. */
+/**
+ * Formats the default as in a configuration file. Returns `undefined` for a
+ * required option.
+ */
 function shownDefault(spec: OptionSpec): string | undefined {
   const { type, default: value } = spec;
   if (value === undefined || value === "") {
@@ -64,7 +67,10 @@ function shownDefault(spec: OptionSpec): string | undefined {
   return typeof value === "string" ? value : JSON.stringify(value);
 }
 
-/** The defaults, with a placeholder for each option that has none: `FILE`. */
+/**
+ * Returns the defaults, with a placeholder such as `FILE` for each required
+ * option.
+ */
 function exampleOptions({ options }: PluginKind): PluginOptions {
   return Object.fromEntries(
     Object.entries(options).flatMap(([key, spec]) => {

@@ -1,4 +1,4 @@
-/** `serf plugin new`: a template or a script to begin with. */
+/** `serf plugin new`: writes a starter template or script. */
 
 import { pathIn } from "../../lib/net/disk/paths.ts";
 import { usingFile } from "../../lib/net/system_error.ts";
@@ -6,7 +6,7 @@ import type { PluginCall } from "./flags.ts";
 
 const TEMPLATE = `{%- comment -%}
   Liquid: https://liquidjs.com/tutorials/intro-to-liquid.html
-  servers: members that take work and have the tag "port"
+  servers: members that take traffic and have the tag "port"
            name, addr, port, weight, backup, slot, tags
   members: all, in any status
            name, addr, port, status, tags, since, service

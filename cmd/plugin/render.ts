@@ -19,13 +19,18 @@ import { configuredEntry } from "../entry_file.ts";
 import { checkedEntry, entryOf } from "./install.ts";
 import { reportOf } from "./status.ts";
 
-/** @param name of a configured plug-in, or a kind whose options are given */
+/**
+ * Prints the output of a plug-in for the current or saved members.
+ *
+ * @param name the name of a configured plug-in, or a kind whose options are
+ *   given with `-set`
+ */
 export async function render(call: PluginCall, name: string): Promise<number> {
   const { dir, members: path, set } = call.values;
   const given = KIND_NAMES.includes(name) && set.length > 0
     ? entryOf(call, await loadKind(name))
     : undefined;
-  // A mistake in it needs no agent.
+  // Report invalid options before connecting to an agent.
   if (given !== undefined) await checkedEntry(given);
   if (path !== "") {
     const members = await savedMembers(path);
@@ -51,7 +56,8 @@ async function show(
   const checked = await checkedEntry(entry);
   const text = await previewOf(checked, members);
   if (!text.isWellFormed() && call.values.format === "text") {
-    // The lines of others are in another encoding.
+    // The file contains other people's lines that are not UTF-8. Print their
+    // original bytes.
     call.terminal.outBytes(foreignBytes(text));
     return 0;
   }
@@ -59,7 +65,7 @@ async function show(
   return call.print({ text, json: { file, text } });
 }
 
-/** Largest file with saved members, bytes. */
+/** The maximum size of a file of saved members. */
 const MEMBERS_BYTES_MAX = 64 * 1_024 * 1_024;
 
 export async function savedMembers(path: string): Promise<ListedMember[]> {
@@ -80,7 +86,10 @@ export async function savedMembers(path: string): Promise<ListedMember[]> {
   }
 }
 
-/** The configured plug-in with a name, or else the kind with that name, without options. */
+/**
+ * Returns the configured plug-in with this name, or else an entry for the kind
+ * with this name.
+ */
 async function configured(
   call: PluginCall,
   paths: readonly string[],

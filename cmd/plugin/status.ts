@@ -1,4 +1,7 @@
-/** What an agent says about its plug-ins: `serf plugin status` and `release`. */
+/**
+ * `serf plugin status` and `release`: show the state of an agent's plug-ins,
+ * and release a held list.
+ */
 
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
@@ -13,7 +16,10 @@ import { watch } from "../watch.ts";
 
 const COMPLAINT = "Error asking for plug-ins";
 
-/** @param name empty for all */
+/**
+ * Prints the status of the named plug-in, or of all plug-ins if `name` is
+ * empty.
+ */
 export async function showStatus(
   call: PluginCall,
   name: string,
@@ -94,14 +100,22 @@ function rowText(row: RpcPlugin): string {
   return text.join("");
 }
 
-/** The end of the first line, if the other program has servers down. */
+/**
+ * Returns the suffix of the status line if the other program reports servers as
+ * down.
+ */
 function downText({ servers }: RpcPlugin): string {
   const { up = 0, down = [] } = servers ?? {};
   if (down.length === 0) return "";
   return up === 0 ? ", but NO SERVER IS UP" : `, but ${down.length} DOWN`;
 }
 
-/** @throws {Error} also if the agent is HashiCorp's, which has no plug-ins */
+/**
+ * Asks the agent for the state of its plug-ins.
+ *
+ * @throws {Error} if the request fails, or if the agent is HashiCorp's and has
+ *   no plug-ins
+ */
 export async function reportOf(client: RpcClient): Promise<RpcPluginsReport> {
   try {
     return await client.plugins();
