@@ -47,7 +47,7 @@ export function runByName<Table extends FlagTable>(
       return await runAction(call, `serf ${command} ${name}`, action, words);
     } catch (error) {
       if (!(error instanceof Error)) throw error;
-      return call.failHere("Error", error);
+      return call.failLocally("Error", error);
     }
   };
 }
@@ -70,7 +70,7 @@ export async function runAction<Table extends FlagTable>(
   const isMissing = words.length < min ||
     (min > 0 && words[0] === "" && !mayBeEmpty);
   const isTooMuch = words.length > max;
-  const [other] = call.flagsBeside(flags);
+  const [other] = call.flagsOtherThan(flags);
   if (!isTooMuch && !isMissing && (other === undefined || action.onlyReads)) {
     if (other !== undefined) {
       call.terminal.err(`Ignoring -${other}: it is not for ${shown}.\n`);

@@ -22,7 +22,7 @@ type Parsed = Omit<ParsedFlags<FlagTable>, "values">;
 /** The end of a command line that is ignored because the flags ended early. */
 export interface IgnoredPart {
   /** Where it begins: `argument 3 (after -rejoin)`. */
-  readonly place: string;
+  readonly position: string;
   /**
    * `position` followed by the ignored flags: `argument 3 and, after it, -tag`.
    */
@@ -47,14 +47,14 @@ export function ignoredPart(
   const before = args[at - 1] ?? "";
   const name = meantFlag(before);
   const word = args[at] as string;
-  const isTorn = name !== undefined && before.endsWith("=");
+  const isSplit = name !== undefined && before.endsWith("=");
   // The name of the command is the first argument.
-  const place = `argument ${at + 2}` +
+  const position = `argument ${at + 2}` +
     (name === undefined ? "" : ` (after -${name})`);
   const known = Object.keys(table);
   const own = meantFlag(word) ? undefined : dashlessFlag(word, known);
   const later = [
-    ...isTorn ? [name] : [],
+    ...isSplit ? [name] : [],
     ...own === undefined ? flagsIn([word]) : [],
     ...positionals.slice(1).flatMap((arg, i) => {
       const last = positionals[i] as string;
@@ -69,16 +69,16 @@ export function ignoredPart(
     ? `for several, repeat -${last}`
     : "";
   return {
-    place,
-    text: names === "" ? place : `${place} and, after it, ${names}`,
+    position,
+    text: names === "" ? position : `${position} and, after it, ${names}`,
     flags: [...own === undefined ? [] : [own], ...later],
     remedy: word === ""
       ? `this argument ${EMPTY}`
-      : isTorn || word === "="
+      : isSplit || word === "="
       ? `write -${name ?? "NAME"}=VALUE without spaces`
       : own !== undefined
       ? `write -${own}${/[=:]/.test(word) ? "=VALUE" : ""}`
-      : tornBoolean(table, before, word) || several,
+      : splitBooleanRemedy(table, before, word) || several,
   };
 }
 
@@ -108,20 +108,24 @@ const PASTED_QUOTE = "a quote of a word processor that no shell takes away";
  * Suggests `-rejoin=true` for `-rejoin true`: a boolean flag never takes a
  * separate value. Returns an empty string for any other pair of words.
  */
-function tornBoolean(table: FlagTable, flag: string, word: string): string {
+function splitBooleanRemedy(
+  table: FlagTable,
+  flag: string,
+  word: string,
+): string {
   const name = flag.replace(/^--?/, "");
   const isYes = /^(true|yes|on|1)$/i.test(word);
-  const isTorn = Object.hasOwn(table, name) &&
+  const isSplit = Object.hasOwn(table, name) &&
     table[name]?.kind === "boolean" &&
     (isYes || /^(false|no|off|0)$/i.test(word));
-  return isTorn ? `write -${name}=${isYes}` : "";
+  return isSplit ? `write -${name}=${isYes}` : "";
 }
 
 /**
  * Returns warnings about the positional arguments of a command that accepts
  * them.
  */
-export function oddArguments(
+export function argumentAdvice(
   table: FlagTable,
   args: readonly string[],
   { positionals, at }: Parsed,
@@ -132,7 +136,7 @@ export function oddArguments(
   if (first === undefined || args.includes("--")) return [];
   const late = flagsIn(positionals)
     .find((name) => nearest(name, Object.keys(table)) !== undefined);
-  const boolean = tornBoolean(table, args[at - 1] ?? "", first);
+  const boolean = splitBooleanRemedy(table, args[at - 1] ?? "", first);
   const advice: string[] = [];
   if (first === "") advice.push(`Argument ${at + 2} ${EMPTY}`);
   if (boolean !== "") {
@@ -142,12 +146,12 @@ export function oddArguments(
     // Later arguments are payloads, in which a no-break space may be intended.
     const space = i === 0 ? pastedSpace(word) : undefined;
     const quote = pastedQuote(word);
-    const place = `Argument ${args.indexOf(word, at) + 2}`;
+    const position = `Argument ${args.indexOf(word, at) + 2}`;
     if (quote !== undefined) {
-      advice.push(`${place} begins with ${quote}, ${PASTED_QUOTE}`);
+      advice.push(`${position} begins with ${quote}, ${PASTED_QUOTE}`);
     } else if (space !== undefined) {
       advice.push(
-        `${place} has ${space}, a space that does not separate arguments`,
+        `${position} has ${space}, a space that does not separate arguments`,
       );
     }
   }
@@ -170,10 +174,12 @@ export function wordAdvice(
   given: Parsed["given"],
 ): string[] {
   const advice = given.flatMap(({ name, text }) => {
-    const oddity = table[name]?.takesPairs ? oddityOf(name, text) : undefined;
-    return oddity === undefined
+    const warning = table[name]?.takesPairs
+      ? pairWarning(name, text)
+      : undefined;
+    return warning === undefined
       ? []
-      : [`-${name} ${quoteText(text)} ${oddity}`];
+      : [`-${name} ${quoteText(text)} ${warning}`];
   });
   // In a script saved with CRLF, the last argument of each line ends with a
   // carriage return. `deno run` removes that character, so `build/run.sh`
@@ -189,7 +195,7 @@ export function wordAdvice(
 }
 
 /** Describes what looks wrong in a `key=value` pair, if anything does. */
-function oddityOf(name: string, pair: string): string | undefined {
+function pairWarning(name: string, pair: string): string | undefined {
   const [, key = "", value = ""] = /^([^=]+)=([^]*)$/.exec(pair) ?? [];
   if (key !== key.trim() || /^\s/.test(value)) {
     const tight = quoteText(`${key.trim()}=${value.trim()}`);

@@ -17,7 +17,7 @@ import {
   SETTINGS,
   type UnreadSettings,
 } from "../lib/agent/config/table.ts";
-import { isLock } from "../lib/agent/config/lost_guards.ts";
+import { isAccessControl } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
 import type { AgentLog } from "../lib/log/log.ts";
 import { LOG_METRICS } from "../lib/log/metrics.ts";
@@ -145,11 +145,15 @@ export const command: Command = {
     if (flags.values.check) {
       return await checkAgent(sources, terminal, flags.values);
     }
-    const alone = flags.given.find(({ name }) =>
+    const checkOnlyFlag = flags.given.find(({ name }) =>
       name === "format" || name === "user"
     );
-    if (alone !== undefined) {
-      return failUsage(command, `==> -${alone.name} is for -check`, terminal);
+    if (checkOnlyFlag !== undefined) {
+      return failUsage(
+        command,
+        `==> -${checkOnlyFlag.name} is for -check`,
+        terminal,
+      );
     }
     return await runProcess({
       sources: new SettingsSources(sources),
@@ -224,22 +228,23 @@ function sourcesOf(
   const ignored = ignoredPart(AGENT_FLAGS, args, parsed);
   const unread: UnreadSettings[] = [];
   if (ignored !== undefined) {
-    const { place, text, flags: lost, remedy } = ignored;
+    const { position, text, flags: lost, remedy } = ignored;
     const advice = remedy || "only flags belong here";
     const refusalOf = (flag: string) =>
-      `Error: ${place} ends the flags, so -${flag} is lost\n    ${advice}`;
+      `Error: ${position} ends the flags, so -${flag} is lost\n    ${advice}`;
     const warning = `Ignoring ${text}: ${advice}`;
-    const sure = lost.find(mustNotBeLost);
-    const locks = lost.flatMap((flag) => {
+    const essential = lost.find(isEssentialFlag);
+    const accessControls = lost.flatMap((flag) => {
       const setting = settingOfFlag(flag);
-      return setting && isLock(setting.name)
+      return setting && isAccessControl(setting.name)
         ? { flag, name: setting.name }
         : [];
     });
-    if (sure !== undefined) flagMistakes.push(new ConfigError(refusalOf(sure)));
-    else if (locks.length === 0) warnings.push(warning);
+    if (essential !== undefined) {
+      flagMistakes.push(new ConfigError(refusalOf(essential)));
+    } else if (accessControls.length === 0) warnings.push(warning);
     else {
-      for (const { flag, name } of locks) {
+      for (const { flag, name } of accessControls) {
         unread.push({ guards: [name], refusal: refusalOf(flag), warning });
       }
     }
@@ -265,7 +270,7 @@ function settingOfFlag(given: string): Setting | undefined {
  * configuration files. This is true for event handlers and for the flags that
  * are not settings.
  */
-function mustNotBeLost(given: string): boolean {
+function isEssentialFlag(given: string): boolean {
   const setting = settingOfFlag(given);
   // Flags that are not settings either name configuration files or belong to
   // -check.
@@ -299,7 +304,7 @@ function watchOutput(
   const warn = (text: string) => log.log("WARN", `agent: ${text}`);
   return {
     onDropped: (lines) => outputDropped.add(lines),
-    onTrouble: (reason) => warn(`Dropping lines of ${stream}: ${reason}`),
+    onGap: (reason) => warn(`Dropping lines of ${stream}: ${reason}`),
     onRecovery: (lines) =>
       warn(`${lines} lines of ${stream} were dropped before this one`),
   };

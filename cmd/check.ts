@@ -160,10 +160,10 @@ async function add(call: CheckCall, name = ""): Promise<number> {
     // Fail before writing a file if the agent is HashiCorp's, which has no
     // checks.
     await client.call(requests.checks);
-    const { path, trouble } = await addEntry(client, file, text);
+    const { path, warnings } = await addEntry(client, file, text);
     const first = renderingOf(await firstResult(client, spec));
     return call.print({
-      text: `Wrote ${path}\n${first.text}${trouble}`,
+      text: `Wrote ${path}\n${first.text}${warnings}`,
       json: { name, file: path, ...first.json as object },
     });
   }, WRITING);

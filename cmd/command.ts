@@ -8,7 +8,7 @@
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { ignoredAdvice, oddArguments, wordAdvice } from "./advice.ts";
+import { argumentAdvice, ignoredAdvice, wordAdvice } from "./advice.ts";
 import {
   FlagError,
   type FlagTable,
@@ -102,12 +102,12 @@ function explainFlagError(
  */
 export function failUsage(
   command: Command,
-  complaint: string,
+  errorText: string,
   terminal: Terminal,
   format?: string,
 ): number {
-  if (format === "json") return fail(format, complaint, terminal);
-  terminal.out(`${complaint}\n\n${usageText(command.help(terminal))}`);
+  if (format === "json") return fail(format, errorText, terminal);
+  terminal.out(`${errorText}\n\n${usageText(command.help(terminal))}`);
   return 1;
 }
 
@@ -166,26 +166,27 @@ interface CommonValues extends ConnectionValues {
  * connection flags, parses and checks the command line, and then calls `run`.
  */
 export function agentCommand<Table extends FlagTable>(
-  parts: AgentCommand<Table>,
+  definition: AgentCommand<Table>,
 ): Command {
   const flagsFor = (environment: Environment) => ({
-    ...parts.flags,
-    "format": parts.flags?.["format"] ?? formatFlag(),
-    ...(parts.needsNoAgent ? {} : agentFlags(environment)),
+    ...definition.flags,
+    "format": definition.flags?.["format"] ?? formatFlag(),
+    ...(definition.needsNoAgent ? {} : agentFlags(environment)),
   });
   const command: Command = {
-    help: (environment) => ({ ...parts, flags: flagsFor(environment) }),
+    help: (environment) => ({ ...definition, flags: flagsFor(environment) }),
 
     async run(args, terminal) {
       const table = flagsFor(terminal);
-      const isAnywhere = parts.takesFlagsAnywhere;
+      const isAnywhere = definition.takesFlagsAnywhere;
       const flags = readFlags(command, table, args, terminal, isAnywhere);
-      const failed = parts.failureCode?.(args) ?? 1;
+      const failed = definition.failureCode?.(args) ?? 1;
       if (flags === undefined) return failed;
-      const { refusesLate = [], takesArguments = false } = parts;
+      const { refusesLate = [], takesArguments = false } = definition;
       const values = flags.values as FlagValues<Table> & CommonValues;
       const isRefused = (name: string): boolean =>
-        refusesLate.includes(name) || parts.refusesAllLate?.(values) === true;
+        refusesLate.includes(name) ||
+        definition.refusesAllLate?.(values) === true;
       const late = lateFlagError(isRefused, args, flags, takesArguments);
       if (late !== undefined) {
         explainFlagError(command, late, terminal);
@@ -193,15 +194,17 @@ export function agentCommand<Table extends FlagTable>(
       }
       const advice = [
         ...takesArguments || isAnywhere
-          ? oddArguments(table, args, flags)
-          : ignoredAdvice(table, args, flags, parts.advice),
+          ? argumentAdvice(table, args, flags)
+          : ignoredAdvice(table, args, flags, definition.advice),
         ...wordAdvice(table, args, flags.given),
       ];
       for (const sentence of advice) terminal.err(`${sentence}.\n`);
-      if (!parts.checksFormatLate && !checkFormat(values.format, terminal)) {
+      if (
+        !definition.checksFormatLate && !checkFormat(values.format, terminal)
+      ) {
         return failed;
       }
-      const own = parts.flags ?? {};
+      const own = definition.flags ?? {};
       const ownGiven = flags.given.map(({ name }) => name)
         .filter((name) => name !== "format" && Object.hasOwn(own, name));
       const call = new AgentCall<Table>(
@@ -210,10 +213,10 @@ export function agentCommand<Table extends FlagTable>(
         values,
         takesArguments ? withoutSeparator(args, flags) : flags.positionals,
         ownGiven,
-        parts.waitsForStart,
+        definition.waitsForStart,
       );
       try {
-        return await parts.run(call);
+        return await definition.run(call);
       } catch (error) {
         if (!(error instanceof FlagError)) throw error;
         call.fail(`Error: ${error.message}`);
@@ -234,12 +237,12 @@ export interface ClientOptions {
   /** The countdown to show while the work runs. */
   readonly wait?: Wait;
   /** Is appended to the error if the agent does not support a request. */
-  readonly lackText?: string;
+  readonly unsupportedText?: string;
   /**
    * Handles a failed connection and returns the exit code. By default the
    * command fails.
    */
-  doWithout?(reason: string): number;
+  onConnectFailure?(reason: string): number;
 }
 
 /**
@@ -277,7 +280,7 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
   }
 
   /** Prints a progress message, but only in the text format. */
-  tell(text: string): void {
+  progress(text: string): void {
     if (this.values.format === "text") this.terminal.out(text);
   }
 
@@ -290,9 +293,9 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
    * Do not use it for errors from the agent, whose text could imitate such
    * lines.
    */
-  failHere(complaint: string, { message }: Error): number {
+  failLocally(errorText: string, { message }: Error): number {
     const [reason, ...advice] = message.split(ADVICE);
-    return this.fail(`${complaint}: ${reason}`, advice);
+    return this.fail(`${errorText}: ${reason}`, advice);
   }
 
   /**
@@ -306,13 +309,13 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     return 1;
   }
 
-  failUsage(complaint: string): number {
+  failUsage(errorText: string): number {
     const { format } = this.values;
-    return failUsage(this.command, complaint, this.terminal, format);
+    return failUsage(this.command, errorText, this.terminal, format);
   }
 
   /** Returns the flags that were given and are not in `used`. */
-  flagsBeside(used: readonly string[]): readonly string[] {
+  flagsOtherThan(used: readonly string[]): readonly string[] {
     return this.given.filter((name) => !used.includes(name));
   }
 
@@ -345,19 +348,19 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
    * Connects to the agent, drops unneeded permissions, calls `work`, and closes
    * the connection. Errors are printed and result in the exit code 1.
    *
-   * @param complaint the prefix of the error message if `work` fails
+   * @param errorText the prefix of the error message if `work` fails
    * @throws {FlagError} if `work` throws it
    */
   async withClient(
-    complaint: string,
+    errorText: string,
     work: (client: RpcClient) => Promise<number>,
     options: ClientOptions = {},
   ): Promise<number> {
     const {
       needs = [],
       wait,
-      doWithout,
-      lackText =
+      onConnectFailure,
+      unsupportedText =
         "HashiCorp's agents and earlier releases lack it. Choose another agent with -rpc-addr",
     } = options;
     const { values, terminal } = this;
@@ -372,11 +375,13 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
       );
     } catch (error) {
       const { name, message: reason } = error as Error;
-      if (doWithout !== undefined) return doWithout(reason);
-      const complaint = "Error connecting to Serf agent";
-      if (name === "PemError") return this.failHere(complaint, error as Error);
+      if (onConnectFailure !== undefined) return onConnectFailure(reason);
+      const errorText = "Error connecting to Serf agent";
+      if (name === "PemError") {
+        return this.failLocally(errorText, error as Error);
+      }
       const advice = issuerAdvice(reason, values["rpc-ca"]);
-      this.fail(`${complaint}: ${reason}`, advice);
+      this.fail(`${errorText}: ${reason}`, advice);
       explainFailure(reason, values, terminal);
       return 1;
     }
@@ -388,8 +393,10 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
     } catch (error) {
       if (error instanceof FlagError) throw error;
       const { name, message: reason } = error as Error;
-      const more = name === "UnsupportedCommandError" ? `: ${lackText}` : "";
-      this.fail(`${complaint}: ${reason}${more}`);
+      const more = name === "UnsupportedCommandError"
+        ? `: ${unsupportedText}`
+        : "";
+      this.fail(`${errorText}: ${reason}${more}`);
       if (reason === "Authentication required") {
         explainFailure(reason, values, terminal);
       }

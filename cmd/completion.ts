@@ -33,7 +33,7 @@ export interface KnownCommand {
    * The completions of each positional argument, in the form of
    * `KnownFlag.offer`.
    */
-  readonly places: readonly string[];
+  readonly argumentOffers: readonly string[];
 }
 
 /** The values of flags that accept only a few. */
@@ -69,12 +69,12 @@ export const completionOf = (commands: Commands): Command => ({
       return 0;
     }
     const names = Object.keys(SHELLS).join(", ");
-    const complaint = args.length > 1
+    const errorText = args.length > 1
       ? `One shell must be specified, not ${args.length}.`
       : shell === ""
       ? `A shell must be specified, one of: ${names}.`
       : `There is no script for '${oneLine(shell)}', only for: ${names}.`;
-    return failUsage(this, complaint, terminal);
+    return failUsage(this, errorText, terminal);
   },
 });
 
@@ -94,7 +94,8 @@ export async function knownCommands(
         offer: value === undefined ? "" : CHOICES[name] ?? offerFor(value),
       };
     });
-    const places = (help ? partsOfHelp(help).usage : "").split(" ").slice(1)
+    const argumentOffers = (help ? partsOfHelp(help).usage : "").split(" ")
+      .slice(1)
       .filter((word) => !word.startsWith("[options]"))
       .map((word) => word.replace(/[[\]]/g, ""))
       .map((word) =>
@@ -102,8 +103,8 @@ export async function knownCommands(
       );
     // Its usage line follows HashiCorp's and says `name`, which `offerFor` does
     // not recognise.
-    if (name === "force-leave") places[0] = "@members";
-    return { name, flags, places };
+    if (name === "force-leave") argumentOffers[0] = "@members";
+    return { name, flags, argumentOffers };
   }));
 }
 
@@ -125,11 +126,11 @@ const NAMES_ONLY = String
   .raw`sed -n 's/^\([A-Za-z0-9][A-Za-z0-9._-]*\)  .*/\1/p'`;
 
 function bashScript(commands: readonly KnownCommand[]): string {
-  const cases = commands.map(({ name, flags, places }) => {
+  const cases = commands.map(({ name, flags, argumentOffers }) => {
     const words = flags.map((flag) =>
       `-${flag.name}${flag.takesValue ? "=" : ""}`
     );
-    const offers = places.map((place) => `"${place}"`).join(" ");
+    const offers = argumentOffers.map((place) => `"${place}"`).join(" ");
     return `    ${name}) flags="${words.join(" ")}" offers=(${offers}) ;;`;
   });
   const patterns = new Map<string, Set<string>>();
@@ -195,12 +196,12 @@ function zshScript(commands: readonly KnownCommand[]): string {
     ["", " "],
   ]);
   const action = (offer: string) => special.get(offer) ?? `(${offer})`;
-  const cases = commands.map(({ name, flags, places }) => {
+  const cases = commands.map(({ name, flags, argumentOffers }) => {
     const specs = [
       ...flags.map(({ name, takesValue, offer }) =>
         takesValue ? `*-${name}=:value:${action(offer)}` : `*-${name}`
       ),
-      ...places.map((place, i) => `${i + 1}:argument:${action(place)}`),
+      ...argumentOffers.map((place, i) => `${i + 1}:argument:${action(place)}`),
       // Without it, zsh offers flags before a dash is typed.
       "*:argument: ",
     ];
@@ -241,9 +242,9 @@ function fishScript(commands: readonly KnownCommand[]): string {
     ["", ""],
   ]);
   const shown = (offer: string) => special.get(offer) ?? ` -a "${offer}"`;
-  const lines = commands.flatMap(({ name, flags, places }) => [
+  const lines = commands.flatMap(({ name, flags, argumentOffers }) => [
     `complete -c serf -n "__serf_at 1" -a ${name}`,
-    ...places.flatMap((place, i) =>
+    ...argumentOffers.flatMap((place, i) =>
       place === ""
         ? []
         : [`complete -c serf -n "__serf_at ${i + 2} ${name}"${shown(place)}`]

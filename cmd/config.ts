@@ -16,7 +16,8 @@ import { readPayloadFile } from "./large_payload.ts";
  * support only plain pushes.
  */
 const OPTIONS = {
-  lackText: "This agent is HashiCorp's, or has an earlier release. Choose " +
+  unsupportedText:
+    "This agent is HashiCorp's, or has an earlier release. Choose " +
     "another one with -rpc-addr",
 };
 
@@ -163,7 +164,9 @@ const ROLLBACK: Command = agentCommand({
     return await call.withClient("Error in the rollback", async (client) => {
       const old = await readEarlier(client, name, version);
       const time = timeText(old.pushedMs);
-      call.tell(`Going back to ${old.sha256.slice(0, 12)}, pushed ${time}\n`);
+      call.progress(
+        `Going back to ${old.sha256.slice(0, 12)}, pushed ${time}\n`,
+      );
       return await pushFile(call, client, name, old.content);
     }, OPTIONS);
   },

@@ -18,12 +18,12 @@ const ADDRESS_DEFAULT = "127.0.0.1:7373";
  */
 const LOCAL_ADDRESS = /^((tls:\/\/)?(127\.|localhost:|\[::1\]|:)|unix:)/;
 /** The end of an error message if no agent listens at an address. */
-const NOBODY_THERE = /(connection refused|no such file or directory)$/;
+const NOT_LISTENING = /(connection refused|no such file or directory)$/;
 
 /** Hints for connection errors, selected by the end of the error message. */
 const HINTS: readonly (readonly [RegExp, string])[] = [
   [
-    NOBODY_THERE,
+    NOT_LISTENING,
     "No agent takes commands at this address. Is it running, and with which\n" +
     "-rpc-addr? `serf agent` starts one.",
   ],

@@ -33,7 +33,7 @@ import type { AgentCall, ClientOptions } from "./command.ts";
 import { checkNewEntry } from "./entry_check.ts";
 import type { Flag } from "./flags.ts";
 import { reportOf } from "./plugin/status.ts";
-import { takeTurn, type Turn } from "./take_turn.ts";
+import { type CommandLock, lockForCommand } from "./command_lock.ts";
 
 /** The permissions that a command needs to add or remove an entry. */
 export const WRITING: ClientOptions = { needs: ["read", "write", "run"] };
@@ -59,7 +59,7 @@ interface EntryKind {
   /** Its name in messages: `check` or `plug-in`. */
   readonly word: string;
   /** Is appended to the message "Removed PATH", to say what stays in place. */
-  readonly rest?: string;
+  readonly afterRemoval?: string;
 }
 
 /**
@@ -73,7 +73,7 @@ export async function addEntry(
   client: RpcClient,
   file: string,
   text: string,
-): Promise<{ readonly path: string; readonly trouble: string }> {
+): Promise<{ readonly path: string; readonly warnings: string }> {
   const { configPaths, uid, gid } = await reportOf(client);
   const folder = await firstFolder(configPaths);
   if (folder === undefined) {
@@ -85,11 +85,11 @@ export async function addEntry(
   const agent = uid === undefined || gid === undefined
     ? undefined
     : { uid, gid };
-  await using _turn = await turnIn(folder);
+  await using _lock = await lockFolder(folder);
   const path = pathIn(folder, file);
   await createEntry(path, text, configPaths, agent);
-  const trouble = await reload(client, () => Deno.remove(path));
-  return { path, trouble };
+  const warnings = await reload(client, () => Deno.remove(path));
+  return { path, warnings };
 }
 
 /**
@@ -117,8 +117,8 @@ async function reload(
   }
 }
 
-function turnIn(folder: string): Promise<Turn> {
-  return takeTurn(lockPathInFolder(folder, "commands"), folder);
+function lockFolder(folder: string): Promise<CommandLock> {
+  return lockForCommand(lockPathInFolder(folder, "commands"), folder);
 }
 
 /**
@@ -132,7 +132,7 @@ export async function writeEntry(
   file: string,
   text: string,
 ): Promise<string> {
-  await using _turn = await turnIn(folder);
+  await using _lock = await lockFolder(folder);
   const path = pathIn(folder, file);
   await createEntry(path, text, [folder]);
   return path;
@@ -215,31 +215,31 @@ export async function remove(
   kind: EntryKind,
   name: string,
 ): Promise<number> {
-  const { word, rest = "" } = kind;
+  const { word, afterRemoval = "" } = kind;
   const { dir } = call.values;
-  const tell = (path: string, more: string) =>
+  const report = (path: string, more: string) =>
     call.print({
       text: `Removed ${path}${more}`,
       json: { removed: name, file: path },
     });
   if (dir !== "") {
-    await using _turn = await turnIn(dir);
+    await using _lock = await lockFolder(dir);
     const path = await fileOf([dir], kind, name);
     await usingFile("remove", path, () => Deno.remove(path));
-    return tell(path, `. The agent ends the ${word} at a reload (SIGHUP).\n`);
+    return report(path, `. The agent ends the ${word} at a reload (SIGHUP).\n`);
   }
   return await call.withClient("Error removing", async (client) => {
     const { configPaths } = await reportOf(client);
     const [first] = configPaths;
-    await using _turn = first === undefined
+    await using _lock = first === undefined
       ? undefined
-      : await turnIn(await firstFolder(configPaths) ?? folderOf(first));
+      : await lockFolder(await firstFolder(configPaths) ?? folderOf(first));
     const path = await fileOf(configPaths, kind, name);
     const aside = `${path}.removed`;
     await usingFile("remove", path, () => Deno.rename(path, aside));
-    const trouble = await reload(client, () => Deno.rename(aside, path));
+    const warnings = await reload(client, () => Deno.rename(aside, path));
     await Deno.remove(aside);
-    return tell(path, `${rest}\n${trouble}`);
+    return report(path, `${afterRemoval}\n${warnings}`);
   }, WRITING);
 }
 

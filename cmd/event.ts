@@ -3,7 +3,7 @@
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
-import { AGENT_CHOICE } from "./late_flags.ts";
+import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 
 export const ALONE_WARNING =
   "Warning: the agent knows no other live member, so only it has got the event so far.\n";
@@ -42,7 +42,7 @@ export const command: Command = agentCommand({
       configuration; HashiCorp's get its digest instead.`),
   },
   takesArguments: true,
-  refusesLate: AGENT_CHOICE,
+  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const [name, payload] = call.positionals;
@@ -55,10 +55,10 @@ export const command: Command = agentCommand({
       );
     }
     const { coalesce, file } = call.values;
-    const complaint = "Error sending event";
+    const errorText = "Error sending event";
     const said = `Event '${name}' dispatched! Coalescing enabled: ${coalesce}`;
     if (file === "") {
-      return await call.withClient(complaint, async (client) => {
+      return await call.withClient(errorText, async (client) => {
         await client.userEvent(name, payload, { coalesce });
         await warnIfAlone(call, client);
         return call.print({ text: `${said}\n`, json: { name, coalesce } });
@@ -72,7 +72,7 @@ export const command: Command = agentCommand({
     );
     const content = await readPayloadFile(file, call);
     if (content === undefined) return 1;
-    return await call.withClient(complaint, async (client) => {
+    return await call.withClient(errorText, async (client) => {
       const copies = await client.largeEvent(name, content, { coalesce });
       await warnIfAlone(call, client);
       return call.print({

@@ -19,7 +19,7 @@ const PAGE_SIZE = 512;
 const PAGE_BYTES = 262_144;
 
 /** The paragraph of the help that says how long records are kept. */
-export const REACH =
+export const RETENTION_HELP =
   `An agent with an event log on disk (-event-log=DIR) keeps 64 MiB by default,
 about two million events. Without one, it keeps its newest 1,024 records in
 memory.`;
@@ -52,7 +52,7 @@ export async function* pagesOf(
  * Returns a note on how far back the records go, if the agent has no event log
  * on disk.
  */
-export function reachText(
+export function retentionText(
   { inMemorySince }: Pick<RpcEventPage, "inMemorySince">,
 ): string {
   return inMemorySince === undefined
@@ -73,7 +73,7 @@ export const command: Command = agentCommand({
     a program that was restarted continues after the last line that it has
     handled, and misses nothing.
 
-    ${REACH}
+    ${RETENTION_HELP}
     $ serf events -since=1h
     $ serf events -follow`,
   flags: {
@@ -95,7 +95,7 @@ export const command: Command = agentCommand({
           if (page.lost > 0) {
             terminal.err(`${page.lost} records are no longer in the log\n`);
           }
-          if (isNew) terminal.err(reachText(page));
+          if (isNew) terminal.err(retentionText(page));
           isNew = false;
           terminal.out(
             page.records.map((json) => `${oneLine(json)}\n`).join(""),

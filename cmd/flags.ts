@@ -195,16 +195,16 @@ function separateValue(
   name: string,
   value: string | undefined,
 ): string {
-  const complaint = `flag needs an argument: -${name}`;
+  const errorText = `flag needs an argument: -${name}`;
   if (value === undefined) {
-    throw new FlagError(complaint, `Write -${name}=VALUE`);
+    throw new FlagError(errorText, `Write -${name}=VALUE`);
   }
   const [, next = ""] = /^--?([^=]+)/.exec(value) ?? [];
   if (Object.hasOwn(table, next)) {
-    throw new FlagError(complaint, `-${next} follows it; is a variable empty?`);
+    throw new FlagError(errorText, `-${next} follows it; is a variable empty?`);
   }
   if (table[name]?.kind === "value" && value.startsWith("=")) {
-    throw new FlagError(complaint, `Write -${name}=VALUE without spaces`);
+    throw new FlagError(errorText, `Write -${name}=VALUE without spaces`);
   }
   return value;
 }
@@ -227,15 +227,15 @@ function refusePastedFlag(arg: string, table: FlagTable): void {
 function unknownFlag(name: string, table: FlagTable): FlagError {
   // Show only the name, since the remainder may be a secret: `-encrypt:KEY`.
   const shown = /^[\w.-]*/.exec(name)?.[0] || name;
-  const complaint = `flag provided but not defined: -${shown}`;
+  const errorText = `flag provided but not defined: -${shown}`;
   if (name === `${shown}\r`) {
     return new FlagError(
-      complaint,
+      errorText,
       "It ends with a carriage return, as in a script saved with CRLF",
     );
   }
   if (shown !== name && Object.hasOwn(table, shown)) {
-    return new FlagError(complaint, `Write -${shown}=VALUE`);
+    return new FlagError(errorText, `Write -${shown}=VALUE`);
   }
   const names = Object.keys(table);
   const meant = nearest(shown, names);
@@ -244,7 +244,7 @@ function unknownFlag(name: string, table: FlagTable): FlagError {
   );
   const known = (meant === undefined ? longer : [meant])
     .map((each) => `-${each}`).join(" or ");
-  return new FlagError(complaint, known && `Did you mean ${known}?`);
+  return new FlagError(errorText, known && `Did you mean ${known}?`);
 }
 
 function readValue(flag: Flag<unknown>, name: string, text: string): unknown {
@@ -328,13 +328,13 @@ export function durationForm(text: string): string {
  */
 export function parsePairs(
   texts: readonly string[],
-  complaint = "Invalid tag:",
+  errorText = "Invalid tag:",
 ): Map<string, string> {
   const pairs = new Map<string, string>();
   for (const text of texts) {
     const equals = text.indexOf("=");
     if (equals <= 0) {
-      throw new FlagError(`${complaint} '${text}'`, "Write KEY=VALUE.");
+      throw new FlagError(`${errorText} '${text}'`, "Write KEY=VALUE.");
     }
     pairs.set(text.slice(0, equals), text.slice(equals + 1));
   }

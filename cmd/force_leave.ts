@@ -7,18 +7,18 @@ import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
-import { AGENT_CHOICE } from "./late_flags.ts";
+import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** The longest time that the agent waits for a forced leave to be broadcast. */
 const LEAVE_MS_MAX = 5_000;
 /** How many forced leaves the agent broadcasts together. */
-const AT_ONCE = 128;
+const BATCH_SIZE = 128;
 /**
  * The outcome for a member that failed more recently than `-older-than`; see
  * `lib/agent/forced_leaves.ts`.
  */
-const TOO_YOUNG = "not gone for so long";
+const TOO_RECENT = "not gone for so long";
 
 const FLAGS = {
   "match": textFlag(`match=REGEXP
@@ -44,7 +44,7 @@ export const command: Command = agentCommand({
   waitsForStart: true,
   flags: FLAGS,
   takesArguments: true,
-  refusesLate: [...AGENT_CHOICE, "match", "older-than", "dry-run"],
+  refusesLate: [...AGENT_FLAG_NAMES, "match", "older-than", "dry-run"],
 
   async run(call) {
     const { terminal, values } = call;
@@ -90,7 +90,9 @@ async function forceOutAll(
       const ages = goneMs > 0 && nodes.length > 0
         ? await client.forceLeaveAll({ nodes, prune, goneMs, isDryRun: true })
         : new Map<string, string>();
-      const chosen = members.filter(({ name }) => ages.get(name) !== TOO_YOUNG);
+      const chosen = members.filter(({ name }) =>
+        ages.get(name) !== TOO_RECENT
+      );
       return call.print({
         text: chosen.map(({ name }) => `${oneLine(name)}\n`).join(""),
         json: {
@@ -105,7 +107,7 @@ async function forceOutAll(
       ? new Map<string, string>()
       : await call.countDown({
         what: `Telling the cluster about ${nodes.length} members`,
-        limitMs: LEAVE_MS_MAX * Math.ceil(nodes.length / AT_ONCE),
+        limitMs: LEAVE_MS_MAX * Math.ceil(nodes.length / BATCH_SIZE),
       }, () => client.forceLeaveAll({ nodes, prune, goneMs }));
     const rows = sortedEntries(outcomes);
     call.print({
@@ -115,7 +117,7 @@ async function forceOutAll(
       json: { prune, members: outcomes },
     });
     const isDone = (outcome: string) =>
-      ["forgotten", "left", TOO_YOUNG].includes(outcome);
+      ["forgotten", "left", TOO_RECENT].includes(outcome);
     return [...outcomes.values()].every(isDone) ? 0 : 1;
   });
 }

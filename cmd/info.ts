@@ -7,7 +7,7 @@ import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 import { trimmed } from "./format.ts";
 
-const COMPLAINT = "Error querying agent";
+const ERROR_PREFIX = "Error querying agent";
 
 export const command: Command = agentCommand({
   help: `info [options]
@@ -26,7 +26,7 @@ export const command: Command = agentCommand({
     const { ready: isProbe } = call.values;
     const ready = () =>
       call.print({ text: "The agent is ready\n", json: { ready: true } });
-    return await call.withClient(COMPLAINT, async (client) => {
+    return await call.withClient(ERROR_PREFIX, async (client) => {
       let stats: RpcStats;
       try {
         stats = await client.stats();
@@ -40,10 +40,10 @@ export const command: Command = agentCommand({
       return call.print({ text, json: stats });
     }, {
       ...(isProbe && {
-        doWithout: (reason: string) =>
+        onConnectFailure: (reason: string) =>
           isTokenRefusal(reason)
             ? ready()
-            : call.fail(`${COMPLAINT}: ${reason}`),
+            : call.fail(`${ERROR_PREFIX}: ${reason}`),
       }),
     });
   },

@@ -13,7 +13,7 @@ import { quoteText } from "../lib/kit/quote.ts";
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
-import { AGENT_CHOICE } from "./late_flags.ts";
+import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { liveCount, ownMember } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -47,14 +47,14 @@ export const command: Command = agentCommand({
       the cluster still remembers.`),
   },
   takesArguments: true,
-  refusesLate: AGENT_CHOICE,
+  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const { positionals, values: { replay } } = call;
     if (positionals.length === 0) {
       return call.failUsage("At least one address to join must be specified.");
     }
-    const complaint = "Error joining the cluster";
+    const errorText = "Error joining the cluster";
     let provided: readonly string[];
     try {
       provided = await call.countDown(
@@ -62,18 +62,18 @@ export const command: Command = agentCommand({
         () => askProviders(positionals, call.terminal),
       );
     } catch (error) {
-      return call.fail(`${complaint}: ${(error as Error).message}`);
+      return call.fail(`${errorText}: ${(error as Error).message}`);
     }
     const addresses = positionals.filter((seed) =>
       schemeOf(seed) === undefined
     );
-    const code = await call.withClient(complaint, async (client) => {
+    const code = await call.withClient(errorText, async (client) => {
       const others = await withoutAgent(client, provided);
       if (addresses.length + others.length === 0) {
         throw new Error("only this agent itself is there");
       }
-      const places = [...addresses, ...others];
-      const contacted = await client.join(places, { replay });
+      const targets = [...addresses, ...others];
+      const contacted = await client.join(targets, { replay });
       const alone = await liveCount(client) === 1;
       return call.print({
         text: alone

@@ -26,7 +26,7 @@ const ROUNDS = 8;
  * The progress message for the step to each stage. The names of the members
  * follow it.
  */
-const DOES: Readonly<Record<Stage, string>> = {
+const STEP_TEXTS: Readonly<Record<Stage, string>> = {
   plain: "",
   prepared: "Taking the key on",
   sending: "Sending encrypted from",
@@ -61,7 +61,7 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
   const { members, stuck, isLate } = await encryptAll(
     client,
     before,
-    (step) => call.tell(`==> ${stepText(step)}...\n`),
+    (step) => call.progress(`==> ${stepText(step)}...\n`),
   );
   const survey = { ...before, members };
   if (stuck !== undefined) {
@@ -71,7 +71,7 @@ async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
       : "No member was cut off. Run this again to go on";
     return stop(call, survey, stuck, text);
   }
-  call.tell("==> All members encrypt, and refuse plaintext\n");
+  call.progress("==> All members encrypt, and refuse plaintext\n");
   const leftovers = [...members].flatMap(([name, { leftovers = [] }]) =>
     leftovers.map((key) =>
       `${oneLine(`Delete "${key}" from the files of ${name}`)}, ` +
@@ -119,7 +119,7 @@ function stop(
 }
 
 function stepText({ stage, members }: EncryptionStep): string {
-  return `${DOES[stage]} ${shortList(members)}`;
+  return `${STEP_TEXTS[stage]} ${shortList(members)}`;
 }
 
 function tableOf({ members }: StageSurvey): string {

@@ -40,7 +40,7 @@ const ROUNDS = 12;
  */
 const NO_KEYS = "Keyring is empty";
 
-type Rings = ClusterKeys["keyrings"];
+type Keyrings = ClusterKeys["keyrings"];
 
 /**
  * Starts, resumes or aborts a rotation, as the flags say, and returns the exit
@@ -123,7 +123,7 @@ async function rotate(
         "refuse plaintext, see `serf keys -status`",
     );
   }
-  call.tell(
+  call.progress(
     `==> Changing the key from ${
       record.from[0] ?? record.to
     } to ${record.to} ` +
@@ -131,7 +131,7 @@ async function rotate(
   );
   const end = await operator.run(
     record,
-    (step, now) => call.tell(`==> ${stepText(step, now)}\n`),
+    (step, now) => call.progress(`==> ${stepText(step, now)}\n`),
   );
   return report(call, record, keys.keyrings, end);
 }
@@ -143,7 +143,7 @@ async function rotate(
 function report(
   call: KeysCall,
   { to, from }: RotationRecord,
-  before: Rings,
+  before: Keyrings,
   { keys: { keyrings, habits, unreached }, stuck, replacedBy }: RotationEnd,
 ): number {
   const withoutFile = [...keyrings.keys()].filter((name) =>
@@ -153,7 +153,7 @@ function report(
     habits.get(name)?.savesKeys === false
   );
   const unseen = withoutFile.filter((name) => !unsaved.includes(name));
-  const table = ringsTable(before, keyrings);
+  const table = keyringsTable(before, keyrings);
   const error = replacedBy
     ? replacedText(replacedBy)
     : stuck && stuckText(stuck);
@@ -209,7 +209,7 @@ function preview(
   const text =
     `==> Nothing was changed. The key would change from ${from.join(", ")} ` +
     `to ${to}, with this as the next step:\n    ${stepText(step, keys)}\n\n` +
-    `${ringsTable(keys.keyrings, new Map())}\n` +
+    `${keyringsTable(keys.keyrings, new Map())}\n` +
     noteOn(away, "The old key would stay for these members, which are away");
   const members = Object.fromEntries(keys.keyrings);
   const json = {
@@ -305,7 +305,7 @@ function sortedList(names: readonly string[]): string {
 }
 
 /** Renders the keys of each member before and after the rotation. */
-function ringsTable(before: Rings, after: Rings): string {
+function keyringsTable(before: Keyrings, after: Keyrings): string {
   const names = [...new Set([...before.keys(), ...after.keys()])].sort();
   const hasAfter = after.size > 0;
   const rows = names.map((name) => [

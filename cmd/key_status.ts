@@ -16,9 +16,10 @@ import type { KeyHabits } from "../lib/serf/query/key_record.ts";
 import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
 
-const BEGIN = "Name a keyring_file with the same key in the configuration of " +
+const HOW_TO_BEGIN =
+  "Name a keyring_file with the same key in the configuration of " +
   "each agent, and\nrun `serf keys -encrypt`. No agent has to be restarted";
-const GO_ON = "`serf keys -encrypt` takes it";
+const HOW_TO_CONTINUE = "`serf keys -encrypt` takes it";
 
 /**
  * Asks all members and prints their key status.
@@ -28,17 +29,17 @@ const GO_ON = "`serf keys -encrypt` takes it";
  */
 export async function showKeyStatus(call: AgentCall): Promise<number> {
   return await call.withClient("Error asking for keys", async (client) => {
-    // These members did not answer, so we must not report them as having no
-    // key.
     const survey = await call.askMembers(client, () => surveyStages(client));
     const { keyrings, habits, unknown, failed, left, record } = survey;
+    // These members did not answer, so we must not report them as having no
+    // key.
     const silent = [...survey.members.keys()]
       .filter((name) => unknown.get(name) === NO_ANSWER && !habits.has(name));
-    const followers = [...survey.members].filter(([name]) =>
+    const answering = [...survey.members].filter(([name]) =>
       !silent.includes(name)
     );
-    if (followers.length === 0) throw new Error("no member has answered");
-    const members = followers.map(([name, { key, stage }]) => ({
+    if (answering.length === 0) throw new Error("no member has answered");
+    const members = answering.map(([name, { key, stage }]) => ({
       name,
       // Members do not list their keyring until the whole cluster encrypts.
       keys: keyrings.get(name) ?? (stage === "plain" ? [] : [key]),
@@ -66,7 +67,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
       name,
       keys.join(" ") || "-",
       kept === null ? "?" : kept ? "yes" : "no",
-      ...HABITS[stage],
+      ...SENDS_AND_ACCEPTS[stage],
     ]);
     const text = [
       renderColumns([["Member", "Keys", "Kept", "Sends", "Accepts"], ...rows]),
@@ -115,7 +116,7 @@ export async function showKeyStatus(call: AgentCall): Promise<number> {
 }
 
 /** What a member sends and accepts at each stage. */
-const HABITS: Readonly<Record<Stage, readonly string[]>> = {
+const SENDS_AND_ACCEPTS: Readonly<Record<Stage, readonly string[]>> = {
   plain: ["plaintext", "plaintext"],
   prepared: ["plaintext", "both"],
   sending: ["encrypted", "both"],
@@ -144,6 +145,6 @@ function progressText(
     ? `All members are ready for the next step`
     : `Still to do on: ${behind.map(oneLine).join(" ")}`;
   return stage === "plain" && behind.length === count
-    ? `The cluster does not encrypt. To begin:\n${BEGIN}`
-    : `${rest}.\n${GO_ON}`;
+    ? `The cluster does not encrypt. To begin:\n${HOW_TO_BEGIN}`
+    : `${rest}.\n${HOW_TO_CONTINUE}`;
 }

@@ -8,7 +8,7 @@ import { type Action, runAction } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
-import { AGENT_CHOICE } from "./late_flags.ts";
+import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { queryLimitMs } from "./progress.ts";
 
 const DAY_MS = 86_400_000;
@@ -122,7 +122,7 @@ export const command: Command = agentCommand({
     $ serf keys -rotate`,
   waitsForStart: true,
   flags: FLAGS,
-  refusesLate: AGENT_CHOICE,
+  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const values = new Map<string, unknown>(Object.entries(call.values));
@@ -144,7 +144,7 @@ async function takeStep(call: KeysCall, action: KeyAction): Promise<number> {
   const { terminal, values } = call;
   const { begin, failure } = STEPS[action];
   return await call.withClient(failure, async (client) => {
-    call.tell(`==> ${begin}\n`);
+    call.progress(`==> ${begin}\n`);
     // Fetch the limit first, because the agent answers requests strictly in
     // order.
     const limitMs = terminal.isTerminal ? await queryLimitMs(client) : 0;

@@ -17,7 +17,7 @@ type Arguments = Pick<ParsedFlags<FlagTable>, "positionals" | "at">;
  * The flags that select the agent. A late `-rpc-auth` would send the token to
  * all members as the payload.
  */
-export const AGENT_CHOICE: readonly string[] = ["rpc-addr", "rpc-auth"];
+export const AGENT_FLAG_NAMES: readonly string[] = ["rpc-addr", "rpc-auth"];
 
 /**
  * Matches what may follow the name of a flag: nothing, or one value. Several
@@ -42,12 +42,12 @@ export function lateFlagError(
     .find((name) => name !== undefined && isRefused(name));
   if (late === undefined) return undefined;
   // The name of the command is the first argument.
-  const place = `argument ${at + 2}`;
+  const position = `argument ${at + 2}`;
   return new FlagError(
-    `-${late} comes too late: the flags end at ${place}. Nothing was done`,
+    `-${late} comes too late: the flags end at ${position}. Nothing was done`,
     takesArguments
-      ? `Put -${late} before ${place}; if it is no flag, put -- before it`
-      : `Remove ${place}; this command takes only flags`,
+      ? `Put -${late} before ${position}; if it is no flag, put -- before it`
+      : `Remove ${position}; this command takes only flags`,
   );
 }
 

@@ -28,7 +28,7 @@ export const command: Command = agentCommand({
         json: metricsDocument(report),
       });
     }, {
-      lackText: "this agent does not have the command 'metrics'; " +
+      unsupportedText: "this agent does not have the command 'metrics'; " +
         "HashiCorp's print their metrics on SIGUSR1",
     }),
 });

@@ -70,7 +70,7 @@ export async function dispatch(
   terminal: Terminal,
 ): Promise<number> {
   try {
-    refuseBrokenText(args);
+    refuseInvalidUtf8(args);
     return await run(args, terminal);
   } catch (error) {
     if (!(error instanceof NotTextError)) throw error;
@@ -127,11 +127,13 @@ const SHOWN_MAX = 64;
  *
  * @throws {NotTextError} for the first such argument
  */
-export function refuseBrokenText(args: readonly string[]): void {
+export function refuseInvalidUtf8(args: readonly string[]): void {
   const at = args.findIndex((arg) => arg.includes("\ufffd"));
   if (at < 0) return;
   throw new NotTextError(
-    `Argument ${at + 1} (${placeOf(args, at)}) must be text in UTF-8, ` +
+    `Argument ${at + 1} (${
+      describeArgument(args, at)
+    }) must be text in UTF-8, ` +
       "without U+FFFD",
   );
 }
@@ -140,7 +142,7 @@ export function refuseBrokenText(args: readonly string[]): void {
  * Identifies an argument for an error: by its flag if it has one, otherwise by
  * quoting it.
  */
-function placeOf(args: readonly string[], at: number): string {
+function describeArgument(args: readonly string[], at: number): string {
   const arg = args[at] as string;
   const [, flag] = /^(-[^=\ufffd]*)=/.exec(arg) ?? [];
   if (flag !== undefined) return flag;

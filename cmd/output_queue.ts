@@ -37,13 +37,13 @@ const WRITES: BudgetRate = { perSecond: 4, burst: 20 };
 /** The pause before retrying a write to a full non-blocking pipe. */
 const RETRY_MS = 20;
 /** How long output is dropped after a failed write. */
-const AWAY_MS = 1_000;
+const BACKOFF_MS = 1_000;
 
 export interface OutputWatcher {
   /** Is called each time lines are dropped, with their number. */
   onDropped(lines: number): void;
   /** Is called when a gap in the output begins, with a short reason. */
-  onTrouble(reason: string): void;
+  onGap(reason: string): void;
   /**
    * Is called when a gap ends, with the total number of lines dropped in it.
    */
@@ -62,15 +62,15 @@ export class OutputQueue {
   readonly #options: Required<OutputQueueOptions>;
   readonly #encoder = new TextEncoder();
   readonly #writes = new Budget(WRITES);
-  #state: "idle" | "writing" | "away" = "idle";
+  #state: "idle" | "writing" | "backoff" = "idle";
   #writing: Promise<void> = Promise.resolve();
   #waiting = "";
   /** Why lines are being dropped, or `undefined` if they are not. */
-  #trouble: "full" | "failed" | undefined;
+  #gapCause: "full" | "failed" | undefined;
   /** The number of lines dropped in the current gap. */
-  #missing = 0;
+  #droppedLines = 0;
   /** Whether the last written line is incomplete. */
-  #isTorn = false;
+  #isLineIncomplete = false;
 
   constructor(options: OutputQueueOptions) {
     this.#options = { pause, now: monotonicMs, ...options };
@@ -78,13 +78,13 @@ export class OutputQueue {
 
   /** Queues one or more complete lines, or drops them. Never blocks. */
   push(text: string): void {
-    if (this.#state === "away") {
+    if (this.#state === "backoff") {
       this.#drop(text);
       return;
     }
     if (this.#waiting.length + text.length > WAITING_CHARACTERS_MAX) {
       this.#drop(text);
-      this.#startTrouble("full", "it is not read");
+      this.#startGap("full", "it is not read");
       return;
     }
     this.#waiting += text;
@@ -114,12 +114,12 @@ export class OutputQueue {
       if (!this.#writes.has(1, now())) await pause(1_000 / WRITES.perSecond);
       this.#writes.take(1, now());
       const bytes = this.#encoder.encode(this.#take());
-      if (this.#trouble === "full") this.#endTrouble();
+      if (this.#gapCause === "full") this.#endGap();
       let written = 0;
       try {
         while (written < bytes.length) {
           written += await this.#writeSome(bytes.subarray(written));
-          if (this.#trouble === "failed") this.#endTrouble();
+          if (this.#gapCause === "failed") this.#endGap();
         }
       } catch (error) {
         this.#fail(bytes.subarray(written), systemErrorText(error));
@@ -136,8 +136,8 @@ export class OutputQueue {
   #take(): string {
     const text = this.#waiting;
     this.#waiting = "";
-    if (!this.#isTorn) return text;
-    this.#isTorn = false;
+    if (!this.#isLineIncomplete) return text;
+    this.#isLineIncomplete = false;
     return `\n${text}`;
   }
 
@@ -145,7 +145,7 @@ export class OutputQueue {
     const some = bytes.subarray(0, WRITE_BYTES_MAX);
     try {
       const count = await this.#options.write(some);
-      if (count > 0) this.#isTorn = some[count - 1] !== NEWLINE;
+      if (count > 0) this.#isLineIncomplete = some[count - 1] !== NEWLINE;
       return count;
     } catch (error) {
       if (!(error instanceof Deno.errors.WouldBlock)) throw error;
@@ -160,31 +160,31 @@ export class OutputQueue {
    * @param rest the unwritten part of the current text
    */
   #fail(rest: Uint8Array, reason: string): void {
-    this.#state = "away";
+    this.#state = "backoff";
     this.#drop(new TextDecoder().decode(rest) + this.#waiting);
     this.#waiting = "";
-    this.#startTrouble("failed", reason);
-    this.#options.pause(AWAY_MS).then(() => this.#state = "idle").catch(
+    this.#startGap("failed", reason);
+    this.#options.pause(BACKOFF_MS).then(() => this.#state = "idle").catch(
       reportError,
     );
   }
 
   #drop(text: string): void {
     const lines = text.split("\n").length - 1;
-    this.#missing += lines;
+    this.#droppedLines += lines;
     if (lines > 0) this.#options.watcher.onDropped(lines);
   }
 
-  #startTrouble(kind: "full" | "failed", reason: string): void {
-    const isNew = this.#trouble === undefined;
-    this.#trouble = kind;
-    if (isNew) this.#options.watcher.onTrouble(reason);
+  #startGap(kind: "full" | "failed", reason: string): void {
+    const isNew = this.#gapCause === undefined;
+    this.#gapCause = kind;
+    if (isNew) this.#options.watcher.onGap(reason);
   }
 
-  #endTrouble(): void {
-    const lines = this.#missing;
-    this.#trouble = undefined;
-    this.#missing = 0;
+  #endGap(): void {
+    const lines = this.#droppedLines;
+    this.#gapCause = undefined;
+    this.#droppedLines = 0;
     this.#options.watcher.onRecovery(lines);
   }
 }

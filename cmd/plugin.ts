@@ -33,7 +33,7 @@ const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
       (await import("./entry_file.ts")).remove(call, {
         setting: "plugins",
         word: "plug-in",
-        rest: ". The other program keeps what it has.",
+        afterRemoval: ". The other program keeps what it has.",
       }, name),
   },
   status: {

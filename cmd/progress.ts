@@ -11,7 +11,7 @@ import type { RpcMember } from "../lib/control/protocol.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** The countdown appears only after this time. */
-const PATIENCE_MS = 2_000;
+const COUNTDOWN_DELAY_MS = 2_000;
 const STEP_MS = 1_000;
 
 /**
@@ -46,7 +46,7 @@ export async function countDown<Result>(
   const startMs = monotonicMs();
   const over = new AbortController();
   const show = async () => {
-    if (!await pause(PATIENCE_MS, over.signal)) return;
+    if (!await pause(COUNTDOWN_DELAY_MS, over.signal)) return;
     let knownMs = UNKNOWN_LIMIT_MS;
     if (typeof limitMs === "number") knownMs = limitMs;
     else {

@@ -15,7 +15,7 @@ import {
   parsePairs,
 } from "./flags.ts";
 import { formatFlag } from "./format.ts";
-import { AGENT_CHOICE } from "./late_flags.ts";
+import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { notePartialMatches } from "./partial_matches.ts";
 import { queryLimitMs } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
@@ -68,7 +68,7 @@ export const command: Command = agentCommand({
   },
   checksFormatLate: true,
   takesArguments: true,
-  refusesLate: [...AGENT_CHOICE, "node", "tag", "results"],
+  refusesLate: [...AGENT_FLAG_NAMES, "node", "tag", "results"],
   refusesAllLate: (values) => values.results,
 
   async run(call) {
@@ -118,7 +118,7 @@ export const command: Command = agentCommand({
       const answers = new Answers(terminal, values.format === "json");
       const ask = async () => {
         const replies = await client.query(name, { ...options, acks });
-        answers.tell(`Query '${name}' dispatched\n`);
+        answers.printText(`Query '${name}' dispatched\n`);
         for await (const reply of replies) answers.add(reply);
       };
       const limitMs = values.timeout || (() => queryLimitMs(client));
@@ -129,7 +129,7 @@ export const command: Command = agentCommand({
       if (end === "interrupted") return 1;
       answers.end(acks);
       return 0;
-    }, { lackText: NO_RESULTS });
+    }, { unsupportedText: NO_RESULTS });
   },
 });
 
@@ -150,7 +150,7 @@ export class Answers {
   ) {}
 
   /** Prints a text, unless the format is JSON. */
-  tell(text: string): void {
+  printText(text: string): void {
     if (!this.isJson) this.terminal.out(text);
   }
 
@@ -158,24 +158,24 @@ export class Answers {
     const from = oneLine(reply.from);
     if (reply.kind === "ack") {
       this.#acks.push(reply.from);
-      return this.tell(`Ack from '${from}'\n`);
+      return this.printText(`Ack from '${from}'\n`);
     }
     const { payload } = reply;
     const text = utf8Text(payload);
     this.#answers.set(reply.from, text);
     this.#count++;
     if (this.isJson) return;
-    this.tell(`Response from '${from}': `);
+    this.printText(`Response from '${from}': `);
     // Indent further lines, so that they cannot be mistaken for another
     // member's response.
     if (this.terminal.isTerminal) {
-      this.tell(text.replace(/\n$/, "").replaceAll("\n", "\n    "));
+      this.printText(text.replace(/\n$/, "").replaceAll("\n", "\n    "));
     } else {
       // A handler may answer with any bytes, and a program may read them here.
       const isLine = payload.at(-1) === LINE_END;
       this.terminal.outBytes(isLine ? payload.subarray(0, -1) : payload);
     }
-    this.tell("\n");
+    this.printText("\n");
   }
 
   /**
@@ -184,8 +184,8 @@ export class Answers {
    * @param hasAcks whether the query requested acks
    */
   end(hasAcks: boolean): void {
-    if (hasAcks) this.tell(`Total Acks: ${this.#acks.length}\n`);
-    this.tell(`Total Responses: ${this.#count}\n`);
+    if (hasAcks) this.printText(`Total Acks: ${this.#acks.length}\n`);
+    this.printText(`Total Responses: ${this.#count}\n`);
     if (!this.isJson) return;
     const document = {
       // Go encodes a nil slice as null.

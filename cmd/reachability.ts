@@ -36,7 +36,7 @@ export const command: Command = agentCommand({
       const members = await client.members();
       const live = members.filter(({ status }) => status === "alive")
         .map(({ name }) => name).sort(compareText);
-      call.tell(
+      call.progress(
         `Total members: ${members.length}, live members: ${live.length}\n`,
       );
       const from = new Set<string>();
@@ -47,14 +47,14 @@ export const command: Command = agentCommand({
         lastMs = monotonicMs();
         if (from.has(name)) {
           hasDuplicates = true;
-          call.tell(`Duplicate response from '${oneLine(name)}'\n`);
-        } else if (verbose) call.tell(`\tAck from '${oneLine(name)}'\n`);
+          call.progress(`Duplicate response from '${oneLine(name)}'\n`);
+        } else if (verbose) call.progress(`\tAck from '${oneLine(name)}'\n`);
         from.add(name);
       };
       try {
         const ask = async () => {
           const replies = await client.query(PING_QUERY, { acks: true });
-          call.tell("Starting reachability test...\n");
+          call.progress("Starting reachability test...\n");
           for await (const reply of replies) {
             if (reply.kind === "ack") countAck(reply.from);
           }
@@ -69,7 +69,7 @@ export const command: Command = agentCommand({
         return call.fail(`Error sending query: ${(error as Error).message}`);
       }
       const [queryMs, lastAckMs] = [monotonicMs() - startMs, lastMs - startMs];
-      if (verbose) call.tell(timesText(queryMs, lastAckMs));
+      if (verbose) call.progress(timesText(queryMs, lastAckMs));
       const acks = [...from].sort(compareText);
       call.print({
         text: verdictText({ live, acks, hasDuplicates }),

@@ -12,9 +12,9 @@ import {
 import { agentCommand, type Command } from "./command.ts";
 import { integerFlag } from "./flags.ts";
 import type { Rendering } from "./format.ts";
-import { AGENT_CHOICE } from "./late_flags.ts";
+import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 
-const COMPLAINT = "Error reloading";
+const ERROR_PREFIX = "Error reloading";
 /**
  * The agent reads its files for at most 10 s, and then broadcasts its tags for
  * at most 5 s.
@@ -36,7 +36,7 @@ export const command: Command = agentCommand({
       and its log says what has changed. A process that is
       not an agent gets no signal.`),
   },
-  refusesLate: AGENT_CHOICE,
+  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const { pid } = call.values;
@@ -48,7 +48,9 @@ export const command: Command = agentCommand({
         Deno.kill(pid, "SIGHUP");
       } catch (error) {
         const why = (error as Error).message;
-        return call.fail(`${COMPLAINT}: ${reason}; SIGHUP to ${pid}: ${why}`);
+        return call.fail(
+          `${ERROR_PREFIX}: ${reason}; SIGHUP to ${pid}: ${why}`,
+        );
       }
       return call.print({
         text: `The agent cannot be asked: ${reason}\n` +
@@ -57,7 +59,7 @@ export const command: Command = agentCommand({
       });
     };
     return await call.withClient(
-      COMPLAINT,
+      ERROR_PREFIX,
       async (client) => {
         let report: RpcReloadReport;
         try {
@@ -81,7 +83,7 @@ export const command: Command = agentCommand({
       },
       {
         wait: { what: "Reloading", limitMs: LIMIT_MS },
-        ...(pid > 0 && { needs: ["run"], doWithout: sendSignal }),
+        ...(pid > 0 && { needs: ["run"], onConnectFailure: sendSignal }),
       },
     );
   },
@@ -101,7 +103,7 @@ function rendered(
       ? []
       : [`Used only after a restart: ${needRestart.join(", ")}`]),
     ...warnings.map((warning) => `Warning: ${warning}`),
-    ...problems.map((problem) => `${COMPLAINT}: ${problem}`),
+    ...problems.map((problem) => `${ERROR_PREFIX}: ${problem}`),
   ];
   return {
     text: lines.map((line) => `${line}\n`).join(""),

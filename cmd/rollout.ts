@@ -127,7 +127,7 @@ export const command: Command = agentCommand({
     }
     const [mode] = ["status", "abort", "resume"]
       .filter((flag) => call.given.includes(flag));
-    const others = call.flagsBeside(["status", "abort", "resume", "retry"])
+    const others = call.flagsOtherThan(["status", "abort", "resume", "retry"])
       .filter((flag) => flag !== "force" || mode !== "resume");
     if (mode !== undefined && others.length > 0) {
       // This is only a warning, because scripts repeat the original command
@@ -138,11 +138,11 @@ export const command: Command = agentCommand({
       );
     }
     if (values.status || values.abort) {
-      const [complaint, answer] = values.status
+      const [errorText, answer] = values.status
         ? ["Error reading the rollout", showStatus] as const
         : ["Error aborting the rollout", abort] as const;
       return await call.withClient(
-        complaint,
+        errorText,
         (client) =>
           call.askMembers(client, async () => {
             try {
@@ -224,8 +224,8 @@ async function deploy(
     // to follow.
     async (plan) => {
       if (pushedNameOf(plan.name) === undefined) return;
-      const { pushTried } = await import("./config/push.ts");
-      push = await pushTried(call, client, plan);
+      const { completeStagedPush } = await import("./config/push.ts");
+      push = await completeStagedPush(call, client, plan);
     },
     call.values.force,
   );

@@ -86,11 +86,13 @@ class LiveScreen implements RolloutScreen {
     this.#members = members;
     const before = countsText(members);
     const isNew = before === `${members.size} waiting`;
-    this.#say(
+    this.#print(
       `Rollout ${id} of ${oneLine(plan.name)} at ${members.size} members` +
         (isNew ? "" : `: ${before}`),
     );
-    for (const node of namesIn(members, "failed", "unknown")) this.#tell(node);
+    for (const node of namesIn(members, "failed", "unknown")) {
+      this.#printResult(node);
+    }
   }
 
   waveBegun(nodes: readonly string[]): void {
@@ -98,21 +100,21 @@ class LiveScreen implements RolloutScreen {
     const names = nodes.length > NAMES_MAX
       ? `${nodes.length} members`
       : nodes.map(oneLine).join(", ");
-    this.#say(`Wave ${++this.#waves}: ${names}`);
+    this.#print(`Wave ${++this.#waves}: ${names}`);
     this.#showStatus();
   }
 
   changed(node: string, report: MemberReport): void {
-    if (hasEnded(report)) this.#tell(node);
+    if (hasEnded(report)) this.#printResult(node);
     this.#showStatus();
   }
 
   settling(ms: number): void {
-    this.#say(`  next wave in ${formatDuration(ms)}`);
+    this.#print(`  next wave in ${formatDuration(ms)}`);
   }
 
   remark(node: string, text: string): void {
-    this.#say(`  ${oneLine(node)} ${oneLine(text)}`);
+    this.#print(`  ${oneLine(node)} ${oneLine(text)}`);
     this.#showStatus();
   }
 
@@ -121,14 +123,14 @@ class LiveScreen implements RolloutScreen {
     this.#hasStatus = false;
   }
 
-  #tell(node: string): void {
+  #printResult(node: string): void {
     const { state = "", text = "", ms = 0 } = this.#members.get(node) ?? {};
     const after = ms > 0 ? ` after ${formatDuration(ms)}` : "";
     const why = text === "" ? "" : `: ${oneLine(text)}`;
-    this.#say(`  ${oneLine(node)} ${state}${after}${why}`);
+    this.#print(`  ${oneLine(node)} ${state}${after}${why}`);
   }
 
-  #say(line: string): void {
+  #print(line: string): void {
     this.clearStatus();
     this.terminal.out(`${line}\n`);
   }

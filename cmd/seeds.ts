@@ -35,7 +35,7 @@ export const command: Command = agentCommand({
       return code === 0 && report.alive < report.expected ? 2 : code;
     }, {
       wait: { what: "Resolving the seeds", limitMs: RESOLVING_MS_MAX },
-      lackText: "HashiCorp's agents do not tell their seeds",
+      unsupportedText: "HashiCorp's agents do not tell their seeds",
     }),
 });
 

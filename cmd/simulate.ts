@@ -25,7 +25,7 @@ import { monotonicMs } from "../lib/net/clock.ts";
 import { simulationJson, simulationText } from "./simulate_output.ts";
 
 /** The countdown appears only after this time. */
-const PATIENCE_MS = 2_000;
+const COUNTDOWN_DELAY_MS = 2_000;
 /** Larger clusters need more memory than most machines have. */
 const NODES_MAX = 10_000;
 const NODES_MIN = 3;
@@ -106,12 +106,12 @@ export const command: Command = agentCommand({
   async run(call) {
     const { terminal, values: settings } = call;
     const { seed, nodes, failed, latency, loss, plot } = settings;
-    const complaint = complaintAbout(settings, call.positionals);
-    if (complaint !== undefined) return call.failUsage(complaint);
+    const errorText = usageError(settings, call.positionals);
+    if (errorText !== undefined) return call.failUsage(errorText);
     const { getHeapStatistics } = await import("node:v8");
     const heapBytesMax = getHeapStatistics().heap_size_limit;
     const needs = curveNeeds(nodes, failed);
-    const lack = complaintAboutMemory(nodes, needs, heapBytesMax);
+    const lack = memoryError(nodes, needs, heapBytesMax);
     if (lack !== undefined) return call.fail(lack);
     if (needs.seconds >= LONG_SECONDS) {
       terminal.err(`${needsText(nodes, needs)}\n`);
@@ -132,7 +132,7 @@ export const command: Command = agentCommand({
       failed,
       onPart(name, share) {
         const passedMs = monotonicMs() - startMs;
-        const isLong = passedMs >= PATIENCE_MS && share > 0;
+        const isLong = passedMs >= COUNTDOWN_DELAY_MS && share > 0;
         if (settings.format !== "text" || !isLong) return;
         const leftMs = passedMs * (1 - share) / share;
         terminal.showTimeLeft(`${nodes} nodes: ${name}`, leftMs);
@@ -169,7 +169,7 @@ export const command: Command = agentCommand({
 });
 
 /** Returns an error message if the flags or arguments are invalid. */
-function complaintAbout(
+function usageError(
   settings: Settings,
   positionals: readonly string[],
 ): string | undefined {
@@ -204,7 +204,7 @@ function gigabytes(bytes: number): string {
  * Returns an error message if the simulation would exceed the heap limit.
  * Without this check, the process would crash only after a long time.
  */
-export function complaintAboutMemory(
+export function memoryError(
   nodes: number,
   needs: CurveNeeds,
   heapBytesMax: number,

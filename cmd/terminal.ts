@@ -197,7 +197,7 @@ export class ProcessTerminal extends Terminal {
       // Disabling the debugger needs this permission and may still be under way
       // after a slow start. A short-lived command can keep it.
       if (name === "sys" && isDebuggerClosing) continue;
-      giveUp(name);
+      revokePermission(name);
     }
   }
 
@@ -220,7 +220,7 @@ export class ProcessTerminal extends Terminal {
  * a separate read permission for them (`build/permissions.ts`). It keeps that
  * one, because any module may be loaded later.
  */
-function giveUp(name: Deno.PermissionDescriptor["name"]): void {
+function revokePermission(name: Deno.PermissionDescriptor["name"]): void {
   if (name === "read") {
     const { state } = Deno.permissions.revokeSync({ name, path: "/" });
     if (state !== "granted") return;

@@ -3,7 +3,7 @@
 import { oneLine, shortList, visibleEntry } from "../lib/kit/visible.ts";
 import type { RpcEventPage } from "../lib/control/protocol.ts";
 import { agentCommand, type Command } from "./command.ts";
-import { pagesOf, REACH, reachText, shownTime } from "./events.ts";
+import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { textFlag } from "./flags.ts";
 
 /** Parses a line of the audit log; see `docs/access.md`. */
@@ -21,7 +21,7 @@ export const command: Command = agentCommand({
   help: `timeline [options]
     Tells what happened in the cluster, as this agent saw it.
 
-    ${REACH}
+    ${RETENTION_HELP}
     $ serf timeline -since=1h`,
   flags: {
     "since": textFlag(
@@ -40,9 +40,9 @@ export const command: Command = agentCommand({
     return await call.withClient("Error reading events", async (client) => {
       const records: TimelineRecord[] = [];
       let lost = 0;
-      let reach: Pick<RpcEventPage, "inMemorySince"> = {};
+      let retention: Pick<RpcEventPage, "inMemorySince"> = {};
       for await (const page of pagesOf(client, since)) {
-        reach = page;
+        retention = page;
         lost += page.lost;
         for (const json of page.records) {
           const record = JSON.parse(json) as TimelineRecord;
@@ -51,7 +51,7 @@ export const command: Command = agentCommand({
         }
       }
       if (format === "json") {
-        const { inMemorySince } = reach;
+        const { inMemorySince } = retention;
         const json = {
           lost,
           ...(inMemorySince && { in_memory_since: inMemorySince }),
@@ -60,7 +60,7 @@ export const command: Command = agentCommand({
         return call.print({ text: "", json });
       }
       if (lost > 0) call.terminal.err(`${lost} records are no longer there\n`);
-      call.terminal.err(reachText(reach));
+      call.terminal.err(retentionText(retention));
       return 0;
     });
   },

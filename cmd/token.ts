@@ -25,7 +25,7 @@ import { runByName } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns, type Rendering } from "./format.ts";
 import { type Flag, listFlag, textFlag, ValueError } from "./flags.ts";
-import { takeTurn } from "./take_turn.ts";
+import { lockForCommand } from "./command_lock.ts";
 
 const FILE_DEFAULT = Deno.build.os === "windows"
   ? "C:\\ProgramData\\serf\\tokens"
@@ -94,11 +94,11 @@ async function change(
   name: string,
 ): Promise<number> {
   const path = call.values["tokens-file"];
-  await using turn = await takeTurn(await lockPathOfFile(path), path);
+  await using lock = await lockForCommand(await lockPathOfFile(path), path);
   const code = call.print(await edit(name, call.values));
-  if (turn.doubt !== undefined) {
+  if (lock.doubt !== undefined) {
     call.terminal.err(
-      `Warning: another 'serf token' at the same time could undo this: ${turn.doubt}\n`,
+      `Warning: another 'serf token' at the same time could undo this: ${lock.doubt}\n`,
     );
   }
   if (call.terminal.isTerminal) call.terminal.err(RELOAD_HINT);

@@ -21,7 +21,7 @@ import { agentCommand, type Command } from "./command.ts";
 import { cellText } from "./format.ts";
 import { integerFlag } from "./flags.ts";
 import type { Terminal, TerminalSize } from "./terminal.ts";
-import { CLEAR, lookUntilInterrupted } from "./watch.ts";
+import { CLEAR, pollUntilInterrupted } from "./watch.ts";
 
 const PAUSE_MS = 2_000;
 /**
@@ -57,27 +57,27 @@ export const command: Command = agentCommand({
       if (rows < 0 || rows > ROWS_MAX) {
         return call.failUsage(`-rows must be from 0 to ${ROWS_MAX}`);
       }
-      const observer = new Observer(client);
+      const poller = new ClusterPoller(client);
       if (!terminal.isTerminal || format !== "text") {
-        await observer.look();
+        await poller.poll();
         await pause(PAUSE_MS / 2);
-        const picture = await observer.look();
+        const frame = await poller.poll();
         return call.print({
-          text: `${linesOf(picture, rows).join("\n")}\n`,
-          json: picture,
+          text: `${linesOf(frame, rows).join("\n")}\n`,
+          json: frame,
         });
       }
       const screen = new Screen(terminal);
-      const look = () => observer.look();
-      return await lookUntilInterrupted(terminal, PAUSE_MS, look, (picture) => {
+      const poll = () => poller.poll();
+      return await pollUntilInterrupted(terminal, PAUSE_MS, poll, (frame) => {
         const rowsMax = Math.max(1, terminal.size().rows - FRAME_ROWS);
-        screen.show(linesOf(picture, Math.min(rows, rowsMax)));
+        screen.show(linesOf(frame, Math.min(rows, rowsMax)));
       });
     }),
 });
 
 /** The cluster at one time, as `-format=json` shows it. */
-export type Picture = {
+export type Frame = {
   readonly name: string;
   readonly health_score: number;
   readonly queued: number;
@@ -97,17 +97,17 @@ export type Picture = {
  * Polls the agent. It caches coordinates, and keeps the previous counters to
  * compute rates.
  */
-class Observer {
+class ClusterPoller {
   readonly #coordinates = new Map<string, Coordinate>();
   /**
    * The index of the live member whose coordinate the next poll fetches first.
    */
-  #asked = 0;
+  #nextIndex = 0;
   #before: { atMs: number; events: number; queries: number } | undefined;
 
   constructor(private readonly client: RpcClient) {}
 
-  async look(): Promise<Picture> {
+  async poll(): Promise<Frame> {
     const members = await this.client.members();
     const stats = await this.client.stats();
     const name = stats.get("agent")?.get("name") ?? "";
@@ -146,9 +146,9 @@ class Observer {
     members: readonly Pick<RpcMember, "name" | "status">[],
   ): Promise<void> {
     const alive = members.filter(({ status }) => status === "alive");
-    const first = this.#asked % Math.max(1, alive.length);
+    const first = this.#nextIndex % Math.max(1, alive.length);
     const inTurn = [...alive.slice(first), ...alive].slice(0, ASKED_MAX);
-    this.#asked = first + inTurn.length;
+    this.#nextIndex = first + inTurn.length;
     for (const name of new Set([self, ...inTurn.map(({ name }) => name)])) {
       const coordinate = await this.client.coordinate(name);
       if (coordinate !== undefined && isValid(coordinate)) {
@@ -168,7 +168,7 @@ class Observer {
   }
 }
 
-type Row = Picture["members"][number];
+type Row = Frame["members"][number];
 
 /** Sorts by status, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
@@ -176,8 +176,8 @@ function byAttention(a: Row, b: Row): number {
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);
 }
 
-export function linesOf(picture: Picture, rows: number): string[] {
-  const { name, members, queued, health_score: score } = picture;
+export function linesOf(frame: Frame, rows: number): string[] {
+  const { name, members, queued, health_score: score } = frame;
   const counts = STATUSES.map((status) => {
     const { length } = members.filter((member) => member.status === status);
     return `${length} ${status}`;
@@ -189,8 +189,8 @@ export function linesOf(picture: Picture, rows: number): string[] {
   const health = score === 0 ? "good" : `impaired (${score})`;
   return [
     `${oneLine(name)}: ${counts.join(", ")}`,
-    `${rateText(picture.events_per_second)} events/s, ` +
-    `${rateText(picture.queries_per_second)} queries/s, ` +
+    `${rateText(frame.events_per_second)} events/s, ` +
+    `${rateText(frame.queries_per_second)} queries/s, ` +
     `${queued} messages waiting, health ${health}`,
     "",
     `${"NAME".padEnd(width)}  STATUS   ROUND TRIP  ADDRESS`,

@@ -40,16 +40,16 @@ export async function untilInterrupted<Result>(
  * Polls and shows each result until the user presses Ctrl-C. Returns the exit
  * code 0.
  */
-export async function lookUntilInterrupted<Result>(
+export async function pollUntilInterrupted<Result>(
   terminal: Terminal,
   pauseMs: number,
-  look: () => Promise<Result>,
+  poll: () => Promise<Result>,
   show: (result: Result) => void,
 ): Promise<number> {
   const over = new AbortController();
   await untilInterrupted(terminal, async () => {
     while (!over.signal.aborted) {
-      const result = await look();
+      const result = await poll();
       if (!over.signal.aborted) show(result);
       await pause(pauseMs, over.signal);
     }
@@ -68,12 +68,12 @@ export async function watch(
     readonly terminal: Terminal;
     readonly values: { readonly format: string };
   },
-  look: () => Promise<Rendering>,
+  poll: () => Promise<Rendering>,
   pauseMs = PAUSE_MS,
 ): Promise<number> {
   const clears = terminal.isTerminal && format === "text";
   let shown: string | undefined;
-  return await lookUntilInterrupted(terminal, pauseMs, look, (result) => {
+  return await pollUntilInterrupted(terminal, pauseMs, poll, (result) => {
     const text = render(format, result);
     if (text === shown) return;
     const isNext = shown !== undefined && format === "text";

@@ -8,7 +8,7 @@ import type { WhyLine, WhyReport } from "../lib/parts/why/report.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
 
-const COMPLAINT = "Error explaining";
+const ERROR_PREFIX = "Error explaining";
 /**
  * The longest time that a diagnosis takes; see `lib/parts/why/diagnosis.ts`.
  */
@@ -42,7 +42,7 @@ export const command: Command = agentCommand({
     }
     const { all } = call.values;
     const what = all ? "Asking all members" : `Trying ${node}`;
-    return await call.withClient(COMPLAINT, async (client) => {
+    return await call.withClient(ERROR_PREFIX, async (client) => {
       const report = await client.why(node, { all });
       const { work, balancers, also, ...rest } = report;
       return call.print({

@@ -97,7 +97,7 @@ export async function pushFile(
  * @returns `undefined` if the rollout runs handlers and is not a staged push
  * @throws {RolloutError} if the staged version can no longer be read
  */
-export async function pushTried(
+export async function completeStagedPush(
   call: AgentCall,
   client: RpcClient,
   { name: event, payload, timeoutMs }: RolloutPlan,
@@ -149,7 +149,7 @@ async function pushToAll(
     SENDING,
     () => client.pushConfig(name, content, { displace }),
   );
-  call.tell(`Config '${name}' pushed. ${copiesText(copies)}\n`);
+  call.progress(`Config '${name}' pushed. ${copiesText(copies)}\n`);
   const json = { name, size: content.length, copies };
   if (timeoutMs === undefined) return { text: "", json, isFine: true };
   let use: PushedUse;

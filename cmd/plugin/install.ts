@@ -34,7 +34,7 @@ const FIRST_RESULT_MS = 5_000;
  * `lib/parts/plugins/command.ts`.
  */
 const INSPECTION_MS_MAX = 30_000;
-const LOOK_EVERY_MS = 100;
+const POLL_INTERVAL_MS = 100;
 
 export async function install(call: PluginCall, use: string): Promise<number> {
   const { dir, "dry-run": isDry } = call.values;
@@ -88,13 +88,13 @@ export async function install(call: PluginCall, use: string): Promise<number> {
     });
   }
   return await call.withClient("Error installing", async (client) => {
-    const { path, trouble } = await addEntry(client, file, text);
+    const { path, warnings } = await addEntry(client, file, text);
     const status = await call.countDown(
       { what: `Waiting for ${name}`, limitMs: FIRST_RESULT_MS },
       () => firstStatus(client, name),
     );
     return call.print({
-      text: `Wrote ${path}\n${notes}${statusText([status])}${trouble}`,
+      text: `Wrote ${path}\n${notes}${statusText([status])}${warnings}`,
       json: { ...json, file: path, status: status as unknown as JsonValue },
     });
   }, WRITING);
@@ -157,7 +157,7 @@ async function firstStatus(
     if (isOver) {
       throw new Error(`the agent has not started ${name}; see its log`);
     }
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_INTERVAL_MS);
   }
 }
 

@@ -14,7 +14,7 @@ import type { Rendering } from "../format.ts";
 import type { PluginCall } from "./flags.ts";
 import { watch } from "../watch.ts";
 
-const COMPLAINT = "Error asking for plug-ins";
+const ERROR_PREFIX = "Error asking for plug-ins";
 
 /**
  * Prints the status of the named plug-in, or of all plug-ins if `name` is
@@ -25,8 +25,8 @@ export async function showStatus(
   name: string,
 ): Promise<number> {
   const { watch: follows } = call.values;
-  return await call.withClient(COMPLAINT, async (client) => {
-    const look = async (): Promise<Rendering> => {
+  return await call.withClient(ERROR_PREFIX, async (client) => {
+    const poll = async (): Promise<Rendering> => {
       const { plugins } = await reportOf(client);
       const rows = plugins.filter((row) => name === "" || row.name === name);
       if (name !== "" && rows.length === 0) {
@@ -37,8 +37,8 @@ export async function showStatus(
         json: { plugins: rows as unknown as JsonValue },
       };
     };
-    if (!follows) return call.print(await look());
-    return await watch(call, look);
+    if (!follows) return call.print(await poll());
+    return await watch(call, poll);
   });
 }
 
@@ -76,26 +76,26 @@ function rowText(row: RpcPlugin): string {
   const text = [
     `${name}${kind}: ${state}, ${members} ${noun}${downText(row)}\n`,
   ];
-  const tell = (label: string, lines: readonly string[]) =>
+  const addField = (label: string, lines: readonly string[]) =>
     text.push(
       ...lines.map((line, i) => `  ${(i > 0 ? "" : label).padEnd(9)}${line}\n`),
     );
-  if (file !== undefined) tell("file", [file]);
-  tell("down", (row.servers?.down ?? []).map(({ text }) => oneLine(text)));
+  if (file !== undefined) addField("file", [file]);
+  addField("down", (row.servers?.down ?? []).map(({ text }) => oneLine(text)));
   for (const warning of row.warnings ?? []) {
-    tell("warning", warning.split("\n"));
+    addField("warning", warning.split("\n"));
   }
   if (error !== null) {
-    tell("error", [...error.text.split("\n"), `since ${error.since}`]);
+    addField("error", [...error.text.split("\n"), `since ${error.since}`]);
   }
   if (held !== null) {
     const effect = held.by === "cold"
       ? "ends the wait, and may leave the list empty"
       : "lets go of it";
-    tell("held", [held.text, `\`serf plugin release ${name}\` ${effect}`]);
+    addField("held", [held.text, `\`serf plugin release ${name}\` ${effect}`]);
   }
   if (change !== null) {
-    tell("changed", [change.at, ...change.diff.map(oneLine)]);
+    addField("changed", [change.at, ...change.diff.map(oneLine)]);
   }
   return text.join("");
 }

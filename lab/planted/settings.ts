@@ -55,7 +55,7 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "of two changes of tags at once, one is lost",
   file: "lib/agent/tags/own_tags.ts",
-  right: "this.#turn.then(async () => {\n      const stored",
+  right: "this.#lastChange.then(async () => {\n      const stored",
   wrong: "Promise.resolve().then(async () => {\n      const stored",
   tests: ["test/agent/kept", "test/agent/agent_test.ts"],
 }, {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { refuseBrokenText } from "../../cmd/mod.ts";
+import { refuseInvalidUtf8 } from "../../cmd/mod.ts";
 
 const BROKEN = "caf\ufffd";
 const RULE = "must be text in UTF-8, without U+FFFD";
@@ -18,7 +18,7 @@ Deno.test("refuseBrokenText() names the argument, but shows no value of a flag",
     [["x".repeat(99) + BROKEN], `Argument 1 ("${"x".repeat(64)}") ${RULE}`],
   ];
   for (const [args, message] of cases) {
-    if (message === undefined) refuseBrokenText(args);
-    else assert.throws(() => refuseBrokenText(args), { message });
+    if (message === undefined) refuseInvalidUtf8(args);
+    else assert.throws(() => refuseInvalidUtf8(args), { message });
   }
 });

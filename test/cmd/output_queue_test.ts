@@ -20,7 +20,7 @@ class Stage {
     write: (bytes) => this.#write(bytes),
     watcher: {
       onDropped: (lines) => this.dropped += lines,
-      onTrouble: (reason) => this.told.push(reason),
+      onGap: (reason) => this.told.push(reason),
       onRecovery: (lines) => {
         this.told.push(`${lines} dropped`);
         this.queue.push(`(${lines} dropped)\n`);

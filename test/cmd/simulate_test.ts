@@ -1,7 +1,7 @@
 /** `serf simulate`: its output, and the settings that it refuses. */
 
 import assert from "node:assert/strict";
-import { complaintAboutMemory, needsText } from "../../cmd/simulate.ts";
+import { memoryError, needsText } from "../../cmd/simulate.ts";
 import { curveNeeds } from "../../lib/sim/runs/curves.ts";
 import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -103,11 +103,11 @@ Deno.test("simulate says what a large cluster needs, and how to allow it", async
   const needs = curveNeeds(10_000, 0);
   const text = "10000 nodes need about 11 minutes and 6.9 GB of memory.";
   assert.equal(needsText(10_000, needs), text);
-  assert.equal(complaintAboutMemory(10_000, needs, 8e9), undefined);
+  assert.equal(memoryError(10_000, needs, 8e9), undefined);
   const complaint =
     `${text} This process may use only 4.4 GB. To allow more, ` +
     "set DENO_V8_FLAGS=--max-old-space-size=7000 in the environment.";
-  assert.equal(complaintAboutMemory(10_000, needs, 4.4e9), complaint);
+  assert.equal(memoryError(10_000, needs, 4.4e9), complaint);
   // Each crash is news for every node.
   assert.ok(curveNeeds(10_000, 0.5).heapBytes > 3 * needs.heapBytes);
   assert.match(

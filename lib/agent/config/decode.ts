@@ -119,7 +119,7 @@ class Decoder {
   /** Invalid durations by key. */
   readonly #badDurations = new Map<string, Problem>();
   /** The path of the key that is being decoded, as the file spells it. */
-  #written = "";
+  #writtenKey = "";
   /** The hint that says what the current key takes. */
   #rule = "";
 
@@ -129,23 +129,25 @@ class Decoder {
   }
 
   decode(object: ReadonlyMap<string, JsonRead>): DecodedConfig {
-    const isCut = this.#reportRest();
+    const isCut = this.#reportTrailingText();
     this.#reportRepeats();
     const root = this.#flatten(object);
     const unused = new Set(root.keys());
     for (const [key, setting] of FILE_SETTINGS) {
-      const written = findKey(root, key);
-      if (written === undefined) continue;
-      unused.delete(written);
-      const value = root.get(written) as JsonRead;
+      const writtenKey = findKey(root, key);
+      if (writtenKey === undefined) continue;
+      unused.delete(writtenKey);
+      const value = root.get(writtenKey) as JsonRead;
       if (value === null) continue;
-      this.#enter(written, `"${key}" takes ${setting.takes}`);
-      this.#lines.set(setting.name, this.#placeOf(written).line);
+      this.#enter(writtenKey, `"${key}" takes ${setting.takes}`);
+      this.#lines.set(setting.name, this.#positionOf(writtenKey).line);
       this.#layer[setting.name] = this.#read(setting, value);
     }
     this.#reportUnknown(
       "",
-      [...unused].filter((written) => written.toLowerCase() !== IGNORED_KEY),
+      [...unused].filter((writtenKey) =>
+        writtenKey.toLowerCase() !== IGNORED_KEY
+      ),
       (name) => this.#hintOfUnknown(name),
     );
     const layer = {
@@ -164,7 +166,7 @@ class Decoder {
    * @returns whether that text makes the file invalid, regardless of other
    *   files
    */
-  #reportRest(): boolean {
+  #reportTrailingText(): boolean {
     const { rest, end } = this.#document;
     if (rest === "") return false;
     const written = settingsIn(rest);
@@ -183,7 +185,7 @@ class Decoder {
         isJobList(key) && value.startsWith("[")
       )
     ) {
-      this.#complain(text, hint);
+      this.#addProblem(text, hint);
       return true;
     }
     this.#unread.push({
@@ -210,7 +212,7 @@ class Decoder {
       const hint =
         `line ${last.line}: ${first}, would be ignored; put both into one, or remove one`;
       const guards = key === outer ? guardsIn(new Map([[key, "set"]])) : [];
-      if (key === outer && isJobList(key)) this.#complain(text, hint);
+      if (key === outer && isJobList(key)) this.#addProblem(text, hint);
       else if (i < KEYS_SHOWN || guards.length > 0) {
         this.#unread.push({
           guards,
@@ -236,14 +238,14 @@ class Decoder {
   ): ReadonlyMap<string, JsonRead> {
     const root = new Map(object);
     for (const [outer, example] of Object.entries(OUTER_KEYS)) {
-      const written = findKey(object, outer);
-      if (written === undefined) continue;
-      root.delete(written);
-      this.#enter(written, `"${outer}" takes an object, such as ${example}`);
-      const inner = this.#map(written, object.get(written) ?? new Map());
+      const writtenKey = findKey(object, outer);
+      if (writtenKey === undefined) continue;
+      root.delete(writtenKey);
+      this.#enter(writtenKey, `"${outer}" takes an object, such as ${example}`);
+      const inner = this.#map(writtenKey, object.get(writtenKey) ?? new Map());
       const unknown: string[] = [];
       for (const [name, value] of inner ?? []) {
-        const key = `${written}.${name}`;
+        const key = `${writtenKey}.${name}`;
         /** A key such as `http.max_streams` beside the object `http`. */
         const twin = findKey(root, key.toLowerCase());
         if (!FILE_SETTINGS.has(key.toLowerCase())) unknown.push(name);
@@ -251,7 +253,7 @@ class Decoder {
         else {
           const { line } = this.#document.positions.of([twin]);
           this.#warnings.add(
-            `${this.#path}, line ${line}: "${twin}" stands twice; the one in "${written}" is ignored`,
+            `${this.#path}, line ${line}: "${twin}" stands twice; the one in "${writtenKey}" is ignored`,
           );
         }
       }
@@ -259,18 +261,18 @@ class Decoder {
         .filter((key) => key.startsWith(`${outer}.`))
         .map((key) => key.slice(outer.length + 1));
       this.#reportUnknown(
-        written,
+        writtenKey,
         unknown,
         (name) =>
-          this.#suggestion(name, nearest(name, known), `${written}.${name}`),
+          this.#suggestion(name, nearest(name, known), `${writtenKey}.${name}`),
       );
     }
     return root;
   }
 
   /** Sets the current key and its hint, for the messages that follow. */
-  #enter(written: string, rule: string): void {
-    this.#written = written;
+  #enter(writtenKey: string, rule: string): void {
+    this.#writtenKey = writtenKey;
     this.#rule = rule;
   }
 
@@ -460,7 +462,7 @@ class Decoder {
 
   // --- Problems -------------------------------------------------------------
 
-  #complain(text: string, ...hints: readonly string[]): void {
+  #addProblem(text: string, ...hints: readonly string[]): void {
     this.#problems.push({ text, hints });
   }
 
@@ -469,8 +471,8 @@ class Decoder {
    *
    * @param name the path of the invalid value, such as `tags[role]`
    */
-  #refuse(text: string, name = this.#written): undefined {
-    this.#complain(text, this.#hint(this.#rule, name));
+  #refuse(text: string, name = this.#writtenKey): undefined {
+    this.#addProblem(text, this.#hint(this.#rule, name));
   }
 
   #warn(name: string, text: string): void {
@@ -478,16 +480,16 @@ class Decoder {
   }
 
   /** Prefixes a hint with the line number of the value `name`. */
-  #hint(text = this.#rule, name = this.#written): string {
-    return `line ${this.#placeOf(name).line}: ${text}`;
+  #hint(text = this.#rule, name = this.#writtenKey): string {
+    return `line ${this.#positionOf(name).line}: ${text}`;
   }
 
   /**
    * Returns the position in the file of a value within the current key, such as
    * `tags[role]` or `x[0].script`.
    */
-  #placeOf(name: string): JsonPosition {
-    const inner = name.slice(this.#written.length)
+  #positionOf(name: string): JsonPosition {
+    const inner = name.slice(this.#writtenKey.length)
       .matchAll(/\[(\d+)\]|\[(.*)\]|\.(\w+)/g)
       .map(([, index, key, field]) =>
         index === undefined ? key ?? field ?? "" : Number(index)
@@ -501,8 +503,8 @@ class Decoder {
    */
   get #writtenPath(): readonly string[] {
     const { value } = this.#document;
-    const isOuter = isMap(value) && value.has(this.#written);
-    return isOuter ? [this.#written] : this.#written.split(".");
+    const isOuter = isMap(value) && value.has(this.#writtenKey);
+    return isOuter ? [this.#writtenKey] : this.#writtenKey.split(".");
   }
 
   /**
@@ -520,11 +522,11 @@ class Decoder {
     const more = keys.length - shown.length;
     const text = `'${name}' has invalid keys: ${shown.join(", ")}` +
       (more > 0 ? ` and ${more} more` : "");
-    this.#complain(text, ...shown.flatMap(hintsOf));
+    this.#addProblem(text, ...shown.flatMap(hintsOf));
   }
 
   #hintOfUnknown(name: string): string[] {
-    this.#written = name;
+    this.#writtenKey = name;
     const { flag, key: known } = settingMeantBy(name);
     if (flag !== undefined) {
       return [this.#hint(`"${name}" is only a flag: -${flag}`)];
@@ -538,14 +540,14 @@ class Decoder {
   #suggestion(
     name: string,
     meant: string | undefined,
-    where = this.#written,
+    where = this.#writtenKey,
   ): string[] {
     if (meant === undefined) return [];
     return [
       this.#hint(
         // The keys of a handler are case-sensitive, so there a different case
         // is a misspelling.
-        meant === name.toLowerCase() && where === this.#written
+        meant === name.toLowerCase() && where === this.#writtenKey
           ? `"${name}" and "${meant}" are the same key`
           : `did you mean "${meant}" instead of "${name}"?`,
         where,
@@ -607,8 +609,8 @@ const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
  * Whether the key lists handlers, plug-ins or checks. Such lists are appended,
  * so another file cannot make up for entries that are ignored.
  */
-function isJobList(written: string): boolean {
-  const kind = FILE_SETTINGS.get(written.toLowerCase())?.kind;
+function isJobList(writtenKey: string): boolean {
+  const kind = FILE_SETTINGS.get(writtenKey.toLowerCase())?.kind;
   return kind === "handlers" || kind === "objects";
 }
 
@@ -621,8 +623,8 @@ function findKey(
   key: string,
 ): string | undefined {
   if (root.has(key)) return key;
-  for (const written of root.keys()) {
-    if (written.toLowerCase() === key) return written;
+  for (const writtenKey of root.keys()) {
+    if (writtenKey.toLowerCase() === key) return writtenKey;
   }
   return undefined;
 }

@@ -41,7 +41,7 @@ export function effectiveText(
   merged: MergedSettings,
   layers: readonly SettingsLayer[],
 ): string[] {
-  const rows = IN_FORCE.map((setting) => ({
+  const rows = SHOWN_SETTINGS.map((setting) => ({
     label: setting.label,
     values: shownValues(setting, merged),
     source: sourceText(setting, layers),
@@ -69,7 +69,7 @@ export function effectiveFile(
   merged: MergedSettings,
 ): Record<string, ConfigValue | ConfigObject> {
   const file: Record<string, ConfigValue | ConfigObject> = {};
-  for (const setting of IN_FORCE) {
+  for (const setting of SHOWN_SETTINGS) {
     if (setting.key === undefined || setting.isSecret) continue;
     const value = valueOf(setting, merged);
     if (isEmpty(value)) continue;
@@ -84,7 +84,7 @@ export function effectiveFile(
  * The settings that are shown. `role` is left out because it has been merged
  * into the tags.
  */
-const IN_FORCE = SETTINGS.filter(({ name, isIgnored }) =>
+const SHOWN_SETTINGS = SETTINGS.filter(({ name, isIgnored }) =>
   name !== "role" && !isIgnored
 );
 

@@ -25,7 +25,7 @@ import type { FolderNames } from "./unread_files.ts";
  * Matches the lock files of Emacs (`.#x`) and the metadata files of macOS
  * (`._x`).
  */
-const LEFT = /^\.[#_]/;
+const SYSTEM_FILE = /^\.[#_]/;
 /** The maximum size of a configuration file. */
 const CONFIG_BYTES_MAX = 1 << 20;
 
@@ -69,7 +69,7 @@ export async function* configFiles(
     const others = names.others.filter((name) =>
       !named.includes(resolve(path, name))
     );
-    yield* lostIn(path, { ...names, others });
+    yield* reportUnread(path, { ...names, others });
   }
 }
 
@@ -77,7 +77,7 @@ export async function* configFiles(
  * Reports settings in the files of a directory that are not read, or a
  * directory without any `.json` file.
  */
-async function* lostIn(
+async function* reportUnread(
   path: string,
   { read, others }: FolderNames,
 ): AsyncGenerator<ConfigFile> {
@@ -123,7 +123,7 @@ async function namesIn(path: string): Promise<FolderNames | undefined> {
     const { name, isDirectory: isFolder, isSymlink } of Deno.readDir(path)
   ) {
     if (isFolder) continue;
-    if (!name.endsWith(".json") || LEFT.test(name)) others.push(name);
+    if (!name.endsWith(".json") || SYSTEM_FILE.test(name)) others.push(name);
     else if (!isSymlink || !await isDirectory(pathIn(path, name))) {
       read.push(name);
     }

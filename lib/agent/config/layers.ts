@@ -39,7 +39,7 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   const merged: Record<string, unknown> = { ...DEFAULT_SETTINGS };
   for (const layer of layers) {
     for (const { name, kind, key = "" } of SETTINGS) {
-      if (!says(layer, name)) continue;
+      if (!isSetIn(layer, name)) continue;
       const value = layer[name];
       // An empty text restores the default. So does 0 for HashiCorp's settings;
       // for ours, 0 is a value.
@@ -56,14 +56,14 @@ export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
  * Whether a layer sets this setting. Empty lists and maps, and most empty
  * texts, do not count.
  */
-function says(layer: SettingsLayer, name: SettingName): boolean {
+function isSetIn(layer: SettingsLayer, name: SettingName): boolean {
   const value = layer[name];
   if (value === undefined) return false;
   if (name === "protocolVersion") return (layer.protocolVersion ?? 0) > 0;
   if (value === "") {
     // Tags together with a tags file are an error, so a layer with tags and an
     // empty `tags_file` must mean to turn the file off.
-    const replacesFile = name === "tagsFile" && says(layer, "tags");
+    const replacesFile = name === "tagsFile" && isSetIn(layer, "tags");
     return replacesFile || CLOSED_BY_EMPTY_TEXT.includes(name);
   }
   if (Array.isArray(value)) return value.length > 0;
@@ -83,17 +83,17 @@ export function emptyValueWarnings(layers: readonly SettingsLayer[]): string[] {
     // An empty secret has a warning of its own.
     if (isCollected(kind) || isSecretOrFile(setting)) return [];
     const given = layers.filter((layer) =>
-      layer[name] === "" || says(layer, name)
+      layer[name] === "" || isSetIn(layer, name)
     );
     const last = given.at(-1);
     const before = given.findLast((layer) => Boolean(layer[name]));
     if (last === undefined || before === undefined || before === last) {
       return [];
     }
-    const place = `'${label}' in ${last.origin ?? "the command line"}`;
-    return says(last, name)
-      ? `${place} takes back what ${before.origin} says, which HashiCorp's agent would go by`
-      : `${place} is empty and has no effect, so the value in ${before.origin} counts`;
+    const location = `'${label}' in ${last.origin ?? "the command line"}`;
+    return isSetIn(last, name)
+      ? `${location} takes back what ${before.origin} says, which HashiCorp's agent would go by`
+      : `${location} is empty and has no effect, so the value in ${before.origin} counts`;
   });
 }
 
@@ -128,7 +128,7 @@ function layersWith(
   layers: readonly SettingsLayer[],
   { areAll = isCollected(settingOf(name)?.kind) } = {},
 ): readonly SettingsLayer[] {
-  const found = layers.filter((layer) => says(layer, name));
+  const found = layers.filter((layer) => isSetIn(layer, name));
   return areAll ? found : found.slice(-1);
 }
 
@@ -137,7 +137,7 @@ function layersWith(
  * the setting. The patterns match on all systems, because
  * `lib/net/system_error.ts` normalises the messages.
  */
-const REFUSALS: readonly (readonly [RegExp, string])[] = [
+const BIND_HINTS: readonly (readonly [RegExp, string])[] = [
   [
     /address already in use$/,
     "must name another address; this one is taken, perhaps by another agent",
@@ -172,22 +172,22 @@ export function explainError(
   const setting = settingOf(name);
   if (setting === undefined) return message;
   const given = layersWith(setting.name, layers);
-  const places = given.flatMap((layer) => {
+  const locations = given.flatMap((layer) => {
     const { origin, lines, itemLines, [setting.name]: value } = layer;
-    const isInnocent = item !== undefined && Array.isArray(value) &&
+    const lacksItem = item !== undefined && Array.isArray(value) &&
       !value.includes(item);
-    if (origin === undefined || isInnocent) return [];
+    if (origin === undefined || lacksItem) return [];
     const line = itemLines?.get(item) ?? lines?.get(setting.name);
     return line === undefined ? [origin] : [`${origin}, line ${line}`];
   });
   const { key, kind, flagName, takes } = setting;
-  const [, refusal] = REFUSALS.find(([end]) => end.test(message)) ?? [];
+  const [, refusal] = BIND_HINTS.find(([end]) => end.test(message)) ?? [];
   const known = remedy ?? refusal;
-  if (places.length > 0) {
+  if (locations.length > 0) {
     // The value is a valid path, so the file that it names must be at fault.
     const hint = known ??
       (takes === PATH ? "names that path" : `takes ${takes}`);
-    return `${message}\n    ${places.join(", ")}: "${key}" ${hint}`;
+    return `${message}\n    ${locations.join(", ")}: "${key}" ${hint}`;
   }
   const isWrong = given.length > 0 && (known !== undefined || takes !== PATH) &&
     ["text", "integer", "duration"].includes(kind);

@@ -23,7 +23,7 @@ import {
  * The settings that restrict access. Settings in the same group can substitute
  * for each other.
  */
-const LOCKS: readonly (readonly SettingName[])[] = [
+const ACCESS_CONTROLS: readonly (readonly SettingName[])[] = [
   ["encryptKey", "keyringFile"],
   ["rpcAuth", "tokensFile"],
   ["tlsKeyFile"],
@@ -47,8 +47,8 @@ const EVERYWHERE = /^(0\.0\.0\.0|\[?::\]?|)(:\d*)?$/;
  * Whether a setting restricts access. The other ports are not listed, because
  * they stay closed when their settings are lost.
  */
-export function isLock(name: SettingName): boolean {
-  return LOCKS.some((group) => group.includes(name));
+export function isAccessControl(name: SettingName): boolean {
+  return ACCESS_CONTROLS.some((group) => group.includes(name));
 }
 
 /**
@@ -59,7 +59,7 @@ export function guardsIn(written: WrittenSettings): SettingName[] {
   return [...written].flatMap(([key, value]) => {
     const name = FILE_SETTINGS.get(key.toLowerCase())?.name;
     if (name === undefined || value === "") return [];
-    if (!isLock(name) && !OTHER_GUARDS.includes(name)) return [];
+    if (!isAccessControl(name) && !OTHER_GUARDS.includes(name)) return [];
     if (name === "bind" && EVERYWHERE.test(value)) return [];
     return name === "rpcAddr" && !value.startsWith("unix:") ? [] : [name];
   });
@@ -93,7 +93,7 @@ function isLost(
   layers: readonly SettingsLayer[],
 ): boolean {
   return guards.some((guard) =>
-    (LOCKS.find((group) => group.includes(guard)) ?? [guard])
+    (ACCESS_CONTROLS.find((group) => group.includes(guard)) ?? [guard])
       .every((name) => originsOf(name, layers).length === 0)
   );
 }

@@ -300,7 +300,7 @@ export async function resolveSettings(
       : readAddress("advertise", merged.advertise, world)
   );
   const encryptKey = await attempt(() =>
-    merged.encryptKey === "" ? undefined : blaming(
+    merged.encryptKey === "" ? undefined : asSettingError(
       "Invalid encryption key",
       "encryptKey",
       () => decodeBase64(merged.encryptKey),
@@ -348,7 +348,7 @@ export async function readPlugins(
 ): Promise<readonly CheckedEntry[]> {
   if (entries.length === 0) return [];
   const { checkEntries } = await import("../../parts/plugins/entry.ts");
-  return await blaming(
+  return await asSettingError(
     "Invalid plug-in",
     "plugins",
     () => checkEntries(entries),
@@ -435,7 +435,9 @@ async function checkSeed(
       "../../parts/discovery/providers/spec.ts"
     );
     const what = `Invalid seed '${shownSeed(seed)}'`;
-    await blaming(what, setting, () => parseProvider(seed), { item: seed });
+    await asSettingError(what, setting, () => parseProvider(seed), {
+      item: seed,
+    });
     return;
   }
   // Scripts pass an empty variable as the seed of a cluster's first agent.
@@ -475,7 +477,7 @@ async function readAddress(
   text: string,
   world: ConfigWorld,
 ): Promise<HostPort> {
-  return await blaming(
+  return await asSettingError(
     `Invalid ${setting} address`,
     setting,
     () => {
@@ -511,7 +513,7 @@ function isInterface(name: string, world: ConfigWorld): boolean {
  * Runs a step, and rethrows any error as a `ConfigError` for the setting, with
  * `what` as its prefix.
  */
-async function blaming<T>(
+async function asSettingError<T>(
   what: string,
   setting: SettingName,
   step: () => T | Promise<T>,

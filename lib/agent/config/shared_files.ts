@@ -40,7 +40,7 @@ export function checkFilesApart(
   configPaths: readonly string[],
   layers: readonly SettingsLayer[],
 ): void {
-  const places: UsedPath[] = configPaths.map((path) => ({
+  const usedPaths: UsedPath[] = configPaths.map((path) => ({
     path: pathWithoutLinks(path),
     owner: CONFIGURATION,
   }));
@@ -48,11 +48,11 @@ export function checkFilesApart(
     path: string,
     owner: string,
     setting: SettingName | undefined,
-    rivals: readonly UsedPath[] = places,
+    others: readonly UsedPath[] = usedPaths,
   ) => {
     const next = { path: pathWithoutLinks(path), owner, setting };
-    const other = rivals.find((each) =>
-      (each.setting ?? setting) !== undefined && isSame(each, next)
+    const other = others.find((each) =>
+      (each.setting ?? setting) !== undefined && isConflict(each, next)
     );
     if (other !== undefined) {
       throw new ConfigError(
@@ -63,7 +63,7 @@ export function checkFilesApart(
         },
       );
     }
-    places.push(next);
+    usedPaths.push(next);
   };
   const values: Partial<Record<SettingName, unknown>> = settings;
   for (const { name, key, takes, needs = [] } of SETTINGS) {
@@ -83,9 +83,9 @@ export function checkFilesApart(
     const declaring = origin === undefined
       ? []
       : [{ path: pathWithoutLinks(origin), owner: CONFIGURATION }];
-    const rivals = places.filter((place) => !mayWrite(kind.name, place));
+    const others = usedPaths.filter((used) => !mayWrite(kind.name, used));
     add(plugin.file, `the plug-in ${name}`, "plugins", [
-      ...rivals,
+      ...others,
       ...declaring,
     ]);
   }
@@ -105,7 +105,7 @@ function mayWrite(kind: string, { owner, setting }: UsedPath): boolean {
  * Whether two paths conflict. A written `*.json` file also conflicts with the
  * configuration directory that contains it.
  */
-function isSame(a: UsedPath, b: UsedPath): boolean {
+function isConflict(a: UsedPath, b: UsedPath): boolean {
   return a.path === b.path ||
     a.owner === CONFIGURATION && b.setting !== undefined &&
       b.path.endsWith(".json") && folderOf(b.path) === a.path;

@@ -20,7 +20,7 @@ import {
   settingsInLines,
   type WrittenSettings,
 } from "./ignored.ts";
-import { guardsIn, isLock } from "./lost_guards.ts";
+import { guardsIn, isAccessControl } from "./lost_guards.ts";
 import {
   FILE_SETTINGS,
   isGuard,
@@ -33,25 +33,25 @@ import {
 /** The maximum number of files that are inspected. */
 const FILES_MAX = 100;
 /** Matches backup copies, samples and files left by package managers. */
-const COPY =
+const BACKUP_COPY =
   /~$|\.(bak|backup|old|orig|save|disabled|off|example|sample|template|dist|rpm\w+|dpkg-\w+|ucf-\w+)$/i;
 /** A file that somebody has renamed so that it is not read, such as `web.json.removed`. */
-const ASIDE = /\.json[._-]/i;
+const DISABLED = /\.json[._-]/i;
 /**
  * Matches the names of state files. A tags file may have keys that look like
  * settings.
  */
-const KEPT = /tag|key|token|snap/i;
+const STATE_FILE = /tag|key|token|snap/i;
 /**
  * Matches names that were clearly meant to be read, such as `SERF.JSON` or
  * `serf.json.txt`.
  */
-const MEANT = /\.json(\.txt)?\s*$/i;
+const MEANT_AS_JSON = /\.json(\.txt)?\s*$/i;
 /**
  * Matches the start of a JSON object or a comment, but not a script that writes
  * settings.
  */
-const BEGINNING = /^\s*(\{|\/[/*])/;
+const JSON_START = /^\s*(\{|\/[/*])/;
 /**
  * Matches formats with one setting on each line. Scripts have similar lines,
  * but other extensions.
@@ -69,7 +69,8 @@ export async function unreadFiles(
 ): Promise<UnreadSettings[]> {
   const found: UnreadSettings[] = [];
   const candidates = others.filter((name) =>
-    !COPY.test(name) && (MEANT.test(name) || !ASIDE.test(name))
+    !BACKUP_COPY.test(name) &&
+    (MEANT_AS_JSON.test(name) || !DISABLED.test(name))
   );
   for (const name of candidates.sort().slice(0, FILES_MAX)) {
     const text = await readSaved(pathIn(directory, name)).catch(() => "");
@@ -79,8 +80,8 @@ export async function unreadFiles(
     const settings = [...written.keys()].flatMap((key) =>
       FILE_SETTINGS.get(key.toLowerCase()) ?? []
     );
-    const isMeant = read.length === 0 || MEANT.test(name);
-    const counts = KEPT.test(name)
+    const isMeant = read.length === 0 || MEANT_AS_JSON.test(name);
+    const counts = STATE_FILE.test(name)
       ? settings.some(({ isSecret }) => isSecret)
       : isMeant
       ? written.size > 0
@@ -90,7 +91,7 @@ export async function unreadFiles(
     const mustStay = (guard: SettingName) =>
       json === undefined
         ? isSecretOrFile(settingOf(guard))
-        : isMeant || isLock(guard);
+        : isMeant || isAccessControl(guard);
     const better = readableName(name);
     const remedy = json === undefined
       ? "write them in JSON"
@@ -127,7 +128,7 @@ function settingsInJson(text: string): WrittenSettings | undefined {
     return isOurs ? settingsIn(text) : new Map();
   } catch {
     // The text may be JSON with comments.
-    return BEGINNING.test(text) ? settingsIn(text) : undefined;
+    return JSON_START.test(text) ? settingsIn(text) : undefined;
   }
 }
 

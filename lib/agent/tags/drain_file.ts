@@ -65,9 +65,9 @@ export class DrainFile {
   /** Why the last write has failed. */
   #failure: string | undefined;
   /** Why the file may be lost even though it was written. */
-  #doubt: string | undefined;
+  #volatileReason: string | undefined;
   /** Resolves when the last queued write has finished. */
-  #turn: Promise<void> = Promise.resolve();
+  #lastWrite: Promise<void> = Promise.resolve();
   #retry: ReturnType<typeof setTimeout> | undefined;
   #isClosed = false;
 
@@ -90,7 +90,8 @@ export class DrainFile {
     const file = new DrainFile(target + SUFFIX, log);
     await file.#read();
     if (await isMountedAlone(target) && !await isMountedAlone(file.#path)) {
-      file.#doubt = `${target} is mounted as a single file, so the drain is ` +
+      file.#volatileReason =
+        `${target} is mounted as a single file, so the drain is ` +
         "lost when its container is replaced; mount the folder instead";
     }
     return file;
@@ -111,7 +112,9 @@ export class DrainFile {
    */
   get warning(): string | undefined {
     const isDrained = this.#wanted !== "";
-    if (this.#failure === undefined) return isDrained ? this.#doubt : undefined;
+    if (this.#failure === undefined) {
+      return isDrained ? this.#volatileReason : undefined;
+    }
     return (isDrained
       ? "the drain will not last over a restart of the agent"
       : "the drain will be back after a restart of the agent") +
@@ -121,13 +124,13 @@ export class DrainFile {
   /** Stores the drain. Never throws; a failure shows in `warning`. */
   save(drain: StoredDrain): Promise<void> {
     this.#wanted = encodeDrain(drain);
-    return this.#writeInTurn();
+    return this.#queueWrite();
   }
 
   /** Retries a failed write one last time, and stops the retry timer. */
   close(): Promise<void> {
     this.#isClosed = true;
-    return this.#writeInTurn();
+    return this.#queueWrite();
   }
 
   async #read(): Promise<void> {
@@ -159,8 +162,8 @@ export class DrainFile {
     await this.save(UNREADABLE);
   }
 
-  #writeInTurn(): Promise<void> {
-    return this.#turn = this.#turn.then(() => this.#write());
+  #queueWrite(): Promise<void> {
+    return this.#lastWrite = this.#lastWrite.then(() => this.#write());
   }
 
   async #write(): Promise<void> {
@@ -175,12 +178,14 @@ export class DrainFile {
       }
       this.#failure = undefined;
     } catch (error) {
-      const isNews = this.#failure === undefined;
+      const isFirstFailure = this.#failure === undefined;
       this.#failure = fileErrorText("write", this.#path, error);
-      if (isNews) this.#log.log("ERR", `agent: Cannot store: ${this.warning}`);
+      if (isFirstFailure) {
+        this.#log.log("ERR", `agent: Cannot store: ${this.warning}`);
+      }
       if (this.#isClosed) return;
       this.#retry = setTimeout(
-        () => this.#writeInTurn().catch(reportError),
+        () => this.#queueWrite().catch(reportError),
         RETRY_MS,
       );
       Deno.unrefTimer(this.#retry);

@@ -85,7 +85,7 @@ export class OwnTags {
   readonly #tagsFile: string;
   readonly #drain: OwnDrain;
   readonly #locks: FileClaims | undefined;
-  #ofUser: Tags;
+  #userTags: Tags;
   /**
    * The changes made at runtime, plus the restored drain. A reload applies them
    * on top of the settings.
@@ -93,7 +93,7 @@ export class OwnTags {
   readonly #changed: Map<string, string | undefined>;
   #ofParts: TagChoice = () => new Map();
   /** Fulfilled when the last requested change has been made. */
-  #turn: Promise<unknown> = Promise.resolve();
+  #lastChange: Promise<unknown> = Promise.resolve();
 
   /**
    * @param settings their tags include the drain that `drain` has restored
@@ -111,7 +111,7 @@ export class OwnTags {
     this.#drain = drain;
     this.#changed = new Map(drain.restored);
     this.#driver = driver;
-    this.#ofUser = tags;
+    this.#userTags = tags;
     this.#tagsFile = tagsFile;
     this.#fixed = fixed;
     this.#log = log;
@@ -133,7 +133,7 @@ export class OwnTags {
     const endsDrain = changes.some(([name]) => name === DRAIN_TAG) &&
       !isDraining(set);
     try {
-      await this.#inTurn(async (stored = this.#ofUser) => {
+      await this.#queueChange(async (stored = this.#userTags) => {
         if (endsDrain && stored.has(DRAIN_REASON_TAG)) {
           changes.unshift([DRAIN_REASON_TAG, undefined]);
         }
@@ -164,10 +164,10 @@ export class OwnTags {
    * and logs which runtime changes it has kept. Waits and throws like `change`.
    */
   async reload(configured: Tags): Promise<void> {
-    await this.#inTurn(async (stored, isEdited) => {
+    await this.#queueChange(async (stored, isEdited) => {
       const hasFile = this.#tagsFile !== "";
       const next = hasFile
-        ? stored ?? this.#ofUser
+        ? stored ?? this.#userTags
         : withChanges(configured, this.#changed);
       this.#check(next);
       const isGone = hasFile && stored === undefined;
@@ -187,12 +187,12 @@ export class OwnTags {
    *   changed then
    */
   async stepRollout(step: DrainStep, name: string): Promise<void> {
-    const turn = this.#turn.then(async () => {
+    const change = this.#lastChange.then(async () => {
       if (step === "drain" || step === "deploy") {
-        this.#check(new Map(this.#ofUser).set(DRAIN_TAG, "yes"));
+        this.#check(new Map(this.#userTags).set(DRAIN_TAG, "yes"));
       }
       this.#drain.stepRollout(step, name);
-      await this.#saveDrain(this.#ofUser);
+      await this.#saveDrain(this.#userTags);
       if (step === "deploy") return;
       // This fails if the agent is leaving or no peer confirms the tags in
       // time, so only log it.
@@ -200,13 +200,13 @@ export class OwnTags {
         this.#log.log("DEBUG", `agent: Telling of a drain: ${error.message}`)
       );
     });
-    this.#turn = turn.catch(() => {});
-    await turn;
+    this.#lastChange = change.catch(() => {});
+    await change;
   }
 
   /** See `OwnDrain.report`. */
   get drainReport(): ReadonlyMap<string, string> {
-    return this.#drain.report(this.#ofUser);
+    return this.#drain.report(this.#userTags);
   }
 
   /**
@@ -224,13 +224,13 @@ export class OwnTags {
    * @param decide gets the tags in the file, if there is one, and whether they
    *   were edited externally; returns the new tags if they must be announced
    */
-  async #inTurn(
+  async #queueChange(
     decide: (stored?: Tags, isEdited?: boolean) => Promise<Tags | undefined>,
   ): Promise<void> {
-    const turn = this.#turn.then(async () => {
+    const change = this.#lastChange.then(async () => {
       const stored = await this.#load();
       const isEdited = stored !== undefined &&
-        !isSameTags(stored, this.#ofUser);
+        !isSameTags(stored, this.#userTags);
       const next = await decide(stored, isEdited);
       if (isEdited) {
         this.#log.log(
@@ -239,11 +239,11 @@ export class OwnTags {
             `${stored.size} tag(s)`,
         );
       }
-      this.#ofUser = next ?? this.#ofUser;
+      this.#userTags = next ?? this.#userTags;
       return { announced: next && this.#announce() };
     });
-    this.#turn = turn.catch(() => {});
-    await (await turn).announced;
+    this.#lastChange = change.catch(() => {});
+    await (await change).announced;
   }
 
   /**
@@ -251,17 +251,17 @@ export class OwnTags {
    *
    * @throws {Error} if these tags cannot be announced
    */
-  #check(ofUser: Tags): void {
-    this.#driver.engine.checkTags(this.#required(ofUser));
+  #check(userTags: Tags): void {
+    this.#driver.engine.checkTags(this.#required(userTags));
   }
 
   /**
    * Returns the tags that must always be announced, however little space is
    * left.
    */
-  #required(ofUser: Tags): Tags {
-    const ofRollouts = this.#drain.rolloutTags(ofUser, () => false);
-    return new Map([...ofUser, ...ofRollouts, ...this.#fixed]);
+  #required(userTags: Tags): Tags {
+    const ofRollouts = this.#drain.rolloutTags(userTags, () => false);
+    return new Map([...userTags, ...ofRollouts, ...this.#fixed]);
   }
 
   /**
@@ -269,7 +269,7 @@ export class OwnTags {
    * parts, and then to the reason of a rollout's drain.
    */
   async #announce(): Promise<void> {
-    const others = this.#required(this.#ofUser);
+    const others = this.#required(this.#userTags);
     const fits = (tags: Tags) => {
       try {
         this.#driver.engine.checkTags(new Map([...others, ...tags]));
@@ -281,7 +281,7 @@ export class OwnTags {
     };
     const ofParts = this.#ofParts(fits);
     const ofRollouts = this.#drain.rolloutTags(
-      this.#ofUser,
+      this.#userTags,
       (tags) => fits(new Map([...ofParts, ...tags])),
     );
     await this.#driver.request((engine, nowMs) =>
@@ -289,9 +289,9 @@ export class OwnTags {
     );
   }
 
-  #saveDrain(ofUser: Tags): Promise<void> {
+  #saveDrain(userTags: Tags): Promise<void> {
     const isOrdered = this.#changed.has(DRAIN_TAG);
-    return this.#drain.save(ofUser, isOrdered && this.#tagsFile === "");
+    return this.#drain.save(userTags, isOrdered && this.#tagsFile === "");
   }
 
   async #load(): Promise<Tags | undefined> {

@@ -11,7 +11,7 @@ import { takeLock } from "../lib/net/disk/file_lock.ts";
 const WAIT_MS = 60_000;
 
 /** Releases the lock when it is disposed. */
-export interface Turn extends AsyncDisposable {
+export interface CommandLock extends AsyncDisposable {
   /** Why the lock could not be created. It is absent if we hold the lock. */
   readonly doubt?: string;
 }
@@ -24,7 +24,10 @@ export interface Turn extends AsyncDisposable {
  * @param what the file or directory, for the error message
  * @throws {Error} if another command still holds the lock after `WAIT_MS`
  */
-export async function takeTurn(lockPath: string, what: string): Promise<Turn> {
+export async function lockForCommand(
+  lockPath: string,
+  what: string,
+): Promise<CommandLock> {
   const holder = `another command (process ${Deno.pid})`;
   const result = await takeLock(lockPath, { holder, waitMs: WAIT_MS });
   if (result.is === "ours") return result.lock;
