@@ -173,7 +173,7 @@ export const SERF_SETTINGS = {
     default: DAY_MS,
     min: 0,
     key: "reconnect_timeout",
-    effect: "Failed members are forgotten after this",
+    effect: "Time after which failed members are forgotten",
     isReloaded: true,
   },
   tombstoneTimeoutMs: {
@@ -181,7 +181,7 @@ export const SERF_SETTINGS = {
     default: DAY_MS,
     min: 0,
     key: "tombstone_timeout",
-    effect: "Members that left are forgotten after this",
+    effect: "Time after which members that have left are forgotten",
     isReloaded: true,
   },
   queryBytesMax: {
@@ -190,7 +190,7 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "query_size_limit",
     takes: "a number of bytes, such as 1024",
-    effect: "Largest encoded query that this member sends",
+    effect: "Maximum size of an encoded query that this member sends, in bytes",
     isReloaded: true,
   },
   queryResponseBytesMax: {
@@ -199,7 +199,8 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "query_response_size_limit",
     takes: "a number of bytes, such as 1024",
-    effect: "Largest encoded answer that this member sends",
+    effect:
+      "Maximum size of an encoded response that this member sends, in bytes",
     isReloaded: true,
   },
   userEventBytesMax: {
@@ -208,7 +209,7 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "user_event_size_limit",
     takes: "a number of bytes, at most 9216",
-    effect: "Largest name plus payload of a user event",
+    effect: "Maximum size of the name plus payload of a user event, in bytes",
     isReloaded: true,
   },
   validateNodeNames: {
@@ -216,7 +217,7 @@ export const SERF_SETTINGS = {
     default: false,
     key: "validate_node_names",
     effect:
-      "Refuses names with other characters than letters, digits, `-` and `.`, or of more than 128 bytes",
+      "Refuses names that are longer than 128 bytes or have characters other than letters, digits, `-` and `.`",
     limitsAccess: true,
     isReloaded: true,
   },

@@ -164,7 +164,7 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "crash_evidence",
     effect:
-      "Calls a member failed within a second if its machine refuses connections and others confirm it",
+      "Declares a member failed within a second if its machine refuses connections and other members confirm that",
     isReloaded: true,
   },
   silenceEvidence: {
@@ -172,7 +172,7 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "silence_evidence",
     effect:
-      "Gives a member no traffic after about a second if its machine answers nobody. Needs `crash_evidence`",
+      "Stops traffic to a member after about a second if no member can reach its machine. Needs `crash_evidence`",
     isReloaded: true,
   },
   label: {
@@ -181,7 +181,7 @@ export const SWIM_SETTINGS = {
     key: "label",
     takes: "a text of at most 255 bytes",
     effect:
-      "Label of all gossip. Only members with the same one hear each other; HashiCorp's agents have none",
+      "Label on all gossip. Only members with the same label can communicate; HashiCorp's agents have none",
     limitsAccess: true,
   },
   verifyIncoming: {
@@ -189,7 +189,7 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "encrypt_verify_incoming",
     effect:
-      "Refuses plaintext if there is a key. False only while a running cluster turns on encryption",
+      "Refuses plaintext if there is a key. Set it to false only while a running cluster turns on encryption",
     isReloaded: true,
   },
   verifyOutgoing: {
@@ -197,7 +197,7 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "encrypt_verify_outgoing",
     effect:
-      "Encrypts what this member sends if there is a key. False only while a running cluster turns on encryption",
+      "Encrypts outgoing gossip if there is a key. Set it to false only while a running cluster turns on encryption",
     isReloaded: true,
   },
 } satisfies Partial<Record<keyof SwimConfig, EngineRow>>;

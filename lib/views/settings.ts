@@ -22,36 +22,40 @@ export const VIEW_SETTINGS = {
     key: "expect",
     takes: "a whole number, such as 5",
     effect:
-      "Members, this one included, that must be alive after a start before views show any. If fewer are alive for a minute, there is an alarm. 0 to go by the seeds and the snapshot, without an alarm",
+      "Number of members, including this one, that must be alive after a start before views list any. An alarm is raised if fewer are alive for a minute. With 0, the seeds and the snapshot decide, and there is no alarm",
     isReloaded: true,
   },
   viewWaitMinMs: time(
     "views.wait_min",
     250,
-    "Views show a joined member when nothing has changed for this long",
+    "Views add a new member once nothing has changed for this long",
   ),
-  viewWaitMaxMs: time("views.wait_max", 5_000, "Longest wait for that"),
+  viewWaitMaxMs: time(
+    "views.wait_max",
+    5_000,
+    "Longest time before views add a new member",
+  ),
   viewShrinkPercent: {
     ...PERCENT,
     key: "views.shrink_percent",
     effect:
-      "If more of the members of a view or a role fail together, their failure is held back; 100 for no such guard",
+      "If more than this percentage of a view or role fails together, the view keeps those members; 100 turns this off",
   },
   viewShrinkWindowMs: time(
     "views.shrink_window",
     30_000,
-    "Failures within this time count as together",
+    "Failures within this time count as simultaneous for `views.shrink_percent`",
   ),
   viewAlonePercent: {
     ...PERCENT,
     key: "views.alone_percent",
     effect:
-      "If this agent has lost more of the cluster, all views hold failures back; 100 for no such guard",
+      "If this agent loses more than this percentage of the cluster, all views keep their failed members; 100 turns this off",
   },
   viewHoldMs: time(
     "views.hold",
     600_000,
-    "Longest time for which failures are held back, unless no member would be left",
+    "Longest time that views keep failed members, unless no member would be left",
   ),
   viewFlapFailures: {
     kind: "integer",
@@ -60,20 +64,24 @@ export const VIEW_SETTINGS = {
     key: "views.flap_failures",
     takes: "a whole number, such as 3",
     effect:
-      "A member that fails so often within `views.flap_window` stays out of views until it has been healthy for a while; 0 for none",
+      "A member that fails this often within `views.flap_window` stays out of views until it has been healthy for a while; 0 turns this off",
     isReloaded: true,
   },
   viewFlapWindowMs: time(
     "views.flap_window",
     600_000,
-    "Failures within this time count for that",
+    "Time within which failures count as flapping",
   ),
   viewFlapWaitMinMs: time(
     "views.flap_wait_min",
     60_000,
-    "For how long it must be healthy; twice as long each further time",
+    "How long a flapping member must stay healthy; the time doubles with each repetition",
   ),
-  viewFlapWaitMaxMs: time("views.flap_wait_max", 600_000, "Longest such time"),
+  viewFlapWaitMaxMs: time(
+    "views.flap_wait_max",
+    600_000,
+    "Longest time that a flapping member must stay healthy",
+  ),
 } satisfies Readonly<Record<string, SettingRow>>;
 
 export type ViewSettings = ValuesOf<typeof VIEW_SETTINGS>;

@@ -77,7 +77,7 @@ export const ROWS = {
     key: "tags_file",
     flag: "tags-file=FILE",
     takes: PATH,
-    effect: "File that keeps the tags between runs",
+    effect: "File that stores the tags across restarts",
     needs: FILES,
   },
   role: {
@@ -85,8 +85,8 @@ export const ROWS = {
     key: "role",
     flag: "role=ROLE",
     takes: 'a text, such as "web"',
-    effect: "Older way to set the tag `role`; prints a warning",
-    help: "Older way to say -tag role=ROLE",
+    effect: "Deprecated way to set the tag `role`; prints a warning",
+    help: "Deprecated: use -tag role=ROLE",
     isReloaded: true,
   },
   bind: {
@@ -96,7 +96,7 @@ export const ROWS = {
     flag: "bind=0.0.0.0:7946",
     takes: ADDRESS,
     effect:
-      "Address for gossip, over UDP and TCP. IPv6 addresses stand in brackets: [::1] or [::1]:7946; [::] hears IPv6 and IPv4. Port 0 lets the system choose",
+      "Address for gossip, over UDP and TCP. Write IPv6 addresses in brackets: [::1] or [::1]:7946; [::] listens on IPv6 and IPv4. Port 0 lets the system choose",
     limitsAccess: true,
   },
   interfaceName: {
@@ -114,7 +114,7 @@ export const ROWS = {
     flag: "advertise=ADDRESS",
     takes: ADDRESS,
     effect:
-      "Address that other members are told to use, if it is not the one that the agent is bound to",
+      "Address that other members use to reach this one, if it differs from the bind address",
   },
   profile: {
     kind: "text",
@@ -140,7 +140,7 @@ export const ROWS = {
     key: "keyring_file",
     flag: "keyring-file=FILE",
     takes: PATH,
-    effect: "File that keeps the encryption keys between runs",
+    effect: "File that stores the encryption keys across restarts",
     limitsAccess: true,
     needs: FILES,
     holds: "the encryption keys",
@@ -153,7 +153,7 @@ export const ROWS = {
     takes:
       'an address with a port, such as "127.0.0.1:7373", or "unix:///run/serf/rpc.sock"',
     effect:
-      "Address where this agent takes commands: HOST:PORT, or unix:///PATH for a socket that only its owner may use",
+      "Address of the control port (RPC): HOST:PORT, or unix:///PATH for a socket that only its owner may use",
     limitsAccess: true,
   },
   rpcAuth: {
@@ -162,7 +162,7 @@ export const ROWS = {
     flag: "rpc-auth=TOKEN",
     effect: "Token that commands must present",
     help:
-      "Token that commands must present. Other users of this machine can see it in the list of processes; a configuration file keeps it from them",
+      "Token that commands must present. Other users of this machine can see flags in the process list, so prefer a configuration file",
     isSecret: true,
     isReloaded: true,
   },
@@ -172,7 +172,7 @@ export const ROWS = {
     flag: "tls-cert-file=FILE",
     takes: PATH,
     effect:
-      "Certificate of the ports that speak TLS, in PEM, followed by those that signed it. A reload reads it again",
+      "Certificate chain for the TLS ports, in PEM. A reload reads it again",
     isReloaded: true,
     needs: ["read"],
   },
@@ -181,7 +181,7 @@ export const ROWS = {
     key: "tls_key_file",
     flag: "tls-key-file=FILE",
     takes: PATH,
-    effect: "Private key of that certificate, in PEM",
+    effect: "Private key of the TLS certificate, in PEM",
     isReloaded: true,
     holds: "the private key",
   },
@@ -191,7 +191,7 @@ export const ROWS = {
     key: "log_level",
     flag: "log-level=info",
     takes: '"trace", "debug", "info", "warn" or "err"',
-    effect: "Least important log lines shown: trace, debug, info, warn, err",
+    effect: "Lowest level that is logged: trace, debug, info, warn or err",
     isReloaded: true,
   },
   logJson: {
@@ -199,7 +199,7 @@ export const ROWS = {
     key: "log_json",
     flag: "log-json",
     effect:
-      "Writes everything on standard output as JSON, one object a line, with the keys that Consul's logs have",
+      "Writes all standard output as JSON, one object per line, with the same keys as Consul's logs",
     isReloaded: true,
   },
   ...PART_ROWS,
@@ -209,9 +209,9 @@ export const ROWS = {
     flag: "join=ADDRESS",
     takes: ADDRESSES,
     effect:
-      "Members to join at start, or places that have their addresses, such as `srv:_serf._udp.example.com`; the agent ends when none can be reached",
+      "Members to join at start, or sources of their addresses, such as `srv:_serf._udp.example.com`. The agent exits if it reaches none",
     help:
-      "Member to join at start: HOST, HOST:PORT or NAME/HOST:PORT; or a place that has addresses: srv:NAME, dns:NAME, file:PATH, exec:COMMAND, a URL or k8s:service=NAME. May be given several times; the agent ends when none can be reached",
+      "Member to join at start: HOST, HOST:PORT or NAME/HOST:PORT; or a source of addresses: srv:NAME, dns:NAME, file:PATH, exec:COMMAND, a URL or k8s:service=NAME. May be given several times. The agent exits if it reaches none",
     isReloaded: true,
   },
   retryJoin: {
@@ -219,9 +219,9 @@ export const ROWS = {
     key: "retry_join",
     flag: "retry-join=ADDRESS",
     takes: ADDRESSES,
-    effect: "The same, tried again until one can be reached",
+    effect: "Like `start_join`, but retried until a member is reached",
     help:
-      "Member to join, like -join, but tried again until one can be reached. May be given several times",
+      "Like -join, but retried until a member is reached. May be given several times",
     isReloaded: true,
   },
   retryIntervalMs: {
@@ -229,7 +229,7 @@ export const ROWS = {
     default: 30_000,
     key: "retry_interval",
     flag: "retry-interval",
-    effect: "Pause between the tries of -retry-join, at least 1s",
+    effect: "Pause between the attempts of -retry-join, at least 1s",
     isReloaded: true,
   },
   retryMaxAttempts: {
@@ -238,7 +238,7 @@ export const ROWS = {
     flag: "retry-max",
     takes: "a whole number, such as 5",
     effect:
-      "How often a failed try is repeated before the agent ends; 0 for no limit",
+      "How often -retry-join retries before the agent exits; 0 for no limit",
     isReloaded: true,
   },
   replayOnJoin: {
@@ -256,7 +256,7 @@ export const ROWS = {
       'a list of handlers, such as ["member-join=/etc/serf/join.sh"] or [{"filter": "user:deploy", "script": "deploy.sh"}]',
     effect: "Scripts to run on events",
     help:
-      "Script to run on events, all or those of the filter: member-join, user:NAME, query:NAME and so on, with commas between them. May be given several times",
+      "Script to run on all events, or on those that match a comma-separated filter: member-join, user:NAME, query:NAME and so on. May be given several times",
     isReloaded: true,
     needs: ["run"],
   },
@@ -290,14 +290,14 @@ export const ROWS = {
     kind: "text",
     key: "statsd_addr",
     takes: METRICS_ADDRESS,
-    effect: "Sends metrics there over UDP, as statsd takes them",
+    effect: "Address of a statsd server that gets the metrics, over UDP",
     isReloaded: true,
   },
   statsiteAddr: {
     kind: "text",
     key: "statsite_addr",
     takes: METRICS_ADDRESS,
-    effect: "Sends metrics there over TCP, as statsite takes them",
+    effect: "Address of a statsite server that gets the metrics, over TCP",
     isReloaded: true,
   },
   queryBytesMax,
@@ -306,13 +306,14 @@ export const ROWS = {
   disableNameResolution: {
     kind: "boolean",
     key: "disable_name_resolution",
-    effect: "Only warns when two members have one name, instead of voting",
+    effect:
+      "Only warns when two members have the same name, instead of letting the cluster vote",
     isReloaded: true,
   },
   disableCoordinates: {
     kind: "boolean",
     key: "disable_coordinates",
-    effect: "Does not measure where this member is in the network",
+    effect: "Turns off network coordinates, which `serf rtt` uses",
   },
   crashEvidence,
   silenceEvidence,
@@ -321,19 +322,21 @@ export const ROWS = {
     kind: "boolean",
     key: "enable_compression",
     effect:
-      "Without effect, as in the original; only the flag `-disable-compression` counts",
+      "Has no effect, as in HashiCorp's Serf; use the flag `-disable-compression`",
     isIgnored: true,
   },
   facts: {
     kind: "boolean",
     default: true,
     key: "facts",
-    effect: "Notes what this agent sees of others, for `serf why`; 90 kB",
+    effect:
+      "Records observations about other members for `serf why`, in 90 kB of memory",
   },
   disableCompression: {
     kind: "boolean",
     flag: "disable-compression",
-    effect: "Sends nothing compressed. Others still may",
+    effect:
+      "Does not compress outgoing messages. Compressed messages are still accepted",
   },
   ...VIEW_SETTINGS,
   clusterName,
@@ -344,7 +347,7 @@ export const ROWS = {
     key: "on_conflict",
     takes: '"stop", "rename" or "wait"',
     effect:
-      "What to do when the cluster gives the name of this member to another one: stop with exit code 1, start again with digits after the name, or try again until the name is free",
+      "What to do when this member loses a name conflict: exit with 1 (stop), rejoin with digits appended to the name (rename), or retry until the name is free (wait)",
     isReloaded: true,
   },
   verifyIncoming,

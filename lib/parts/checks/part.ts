@@ -12,7 +12,7 @@ const SETTINGS = {
     takes:
       'a list of objects, such as [{"name": "web", "http": "http://127.0.0.1:8080/health"}]',
     effect:
-      "What must be well so that this member gets work, see [checks](checks.md)",
+      "Health checks that must pass for this member to get traffic, see [checks](checks.md)",
     isReloaded: true,
     needs: ["read", "run"],
   },

@@ -10,7 +10,7 @@ const SETTINGS = {
     flag: "discover=NAME",
     takes: 'a name for the cluster, such as "web"',
     effect:
-      "Find agents that discover the same name on the local network, by multicast DNS, and join them",
+      "Finds and joins agents on the local network that use the same name, by multicast DNS",
     reopens: true,
   },
   mdnsInterface: {
@@ -26,14 +26,14 @@ const SETTINGS = {
     kind: "boolean",
     key: "mdns.disable_ipv4",
     flag: "mdns-disable-ipv4",
-    effect: "Discover over IPv6 alone",
+    effect: "Uses only IPv6 for discovery",
     reopens: true,
   },
   mdnsDisableIpv6: {
     kind: "boolean",
     key: "mdns.disable_ipv6",
     flag: "mdns-disable-ipv6",
-    effect: "Discover over IPv4 alone",
+    effect: "Uses only IPv4 for discovery",
     reopens: true,
   },
 } satisfies Part["settings"];

@@ -10,7 +10,7 @@ const SETTINGS = {
     flag: "dns-addr=ADDRESS",
     takes: 'an address with a port, such as "127.0.0.1:7353"',
     effect:
-      "Address where this agent answers DNS questions about members, over UDP and TCP; no port unless given",
+      "Address where this agent answers DNS queries about members, over UDP and TCP. Off by default",
     limitsAccess: true,
     reopens: true,
   },
@@ -19,14 +19,14 @@ const SETTINGS = {
     default: "serf",
     key: "dns.domain",
     takes: 'a domain, such as "serf" or "serf.example.com"',
-    effect: "Domain of all names that the DNS port knows",
+    effect: "Domain that the DNS port serves",
     reopens: true,
   },
   dnsTtlMs: {
     kind: "duration",
     min: 0,
     key: "dns.ttl",
-    effect: "How long others may remember an answer, in whole seconds",
+    effect: "How long resolvers may cache an answer, in whole seconds",
     reopens: true,
   },
   dnsNegativeTtlMs: {
@@ -35,14 +35,14 @@ const SETTINGS = {
     min: 0,
     key: "dns.negative_ttl",
     effect:
-      "How long others may remember that a name or record is missing, in whole seconds",
+      "How long resolvers may cache that a name or record is missing, in whole seconds",
     reopens: true,
   },
   dnsTransfer: {
     kind: "list",
     key: "dns.transfer",
     takes: 'a list of addresses and networks, such as ["10.0.0.53"]',
-    effect: "Name servers that may copy all names",
+    effect: "Name servers that may transfer the zone",
     limitsAccess: true,
     reopens: true,
   },
@@ -50,8 +50,7 @@ const SETTINGS = {
     kind: "list",
     key: "dns.notify",
     takes: 'a list of IP addresses, such as ["10.0.0.53"]',
-    effect:
-      "Name servers that are told about changes. Their port is 53 unless given",
+    effect: "Name servers that are notified of changes. The default port is 53",
     reopens: true,
   },
 } satisfies Part["settings"];

@@ -11,7 +11,7 @@ const SETTINGS = {
     takes:
       'an address with a port, such as "127.0.0.1:7380", or "unix:///run/serf/http.sock"',
     effect:
-      "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use; no port unless given",
+      "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use. Off by default",
     limitsAccess: true,
     reopens: true,
   },
@@ -20,7 +20,7 @@ const SETTINGS = {
     key: "http.allow_hosts",
     takes: 'a list of names, such as ["serf.example.com"]',
     effect:
-      "Names by which web browsers may call the HTTP port, besides IP addresses, `localhost` and the machine's name",
+      "Host names that browsers may use for the HTTP port, besides IP addresses, `localhost` and the machine's name",
     isReloaded: true,
   },
   httpMaxStreams: {
@@ -30,7 +30,7 @@ const SETTINGS = {
     key: "http.max_streams",
     takes: "a whole number, such as 1000",
     effect:
-      "Most streams and waiting requests of the HTTP port at a time; further ones are refused",
+      "Maximum number of concurrent streams and blocking requests on the HTTP port; more are refused",
     reopens: true,
   },
 } satisfies Part["settings"];

@@ -10,7 +10,7 @@ const SETTINGS = {
     flag: "event-log=DIR",
     takes: "the path of a folder",
     effect:
-      "Folder that keeps what this member sees, for `serf events` and `serf timeline`",
+      "Folder that stores the events that this member sees, for `serf events` and `serf timeline`",
     needs: ["read", "write"],
   },
   eventLogMib: {
@@ -20,7 +20,7 @@ const SETTINGS = {
     key: "event_log_mib",
     takes: "a whole number, such as 256",
     effect:
-      "Size of this folder, MiB. When it is full, the oldest records are deleted. 64 have room for two million small events",
+      "Maximum size of the event log in MiB. When it is full, the oldest records are deleted. 64 MiB hold two million small events",
   },
 } satisfies Part["settings"];
 

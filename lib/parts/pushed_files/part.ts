@@ -13,7 +13,7 @@ const SETTINGS = {
     flag: "bodies-dir=FOLDER",
     takes: PATH,
     effect:
-      "Folder for large payloads of events and for pushed files, up to 64 MiB. Without it, this member takes none",
+      "Folder for large event payloads and pushed files, up to 64 MiB. Without it, this member receives neither",
     limitsAccess: true,
     needs: ["read", "write"],
   },
@@ -24,7 +24,7 @@ const SETTINGS = {
     flag: "bodies-port=PORT",
     takes: "a port, such as 7947",
     effect:
-      "TCP port where other members fetch them, at the address of gossip; unless given, the one after the port of gossip",
+      "TCP port from which other members fetch large payloads and pushed files, on the bind address. By default the gossip port plus 1",
     limitsAccess: true,
   },
 } satisfies Part["settings"];

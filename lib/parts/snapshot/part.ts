@@ -9,7 +9,8 @@ const SETTINGS = {
     key: "snapshot_path",
     flag: "snapshot=FILE",
     takes: PATH,
-    effect: "File that keeps members and clocks between runs",
+    effect:
+      "File that stores members and clocks, so that the agent rejoins after a restart",
     needs: ["read", "write"],
   },
   rejoinAfterLeave: {

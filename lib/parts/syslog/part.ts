@@ -8,7 +8,7 @@ const SETTINGS = {
     kind: "boolean",
     key: "enable_syslog",
     flag: "syslog",
-    effect: "Also write the log to the system's log daemon",
+    effect: "Also writes the log to syslog",
     // The log daemon listens on a file, and Deno checks the permission for each line.
     needs: ["read", "write"],
     reopens: true,
@@ -18,7 +18,7 @@ const SETTINGS = {
     default: "LOCAL0",
     key: "syslog_facility",
     takes: 'the name of a facility, such as "LOCAL0" or "DAEMON"',
-    effect: "Facility of the lines that the log daemon gets",
+    effect: "Syslog facility of the log lines",
     reopens: true,
   },
 } satisfies Part["settings"];

@@ -10,7 +10,7 @@ const SETTINGS = {
     flag: "rpc-tls-addr=ADDRESS",
     takes: 'an address with a port, such as "0.0.0.0:7374"',
     effect:
-      "Second address where this agent takes commands, encrypted with TLS; no port unless given",
+      "Address of a second control port, encrypted with TLS. Off by default",
     limitsAccess: true,
     reopens: true,
   },

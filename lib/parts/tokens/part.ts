@@ -10,7 +10,7 @@ const SETTINGS = {
     flag: "tokens-file=FILE",
     takes: PATH,
     effect:
-      "File of further tokens, each with its own rights, as `serf token` writes it. A reload reads it again",
+      "File of additional tokens, each with its own rights, written by `serf token`. A reload reads it again",
     isReloaded: true,
     needs: ["read"],
     holds: "the hashes of the tokens",

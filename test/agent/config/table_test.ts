@@ -29,8 +29,11 @@ Deno.test("serf agent -help shows all flags in order, on lines that fit", () => 
   assert.deepEqual(shown, Object.keys(AGENT_FLAGS).sort());
   for (const line of help.split("\n")) assert.ok(line.length <= 84, line);
   assert.match(help, /^ {2}-bind=0\.0\.0\.0:7946 {8}Address for gossip, /m);
-  assert.match(help, /^ {2}-retry-interval=30s {7}Pause between the tries /m);
-  assert.match(help, /^ {2}-retry-max=0 {14}How often a failed try /m);
+  assert.match(
+    help,
+    /^ {2}-retry-interval=30s {7}Pause between the attempts /m,
+  );
+  assert.match(help, /^ {2}-retry-max=0 {14}How often -retry-join retries /m);
 });
 
 Deno.test("errors blame settings that exist", () => {
