@@ -104,8 +104,8 @@ export const NET_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "serf query of HashiCorp's ends before it shows the last answer",
   file: CLIENT_CONNECTION,
-  right: "if (waitMs <= 0) return end();",
-  wrong: "if (waitMs <= Infinity) return end();",
+  right: "if (waitMs <= 0) {",
+  wrong: "if (waitMs <= Infinity) {",
   tests: ["test/net/rpc"],
 }, {
   effect: "the last answer to a client that has half-closed is lost",

@@ -185,7 +185,10 @@ export class AgentAccess implements AccessControl, RpcAccess {
     const source = sourceOf(from.replace(PROXY_PREFIX, ""));
     return new Promise((resolve) => {
       const compare = () => resolve(this.#compare(token, from, source));
-      if (this.turns.isOpen(source)) return compare();
+      if (this.turns.isOpen(source)) {
+        compare();
+        return;
+      }
       this.#counts.heldTokens.add();
       if (!this.turns.wait({}, source, compare)) resolve({ refused: "busy" });
     });

@@ -226,7 +226,7 @@ async function run(
       const apply = prepareReload(agent, next);
       return () => {
         log.setLevel(readLogLevel(next.logLevel));
-        log.isJson = next.logJson;
+        log.setJson(next.logJson);
         console.open(next.logJson);
         joining.follow(next);
         apply();

@@ -41,7 +41,7 @@ type SlotLimits = Pick<
 export class ClientSlots<T> {
   readonly #limits: SlotLimits;
   readonly #fit: Fit;
-  readonly admitted = new Set<T>();
+  readonly #admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
   /** The strangers of each source, oldest first; no set is empty. */
   readonly #strangers = new Map<string, Set<T>>();
@@ -54,12 +54,17 @@ export class ClientSlots<T> {
     this.#fit = fit;
   }
 
+  /** The clients that may give commands. */
+  get admitted(): ReadonlySet<T> {
+    return this.#admitted;
+  }
+
   get size(): number {
-    return this.admitted.size + this.#sources.size;
+    return this.#admitted.size + this.#sources.size;
   }
 
   all(): T[] {
-    return [...this.admitted, ...this.#sources.keys()];
+    return [...this.#admitted, ...this.#sources.keys()];
   }
 
   /**
@@ -86,7 +91,7 @@ export class ClientSlots<T> {
   admit(client: T): void {
     if (!this.#sources.has(client)) return;
     this.remove(client);
-    this.admitted.add(client);
+    this.#admitted.add(client);
   }
 
   /** The token of a stranger is held: it cannot be evicted. */
@@ -103,7 +108,7 @@ export class ClientSlots<T> {
   }
 
   remove(client: T): void {
-    this.admitted.delete(client);
+    this.#admitted.delete(client);
     this.#held.delete(client);
     const source = this.#sources.get(client) ?? "";
     this.#sources.delete(client);

@@ -95,8 +95,8 @@ export class ResultList {
 }
 
 function memberResult(node: string, result: WholeResult): MemberResult {
-  const { state, exitCode, output, isTruncated, error, ms } = result;
-  const { failedSinceMs } = result;
+  const { state, exitCode, output, isTruncated, error, ms, failedSinceMs } =
+    result;
   return {
     node,
     state,

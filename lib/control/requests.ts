@@ -317,7 +317,9 @@ export const respond = request("respond", {
 
 /** Always nil: only a list tells of keys. */
 const noCounts: Type<ReadonlyMap<string, number> | undefined> = {
-  write: (writer) => void writer.nil(),
+  write: (writer) => {
+    writer.nil();
+  },
   read: () => undefined,
 };
 

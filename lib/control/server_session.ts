@@ -176,10 +176,8 @@ type Reading =
 
 export class ServerSession {
   readonly streams: RecordStreams;
-  /** Who the client is. */
-  holder: Holder = { name: NO_TOKEN, rights: NO_RIGHTS };
-  /** How many bytes of answers wait. */
-  responseBytes = 0;
+  #holder: Holder = { name: NO_TOKEN, rights: NO_RIGHTS };
+  #responseBytes = 0;
 
   readonly #cutter = new ValueCutter(STRANGER_LIMITS);
   #refusal: string | undefined;
@@ -205,6 +203,16 @@ export class ServerSession {
   constructor(readonly options: SessionOptions) {
     const warn = (text: string) => this.#log("WARN", text);
     this.streams = new RecordStreams(options.peer, warn);
+  }
+
+  /** The name and the rights of the client's token. */
+  get holder(): Holder {
+    return this.#holder;
+  }
+
+  /** How many bytes of responses wait to be written. */
+  get responseBytes(): number {
+    return this.#responseBytes;
   }
 
   get wantsBytes(): boolean {
@@ -271,7 +279,7 @@ export class ServerSession {
     const { request, args } = this.#reading.asked;
     const scope = answer.body === undefined || request.closesPort
       ? undefined
-      : missingScope(request, args, this.holder.rights);
+      : missingScope(request, args, this.#holder.rights);
     if (scope === undefined) this.#queue(answer);
     else this.#queueRefusal(request, scope);
     this.#isOpeningQuery = false;
@@ -331,7 +339,7 @@ export class ServerSession {
 
   /** Ends the connection if it has a stream that its token allows no longer. */
   reviewRights(): void {
-    const { rights } = this.holder;
+    const { rights } = this.#holder;
     const isAllowed =
       (!this.streams.hasEventStreams || rights.allows("stream")) &&
       (this.streams.monitorSeq === undefined || rights.allows("admin")) &&
@@ -358,7 +366,7 @@ export class ServerSession {
       );
       const count = longAt < 0 ? this.#responses.length : Math.max(1, longAt);
       const bytes = joined(this.#responses.splice(0, count));
-      this.responseBytes -= bytes.length;
+      this.#responseBytes -= bytes.length;
       return { of: "answer", bytes };
     }
     if (this.#isOpeningQuery) return undefined;
@@ -409,8 +417,9 @@ export class ServerSession {
       this.#respond(this.#refusal);
       this.#close();
     } else if (this.#strangerRequests > limits.strangerRequestsMax) {
-      const what = "Too many requests before the client was let in";
-      this.#complain(`${what}, closed: ${peer}`);
+      this.#complain(
+        `Too many requests before the client was let in, closed: ${peer}`,
+      );
       this.#close();
     } else if (this.#access === "new" && command !== "handshake") {
       this.#respond(RpcErrorText.handshakeRequired);
@@ -437,9 +446,13 @@ export class ServerSession {
     this.#reading = { kind: "header" };
     if (this.#refuseUnlessAllowed(asked)) return;
     const answer = this.#answers[asked.name as keyof OwnAnswers];
-    if (answer !== undefined) return answer(asked.args as never);
+    if (answer !== undefined) {
+      answer(asked.args as never);
+      return;
+    }
     if (this.#isOverQueryLimit(asked.request)) {
-      return this.#respond(RpcErrorText.tooManyQueries);
+      this.#respond(RpcErrorText.tooManyQueries);
+      return;
     }
     this.#reading = { kind: "performing", asked };
     this.#outputs.push({ kind: "request", asked });
@@ -465,7 +478,7 @@ export class ServerSession {
   /** @returns whether the request was refused */
   #refuseUnlessAllowed(asked: IncomingRequest): boolean {
     const { request, args } = asked;
-    const scope = missingScope(request, args, this.holder.rights);
+    const scope = missingScope(request, args, this.#holder.rights);
     if (scope === undefined) return false;
     this.#outputs.push({ kind: "refused", asked });
     this.#queueRefusal(request, scope);
@@ -473,8 +486,11 @@ export class ServerSession {
   }
 
   #queueRefusal(request: AnyRequest, scope: Scope): void {
-    const { name, rights } = this.holder;
-    if (name === NO_TOKEN) return this.#respond(RpcErrorText.authRequired);
+    const { name, rights } = this.#holder;
+    if (name === NO_TOKEN) {
+      this.#respond(RpcErrorText.authRequired);
+      return;
+    }
     const why = rights.end === undefined ? "" : ` any more: it ${rights.end}`;
     const error = `${RpcErrorText.notAllowed} '${scope}'${why}`;
     // Go's client reads a body after the refusal of some requests, too.
@@ -484,7 +500,8 @@ export class ServerSession {
   #onToken(key: string): void {
     const { guard } = this.options;
     if (this.#hasFullAccess || !guard || guard.isOpen()) {
-      return this.#authenticate(key);
+      this.#authenticate(key);
+      return;
     }
     this.#reading = { kind: "heldToken", key };
     this.#outputs.push({ kind: "holdToken" });
@@ -495,7 +512,8 @@ export class ServerSession {
     const holder = holderOf(key, known);
     if (typeof holder !== "string") {
       this.#open(holder);
-      return this.#respond("");
+      this.#respond("");
+      return;
     }
     this.#respond(RpcErrorText.invalidAuthToken);
     if (this.#hasFullAccess) return;
@@ -510,13 +528,13 @@ export class ServerSession {
 
   /** Whether the client may do everything, and so learns nothing from a guess. */
   get #hasFullAccess(): boolean {
-    return this.isOpen && hasFullAccess(this.holder, this.options.known);
+    return this.isOpen && hasFullAccess(this.#holder, this.options.known);
   }
 
   #open(holder: Holder): void {
     if (!this.isOpen) this.#outputs.push({ kind: "open" });
     this.#access = "open";
-    this.holder = holder;
+    this.#holder = holder;
     this.#cutter.setLimits(REQUEST_LIMITS);
   }
 
@@ -568,7 +586,7 @@ export class ServerSession {
       ...body instanceof Uint8Array ? [body] : body,
     ];
     this.#responses.push(...parts);
-    for (const { length } of parts) this.responseBytes += length;
+    for (const { length } of parts) this.#responseBytes += length;
   }
 
   #logHeaderError(reason: string): void {

@@ -74,7 +74,6 @@ class Entry {
 }
 
 export class AgentLog {
-  isJson: boolean;
   readonly #options: AgentLogOptions;
   readonly #ring = new RingBuffer<Entry>(MONITOR_LINES_MAX);
   readonly #problems = new RecentProblems();
@@ -82,6 +81,7 @@ export class AgentLog {
     { readonly rank: number; readonly listener: LogListener }
   >();
   #rank: number;
+  #isJson: boolean;
   #copy: ((level: LogLevel, text: string) => void) | undefined;
   /** The lines held back; absent after `open`. */
   #gated: RingBuffer<string> | undefined = new RingBuffer<string>(
@@ -90,7 +90,7 @@ export class AgentLog {
 
   constructor(options: AgentLogOptions) {
     this.#options = options;
-    this.isJson = options.isJson ?? false;
+    this.#isJson = options.isJson ?? false;
     this.#rank = logLevelRank(options.level);
   }
 
@@ -103,7 +103,7 @@ export class AgentLog {
     this.#problems.add(level, text, entry, atMs);
     if (rank >= this.#rank) {
       this.#show(
-        this.isJson
+        this.#isJson
           ? jsonLogLine(
             new Date(atMs),
             level,
@@ -137,6 +137,11 @@ export class AgentLog {
     const gated = this.#gated?.toArray() ?? [];
     this.#gated = undefined;
     for (const text of gated) this.#show(text);
+  }
+
+  /** Switches standard output between JSON and text. */
+  setJson(isJson: boolean): void {
+    this.#isJson = isJson;
   }
 
   setLevel(level: LogLevel): void {

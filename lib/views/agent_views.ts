@@ -111,7 +111,9 @@ export class AgentViews implements ViewSource {
       rules: this.#rules,
       startedMs: this.#startedMs,
       serversPath: this.#serversPath,
-      ...{ metrics, journal, engine: node.engine },
+      metrics,
+      journal,
+      engine: node.engine,
       isUnreachable: (name) => node.engine.swim.isUnreachable(name),
       log: (level, text) => this.#host.log(level, text),
     });

@@ -20,6 +20,9 @@
 import { acceptsTraffic, type ViewMember } from "./member.ts";
 import type { ViewSettings } from "./settings.ts";
 
+/** The most forgotten members. Beyond this, the oldest are dropped. */
+export const FORGOTTEN_MAX = 1_024;
+
 /** What is known about a member. It never changes afterwards. */
 export interface CensusEntry {
   readonly view: ViewMember;
@@ -62,12 +65,8 @@ export type CensusChange = readonly [
 
 /** All members of the cluster as this agent sees them, and by which rules they are shown. */
 export class Census {
-  readonly entries = new Map<string, CensusEntry>();
-  /**
-   * Members that the node does not know, but that the floor of a list may need: they were reaped,
-   * or known before the agent restarted. The newest come last. Each change makes a new array.
-   */
-  forgotten: readonly ViewMember[] = [];
+  readonly #entries = new Map<string, CensusEntry>();
+  #forgotten: readonly ViewMember[] = [];
 
   /** @param wallMs the wall clock at an instant of the caller's clock */
   constructor(
@@ -75,9 +74,45 @@ export class Census {
     readonly wallMs: (nowMs: number) => number,
   ) {}
 
+  /** The members that the node knows, by name. */
+  get entries(): ReadonlyMap<string, CensusEntry> {
+    return this.#entries;
+  }
+
+  /**
+   * Members that the node no longer knows, but that a list may need as its
+   * last servers: they were reaped, or known before the agent restarted. The
+   * newest come last. Each change makes a new array, so lists can detect a
+   * change by identity.
+   */
+  get forgotten(): readonly ViewMember[] {
+    return this.#forgotten;
+  }
+
+  setEntry(name: string, entry: CensusEntry): void {
+    this.#entries.set(name, entry);
+  }
+
+  deleteEntry(name: string): void {
+    this.#entries.delete(name);
+  }
+
+  /** Adds to `forgotten` the members that have a `stoppedMs`. */
+  remember(members: readonly ViewMember[]): void {
+    const stopped = members.filter(({ stoppedMs }) => stoppedMs !== undefined);
+    if (stopped.length === 0) return;
+    this.#forgotten = [...this.#forgotten, ...stopped].slice(-FORGOTTEN_MAX);
+  }
+
+  /** Drops the forgotten members for which `isKept` returns false. */
+  keepForgotten(isKept: (member: ViewMember) => boolean): void {
+    const kept = this.#forgotten.filter(isKept);
+    if (kept.length < this.#forgotten.length) this.#forgotten = kept;
+  }
+
   /** Members that have not failed, this one and those that left included. */
   get metCount(): number {
-    return this.entries.values()
+    return this.#entries.values()
       .reduce((sum, { view }) => sum + Number(view.status !== "failed"), 0);
   }
 
@@ -91,7 +126,7 @@ export class Census {
   losses(fromMs: number, toMs: number): { lost: number; total: number } {
     let lost = 0;
     let live = 0;
-    for (const entry of this.entries.values()) {
+    for (const entry of this.#entries.values()) {
       const { failedMs = -Infinity } = entry;
       if (isPresent(entry) || failedMs > toMs) live++;
       else if (failedMs > fromMs) lost++;

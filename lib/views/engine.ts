@@ -16,13 +16,7 @@ import type { ViewSettings } from "./settings.ts";
 import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../kit/selection.ts";
 import { StableList } from "./stable_list.ts";
-import {
-  displacedBy,
-  giveUp,
-  keepForgotten,
-  neededByRoles,
-  remember,
-} from "./stopped.ts";
+import { displacedBy, giveUp, neededByRoles } from "./stopped.ts";
 
 export interface ViewEngineOptions {
   readonly rules: ViewSettings;
@@ -67,7 +61,7 @@ export class ViewEngine implements Timed {
   /** Takes the members of the agent's last run. Call it before the first `handleMembers`. */
   restore(members: readonly ViewMember[]): void {
     if (members.length === 0) return;
-    remember(this.census, members);
+    this.census.remember(members);
     this.#restoredUntilMs = this.#startedMs + this.census.rules.viewHoldMs;
   }
 
@@ -93,7 +87,7 @@ export class ViewEngine implements Timed {
     for (const [name, member] of changed) {
       const known = entries.get(name);
       if (member === undefined) {
-        entries.delete(name);
+        census.deleteEntry(name);
         if (known === undefined) continue;
         changes.push([name, undefined, true]);
         reaped.push(known.view);
@@ -112,7 +106,7 @@ export class ViewEngine implements Timed {
         rules,
         nowMs,
       );
-      entries.set(name, entry);
+      census.setEntry(name, entry);
       const { lost } = entry.flaps ?? {};
       if (lost?.flapping !== known?.flaps?.lost.flapping && lost?.flapping) {
         flapping.push(lost);
@@ -120,8 +114,8 @@ export class ViewEngine implements Timed {
       changes.push([name, entry, known?.view.tags !== member.tags]);
     }
     if (changes.length === 0) return flapping;
-    keepForgotten(census, ({ name }) => !entries.has(name));
-    remember(census, reaped);
+    census.keepForgotten(({ name }) => !entries.has(name));
+    census.remember(reaped);
     const givenUp = giveUp(census, [
       ...forcedOut,
       ...displacedBy(census, arrivals),
@@ -160,7 +154,7 @@ export class ViewEngine implements Timed {
     for (const { published } of this.#lists) {
       for (const { name } of published.lastServers) needed.add(name);
     }
-    keepForgotten(census, ({ name }) => needed.has(name));
+    census.keepForgotten(({ name }) => needed.has(name));
     if (census.forgotten !== before) this.#update([], nowMs);
   }
 

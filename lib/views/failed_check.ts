@@ -30,7 +30,11 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
   for (const charsMax of OUTPUT_CHARS) {
     const bytes = utf8Bytes(JSON.stringify(
       checks.map(({ name, service, state, since, held_until, output }) => ({
-        ...{ name, service, state, since, held_until },
+        name,
+        service,
+        state,
+        since,
+        held_until,
         output: cutText(output, charsMax),
       })),
     ));

@@ -18,13 +18,13 @@ import { replaceFile } from "../net/disk/atomic_file.ts";
 import { FORMAT_FIELDS, readReplicated } from "../net/disk/stored_format.ts";
 import { fileErrorText } from "../net/system_error.ts";
 import { WakeUp } from "../net/wake_up.ts";
+import { FORGOTTEN_MAX } from "./census.ts";
 import {
   acceptsTraffic,
   roleOfMember,
   type ViewMember,
   viewMemberOf,
 } from "./member.ts";
-import { FORGOTTEN_MAX } from "./stopped.ts";
 
 /** Time from a change until the file is written, ms. Changes come in bursts. */
 const SAVE_AFTER_MS = 2_000;

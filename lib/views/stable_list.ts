@@ -100,7 +100,7 @@ export class StableList {
   };
   #cold: Held | undefined;
   readonly #guards: Guards;
-  published: Published;
+  #published: Published;
   #version = 1;
   /** The first change that is not published yet, ms. */
   #changedMs: number | undefined;
@@ -123,7 +123,7 @@ export class StableList {
     this.#epoch = epoch;
     this.#cold = cold;
     this.#guards = new Guards(census);
-    this.published = {
+    this.#published = {
       index: `${epoch}-1`,
       members: [],
       current: [],
@@ -133,7 +133,12 @@ export class StableList {
     };
     this.#replay(nowMs);
     this.#version = 1;
-    this.published = { ...this.published, index: `${epoch}-1` };
+    this.#published = { ...this.#published, index: `${epoch}-1` };
+  }
+
+  /** What readers see now. Each change makes a new value. */
+  get published(): Published {
+    return this.#published;
   }
 
   /** As `LiveView.trafficStatusOf`. */
@@ -227,7 +232,7 @@ export class StableList {
    * members that flap are forgiven.
    */
   release(nowMs: number): void {
-    const { held } = this.published;
+    const { held } = this.#published;
     const isAnyKeptOut = [...this.#items.values()].some(({ isKeptOut }) =>
       isKeptOut
     );
@@ -285,7 +290,7 @@ export class StableList {
     this.#dueMs = Infinity;
     const items = [...this.#items.values()];
     const held = this.#cold ?? this.#update(items, nowMs);
-    const last = this.published;
+    const last = this.#published;
     const lists = this.#listsOf(items);
     // A list that is as before stays the same array, so that readers can compare quickly.
     const reused = (name: keyof Lists) =>
@@ -301,7 +306,7 @@ export class StableList {
       LIST_NAMES.every((name) => isSameList(next[name], last[name]));
     if (isSame) return;
     const index = `${this.#epoch}-${++this.#version}`;
-    this.published = { index, ...next, held };
+    this.#published = { index, ...next, held };
   }
 
   #listsOf(items: readonly ListItem[]): Lists {

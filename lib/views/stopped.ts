@@ -14,25 +14,6 @@ import type { Census, CensusChange } from "./census.ts";
 import { roleOfMember, type ViewMember } from "./member.ts";
 import { isKeptByFloor, LAST_WAVE_MS, trafficByRole } from "./traffic.ts";
 
-/** Most forgotten members. Beyond this, the oldest are dropped. */
-export const FORGOTTEN_MAX = 1_024;
-
-/** Keeps members that the node no longer knows, if they ever stopped working. */
-export function remember(census: Census, members: readonly ViewMember[]): void {
-  const stopped = members.filter(({ stoppedMs }) => stoppedMs !== undefined);
-  if (stopped.length === 0) return;
-  census.forgotten = [...census.forgotten, ...stopped].slice(-FORGOTTEN_MAX);
-}
-
-/** Drops the forgotten members for which `isKept` is false. */
-export function keepForgotten(
-  census: Census,
-  isKept: (member: ViewMember) => boolean,
-): void {
-  const kept = census.forgotten.filter(isKept);
-  if (kept.length < census.forgotten.length) census.forgotten = kept;
-}
-
 /** The names of the members that the floor keeps in the roles of the forgotten ones. */
 export function neededByRoles(census: Census): string[] {
   const roles = new Set(census.forgotten.map(roleOfMember));
@@ -83,12 +64,12 @@ export function giveUp(
   const isGivenUp = (member: ViewMember) =>
     named.has(member.name) || (member.stoppedMs ?? 0) <
       (lastMs.get(roleOfMember(member)) ?? -Infinity) - LAST_WAVE_MS;
-  keepForgotten(census, (member) => !isGivenUp(member));
+  census.keepForgotten((member) => !isGivenUp(member));
   return stopped.filter(isGivenUp).flatMap(({ name }): CensusChange[] => {
     const known = census.entries.get(name);
     if (known === undefined) return [];
     const entry = { ...known, view: { ...known.view, stoppedMs: undefined } };
-    census.entries.set(name, entry);
+    census.setEntry(name, entry);
     return [[name, entry, false]];
   });
 }

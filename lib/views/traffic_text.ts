@@ -157,11 +157,8 @@ export function trafficReport(
 export function lastServersText(members: readonly ViewMember[]): string {
   const names = members.slice(0, NAMES_MAX).map(({ name }) => quoteText(name));
   const more = members.length - names.length;
-  return `keeps ${names.join(", ")}${
-    more > 0 ? ` and ${more} more` : ""
-  }, which stopped ` +
-    "last, because no other server works. For a member that is gone for good, run " +
-    "`serf force-leave -prune NAME` at this agent";
+  const list = names.join(", ") + (more > 0 ? ` and ${more} more` : "");
+  return `keeps ${list}, which stopped last, because no other server works. For a member that is gone for good, run \`serf force-leave -prune NAME\` at this agent`;
 }
 
 /**

@@ -328,16 +328,17 @@ export class ViewDriver implements ViewSource {
   /** Logs tags that take traffic away here, and that agents before 0.2.0 ignore. */
   #noteLooseTags([name, member]: MemberChange, nowMs: number): void {
     const tags = member === undefined ? "" : looseYesTags(member.tags);
-    if (tags === "") return void this.#looseTags.delete(name);
+    if (tags === "") {
+      this.#looseTags.delete(name);
+      return;
+    }
     if (this.#looseTags.get(name) === tags) return;
     this.#looseTags.set(name, tags);
     if (!this.#looseTagLines.take(1, nowMs)) return;
+    const quoted = quoteText(name);
     this.#options.log(
       "WARN",
-      `agent: ${
-        quoteText(name)
-      } has the tag ${tags}, which counts as yes and ` +
-        'takes traffic away from it. Agents before 0.2.0 take only "yes"',
+      `agent: ${quoted} has the tag ${tags}, which counts as yes and takes traffic away from it. Agents before 0.2.0 take only "yes"`,
     );
   }
 

@@ -5,7 +5,7 @@ import fc from "../properties.ts";
 import { viewMember } from "../../lib/views/member.ts";
 import { withForgotten, withLastServers } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
-import { FORGOTTEN_MAX } from "../../lib/views/stopped.ts";
+import { FORGOTTEN_MAX } from "../../lib/views/census.ts";
 import {
   offerAt,
   type Traffic,

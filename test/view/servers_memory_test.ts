@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import { ServersMemory } from "../../lib/views/servers_memory.ts";
-import { FORGOTTEN_MAX } from "../../lib/views/stopped.ts";
+import { FORGOTTEN_MAX } from "../../lib/views/census.ts";
 import { member } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
 

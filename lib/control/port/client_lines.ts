@@ -57,7 +57,10 @@ export class ClientLines {
     level: LogLevel,
     text: string,
   ): void {
-    if (kind.budget.take(1, monotonicMs())) return this.#log.log(level, text);
+    if (kind.budget.take(1, monotonicMs())) {
+      this.#log.log(level, text);
+      return;
+    }
     kind.leftOut++;
     this.#unlogged.add();
     this.#timer ??= setTimeout(() => this.#summarize(), SUMMARY_INTERVAL_MS);
@@ -68,11 +71,17 @@ export class ClientLines {
     const clients = this.#accepted.leftOut;
     const complaints = this.#complaints.leftOut;
     this.#accepted.leftOut = this.#complaints.leftOut = 0;
-    const say = (level: LogLevel, what: string) =>
-      this.#log.log(level, `agent.ipc: ${what} in the last 10 s`);
-    if (clients > 0) say("INFO", `Accepted ${clients} more clients`);
+    if (clients > 0) {
+      this.#log.log(
+        "INFO",
+        `agent.ipc: Accepted ${clients} more clients in the last 10 s`,
+      );
+    }
     if (complaints > 0) {
-      say("WARN", `Dropped ${complaints} more messages about clients`);
+      this.#log.log(
+        "WARN",
+        `agent.ipc: Dropped ${complaints} more messages about clients in the last 10 s`,
+      );
     }
   }
 }

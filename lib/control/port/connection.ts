@@ -32,10 +32,12 @@ import { isSystemError, systemErrorText } from "../../net/system_error.ts";
 import {
   answerTo,
   type QueryStart,
+  type RpcAccess,
   type RpcTarget,
   UnanswerableError,
 } from "./answers.ts";
 import type { ClientLines } from "./client_lines.ts";
+import type { TokenTurns } from "./token_turns.ts";
 import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { peerOf, type RpcConn } from "../../net/listener.ts";
 import type { RpcMetrics } from "../../net/metrics.ts";
@@ -76,6 +78,10 @@ export interface ClientPort {
 }
 
 export class Connection {
+  readonly #conn: RpcConn;
+  readonly #port: ClientPort;
+  readonly #turns: TokenTurns;
+  readonly #access: RpcAccess;
   /** The client's address, for the log. */
   readonly #peer: string;
   readonly #source: string;
@@ -93,16 +99,22 @@ export class Connection {
   #change: PromiseWithResolvers<void> | undefined;
   #cancelLimit: () => void = () => {};
 
-  constructor(readonly conn: RpcConn, readonly port: ClientPort) {
+  constructor(conn: RpcConn, port: ClientPort) {
+    this.#conn = conn;
+    this.#port = port;
     const { endpoint, target, counts, limits } = port;
     const { turns } = target.access;
     const peer = peerOf(conn, endpoint);
     const source = sourceOf(peer);
+    this.#turns = turns;
+    this.#access = target.access;
     this.#peer = peer;
     this.#source = source;
     this.#session = new ServerSession({
       known: target.access,
-      ...{ limits, peer, commands: target.commands },
+      limits,
+      peer,
+      commands: target.commands,
       requestCount: counts.commands,
       guard: {
         isOpen: () => turns.isOpen(source),
@@ -117,13 +129,17 @@ export class Connection {
 
   /** Serves the client if there is a place for it. */
   start(): void {
-    const { slots, counts, lines, limits } = this.port;
+    const { slots, counts, lines, limits } = this.#port;
     const admission = slots.allocate(this, this.#source);
-    if (admission.kind === "refused") return this.#refuse();
+    if (admission.kind === "refused") {
+      this.#refuse();
+      return;
+    }
     if (admission.evicted !== undefined) {
       counts.evictions.add();
-      const what = "Too many clients that have not introduced themselves";
-      admission.evicted.#end(what);
+      admission.evicted.#end(
+        "Too many clients that have not introduced themselves",
+      );
     }
     counts.accepts.add();
     lines.accepted(this.#peer);
@@ -136,11 +152,16 @@ export class Connection {
 
   /** Tells a client that there is no room, unless too many are being told. */
   #refuse(): void {
-    const { refused, counts, lines, fit } = this.port;
-    const what = `Too many clients, refused: ${this.#peer}`;
+    const { refused, counts, lines, fit } = this.#port;
     counts.refusals.add();
-    lines.complain("WARN", `agent.ipc: ${what}`);
-    if (refused.size >= fit(REFUSALS_MAX)) return closeQuietly(this.conn);
+    lines.complain(
+      "WARN",
+      `agent.ipc: Too many clients, refused: ${this.#peer}`,
+    );
+    if (refused.size >= fit(REFUSALS_MAX)) {
+      closeQuietly(this.#conn);
+      return;
+    }
     refused.add(this);
     this.#session.turnAway(RpcErrorText.tooManyClients);
     this.#setLimit(REFUSAL_LIMIT_MS);
@@ -149,8 +170,10 @@ export class Connection {
 
   /** An error that no answer can report ends this connection, and nothing else. */
   readonly #fail = (error: unknown): void => {
-    const what = `Failed to serve ${this.#peer}: ${errorDetails(error)}`;
-    this.#complain("ERR", `agent.ipc: ${what}`);
+    this.#complain(
+      "ERR",
+      `agent.ipc: Failed to serve ${this.#peer}: ${errorDetails(error)}`,
+    );
     this.#drop();
   };
 
@@ -207,7 +230,7 @@ export class Connection {
       await this.#until(mayRead);
       if (session.isClosed) return;
       try {
-        const count = await this.conn.read(buffer);
+        const count = await this.#conn.read(buffer);
         if (count === null) {
           this.#hasClientEnded = true;
           session.handleEnd();
@@ -237,7 +260,7 @@ export class Connection {
 
   /** Logs a client's mistake, within a limit unless it has proved that it may connect. */
   #complain(level: LogLevel, text: string): void {
-    const { endpoint, lines, target } = this.port;
+    const { endpoint, lines, target } = this.#port;
     // The system restricts who can use a Unix socket, so that no token is needed.
     const isKnown = this.#session.isOpen &&
       (this.#session.holder.name !== NO_TOKEN || "path" in endpoint);
@@ -254,7 +277,7 @@ export class Connection {
     switch (output.kind) {
       case "open":
         this.#cancelLimit();
-        this.port.slots.admit(this);
+        this.#port.slots.admit(this);
         return;
       case "request":
         this.#perform(output.asked).catch(this.#fail);
@@ -271,12 +294,12 @@ export class Connection {
         return;
       case "log":
         if (output.isComplaint) this.#complain(output.level, output.text);
-        else this.port.target.log(output.level, output.text);
+        else this.#port.target.log(output.level, output.text);
         return;
       case "refused": {
         const { name, request, args } = output.asked;
         const what = request.change?.(args) ?? name;
-        this.port.target.access.refuse(this.#author, what);
+        this.#access.refuse(this.#author, what);
         return;
       }
       case "close":
@@ -288,10 +311,10 @@ export class Connection {
   }
 
   #holdToken(): void {
-    const { counts, slots, target } = this.port;
+    const { counts, slots } = this.#port;
     counts.heldTokens.add();
     slots.hold(this);
-    const isWaiting = target.access.turns.wait(this, this.#source, () => {
+    const isWaiting = this.#turns.wait(this, this.#source, () => {
       slots.release(this);
       this.#session.compareToken();
       this.#processOutputs();
@@ -300,7 +323,7 @@ export class Connection {
   }
 
   #openMonitor(level: LogLevel): void {
-    const { backlog, unsubscribe } = this.port.target.subscribeLog(
+    const { backlog, unsubscribe } = this.#port.target.subscribeLog(
       level,
       (line) => {
         this.#session.streams.offerLog(line);
@@ -318,9 +341,12 @@ export class Connection {
     ) {
       await this.#until(() => !this.#isAnswering);
       if (this.#isDropped) return;
-      if (this.#session.refuseIfRightIsLost()) return this.#processOutputs();
+      if (this.#session.refuseIfRightIsLost()) {
+        this.#processOutputs();
+        return;
+      }
     }
-    const { target } = this.port;
+    const { target } = this.#port;
     const { holder, streams } = this.#session;
     const { endsAgent = false, closesPort = endsAgent } = asked.request;
     this.#isAwaited = closesPort;
@@ -357,7 +383,7 @@ export class Connection {
   #audit({ request, args }: IncomingRequest, result: string): void {
     const change = request.change?.(args);
     if (change === undefined) return;
-    this.port.target.access.audit(this.#author, change, result);
+    this.#access.audit(this.#author, change, result);
   }
 
   #openQuery(start: QueryStart): void {
@@ -381,7 +407,10 @@ export class Connection {
           this.#processOutputs();
         };
         const waitMs = lastReplyMs + QUERY_END_DELAY_MS - monotonicMs();
-        if (waitMs <= 0) return end();
+        if (waitMs <= 0) {
+          end();
+          return;
+        }
         const timer = setTimeout(end, waitMs);
         cancel = () => clearTimeout(timer);
         this.#queryCancels.add(cancel);
@@ -399,14 +428,16 @@ export class Connection {
     ) {
       this.#writing = write.of;
       try {
-        await writeAll(this.conn, write.bytes);
+        await writeAll(this.#conn, write.bytes);
       } catch (error) {
         if (!this.#isDropped) {
-          const what = write.of === "answer"
-            ? "evaluate request"
-            : `stream ${write.of} to ipc.client: ${this.#peer}`;
           const why = systemErrorText(error);
-          this.#complain("ERR", `agent.ipc: Failed to ${what}: ${why}`);
+          this.#complain(
+            "ERR",
+            write.of === "answer"
+              ? `agent.ipc: Failed to evaluate request: ${why}`
+              : `agent.ipc: Failed to stream ${write.of} to ipc.client: ${this.#peer}: ${why}`,
+          );
         }
         this.#drop();
       }
@@ -426,11 +457,11 @@ export class Connection {
   async #finish(): Promise<void> {
     this.#setLimit(LINGER_MS);
     try {
-      await this.conn.closeWrite();
+      await this.#conn.closeWrite();
       const ignored = new Uint8Array(READ_BYTES);
       let count: number | null;
       let left = LINGER_BYTES_MAX;
-      while (left > 0 && (count = await this.conn.read(ignored)) !== null) {
+      while (left > 0 && (count = await this.#conn.read(ignored)) !== null) {
         left -= count;
       }
     } catch {
@@ -452,11 +483,11 @@ export class Connection {
     this.#session.handleEnd();
     this.#closeMonitor?.();
     for (const cancel of this.#queryCancels) cancel();
-    closeQuietly(this.conn);
+    closeQuietly(this.#conn);
     this.#announceChange();
-    this.port.slots.remove(this);
-    this.port.target.access.turns.forget(this);
-    this.port.refused.delete(this);
+    this.#port.slots.remove(this);
+    this.#turns.forget(this);
+    this.#port.refused.delete(this);
   }
 }
 

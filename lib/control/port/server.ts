@@ -50,7 +50,10 @@ export class RpcServer {
     this.endpoint = this.#listener.endpoint;
     this.#port = {
       endpoint: this.endpoint,
-      ...{ target, limits, counts, slots },
+      target,
+      limits,
+      counts,
+      slots,
       lines: new ClientLines(target, counts.unloggedLines, limits),
       refused: new Set(),
       fit,
@@ -120,8 +123,7 @@ export function watchSocket(
     if (!isGone || wasGone) return;
     target.log(
       "WARN",
-      `agent.ipc: Socket ${path} was removed or replaced, so that no command ` +
-        "reaches this agent until it is restarted",
+      `agent.ipc: Socket ${path} was removed or replaced, so that no command reaches this agent until it is restarted`,
     );
   }, SOCKET_CHECK_INTERVAL_MS);
   return () => clearInterval(timer);

@@ -312,7 +312,10 @@ export class DnsPort implements AsyncDisposable {
    */
   #zoneChanged(): void {
     const waitMs = this.#serial.raise(wallMs());
-    if (waitMs > 0) return this.#nextSerial.set(monotonicMs() + waitMs);
+    if (waitMs > 0) {
+      this.#nextSerial.set(monotonicMs() + waitMs);
+      return;
+    }
     this.#nextSerial.set();
     this.#notifier.zoneChanged();
   }
@@ -394,7 +397,10 @@ export class DnsPort implements AsyncDisposable {
         }
       },
       onSocketError: (kind, to, error) => {
-        if (kind === "drop") return this.#metrics.refusals.add();
+        if (kind === "drop") {
+          this.#metrics.refusals.add();
+          return;
+        }
         const what = kind === "send" ? `Answer to ${to}` : "Read";
         this.#debugLog.log(kind, `${what} failed: ${systemErrorText(error)}`);
       },
@@ -410,7 +416,10 @@ export class DnsPort implements AsyncDisposable {
     const nowMs = monotonicMs();
     questions.add();
     const isWithin = this.#budget.udp.take(source, nowMs);
-    if (!isWithin && !this.#budget.takeReferral(nowMs)) return refusals.add();
+    if (!isWithin && !this.#budget.takeReferral(nowMs)) {
+      refusals.add();
+      return;
+    }
     const query = decodeQuery(bytes);
     if (query === undefined) return;
     if (isWithin) {
@@ -419,7 +428,8 @@ export class DnsPort implements AsyncDisposable {
       const answer = this.#answer(query, ip, bytesMax, false);
       const excess = answer.length - bytes.length;
       if (isLocal || this.#budget.takeExcess(source, excess, monotonicMs())) {
-        return socket.send(from, answer);
+        socket.send(from, answer);
+        return;
       }
     }
     refusals.add();
@@ -466,7 +476,10 @@ export class DnsPort implements AsyncDisposable {
     const ip = plainHost(conn.remoteAddr.hostname);
     const client: Client = { conn, ip, deadlineMs: Infinity, isClosed: false };
     const admission = this.#clients.allocate(client, sourceOfIp(ip));
-    if (admission.kind === "refused") return close(client);
+    if (admission.kind === "refused") {
+      close(client);
+      return;
+    }
     if (admission.evicted !== undefined) close(admission.evicted);
     const { connections } = this.#metrics;
     connections.set(this.#clients.size);

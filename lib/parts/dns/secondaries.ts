@@ -188,7 +188,8 @@ export class Notifier {
     // We have not met the cluster yet, so the secondary should keep its copy.
     if (current.options.isCold) return;
     if (secondary.attempts === ATTEMPTS_MAX) {
-      return onSilent(secondary.address);
+      onSilent(secondary.address);
+      return;
     }
     if (secondary.question !== "answered") {
       secondary.question = random.below(0x1_0000);

@@ -103,6 +103,7 @@ export interface JournalDiskOptions {
 
 export class JournalDisk {
   readonly #options: JournalDiskOptions;
+  readonly #runs: Runs;
   readonly #segmentBytes: number;
   /** The number of the first record of each segment, oldest first. */
   readonly #segmentStarts: number[];
@@ -121,8 +122,7 @@ export class JournalDisk {
   #isFull = false;
   /** The present disk error, kept so that it is logged only once. */
   #errorText: string | undefined;
-  /** Number of the newest record that readers may see. */
-  written = 0;
+  #written = 0;
   #onWritten: () => void = () => {};
 
   /**
@@ -144,22 +144,33 @@ export class JournalDisk {
     });
     segmentStarts.sort((a, b) => a - b);
     const disk = new JournalDisk(options, segmentStarts, runs);
-    disk.written = await disk.#repair();
-    await runs.begin(disk.written + 1, () => disk.#readFrom(0, () => false));
+    disk.#written = await disk.#repair();
+    await runs.begin(disk.#written + 1, () => disk.#readFrom(0, () => false));
     return disk;
   }
 
   private constructor(
     options: JournalDiskOptions,
     segmentStarts: number[],
-    readonly runs: Runs,
+    runs: Runs,
   ) {
     this.#options = options;
+    this.#runs = runs;
     this.#segmentBytes = Math.min(
       SEGMENT_BYTES,
       options.bytesMax / SEGMENTS_MIN,
     );
     this.#segmentStarts = segmentStarts;
+  }
+
+  /** Translates between cursors and record numbers. */
+  get runs(): Pick<Runs, "id" | "cursorAt" | "after"> {
+    return this.#runs;
+  }
+
+  /** The number of the newest record that readers may see. */
+  get written(): number {
+    return this.#written;
   }
 
   /** The number of the oldest record that is kept; 1 if there is none. */
@@ -214,7 +225,7 @@ export class JournalDisk {
         this.#closeSegment();
         this.#logDiskState(error);
       }
-      this.written = records.at(-1)?.number ?? this.written;
+      this.#written = records.at(-1)?.number ?? this.#written;
       this.#onWritten();
     }
     this.#writing = undefined;
@@ -326,7 +337,7 @@ export class JournalDisk {
   async #sync(): Promise<void> {
     try {
       await this.#file?.syncData();
-      if (await this.runs.restore()) {
+      if (await this.#runs.restore()) {
         const { folder } = this.#options;
         this.#logLoss(`${folder} was deleted. A new log begins there`);
       }
@@ -374,8 +385,9 @@ export class JournalDisk {
       this.#segmentStarts.pop();
       log(
         "WARN",
-        `${path} has no event that can be read. It was renamed to ` +
-          `${await setAside(path)}, and a new file begins`,
+        `${path} has no event that can be read. It was renamed to ${await setAside(
+          path,
+        )}, and a new file begins`,
       );
     } else {
       if (end < bytes.length) await Deno.truncate(path, end);

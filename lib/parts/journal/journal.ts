@@ -161,17 +161,16 @@ export class Journal {
   /** The newest records, oldest first, without gaps in their numbers. */
   readonly #recent: RecentRecord[] = [];
   #length = 0;
-  /** Number of the newest record; the first one has 1. */
-  newest: number;
+  #newest: number;
   readonly #readers = new Set<() => void>();
   #timer: ReturnType<typeof setTimeout> | undefined;
-  isClosed = false;
+  #isClosed = false;
 
   constructor(options: JournalOptions) {
     const { disk } = options;
     this.#options = options;
     this.#run = disk?.runs.id ?? newRunId();
-    this.newest = disk?.written ?? 0;
+    this.#newest = disk?.written ?? 0;
     disk?.onWritten(() => this.#wake());
   }
 
@@ -179,8 +178,17 @@ export class Journal {
     return this.#options.now();
   }
 
+  /** The number of the newest record. Numbers begin with 1. */
+  get newest(): number {
+    return this.#newest;
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
   get newestId(): string {
-    return this.idOf(this.newest);
+    return this.idOf(this.#newest);
   }
 
   /**
@@ -188,12 +196,12 @@ export class Journal {
    * is none.
    */
   get oldest(): number {
-    return this.#recent[0]?.number ?? this.newest + 1;
+    return this.#recent[0]?.number ?? this.#newest + 1;
   }
 
   /** The number of the newest record that `readWritten` may return. */
   get #written(): number {
-    return this.#options.disk?.written ?? this.newest;
+    return this.#options.disk?.written ?? this.#newest;
   }
 
   idOf(number: number): string {
@@ -207,7 +215,7 @@ export class Journal {
    */
   numberOf(id: string): number | undefined {
     const [, run, number] = CURSOR.exec(id) ?? [];
-    const isKnown = run === this.#run && Number(number) <= this.newest;
+    const isKnown = run === this.#run && Number(number) <= this.#newest;
     return isKnown ? Number(number) : undefined;
   }
 
@@ -231,7 +239,7 @@ export class Journal {
   }
 
   #add(event: SerfEvent | undefined, note: Note | undefined): void {
-    const number = ++this.newest;
+    const number = ++this.#newest;
     const id = `${this.#run}-${number}`;
     const record = new RecentRecord(number, id, this.now(), event, note);
     this.#recent.push(record);
@@ -252,7 +260,7 @@ export class Journal {
    * Returns up to `max` records from number `next` to `last`, as far as they
    * are in memory.
    */
-  recent(next: number, max: number, last = this.newest): JournalPage {
+  recent(next: number, max: number, last = this.#newest): JournalPage {
     const { oldest } = this;
     const begin = Math.max(next, oldest);
     const end = Math.max(begin, Math.min(begin + max, last + 1));
@@ -316,7 +324,7 @@ export class Journal {
       if (goesBack && await this.#isOnDisk(since, Number(number))) {
         return Number(number) + 1;
       }
-      if (next <= this.newest + 1) return next;
+      if (next <= this.#newest + 1) return next;
       throw new RangeError(
         `The cursor ${since} is from another event log. Begin with a time, such as 1h`,
       );
@@ -396,7 +404,7 @@ export class Journal {
       };
       const timer = setTimeout(end, waitMs);
       const unsubscribe = this.subscribe(() => {
-        if (number <= this.#written || this.isClosed) end();
+        if (number <= this.#written || this.#isClosed) end();
       });
     });
   }
@@ -417,14 +425,17 @@ export class Journal {
    * time.
    */
   async close(): Promise<void> {
-    this.isClosed = true;
+    this.#isClosed = true;
     await this.#options.disk?.close();
     this.#wakeAll();
   }
 
   #wake(): void {
     const { size } = this.#readers;
-    if (size < FEW_READERS) return this.#wakeAll();
+    if (size < FEW_READERS) {
+      this.#wakeAll();
+      return;
+    }
     const pauseMs = 1_000 * size / WAKES_PER_SECOND;
     this.#timer ??= setTimeout(() => this.#wakeAll(), pauseMs);
   }

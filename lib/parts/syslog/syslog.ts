@@ -36,9 +36,30 @@ const SEVERITIES: Readonly<Record<LogLevel, number>> = {
 
 /** By number. Those in lower case cannot be chosen. Source: RFC 3164, section 4.1.1. */
 const FACILITIES = [
-  ..."KERN USER MAIL DAEMON AUTH SYSLOG LPR NEWS UUCP CRON AUTHPRIV".split(" "),
-  ..."FTP ntp audit alert clock LOCAL0 LOCAL1 LOCAL2 LOCAL3 LOCAL4".split(" "),
-  ...["LOCAL5", "LOCAL6", "LOCAL7"],
+  "KERN",
+  "USER",
+  "MAIL",
+  "DAEMON",
+  "AUTH",
+  "SYSLOG",
+  "LPR",
+  "NEWS",
+  "UUCP",
+  "CRON",
+  "AUTHPRIV",
+  "FTP",
+  "ntp",
+  "audit",
+  "alert",
+  "clock",
+  "LOCAL0",
+  "LOCAL1",
+  "LOCAL2",
+  "LOCAL3",
+  "LOCAL4",
+  "LOCAL5",
+  "LOCAL6",
+  "LOCAL7",
 ];
 
 const DAEMON_PATHS: readonly string[] = [
@@ -54,7 +75,20 @@ const WAITING_MAX = 1_024;
 /** Longest line, bytes; longer ones are cut, since many daemons refuse them. */
 const LINE_BYTES_MAX = 8_192;
 
-const MONTHS = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(" ");
+const MONTHS = [
+  "Jan",
+  "Feb",
+  "Mar",
+  "Apr",
+  "May",
+  "Jun",
+  "Jul",
+  "Aug",
+  "Sep",
+  "Oct",
+  "Nov",
+  "Dec",
+];
 
 export const part: LoadedPart<SyslogSettings, ProcessContext> = {
   failure: "Syslog setup failed: ",

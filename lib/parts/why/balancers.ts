@@ -27,7 +27,7 @@ const FINDING = openObject({
 
 /** Collects the findings in the answers of other members to `_serf_why`. */
 export class ReportedFindings {
-  readonly all: AgentFinding[] = [];
+  readonly #all: AgentFinding[] = [];
 
   /**
    * The findings of the asking agent itself are ignored, because it reads them
@@ -37,6 +37,10 @@ export class ReportedFindings {
    */
   constructor(readonly self: string) {}
 
+  get all(): readonly AgentFinding[] {
+    return this.#all;
+  }
+
   /**
    * Adds the findings in one answer. Malformed answers and findings are
    * ignored.
@@ -44,10 +48,10 @@ export class ReportedFindings {
   add(agent: string, payload: Uint8Array): void {
     if (agent === this.self) return;
     for (const note of notesIn(payload)) {
-      if (this.all.length >= FINDINGS_MAX) return;
+      if (this.#all.length >= FINDINGS_MAX) return;
       if (mistakeIn(FINDING.json, note) !== undefined) continue;
       const { plugin, level, text } = note as PluginFinding;
-      this.all.push({ agent, plugin, level, text });
+      this.#all.push({ agent, plugin, level, text });
     }
   }
 }

@@ -250,7 +250,9 @@ async function failingChecks(
       );
       const { held_until: end } = found ?? {};
       return {
-        ...{ name, service, isCritical: state === "critical" },
+        name,
+        service,
+        isCritical: state === "critical",
         output: found?.output ?? "",
         since: found === undefined ? "" : momentText(Date.parse(found.since)),
         ...(end !== undefined && { heldUntil: endText(Date.parse(end)) }),

@@ -205,7 +205,9 @@ function sightings(
   names: readonly FactName[],
 ): Sightings {
   const kinds = names.map((name) => FactKind[name] as number);
-  let [count, firstAgoMs, lastAgoMs] = [0, -Infinity, Infinity];
+  let count = 0;
+  let firstAgoMs = -Infinity;
+  let lastAgoMs = Infinity;
   let newest: TimedFact | undefined;
   const witnesses: string[] = [];
   for (const [witness, { facts } = { facts: [] }] of testimonies) {

@@ -162,7 +162,13 @@ async function observeAll(
   const recent = process.recentMetrics();
   const buffer = process.descriptors?.receiveBuffer();
   return {
-    ...{ seeds, keys, files, services, plugins, ...reported, ...suspicions },
+    seeds,
+    keys,
+    files,
+    services,
+    plugins,
+    ...reported,
+    ...suspicions,
     traffic: traffic === undefined ? "" : trafficText(traffic),
     node: name,
     members: members.map((member) => ({

@@ -188,8 +188,13 @@ function timelineOf({ subject, testimonies }: Case): WhyLine[] {
     let draft = latest.get(key);
     if (draft === undefined || draft.lastMs - firstAgoMs > MERGE_WITHIN_MS) {
       draft = {
-        ...{ firstMs: firstAgoMs, lastMs: Infinity, count: 0 },
-        ...{ fact: name, witnesses: new Set(), actors: new Set(), predicate },
+        firstMs: firstAgoMs,
+        lastMs: Infinity,
+        count: 0,
+        fact: name,
+        witnesses: new Set(),
+        actors: new Set(),
+        predicate,
       };
       drafts.push(draft);
       latest.set(key, draft);

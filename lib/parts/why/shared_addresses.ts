@@ -51,9 +51,9 @@ export class SharedAddresses {
     if (isKnown || this.#reported.size >= REPORTED_MAX) return [];
     this.#reported.add(address);
     return [
-      `Members ${quoteText(first)} and ${quoteText(name)} both advertise ` +
-      `${address}, so at most one of them can be reached; check their ` +
-      "-advertise and -bind (if one was renamed, this passes)",
+      `Members ${quoteText(first)} and ${
+        quoteText(name)
+      } both advertise ${address}, so at most one of them can be reached; check their -advertise and -bind (if one was renamed, this passes)`,
     ];
   }
 

@@ -144,7 +144,8 @@ export function hasTraceOf(trial: Trial, symptom: Symptom): boolean {
  * answer in time`.
  */
 export function lossText(trials: readonly (Trial | undefined)[]): string {
-  let [lost, sent] = [0, 0];
+  let lost = 0;
+  let sent = 0;
   for (const trial of trials) {
     if (trial?.shortMs === undefined) continue;
     lost += unansweredPings(trial);
