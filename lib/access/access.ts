@@ -1,14 +1,15 @@
 /**
- * Who may do what at the ports of an agent.
+ * Decides who may do what at the ports of an agent, and writes the audit log.
  *
  *     rpc_auth ───────┐
  *     tokens_file ────┴─▶ identify ─▶ rights of a client
  *          ▲                             │ lost
  *     reload, expiry ────────────────────┴─▶ subscribers end its streams
  *
- * An agent without any token lets everybody read. Over RPC, everybody may also do
- * everything else, as with HashiCorp's agents; over HTTP only programs on this machine
- * may. With a token, clients without one may do what the entry `anonymous` allows.
+ * An agent without any token lets every client read. Over RPC, every client may
+ * also do everything else, as with HashiCorp's agents; over HTTP, only programs
+ * on this machine may. If the agent has tokens, a client without one may do
+ * what the entry `anonymous` allows.
  */
 
 import {
@@ -45,12 +46,15 @@ import type { AgentLog } from "../log/log.ts";
 import { reachOfHost } from "./open_ports.ts";
 import { setupText, starting } from "../net/start_error.ts";
 
-/** A timer does not notice that the clock was set, so we look at it again, ms. */
+/**
+ * The longest wait for an expiry before the wall clock is read again. A timer
+ * does not notice that the clock was set.
+ */
 const CLOCK_CHECK_MS = 60_000;
-/** Longest text of a change in the log, characters. */
+/** The most characters of a change's description in the log. */
 const CHANGE_LENGTH_MAX = 256;
 
-/** Clients of other machines, at the HTTP port of an agent without tokens. */
+/** The rights of HTTP clients on other machines, if the agent has no tokens. */
 const READER: Rights = {
   allows: (scope) => scope === "read" || scope === "stream",
 };
@@ -64,9 +68,12 @@ export class AgentAccess implements AccessControl, RpcAccess {
   readonly turns: TokenTurns;
 
   #settings: AccessSettings = { rpcAuth: "", tokensFile: "" };
-  /** Made for the first file, and kept, because rights are found in it. */
+  /**
+   * It is created for the first tokens file and never replaced, because the
+   * rights of connected clients refer to it.
+   */
   #book: TokenBook | undefined;
-  /** The tokens in force, to notice changes. */
+  /** The tokens in force, kept to detect a change. */
   #entries: readonly TokenEntry[] = [];
   readonly #log: AgentLog;
   readonly #counts: RpcMetrics;
@@ -74,7 +81,11 @@ export class AgentAccess implements AccessControl, RpcAccess {
   readonly #listeners = new Set<() => void>();
   #expiry: ReturnType<typeof setTimeout> | undefined;
 
-  /** @throws {AgentStartError} if the file of tokens cannot be used */
+  /**
+   * Loads the configured tokens.
+   *
+   * @throws {AgentStartError} if the tokens file cannot be used
+   */
   static async open(
     settings: AccessSettings,
     log: AgentLog,
@@ -102,16 +113,17 @@ export class AgentAccess implements AccessControl, RpcAccess {
     return this.#settings.rpcAuth;
   }
 
-  /** Those of the file; `undefined` without one. */
+  /** The tokens of the tokens file; `undefined` if no file is configured. */
   get tokens(): TokenBook | undefined {
     return this.#settings.tokensFile === "" ? undefined : this.#book;
   }
 
   /**
-   * Reads the tokens of these settings.
+   * Reads the tokens of these settings, without using them yet.
    *
-   * @returns puts them in force, and says whether those of the file have changed
-   * @throws {Error} with a text for people
+   * @returns a function that puts them in force, and returns whether the tokens
+   *   of the file have changed
+   * @throws {Error} with a message for the operator
    */
   async read(settings: AccessSettings): Promise<() => boolean> {
     const { tokensFile } = settings;
@@ -181,7 +193,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
   }
 
   #holderWhenAllowed(token: string, from: string): Promise<Holder | Refusal> {
-    // A proxy has one budget for all of its clients, with and without the prefix.
+    // All clients of a proxy share the budget of the proxy's own address.
     const source = sourceOf(from.replace(PROXY_PREFIX, ""));
     return new Promise((resolve) => {
       const compare = () => resolve(this.#compare(token, from, source));
@@ -204,7 +216,7 @@ export class AgentAccess implements AccessControl, RpcAccess {
     return { refused: found };
   }
 
-  /** Tells the subscribers, now and when the next token expires. */
+  /** Notifies the subscribers now, and again when the next token expires. */
   #onRightsLost(): void {
     for (const listener of this.#listeners) listener();
     this.#awaitExpiry();
@@ -212,7 +224,8 @@ export class AgentAccess implements AccessControl, RpcAccess {
 
   #awaitExpiry(): void {
     clearTimeout(this.#expiry);
-    // Also when all have expired: the clock may be wrong, and set later.
+    // Keep checking even if all tokens have expired, because a wrong clock may
+    // be corrected later.
     if (this.#entries.every(({ expiresMs }) => expiresMs === Infinity)) return;
     const expiresMs = this.tokens?.nextExpiryMs ?? Infinity;
     const waitMs = Math.min(expiresMs - wallMs(), CLOCK_CHECK_MS);

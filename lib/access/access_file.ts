@@ -1,5 +1,5 @@
 /**
- * Reads and writes the file of tokens (`tokens_file`), which `serf token` edits:
+ * Reads and writes the tokens file (`tokens_file`), which `serf token` edits:
  *
  *     [
  *       {
@@ -10,9 +10,9 @@
  *       }
  *     ]
  *
- * `expires` may be missing. The entry `anonymous` has no `sha256`: it is for clients
- * without a token. Anyone who can change the file can add a token, so a new one is for its
- * owner alone.
+ * `expires` is optional. The entry `anonymous` has no `sha256`, because it is
+ * for clients without a token. Anyone who can change the file can add a token,
+ * so only its owner may access a new file.
  */
 
 import { checkScopePattern } from "./scope_patterns.ts";
@@ -36,18 +36,29 @@ import { fileErrorText } from "../net/system_error.ts";
 
 const MODE = 0o600;
 const PERMISSION_BITS = 0o777;
-/** Most tokens. Each token that a client presents is compared with all of them. */
+/**
+ * The most tokens in a file. Each token that a client presents is compared with
+ * all of them.
+ */
 const TOKENS_MAX = 1_000;
 const FILE_BYTES_MAX = 1_048_576;
 
 const KEYS = ["name", "sha256", "allow", "expires"];
 const NAME = /^\w[\w.-]{0,63}$/;
-/** The log names clients by these when they have no token of the file. */
+/**
+ * The log uses this name for clients that know the setting `rpc_auth`, so no
+ * token may have it.
+ */
 const RESERVED_NAME = "rpc_auth";
 const SHA256 = /^[0-9a-f]{64}$/i;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/;
 
-/** @throws {Error} for people, caused by the system's error or by a mistake in the file */
+/**
+ * Reads and validates a tokens file.
+ *
+ * @throws {Error} with a message for the operator, if the file cannot be read
+ *   or has a mistake
+ */
 export async function readTokensFile(path: string): Promise<TokenEntry[]> {
   try {
     const text = await readSaved(path, { bytesMax: FILE_BYTES_MAX });
@@ -64,10 +75,12 @@ export async function readTokensFile(path: string): Promise<TokenEntry[]> {
 }
 
 /**
- * Creates the file, or replaces it in one step. It keeps its owner and permissions: an agent
- * that is not root must still read it after root has added a token.
+ * Creates the file, or replaces it atomically. An existing file keeps its owner
+ * and permissions, because an agent that is not root must still read it after
+ * root has added a token.
  *
- * @throws {Error} for people, also if the file could not be read again; the old one then stays
+ * @throws {Error} with a message for the operator, also if the new contents
+ *   could not be read back; the old file then stays
  */
 export async function writeTokensFile(
   path: string,
@@ -92,7 +105,11 @@ export async function writeTokensFile(
   }
 }
 
-/** @throws {Error} if `readTokensFile` would refuse these contents */
+/**
+ * Checks that new contents can be read back.
+ *
+ * @throws {Error} if `readTokensFile` would refuse them
+ */
 function refuseUnreadable(count: number, contents: Uint8Array): void {
   const remedy = "revoke tokens that have expired or are not used";
   if (count > TOKENS_MAX) {
@@ -105,13 +122,20 @@ function refuseUnreadable(count: number, contents: Uint8Array): void {
 }
 
 class TokenMistake extends Error {
-  /** @param key where it is wrong, if it is a single one */
+  /**
+   * `key` is the JSON key that has the mistake, or empty if no single key has
+   * it.
+   */
   constructor(message: string, readonly key = "") {
     super(message);
   }
 }
 
-/** @throws {TextMistake} if the text is no JSON, or a token has a mistake */
+/**
+ * Parses the text of a tokens file.
+ *
+ * @throws {TextMistake} if the text is not JSON, or a token has a mistake
+ */
 export function decodeTokens(text: string): TokenEntry[] {
   const document = readJson(text);
   refuseRepeats(document);
@@ -138,7 +162,7 @@ export function decodeTokens(text: string): TokenEntry[] {
       return entry;
     } catch (error) {
       const { message } = error as Error;
-      // Others are about scopes.
+      // Any other error comes from `checkScopePattern`.
       const key = error instanceof TokenMistake ? error.key : "allow";
       const path = [index, key];
       throw mistakeAt(document, path, `token ${index + 1}: ${message}`, "");
@@ -160,7 +184,11 @@ export function timeText(ms: number): string {
   return new Date(ms).toISOString().replace(/\.\d+Z$/, "Z");
 }
 
-/** @throws {Error} unless the name is valid for a token */
+/**
+ * Validates the name of a token.
+ *
+ * @throws {Error} if it is invalid
+ */
 export function checkTokenName(name: string): void {
   if (NAME.test(name) && name !== RESERVED_NAME) return;
   throw new TokenMistake(
@@ -228,7 +256,8 @@ function decodeTime(value: JsonRead | undefined): number {
   if (value === undefined) return Infinity;
   if (typeof value === "string" && TIME.test(value)) {
     const ms = Date.parse(value);
-    // Otherwise February 30 would be in March.
+    // The round trip rejects dates such as February 30, which `Date.parse`
+    // moves into March.
     if (!Number.isNaN(ms) && timeText(ms) === value) return ms;
   }
   throw new TokenMistake(

@@ -1,8 +1,9 @@
 /**
- * What callers learn of the command lines of handlers and seeds.
+ * Hides the arguments in the command lines of handlers and seeds from clients.
  *
- * A command line often contains a password, a token or the address of a webhook. Only
- * callers with the right `admin` see it. Others see the program:
+ * A command line often contains a password, a token or the address of a
+ * webhook. Only callers with the right `admin` see it in full. Others see the
+ * program:
  *
  *     /etc/serf/deploy.sh                  /etc/serf/deploy.sh
  *     curl -d @- https://hooks.x/T0/k3y    curl ...
@@ -11,9 +12,12 @@
 
 import type { Rights } from "./rights.ts";
 
-/** The program at the beginning, and what follows it. */
+/**
+ * Splits a command line into the program, if it begins with one, and the
+ * remainder.
+ */
 const COMMAND = /^\s*(?:([\w./+-]+)(?=\s|$))?\s*(.*)$/s;
-/** Names of metrics that end in a command line. */
+/** Matches the names of metrics that end in a command line. */
 const MEASURED = /^agent\.invoke\.(.*)$/s;
 
 type Sections = ReadonlyMap<string, ReadonlyMap<string, string>>;

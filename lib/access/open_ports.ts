@@ -1,17 +1,17 @@
-/** Who can reach the ports of an agent, and what these may do. */
+/** Describes who can reach the ports of an agent, and what clients may do there. */
 
 import { parseIp } from "../kit/address.ts";
 import { resolveEndpoint } from "../net/listener.ts";
 
 export interface OpenPort {
   readonly name: string;
-  /** Its name for people. */
+  /** The name of the port for people. */
   readonly title: string;
   readonly address: string;
   readonly reach: Reach;
-  /** Who may do what there, as the end of a line. */
+  /** Who may do what at this port, as a clause for the end of a line. */
   readonly users: string;
-  /** What is wrong if other machines can connect; absent if nothing is. */
+  /** The warning for the case that other machines can connect; absent if that is safe. */
   readonly danger?: string;
 }
 
@@ -27,7 +27,7 @@ const REACH_TEXTS = {
 /** Who can reach an address. */
 export type Reach = keyof typeof REACH_TEXTS;
 
-/** A port that takes all commands. */
+/** Describes a control port. `tokens` describes its tokens, and is empty if it has none. */
 export async function controlPort(
   name: string,
   title: string,
@@ -48,7 +48,7 @@ export async function controlPort(
   };
 }
 
-/** A line for each port, in two columns. */
+/** A table with the title and the description of each port. */
 export function portRows(
   ports: readonly OpenPort[],
   advertise: string,
@@ -66,14 +66,14 @@ export function isBeyond(reach: Reach): boolean {
   return reach === "one address" || reach === "all addresses";
 }
 
-/** Where a port listens that is too open, as the end of a clause. */
+/** Says where an exposed port listens, to follow the word "listens". */
 export function whereText(reach: Reach): string {
   return reach === "all addresses"
     ? "on all addresses of this machine"
     : "beyond this machine";
 }
 
-/** Who can reach an address to listen on. */
+/** Who can reach a listening address. */
 export async function reachOf(address: string): Promise<Reach> {
   try {
     const at = await resolveEndpoint(address);
@@ -84,7 +84,7 @@ export async function reachOf(address: string): Promise<Reach> {
   }
 }
 
-/** The same for an IP address. */
+/** Who can reach a port that listens on this IP address. */
 export function reachOfHost(host: string): Reach {
   const ip = parseIp(host);
   if (ip === undefined) return "unknown";

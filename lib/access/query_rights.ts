@@ -1,8 +1,10 @@
 /**
- * What the sender of a query must be allowed to do, and its line in the record of changes.
+ * The rights that the sender of a query needs, and the query's line in the
+ * audit log.
  *
- * Apart from what the questions of agents say (`lib/parts/questions.ts`), because every
- * command loads the table of requests, which needs this.
+ * This is separate from the payloads of the agents' own queries
+ * (`lib/parts/questions.ts`) to keep the start of commands fast: every command
+ * loads the table of requests, which imports this file.
  */
 
 import { utf8Text } from "../kit/bytes.ts";
@@ -16,8 +18,9 @@ const PUSHED: AgentQueryName = "serf-config";
 const ROLLOUT: AgentQueryName = "serf-rollout";
 
 /**
- * For a rollout, this is the right for the name of the handlers that it runs. If it brings a
- * config to members, also the right to push that config.
+ * The scopes that a query needs. A rollout needs the right for the name of the
+ * query that it runs. If it brings a pushed file to members, it also needs the
+ * right to push that file.
  */
 export function queryScopes(
   name: string,
@@ -35,7 +38,10 @@ export function queryScopes(
   ];
 }
 
-/** @returns `undefined` for queries that only ask, or that continue a rollout */
+/**
+ * The description of a query for the audit log; `undefined` if it only reads,
+ * or continues a rollout.
+ */
 export function queryChange(
   name: string,
   payload: Uint8Array,
@@ -48,7 +54,10 @@ export function queryChange(
   return action === "begin" ? `rollout ${rollout}` : undefined;
 }
 
-/** What a query does to which rollout. Members check the rest of it. */
+/**
+ * Reads the action and the rollout's name from a payload. The receiving members
+ * validate the remainder.
+ */
 function rolloutCommandIn(
   payload: Uint8Array,
 ): { readonly action?: string; readonly rollout?: string } {

@@ -1,12 +1,12 @@
 /**
- * Who may do what: the types that both ports of an agent share.
+ * The types for access control, which the control port and the HTTP port share.
  *
  *     token ──identify──▶ Caller ──rights.allows(scope)──▶ the request is carried out
  *                                                               │
  *                                 log, metric ◀──audit──────────┘
  */
 
-/** Scopes without a name. */
+/** The scopes that take no name after a colon. */
 export const PLAIN_SCOPES = [
   "read",
   "stream",
@@ -19,7 +19,7 @@ export const PLAIN_SCOPES = [
   "admin",
 ] as const;
 
-/** What one request needs. The text after a colon may be any. */
+/** One right that a request needs. Any text may follow the colon. */
 export type Scope =
   | typeof PLAIN_SCOPES[number]
   | `event:${string}`
@@ -28,18 +28,25 @@ export type Scope =
   | `tags:${string}`;
 
 export interface Rights {
-  /** Whether a request may be carried out now. Streams ask again; see `subscribe`. */
+  /**
+   * Whether a request with this scope is allowed now. Streams must ask again
+   * when `AccessControl.subscribe` reports a change.
+   */
   allows(scope: Scope): boolean;
-  /** What has become of the token, for people; absent as long as it is valid. */
+  /**
+   * Why the token is no longer valid, for error messages; absent while it is
+   * valid.
+   */
   readonly end?: "has expired" | "was revoked" | undefined;
 }
 
-/** Everything: the rights of `rpc_auth`, and of `admin`. */
+/** The rights of `rpc_auth`, which allow everything. */
 export const ALL_RIGHTS: Rights = { allows: () => true };
 export const NO_RIGHTS: Rights = { allows: () => false };
 
+/** A client as its token identifies it. */
 export interface Holder {
-  /** Name of the token; `-` without one. */
+  /** The name of the token; `-` for a client without one. */
   readonly name: string;
   readonly rights: Rights;
 }
@@ -51,7 +58,7 @@ export interface Caller extends Holder {
   readonly isLocal: boolean;
 }
 
-/** Who has made a change, for the record. */
+/** Who has made a change, for the audit log. */
 export type Author = Pick<Caller, "name" | "from">;
 
 export interface Refusal {
@@ -63,33 +70,40 @@ export interface Refusal {
   readonly refused: "wrong" | "expired" | "busy";
 }
 
-/** Precedes the address of a proxy that has passed on somebody's request. */
+/** Marks an address as that of a proxy that has forwarded the request. */
 export const PROXY_PREFIX = "proxy:";
 
 /** What a port needs from the agent. */
 export interface AccessControl {
   /**
-   * Finds out who is asking. After many wrong tokens of one source, others of it must wait.
+   * Identifies a client. After many wrong tokens from one source, further
+   * tokens from it must wait.
    *
-   * @param token as the client sent it; `undefined` without one
-   * @param from `ip:port`, or `unix:///path` for a Unix socket; `PROXY_PREFIX` before
-   * it says that the client is somewhere else
+   * @param token the token as the client sent it; `undefined` if it sent none
+   * @param from `ip:port`, or `unix:///path` for a Unix socket; with
+   *   `PROXY_PREFIX` in front, the client does not count as local
    */
   identify(token: string | undefined, from: string): Promise<Caller | Refusal>;
   /**
    * Logs and counts a change.
    *
-   * @param what such as `event deploy`; it may contain any characters
-   * @param result `ok`, `started`, or the reason of the failure
+   * @param what the change, such as `event deploy`; it may contain any
+   *   characters
+   * @param result `ok`, `started`, or the reason for the failure
    */
   audit(author: Author, what: string, result: string): void;
   /**
-   * Logs and counts a request that was refused for lack of a right. Many of them are only
-   * counted.
+   * Logs and counts a request that was refused for lack of a right. Beyond a
+   * rate limit, refusals are only counted.
    *
-   * @param what as in `audit`, also for a request that would change nothing
+   * @param what as in `audit`, but also given for a request that would change
+   *   nothing
    */
   refuse(author: Author, what: string): void;
-  /** Calls the listener whenever rights may have been lost. @returns ends the subscription */
+  /**
+   * Calls the listener whenever clients may have lost rights.
+   *
+   * @returns a function that ends the subscription
+   */
   subscribe(listener: () => void): () => void;
 }

@@ -1,5 +1,5 @@
 /**
- * The scopes that a token is allowed, as people write them:
+ * Validates and matches the scopes of a token, as people write them:
  *
  *     read                  a scope without a name
  *     event:deploy          events named deploy
@@ -11,19 +11,20 @@
 import { nearest } from "../kit/nearest.ts";
 import { PLAIN_SCOPES, type Scope } from "./rights.ts";
 
-/** Kinds of scopes that have a name. */
+/** The kinds of scopes that take a name after a colon. */
 const NAMED_KINDS = ["event", "query", "tags", "rollout"];
 
 const KIND = new RegExp(`^(${NAMED_KINDS.join("|")}):.`);
 
-/** Longest pattern, characters. Names of events and tags are shorter. */
+/** The longest pattern. Names of events and tags are shorter. */
 const LENGTH_MAX = 512;
 
 /**
- * Checks a pattern for a new token. Tokens that exist may have spaces that nobody meant, and
- * must not keep an agent from starting.
+ * Validates a pattern for a new token, more strictly than `checkScopePattern`.
+ * Existing tokens may have accidental spaces, which must not keep an agent from
+ * starting.
  *
- * @throws {SyntaxError} as `checkScopePattern`
+ * @throws {SyntaxError} with a message for the person who wrote the pattern
  */
 export function checkNewScope(pattern: string): void {
   const plain: readonly string[] = PLAIN_SCOPES;
@@ -43,7 +44,11 @@ export function checkNewScope(pattern: string): void {
   checkScopePattern(pattern);
 }
 
-/** @throws {SyntaxError} with a text for the person who wrote the pattern */
+/**
+ * Validates a pattern.
+ *
+ * @throws {SyntaxError} with a message for the person who wrote the pattern
+ */
 export function checkScopePattern(pattern: string): void {
   if (pattern.length > LENGTH_MAX) {
     throw new SyntaxError(
@@ -87,7 +92,9 @@ function longForm(scope: string): string {
   return scope === "rollout" ? "rollout:*" : scope;
 }
 
-/** Never looks back, so no pattern takes long. */
+/**
+ * Matches a pattern with `*`. It never backtracks, so no pattern takes long.
+ */
 function matchesPattern(pattern: string, text: string): boolean {
   const [first = "", ...others] = pattern.split("*");
   const last = others.pop();

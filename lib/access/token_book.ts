@@ -1,32 +1,34 @@
 /**
- * The tokens of an agent, of which it knows only the hashes.
+ * The tokens of the tokens file, of which the agent knows only the hashes.
  *
- * A holder's rights follow the book: they change when the book is replaced, and end
- * when the token expires or is no longer in it.
+ * A holder's rights are looked up in the book at each use. So they change when
+ * the entries are replaced, and end when the token expires or is removed.
  *
- * Tokens are random, so a fast hash without salt is enough: none is likelier than others.
+ * Tokens are 256 random bits, so a fast hash without salt is enough.
  */
 
 import { createHash, randomBytes, timingSafeEqual } from "node:crypto";
 import type { Holder, Rights, Scope } from "./rights.ts";
 import { coversScope } from "./scope_patterns.ts";
 
-/** Name of the entry for clients without a token. */
+/** The name of the entry for clients without a token. */
 export const ANONYMOUS = "anonymous";
 
 const TOKEN_BYTES = 32;
 
 export interface TokenEntry {
-  /** Unique in the book. */
+  /** The name of the token, which is unique in the file. */
   readonly name: string;
-  /** SHA-256 of the token; `undefined` for `ANONYMOUS`. */
+  /** The SHA-256 of the token; `undefined` for `ANONYMOUS`. */
   readonly digest: Uint8Array | undefined;
   readonly allow: readonly string[];
-  /** Wall clock, ms since 1970; `Infinity` if it does not expire. */
+  /** When the token expires, ms since 1970; `Infinity` if it does not. */
   readonly expiresMs: number;
 }
 
-/** A new token. Its prefix lets people and scanners of secrets recognize it. */
+/**
+ * Generates a token. Its prefix lets people and secret scanners recognize it.
+ */
 export function newToken(): string {
   return `serf_${randomBytes(TOKEN_BYTES).toString("base64url")}`;
 }
@@ -36,7 +38,9 @@ export function digestOf(token: string): Uint8Array {
 }
 
 export class TokenBook {
-  /** By the hash in hexadecimal; that of `ANONYMOUS` is empty. */
+  /**
+   * The entries by their hash in hexadecimal. `ANONYMOUS` has the empty key.
+   */
   #entries: ReadonlyMap<string, TokenEntry> = new Map();
 
   constructor(readonly nowMs: () => number) {}
@@ -50,7 +54,7 @@ export class TokenBook {
     return Math.min(...expiries);
   }
 
-  /** What clients without a token may do; `undefined` for nothing. */
+  /** The rights of clients without a token; `undefined` if they have none. */
   get anonymous(): Rights | undefined {
     return this.#isValid("") ? this.#rightsOf("") : undefined;
   }
@@ -61,10 +65,13 @@ export class TokenBook {
     );
   }
 
-  /** Finds the holder of a token. The time it takes says nothing about those in the book. */
+  /**
+   * Finds the holder of a token. Its running time reveals nothing about the
+   * stored hashes.
+   */
   find(token: string): Holder | "expired" | "wrong" {
     const wanted = digestOf(token);
-    // Not `find`, which would stop there.
+    // `filter` compares all entries, while `find` would stop at a match.
     const [found] = [...this.#entries.values()].filter(({ digest }) =>
       digest !== undefined && timingSafeEqual(digest, wanted)
     );

@@ -1,8 +1,9 @@
 /**
- * Whom a token belongs to, at every port of the agent.
+ * Finds the holder of a token, for every port of the agent.
  *
- * The tokens of an agent may change at a reload. The rights that are handed out here
- * follow: they always are those that the client would get if it came now.
+ * The agent's tokens may change at a reload. The `Rights` that these functions
+ * return follow such changes: they are always the rights that the client would
+ * get if it connected now.
  */
 
 import { ALL_RIGHTS, type Holder, type Rights } from "../access/rights.ts";
@@ -14,25 +15,31 @@ export const NO_TOKEN = "-";
 /** The name of clients that know the setting `rpc_auth`. */
 const OWNER = "rpc_auth";
 
-/** The tokens of an agent now. Read them again for each decision. */
+/**
+ * The present tokens of an agent. They may change, so read them again for each
+ * decision.
+ */
 export interface KnownTokens {
-  /** The token that allows everything; empty for none. */
+  /** The token that allows everything (`rpc_auth`); empty if there is none. */
   readonly authKey: string;
-  /** Those that allow less. */
+  /** The tokens of the tokens file, which have their own rights. */
   readonly tokens?: Pick<TokenBook, "anonymous" | "find"> | undefined;
 }
 
-/** Whether an agent wants no token, so that everybody may do everything. */
+/** Whether the agent has no tokens, so that every client may do everything. */
 export function isOpenToAll({ authKey, tokens }: KnownTokens): boolean {
   return authKey === "" && tokens === undefined;
 }
 
-/** Rights that are found anew for each request. */
+/** Returns rights that are looked up again for each request. */
 function currentRights(find: () => Rights | undefined): Rights {
   return { allows: (scope) => find()?.allows(scope) ?? false };
 }
 
-/** What clients without a token are; `undefined` if they may do nothing now. */
+/**
+ * The holder for clients without a token; `undefined` if they may do nothing at
+ * present.
+ */
 export function holderWithoutToken(known: KnownTokens): Holder | undefined {
   const find = () => isOpenToAll(known) ? ALL_RIGHTS : known.tokens?.anonymous;
   return find() && { name: NO_TOKEN, rights: currentRights(find) };
@@ -43,7 +50,8 @@ export function holderOf(
   known: KnownTokens,
 ): Holder | "expired" | "wrong" {
   const { authKey } = known;
-  // Without any token, the empty one is right, as in the original.
+  // If the agent has no tokens, the empty token is correct, as in HashiCorp's
+  // Serf.
   const hasOwner = () =>
     known.authKey === authKey && (authKey !== "" || isOpenToAll(known));
   if (hasOwner() && isSameSecret(token, authKey)) {
@@ -54,8 +62,9 @@ export function holderOf(
 }
 
 /**
- * Whether a client may do everything because it knows `rpc_auth`, or because the agent
- * wants no token. It then learns nothing from guessing tokens.
+ * Whether a client may do everything because it knows `rpc_auth`, or because
+ * the agent has no tokens. Such a client gains nothing from guessing tokens, so
+ * its guesses are not limited.
  */
 export function hasFullAccess(
   { name, rights }: Holder,
@@ -65,8 +74,8 @@ export function hasFullAccess(
 }
 
 /**
- * Whether a client knows the token. The time depends only on the length of the token, so it
- * cannot be found byte by byte.
+ * Compares a guess with a secret in a time that does not depend on their
+ * contents, so that the secret cannot be found byte by byte.
  */
 export function isSameSecret(guess: string, secret: string): boolean {
   const guessed = utf8Bytes(guess);

@@ -3,19 +3,22 @@
  *
  * ## Theory
  *
- * The client numbers its requests. Everything the agent sends begins with a header
- * that carries such a number, and only the number tells whether a body follows:
+ * The client numbers its requests. Everything that the agent sends begins with
+ * a header that has one of these sequence numbers, and only the number shows
+ * whether a body follows:
  *
  *     header ──of a request whose answer has no body──▶ header
  *        │  ──with an unknown number──▶ header
  *        │
  *        └──of a request whose answer has a body, or of an open stream──▶ body ──▶ header
  *
- * A request for a stream is first answered like any other. If the answer is not an
- * error, each further header with its number belongs to a record with a body.
+ * A request for a stream is first answered like any other request. If the
+ * answer is not an error, each further header with its number belongs to a
+ * record with a body.
  *
- * Headers with an unknown number are skipped, and so is a body after them: an agent that wants
- * a token refuses a request with a body twice.
+ * A header with an unknown number is skipped, and so is a body after it. This
+ * happens with HashiCorp's agents: without a token they refuse both the header
+ * and the body of a request.
  *
  * Source: serf, `client/rpc_client.go`; `docs/protocol/rpc.md` 4 and 7.
  */
@@ -30,7 +33,7 @@ import {
   type Request,
 } from "./request.ts";
 
-/** Errors that come before the command is run, and so never with a body. */
+/** The errors that are sent before a command runs, and so never have a body. */
 const ERRORS_WITHOUT_BODY: readonly string[] = [
   RpcErrorText.authRequired,
   RpcErrorText.handshakeRequired,
@@ -40,9 +43,9 @@ const ERRORS_WITHOUT_BODY: readonly string[] = [
 export interface ClientOutput {
   readonly kind: "response" | "record";
   readonly seq: bigint;
-  /** Empty on success, and for records. */
+  /** The error text; empty on success and for records. */
   readonly error: string;
-  /** As it came; see `decodeBody`. */
+  /** The undecoded body; see `decodeBody`. */
   readonly body?: Uint8Array;
 }
 
@@ -51,11 +54,15 @@ export class ClientSession {
   readonly #waiting = new Map<bigint, AnyRequest>();
   readonly #streams = new Set<bigint>();
   readonly #outputs: ClientOutput[] = [];
-  /** What has come, but for its body. */
+  /** The output whose header has arrived, and whose body comes next. */
   #begun: ClientOutput | undefined;
   #lastSeq = 0n;
 
-  /** Starts a request. @returns its number, counted from 1, and the bytes to write */
+  /**
+   * Starts a request.
+   *
+   * @returns its sequence number, counted from 1, and the bytes to write
+   */
   startRequest<Args>(
     request: Request<Args, unknown>,
     args: Args,
@@ -74,10 +81,10 @@ export class ClientSession {
   }
 
   /**
-   * Handles bytes from the agent, split in any way.
+   * Handles bytes from the agent, which may be split in any way.
    *
-   * @throws {WireError} when they cannot be decoded; the connection is then unusable,
-   * but earlier outputs remain valid
+   * @throws {WireError} if they cannot be decoded; the connection is then
+   *   unusable, but earlier outputs remain valid
    */
   handleBytes(bytes: Uint8Array): void {
     this.#cutter.push(bytes);

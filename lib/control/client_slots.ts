@@ -1,17 +1,22 @@
 /**
- * Which clients have a place at a port, and which one is evicted for another.
+ * Limits the connections of a port, and decides which client is evicted for a
+ * new one.
+ *
+ * A stranger is a client that may not give commands yet, because it has not
+ * finished its handshake and authentication.
  *
  *     stranger ──may give commands──▶ admitted
  *        │ ▲
- *     waits for us: its token is held
+ *     held: it waits for us to compare its token
  *
- * - An admitted client keeps its place until it disconnects.
- * - A stranger can be evicted for a newcomer: the oldest stranger of the newcomer's
- *   source if that source has used its share, or else of the source with the most
- *   strangers. So an attacker evicts its own connections first, and silent ones cannot
- *   keep out a client that introduces itself promptly.
- * - A stranger whose token is held is not evicted; see `token_turns.ts`.
- * - If no stranger can be evicted, the newcomer is refused.
+ * - An admitted client keeps its slot until it disconnects.
+ * - A stranger can be evicted for a new client. If the new client's source has
+ *   used its share, the oldest stranger of that source goes; otherwise the
+ *   oldest stranger of the source with the most strangers. So an attacker
+ *   evicts its own connections first, and silent connections cannot keep out a
+ *   client that authenticates promptly.
+ * - A held stranger is not evicted; see `port/token_turns.ts`.
+ * - If no stranger can be evicted, the new client is refused.
  */
 
 import { ipOfEndpoint, sourceOfIp } from "../kit/source.ts";
@@ -20,7 +25,8 @@ import { UNIX_SCHEME } from "../net/endpoint.ts";
 import type { RpcLimits } from "./limits.ts";
 
 /**
- * Whose limits a client shares. A Unix socket is a single source.
+ * The source of a client, whose limits it shares with other clients. A Unix
+ * socket is a single source.
  *
  * @param from `ip:port`, or `unix:///path`
  */
@@ -28,7 +34,10 @@ export function sourceOf(from: string): string {
   return from.startsWith(UNIX_SCHEME) ? "" : sourceOfIp(ipOfEndpoint(from));
 }
 
-/** Whether a newcomer gets a place, and who has lost it. */
+/**
+ * Whether a new client gets a slot, and which client has lost its slot for
+ * that.
+ */
 type Admission<T> =
   | { readonly kind: "refused" }
   | { readonly kind: "placed"; readonly evicted: T | undefined };
@@ -43,12 +52,16 @@ export class ClientSlots<T> {
   readonly #fit: Fit;
   readonly #admitted = new Set<T>();
   readonly #sources = new Map<T, string>();
-  /** The strangers of each source, oldest first; no set is empty. */
+  /** The strangers of each source, oldest first. No set is empty. */
   readonly #strangers = new Map<string, Set<T>>();
   /** Strangers that cannot be evicted. */
   readonly #held = new Set<T>();
 
-  /** @param fit lowers the limits if the process may open few files */
+  /**
+   * Makes an empty table.
+   *
+   * @param fit lowers the limits if the process may open only a few files
+   */
   constructor(limits: SlotLimits, fit: Fit = (usualMax) => usualMax) {
     this.#limits = limits;
     this.#fit = fit;
@@ -68,9 +81,10 @@ export class ClientSlots<T> {
   }
 
   /**
-   * Gives a newcomer a place, as a stranger.
+   * Gives a new client a slot as a stranger. The caller must close the evicted
+   * client, if there is one.
    *
-   * @param source where it comes from; clients with the same source share a limit
+   * @param source clients with the same source share a limit
    */
   allocate(client: T, source: string): Admission<T> {
     const { clientsMax, strangersMax, strangersPerSourceMax } = this.#limits;
@@ -94,12 +108,14 @@ export class ClientSlots<T> {
     this.#admitted.add(client);
   }
 
-  /** The token of a stranger is held: it cannot be evicted. */
+  /** Protects a stranger from eviction while it waits for us. */
   hold(client: T): void {
     if (this.#sources.has(client)) this.#held.add(client);
   }
 
-  /** The token is no longer held. The stranger counts as a newcomer. */
+  /**
+   * Ends that protection. The stranger then counts as the newest of its source.
+   */
   release(client: T): void {
     const source = this.#sources.get(client);
     if (source === undefined) return;
@@ -123,7 +139,7 @@ export class ClientSlots<T> {
     this.#strangers.set(source, others.add(client));
   }
 
-  /** The oldest stranger that can be evicted, of the source with the most strangers. */
+  /** The oldest evictable stranger of the source with the most strangers. */
   #oldestOf(sources: Iterable<ReadonlySet<T>>): T | undefined {
     let oldest: T | undefined;
     let most = 0;

@@ -9,7 +9,12 @@ import { startErrorOf, starting } from "../net/start_error.ts";
 
 const FAILURE = "Error starting RPC listener: ";
 
-/** @throws {AgentStartError} if it cannot be opened */
+/**
+ * Opens the control port. It first removes a Unix socket that a dead agent has
+ * left behind.
+ *
+ * @throws {AgentStartError} if the port cannot be opened
+ */
 export async function openControlPort(
   address: string,
   target: RpcTarget,
@@ -24,19 +29,32 @@ export async function openControlPort(
   }
 }
 
-/** @throws {AgentStartError} if it could not be opened, whoever holds it now */
+/**
+ * Checks that the agent could listen on the address. It ignores whether the
+ * port is in use now.
+ *
+ * @throws {AgentStartError} if it could not
+ */
 export async function checkControlPort(address: string): Promise<void> {
   const at = await controlEndpoint(address);
   await starting("rpcAddr", FAILURE, () => checkListen(at));
 }
 
-/** @throws {AgentStartError} if it could not be opened now */
+/**
+ * Checks that the port could be opened right now.
+ *
+ * @throws {AgentStartError} if it could not
+ */
 export async function checkControlPortFree(address: string): Promise<void> {
   const at = await controlEndpoint(address);
   await starting("rpcAddr", FAILURE, () => checkFree(at));
 }
 
-/** @throws {AgentStartError} if the address is invalid */
+/**
+ * Resolves the configured address.
+ *
+ * @throws {AgentStartError} if the address is invalid
+ */
 function controlEndpoint(address: string): Promise<RpcEndpoint> {
   return starting(
     "rpcAddr",

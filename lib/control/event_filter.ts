@@ -1,12 +1,14 @@
 /**
- * The filter of an event stream, such as `member-join,user:deploy`. Spaces count, and an empty
- * text means all events. Source: serf, `cmd/serf/command/agent/event_handler.go`.
+ * The filter of an event stream, such as `member-join,user:deploy`. Spaces are
+ * significant, and an empty text means all events.
+ *
+ * Source: serf, `cmd/serf/command/agent/event_handler.go`.
  */
 
 export interface EventFilter {
   /** An event type, or `*`. */
   readonly type: string;
-  /** Only for user events and queries; empty matches every name. */
+  /** The name of a user event or query; empty matches every name. */
   readonly name: string;
 }
 
@@ -22,7 +24,7 @@ export const EVENT_TYPES: readonly string[] = [
   "*",
 ];
 
-/** @returns `undefined` if an element is invalid */
+/** Parses a comma-separated filter; `undefined` if any element is invalid. */
 export function parseEventFilters(text: string): EventFilter[] | undefined {
   const filters = (text === "" ? "*" : text).split(",").map(parseElement);
   return filters.every(({ type }) => EVENT_TYPES.includes(type))
@@ -30,7 +32,10 @@ export function parseEventFilters(text: string): EventFilter[] | undefined {
     : undefined;
 }
 
-/** @param event its `name` counts only for user events and queries */
+/**
+ * Whether any filter matches the event. Names are compared only for user events
+ * and queries.
+ */
 export function isEventWanted(
   filters: readonly EventFilter[],
   event: { readonly type: string; readonly name?: string },

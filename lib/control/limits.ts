@@ -1,36 +1,57 @@
 /**
- * Limits on what clients of the control port can cost, above all strangers: those that may
- * not give commands yet. Anyone who reaches the port can be one. Limits on the size of a
- * request are in `protocol.ts`.
+ * Limits on the resources that clients of the control port can use.
+ *
+ * Most limits are for strangers: clients that have not finished their handshake
+ * and authentication. Anyone who reaches the port can be a stranger. The limits
+ * on the size of a request are in `protocol.ts`.
  */
 
 export const RPC_LIMITS = {
   clientsMax: 1_024,
   /**
-   * Most strangers among them. A client is one for a few milliseconds, so hundreds are an
-   * attack, or many programs that start together. Each may take 20 KiB of memory.
+   * The most strangers among the clients. A client is a stranger for a few
+   * milliseconds, so hundreds mean an attack, or many programs that start
+   * together. Each may take 20 KiB of memory.
    */
   strangersMax: 768,
-  /** 500 programs of one machine can connect together, but not fill all places. */
+  /**
+   * This lets 500 programs of one machine connect together, but not fill all
+   * slots.
+   */
   strangersPerSourceMax: 512,
-  /** How long a client may be a stranger, ms: enough for an overloaded machine. */
+  /**
+   * How long a client may stay a stranger. It is enough for an overloaded
+   * machine.
+   */
   introductionMs: 30_000,
-  /** Requests of a stranger before its connection is closed. A client needs two. */
+  /**
+   * The most requests of a stranger before its connection is closed. A client
+   * needs two.
+   */
   strangerRequestsMax: 32,
-  /** Wrong tokens on one connection; the last one closes it. */
+  /** The most wrong tokens on one connection; the last one closes it. */
   wrongTokensMax: 3,
   /**
-   * Wrong tokens from one source; see `port/token_turns.ts`. At 20 a second, finding a token
-   * of 31 bits takes a year and a half on average.
+   * The rate of wrong tokens from one source; see `port/token_turns.ts`. At 20
+   * a second, finding a token of 31 bits takes a year and a half on average.
    */
   guessesPerSource: { perSecond: 20, burst: 20 },
-  /** Wrong tokens from all sources together, against attacks from many addresses. */
+  /**
+   * The rate of wrong tokens from all sources together, against attacks from
+   * many addresses.
+   */
   guesses: { perSecond: 100, burst: 100 },
-  /** Most tokens of one source that wait: the last one for about three seconds. */
+  /**
+   * The most tokens of one source that may wait. The last one waits for about
+   * three seconds.
+   */
   waitingTokensPerSourceMax: 64,
-  /** Log lines about accepted clients: for all places at a time, and for busy scripts. */
+  /**
+   * The rate of log lines about accepted clients. The burst covers all slots,
+   * and the rate covers busy scripts.
+   */
   acceptedLines: { perSecond: 10, burst: 1_024 },
-  /** Log lines about mistakes of strangers. */
+  /** The rate of log lines about mistakes of strangers. */
   complaintLines: { perSecond: 10, burst: 100 },
 };
 

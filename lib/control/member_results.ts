@@ -1,4 +1,7 @@
-/** The results of a query as programs get them: from a node, from a client, and in JSON. */
+/**
+ * The result of a query at each member, as the library, the RPC client and JSON
+ * present it.
+ */
 
 import { base64Text, equalBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { compareText } from "../kit/json_writer.ts";
@@ -15,21 +18,26 @@ export type { ResultState };
 
 /** What a query has done at one member. */
 export interface MemberResult {
-  /** Name of the member. */
+  /** The name of the member. */
   readonly node: string;
   /** Only `ok` is a success. */
   readonly state: ResultState;
-  /** `undefined` unless a script has exited by itself. */
+  /**
+   * The exit code of the handler; `undefined` unless a script exited by itself.
+   */
   readonly exitCode: number | undefined;
-  /** Standard output of its handlers, or its answer, with U+FFFD for invalid UTF-8. */
+  /**
+   * The standard output of its handlers, or its answer, with U+FFFD for invalid
+   * UTF-8.
+   */
   readonly output: string;
-  /** The same as bytes. */
+  /** The same output as raw bytes. */
   readonly outputBytes: Uint8Array;
-  /** Standard error of its handlers. */
+  /** The standard error of its handlers. */
   readonly stderr: string;
   /** Whether some or all of `output` or `stderr` is missing. */
   readonly isTruncated: boolean;
-  /** Why it is not `ok`, in one line; empty if it is. */
+  /** Why the state is not `ok`, in one line; empty if it is `ok`. */
   readonly error: string;
   /** How long the member took, ms; `undefined` if that is not known. */
   readonly ms: number | undefined;
@@ -37,27 +45,32 @@ export interface MemberResult {
   readonly failedSinceMs: number | undefined;
 }
 
-/** The same in JSON, as `serf query -results` and the HTTP port give it. */
+/**
+ * A `MemberResult` in JSON, as `serf query -results` and the HTTP port give it.
+ */
 export type MemberResultJson = {
-  /** Name of the member. */
+  /** The name of the member. */
   readonly node: string;
   /** Only `ok` is a success. */
   readonly state: ResultState;
-  /** `null` unless a script has exited by itself. */
+  /** The exit code of the handler; `null` unless a script exited by itself. */
   readonly exit_code: number | null;
-  /** Standard output of its handlers, or its answer, with U+FFFD for invalid UTF-8. */
+  /**
+   * The standard output of its handlers, or its answer, with U+FFFD for invalid
+   * UTF-8.
+   */
   readonly output: string;
-  /** Only if the output is not UTF-8. */
+  /** The raw output; present only if it is not valid UTF-8. */
   readonly output_base64?: string;
-  /** Standard error of its handlers. */
+  /** The standard error of its handlers. */
   readonly stderr: string;
   /** Whether some or all of `output` or `stderr` is missing. */
   readonly truncated: boolean;
-  /** Why it is not `ok`, in one line; empty if it is. */
+  /** Why the state is not `ok`, in one line; empty if it is `ok`. */
   readonly error: string;
   /** How long the member took, ms; `null` if that is not known. */
   readonly ms: number | null;
-  /** Only for a member that has failed; RFC 3339. */
+  /** When the member failed, in RFC 3339; absent if it has not. */
   readonly failed_since?: string;
 };
 
@@ -71,7 +84,12 @@ export class ResultList {
     return this.#waiting;
   }
 
-  /** @throws {WireError} if the payload of a response is no result */
+  /**
+   * Adds a reply. An ack announces a member whose result is expected, and a
+   * response has the result.
+   *
+   * @throws {WireError} if the payload of a response is not a result
+   */
   add(reply: QueryReply): void {
     if (reply.kind === "ack") {
       this.#waiting.add(reply.from);
@@ -81,7 +99,10 @@ export class ResultList {
     this.#waiting.delete(reply.from);
   }
 
-  /** One result for each member, sorted by name. Those that are still missing are `unknown`. */
+  /**
+   * One result for each member, sorted by name. Results that are still missing
+   * get the state `unknown`.
+   */
   sorted(): MemberResult[] {
     const missing = bareResult(
       "unknown",
@@ -102,7 +123,7 @@ function memberResult(node: string, result: WholeResult): MemberResult {
     state,
     exitCode,
     output: utf8Text(output),
-    // The decoded bytes are a view into a buffer that may be used again.
+    // Copy the bytes, because they are a view into a buffer that may be reused.
     outputBytes: output.slice(),
     stderr: utf8Text(result.stderr),
     isTruncated,
@@ -130,14 +151,15 @@ export function resultJson(result: MemberResult): MemberResultJson {
   };
 }
 
-/** Whether somebody was asked, and all have succeeded. */
+/** Whether at least one member was asked, and all have succeeded. */
 export function haveAllSucceeded(results: readonly MemberResult[]): boolean {
   return results.length > 0 && results.every(({ state }) => state === "ok");
 }
 
 /**
- * The replies of an ordinary query that a reply to a query for results stands for: an ack if
- * the member has the query, and an answer if it has succeeded.
+ * Converts a reply to a query for results into the replies of an ordinary
+ * query: an ack if the member received the query, and also a response if it
+ * succeeded with complete output.
  */
 export function ordinaryReplies(reply: QueryReply): QueryReply[] {
   if (reply.kind === "ack") return [];

@@ -1,8 +1,9 @@
 /**
- * What both ends of the RPC protocol share: limits, error texts, and the values that travel.
+ * What both ends of the RPC protocol share: limits, error texts, and the types
+ * of the values that are sent.
  *
- * It is a stream of msgpack values in each direction. A request is a header and, for some
- * commands, a body; so is a response.
+ * The protocol is a stream of msgpack values in each direction. Each request
+ * and each response is a header, followed for some commands by a body.
  *
  * Source: serf, `cmd/serf/command/agent/ipc.go` and `client/const.go`.
  */
@@ -17,33 +18,47 @@ export const RPC_VERSION = 1;
 /** Where an agent listens for clients by default. */
 export const RPC_ADDRESS_DEFAULT = "127.0.0.1:7373";
 
-/** For requests. The largest useful one is a join with many addresses. */
+/**
+ * The size limits of a request. The largest useful request is a join with many
+ * addresses.
+ */
 export const REQUEST_LIMITS: ScanLimits = {
   bytesMax: 1_048_576,
   valuesMax: 65_536,
 };
 
-/** The same for strangers, who only need to send a handshake and a token. */
+/**
+ * The size limits for a client that has not authenticated, and only needs to
+ * send a handshake and a token.
+ */
 export const STRANGER_LIMITS: ScanLimits = {
   bytesMax: 16_384,
   valuesMax: 1_024,
 };
 
-/** For responses. 50,000 members with full tags fit. */
+/**
+ * The size limits of a response. A list of 50,000 members with full tags fits.
+ */
 export const RESPONSE_LIMITS: ScanLimits = {
   bytesMax: 67_108_864,
   valuesMax: 8_388_608,
 };
 
 /**
- * Most records that wait for one event stream, monitor or query. Further ones are
- * dropped, but never the end of a query.
+ * The most records that may wait in one event stream, monitor or query. Further
+ * records are dropped, but never the end of a query.
  */
 export const WAITING_RECORDS_MAX = 512;
 
-/** Most queries of one connection that run, or have records that wait. */
+/**
+ * The most queries on one connection that are running or still have records to
+ * send.
+ */
 export const QUERIES_MAX = 256;
-/** Of these, queries for results. Each may hold 16 MiB for a client that does not read. */
+/**
+ * The most queries for results among them. Each may hold 16 MiB for a client
+ * that does not read.
+ */
 export const RESULT_QUERIES_MAX = 16;
 
 export const STREAMS_MAX = 256;
@@ -60,19 +75,26 @@ export const RpcErrorText = {
   invalidAuthToken: "Invalid authentication token",
   authRequired: "Authentication required",
   noPendingQuery: "No pending queries matching ID",
-  // The original has no such limits, no reload by request, and a single token.
+  // The following errors are ours. HashiCorp's agent has no such limits, no
+  // reload request, and only one token.
   tooManyClients: "Too many clients of this agent",
   tooManyStreams: "Too many streams on this connection",
   tooManyQueries: "Too many queries on this connection",
   tooManyTokens: "Too many wrong tokens from this address",
   stillJoining: "The agent still joins the cluster, and cannot reload yet",
-  /** Followed by what a reload could not put in force. */
+  /** This text is followed by what the reload could not apply. */
   reloadedPartly: "Reloaded, but not everything is in force",
-  /** Followed by a scope, and perhaps by what has become of the token. */
+  /**
+   * This text is followed by a scope, and by whether the token has expired or
+   * was revoked.
+   */
   notAllowed: "Permission denied: the token does not allow",
 } as const;
 
-/** Whether an agent has refused a client for its token, and so takes commands of others. */
+/**
+ * Whether an error means that the agent is running, but has refused the
+ * client's token.
+ */
 export function isTokenRefusal(message: string): boolean {
   const { authRequired, invalidAuthToken, notAllowed, tooManyTokens } =
     RpcErrorText;
@@ -80,33 +102,41 @@ export function isTokenRefusal(message: string): boolean {
     .some((text) => message.startsWith(text));
 }
 
-/** A member as it travels. Every `Member` of `lib/serf` is one. */
+/**
+ * A member in the RPC protocol. Every `Member` of `lib/serf` fits this type.
+ */
 export interface RpcMember extends Omit<Member, "ip" | "tags" | "status"> {
-  /** `undefined` when the server sent nil. */
+  /** The tags; `undefined` if the server sent nil. */
   readonly tags: ReadonlyMap<string, string> | undefined;
   /** `alive`, `leaving`, `left`, `failed` or `none`. */
   readonly status: string;
 }
 
-/** Members that shall leave together. */
+/** A request to force several members to leave. */
 export interface RpcForcedLeaves {
   readonly nodes: readonly string[];
   readonly prune: boolean;
-  /** Leaves out those that failed or left less than this long ago, ms. */
+  /** Skips the members that failed or left less than this long ago. */
   readonly goneMs: number;
-  /** Whether to change nothing, and only say what each member is now. */
+  /**
+   * Whether to change nothing, and only report the present state of each
+   * member.
+   */
   readonly isDryRun?: boolean;
 }
 
 /** What a reload has done. */
 export interface RpcReloadReport {
-  /** Settings with a new value, or with a new content of the file that they name. */
+  /** The settings whose value has changed, or whose file has new contents. */
   readonly changed: readonly string[];
-  /** Settings whose new value counts only after a restart. */
+  /** The settings whose new value applies only after a restart. */
   readonly needRestart: readonly string[];
-  /** What could not be put in force although it should be; sentences without a period. */
+  /** What could not be applied, as sentences without a final period. */
   readonly problems: readonly string[];
-  /** What the settings say in vain, in the same form. Earlier releases do not tell. */
+  /**
+   * Warnings about settings that have no effect, in the same form. Earlier
+   * releases do not send them.
+   */
   readonly warnings?: readonly string[];
 }
 
@@ -116,17 +146,20 @@ export interface RpcEventQuery {
   readonly since: string;
   readonly max: number;
   /**
-   * About how many bytes all records together may have; a longer record comes alone. Without
-   * it, a page with fewer records than `max` is the last one.
+   * The approximate size limit of a page; a longer record comes alone. Without
+   * this field, a page with fewer than `max` records is the last one.
    */
   readonly bytesMax?: number;
-  /** How long to wait if there is none, ms. */
+  /** How long to wait if there is no record yet. */
   readonly waitMs: number;
 }
 
-/** The same from clients that can unpack records. */
+/** An `RpcEventQuery` from a client that can unpack compressed records. */
 export interface RpcEventRequest extends RpcEventQuery {
-  /** Whether long records may come as on disk; see `lib/net/packed_lines.ts`. */
+  /**
+   * Whether records may be sent compressed, as they are on disk; see
+   * `lib/net/packed_lines.ts`.
+   */
   readonly mayBePacked?: boolean;
 }
 
@@ -134,11 +167,14 @@ export interface RpcEventRequest extends RpcEventQuery {
 export interface RpcEventPage {
   /** JSON objects, oldest first, each with its cursor as `id`. */
   readonly records: readonly string[];
-  /** The cursor after the last of them. */
+  /** The cursor with which to continue. */
   readonly next: string;
-  /** How many records in between are no longer there. */
+  /** How many records in this range are no longer available. */
   readonly lost: number;
-  /** Whether further records were there already. Earlier releases do not tell. */
+  /**
+   * Whether more records were already available. Earlier releases do not send
+   * this.
+   */
   readonly hasMore?: boolean;
   /**
    * The time of the oldest record, in ISO 8601, if the agent keeps them in memory only. Absent
@@ -159,38 +195,52 @@ export type RpcKeyRequest =
   }
   | { readonly kind: "list" }
   | {
-    /** Ask our agents how they handle their keys, and give them a record. */
+    /**
+     * Asks our agents how they store and use their keys, and passes them a
+     * rotation record.
+     */
     readonly kind: "habits";
-    /** A record of `lib/serf/query/key_record.ts`; empty for none. */
+    /** A rotation record (`lib/serf/query/key_record.ts`); empty for none. */
     readonly record: string;
   };
 
-/** One push of a config. */
+/** One pushed version of a configuration file. */
 export interface RpcConfigVersion {
-  /** Digest of the content, 64 hexadecimal digits. */
+  /** The digest of the content, as 64 hexadecimal digits. */
   readonly sha256: string;
-  /** Bytes. */
+  /** The size in bytes. */
   readonly size: number;
-  /** ms since 1970. */
+  /** When it was pushed, ms since 1970. */
   readonly pushedMs: number;
 }
 
-/** What each member knows about the keys; only our agents can tell it. */
+/**
+ * What each member reports about its keys. HashiCorp's agents cannot provide
+ * this.
+ */
 export interface RpcKeyDetails {
-  /** By name of each member that has answered: its keys, the primary first. */
+  /**
+   * The keyring of each member that has answered, with the primary key first.
+   */
   readonly rings: ReadonlyMap<string, readonly string[]>;
-  /** By name, what members say: why they failed, or their habits. */
+  /**
+   * The message of each member: why it failed, or how it stores and uses its
+   * keys.
+   */
   readonly messages: ReadonlyMap<string, string>;
 }
 
 /** The answers of the members to a key request, summed up. */
 export interface RpcKeyReport
   extends Omit<KeyReport, "keyCounts" | "primaryCounts" | "rings"> {
-  /** By key in base64, how many members have it; only for a list. */
+  /**
+   * For each key in base64, how many members have it; present only when keys
+   * are listed.
+   */
   readonly keyCounts: ReadonlyMap<string, number> | undefined;
   /** @deprecated Use `keyCounts`. */
   readonly keys?: ReadonlyMap<string, number> | undefined;
-  /** See `RpcKeyDetails`; a client has to ask for them. */
+  /** See `RpcKeyDetails`. It is present only if the client asks for it. */
   readonly rings?: RpcKeyDetails["rings"];
 }
 
@@ -200,14 +250,14 @@ export type RpcStats = ReadonlyMap<string, ReadonlyMap<string, string>>;
 /** One metric in one interval. */
 export interface RpcMetricTally {
   readonly kind: "gauge" | "counter" | "sample";
-  /** With its prefix, as sent to statsd. */
+  /** The name with its prefix, as it is sent to statsd. */
   readonly name: string;
-  /** How many values; for a counter, how many increments. */
+  /** The number of values; for a counter, the number of increments. */
   readonly count: number;
   readonly sum: number;
   readonly min: number;
   readonly max: number;
-  /** Standard deviation of the values, computed as for a sample. */
+  /** The sample standard deviation of the values. */
   readonly deviation: number;
   /** The newest value; for a gauge, the one that matters. */
   readonly last: number;
@@ -217,7 +267,7 @@ export interface RpcMetricTally {
 
 /** The metrics of one interval of 10 s. */
 export interface RpcMetricsInterval {
-  /** Start of the interval, ms since 1970. */
+  /** The start of the interval, ms since 1970. */
   readonly startMs: number;
   /** Gauges, then counters, then samples. */
   readonly metrics: readonly RpcMetricTally[];
@@ -231,23 +281,26 @@ export interface RpcMetricsReport {
   readonly intervals: readonly RpcMetricsInterval[];
 }
 
-/** How a plug-in is doing, as all programs get it in JSON. Times are as in RFC 3339. */
+/** The status of a plug-in in JSON. Times are in the format of RFC 3339. */
 export interface RpcPlugin {
   readonly name: string;
-  /** Its kind. */
+  /** The kind of the plug-in, such as `haproxy`. */
   readonly use: string;
   /** The file that it writes. */
   readonly file?: string;
-  /** Whether the other program has the present members. */
+  /**
+   * Whether the program that the plug-in configures has the present members.
+   */
   readonly in_step: boolean;
   /**
-   * Whether the other program itself has said so; `false` if it cannot be asked, absent
-   * if the agent is too old to ask.
+   * Whether that program has confirmed it. It is `false` if the program cannot
+   * be asked, and absent if the agent is too old to ask.
    */
   readonly verified?: boolean;
   /**
-   * What the other program's own checks have found; absent if it does not tell. `up` counts
-   * the servers that get traffic. `down` has the members that should, but do not.
+   * What that program's own health checks have found; absent if it does not
+   * report them. `up` counts the servers that get traffic. `down` lists the
+   * members that should get traffic, but do not.
    */
   readonly servers?: {
     readonly up: number;
@@ -256,9 +309,12 @@ export interface RpcPlugin {
       readonly text: string;
     }[];
   };
-  /** What people should know although it is in step; absent as `verified`. */
+  /**
+   * Warnings that apply although the plug-in is in step; absent if the agent is
+   * too old.
+   */
   readonly warnings?: readonly string[];
-  /** How many members its list has, with those that failed. */
+  /** How many members its list has, including failed members. */
   readonly members: number;
   /** Why an older list is used; null if it is current. */
   readonly held: {
@@ -267,7 +323,7 @@ export interface RpcPlugin {
     readonly until?: string;
     readonly text: string;
   } | null;
-  /** Why it is not in step. */
+  /** Why it is not in step; `null` if there is no error. */
   readonly error: { readonly text: string; readonly since: string } | null;
   /** The lines that have changed, as `-old` and `+new`. */
   readonly last_change:
@@ -275,11 +331,14 @@ export interface RpcPlugin {
     | null;
 }
 
-/** An address where an agent looks for members. */
+/** One address that a seed resolves to. */
 export interface RpcSeedPlace {
   /** `ip:port`. */
   readonly address: string;
-  /** The member there, and its status; empty if it is unknown. */
+  /**
+   * The name of the member at that address. It is empty, like `status`, if no
+   * member is known there.
+   */
   readonly member: string;
   readonly status: string;
 }
@@ -287,25 +346,30 @@ export interface RpcSeedPlace {
 /** A seed as configured: an address, a host, or a provider of addresses. */
 export interface RpcSeed {
   readonly seed: string;
-  /** Why it has no addresses, or only old ones; else empty. */
+  /** Why it has no addresses, or only outdated ones; otherwise empty. */
   readonly error: string;
   readonly places: readonly RpcSeedPlace[];
 }
 
-/** Where an agent looks for members, and whom it finds there. */
+/** The seeds of an agent, and the members that it finds there. */
 export interface RpcSeedsReport {
   /** The setting `expect`; 0 if it is not set. */
   readonly expected: number;
-  /** Live members, the agent's own included. */
+  /** The number of live members, including this agent. */
   readonly alive: number;
   readonly seeds: readonly RpcSeed[];
 }
 
 /** The plug-ins of an agent. */
 export interface RpcPluginsReport {
-  /** The files and folders that it reads its settings from, in their order. */
+  /**
+   * The files and folders from which the agent reads its settings, in order.
+   */
   readonly configPaths: readonly string[];
-  /** Its user and group, which must be able to read them; absent on Windows. */
+  /**
+   * The agent's user and group, which must be able to read these files; absent
+   * on Windows.
+   */
   readonly uid?: number;
   readonly gid?: number;
   readonly plugins: readonly RpcPlugin[];
@@ -326,7 +390,7 @@ export class ValueCutter {
     this.#scanner = new MsgpackScanner(limits);
   }
 
-  /** How many bytes wait, of unfinished values or of whole ones. */
+  /** How many bytes are buffered, of complete or incomplete values. */
   get heldBytes(): number {
     return this.#end - this.#start;
   }
@@ -345,10 +409,11 @@ export class ValueCutter {
   }
 
   /**
-   * A copy of the next value; `undefined` if it has not arrived completely.
+   * Returns a copy of the next value; `undefined` if it has not arrived
+   * completely.
    *
-   * @throws {WireError} when the bytes are no msgpack or exceed the limits; the
-   * rest of the stream is then unusable
+   * @throws {WireError} if the bytes are not msgpack or exceed the limits; the
+   *   remainder of the stream is then unusable
    */
   next(): Uint8Array | undefined {
     const end = this.#scanner.scan(this.#buffer, this.#end);
@@ -365,7 +430,10 @@ export class ValueCutter {
     return value;
   }
 
-  /** Moves the held bytes to the front, of a larger buffer if necessary. */
+  /**
+   * Makes space for `more` bytes by moving the buffered bytes to the front,
+   * into a larger buffer if necessary.
+   */
   #reserve(more: number): void {
     const held = this.#buffer.subarray(this.#start, this.#end);
     const needed = held.length + more;

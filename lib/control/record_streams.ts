@@ -1,7 +1,7 @@
 /**
- * What a connection streams besides its answers: events, the log, and replies to
- * queries. The streams of a connection write in turn, so that a busy one does not hold
- * up the others.
+ * The records that a connection streams besides its answers: events, log lines
+ * and replies to queries. The streams of a connection write in turn, so that a
+ * busy stream does not hold up the others.
  */
 
 import type { Scope } from "../access/rights.ts";
@@ -15,12 +15,18 @@ import {
   type QueryRecord,
 } from "./records.ts";
 
-/** Shown to one client. The oldest can no longer be answered. */
+/**
+ * The most queries that one client can still answer. Beyond this, the oldest is
+ * forgotten.
+ */
 export const PENDING_QUERIES_MAX = 1_024;
 /** Records and answers are collected into writes of about this many bytes. */
 export const WRITE_BYTES = 32_768;
 
-/** The kind of the first record of a write. */
+/**
+ * The kind of the first record of a write, for the log line about a failed
+ * write.
+ */
 export type RecordWord = "event" | "log" | "ack" | "response" | "query end";
 
 export interface RecordWrite {
@@ -28,11 +34,14 @@ export interface RecordWrite {
   readonly records: readonly Uint8Array[];
 }
 
-/** What a stream has, and how it travels. */
+/** Describes one kind of stream, and how its records are encoded. */
 interface Content<Item> {
-  /** For the log. */
+  /** The name of the stream in the log. */
   readonly name: string;
-  /** Whether no record is dropped, because their source limits them. */
+  /**
+   * Set if no record may be dropped. The source of the records then limits
+   * their number.
+   */
   readonly isLossless?: true;
   wordOf(item: Item): RecordWord;
   encode(seq: bigint, item: Item): Uint8Array;
@@ -40,7 +49,7 @@ interface Content<Item> {
 
 interface StreamedEvent {
   readonly event: SerfEvent;
-  /** The number by which this connection answers it, if it is a query. */
+  /** For a query, the number with which this client answers it. */
   readonly id: bigint;
 }
 
@@ -66,20 +75,25 @@ function isOfQuery({ content }: { readonly content: unknown }): boolean {
 }
 
 /**
- * Records that wait for one reader, which may be slow: `WAITING_RECORDS_MAX` at most, and new
- * ones are dropped. The log says so once until the queue is half empty again. A line for each
- * would go to monitors, too, be dropped there, and cause another one, without end.
+ * The records that wait for one reader, which may be slow. Beyond
+ * `WAITING_RECORDS_MAX`, new records are dropped.
+ *
+ * The log reports dropping only once, until the queue is half empty again. A
+ * line for each dropped record would go to monitors too, be dropped there, and
+ * cause another line, without end.
  */
 export class RecordStream<Item> {
   readonly #items: Item[] = [];
-  /** How many in front do not count towards the limit. */
+  /** How many records at the front do not count towards the limit. */
   #uncounted = 0;
   #isDropping = false;
   #hasEnd = false;
 
   /**
-   * @param seq the number of the request that opened it
-   * @param onDrop called when it begins to drop records
+   * Makes an empty stream.
+   *
+   * @param seq the sequence number of the request that opened it
+   * @param onDrop is called when the stream begins to drop records
    */
   constructor(
     readonly seq: bigint,
@@ -87,12 +101,16 @@ export class RecordStream<Item> {
     readonly onDrop: () => void,
   ) {}
 
-  /** Whether no record can follow. */
+  /** Whether the last record has been taken. */
   get isOver(): boolean {
     return this.#hasEnd && this.#items.length === 0;
   }
 
-  /** Adds a record, or drops it. @returns whether it was added */
+  /**
+   * Adds a record, or drops it if the queue is full.
+   *
+   * @returns whether it was added
+   */
   offer(item: Item): boolean {
     const hasRoom = this.#items.length - this.#uncounted < WAITING_RECORDS_MAX;
     if (hasRoom || this.content.isLossless) {
@@ -104,7 +122,10 @@ export class RecordStream<Item> {
     return false;
   }
 
-  /** Begins with records that are never dropped. */
+  /**
+   * Puts records at the front that are never dropped, such as the backlog of
+   * the log.
+   */
   begin(items: readonly Item[]): void {
     this.#items.unshift(...items);
     this.#uncounted = items.length;
@@ -143,20 +164,24 @@ export class RecordStreams {
   >();
   #monitor: RecordStream<string> | undefined;
   /**
-   * Queries that the client has been sent and can still answer, by number. Each connection
-   * counts from 1, and each stream's copy of a query has its own number.
+   * The queries that the client has received and can still answer, by number.
+   * Each connection counts from 1, and each stream's copy of a query has its
+   * own number.
    */
   readonly #pending = new Map<bigint, QueryEvent>();
   #lastId = 0n;
-  /** The rights with which each query was sent. */
+  /** The rights that each query needed when it was sent. */
   readonly #scopes = new WeakMap<QueryStream, readonly Scope[]>();
-  /** All streams; the first is the next to write. */
+  /** All streams in round-robin order; the first writes next. */
   // deno-lint-ignore no-explicit-any
   #rotation: RecordStream<any>[] = [];
 
   /**
+   * Starts without any streams.
+   *
    * @param peer the client's address as the log names it
-   * @param warn logs that records were dropped, without the component
+   * @param warn logs that records were dropped; the text has no component
+   *   prefix
    */
   constructor(readonly peer: string, readonly warn: (text: string) => void) {}
 
@@ -164,27 +189,31 @@ export class RecordStreams {
     return this.#events.size > 0;
   }
 
-  /** The number of the monitor; `undefined` if there is none. */
+  /** The sequence number of the monitor; `undefined` if there is none. */
   get monitorSeq(): bigint | undefined {
     return this.#monitor?.seq;
   }
 
-  /** Queries that run, or whose replies have yet to be written. */
+  /** How many queries are running, or still have replies to write. */
   get queryCount(): number {
     return this.#rotation.filter(isOfQuery).length;
   }
 
-  /** Those of them that are for results. */
+  /** How many of these are queries for results. */
   get resultQueryCount(): number {
     return this.#rotation.filter(({ content }) => content === RESULTS).length;
   }
 
-  /** The rights that those queries need. */
+  /** The rights that the open queries need. */
   get queryScopes(): readonly Scope[] {
     return this.#rotation.flatMap((stream) => this.#scopes.get(stream) ?? []);
   }
 
-  /** @returns the error for the client, empty on success */
+  /**
+   * Opens an event stream.
+   *
+   * @returns the error for the client; empty on success
+   */
   openEvents(seq: bigint, filters: readonly EventFilter[]): string {
     if (this.#events.has(seq)) return RpcErrorText.streamExists;
     if (this.#events.size >= STREAMS_MAX) return RpcErrorText.tooManyStreams;
@@ -213,7 +242,10 @@ export class RecordStreams {
     return stream;
   }
 
-  /** Closes the event stream and the monitor with this number, but no query. */
+  /**
+   * Closes the event stream or the monitor with this sequence number. A query
+   * cannot be stopped.
+   */
   stop(seq: bigint): void {
     this.#events.delete(seq);
     if (this.#monitor?.seq === seq) this.#monitor = undefined;
@@ -233,7 +265,7 @@ export class RecordStreams {
     return this.#pending.get(id);
   }
 
-  /** Whether an event stream gets this event. */
+  /** Whether any event stream wants this event. */
   wants(event: SerfEvent): boolean {
     return [...this.#events.values()]
       .some(({ filters }) => isEventWanted(filters, event));
@@ -251,7 +283,7 @@ export class RecordStreams {
       if (!stream.offer({ event, id }) || event.type !== "query") continue;
       this.#lastId = id;
       this.#pending.set(id, event);
-      // As if its deadline had passed.
+      // Forget the oldest query, as if its deadline had passed.
       this.#pending.delete(id - BigInt(PENDING_QUERIES_MAX));
     }
   }

@@ -1,7 +1,10 @@
 /**
- * What travels besides the bodies of requests: headers, members, records of streams, and JSON.
+ * Encodes and decodes the shared parts of the RPC protocol: headers, members,
+ * the records of streams, and JSON bodies. The bodies of requests are in
+ * `requests.ts`.
  *
- * Source: serf, `cmd/serf/command/agent/ipc.go` and the `ipc_*_stream.go` files.
+ * Source: serf, `cmd/serf/command/agent/ipc.go` and the `ipc_*_stream.go`
+ * files.
  */
 
 import type { MemberEventType, SerfEvent, UserEvent } from "../serf/event.ts";
@@ -36,19 +39,23 @@ export {
 } from "../wire/msgpack_value.ts";
 
 /**
- * Before every request. A missing field keeps its value from the previous header, because
- * the original decodes all headers of a connection into one variable.
+ * The header of every request. A missing field keeps its value from the
+ * previous header, because HashiCorp's agent decodes all headers of a
+ * connection into one variable.
  */
 export const REQUEST_HEADER = struct({
   command: ["Command", nilable(str)],
-  /** Chosen by the client and repeated in every answer. */
+  /** The client chooses this number, and every answer repeats it. */
   seq: ["Seq", nilable(u64)],
 });
 
-/** Before every answer and record. `seq` is absent in what is no header. */
+/**
+ * The header of every answer and record. If `seq` is absent, the value was not
+ * a header.
+ */
 export const ANSWER_HEADER = struct({
   seq: ["Seq", nilable(u64)],
-  /** Empty on success. */
+  /** The error text; empty on success. */
   error: ["Error", lossyStr],
 });
 
@@ -67,13 +74,16 @@ export const MEMBER: Type<RpcMember> = struct({
 });
 export const MEMBERS: Type<readonly RpcMember[]> = slice(MEMBER);
 
-/** Reads and writes a body with a single field as the value of this field. */
+/**
+ * The type of a body with a single field, which reads and writes just the value
+ * of that field.
+ */
 export function only<T>(key: string, type: Type<T>): Type<T> {
   const body = struct({ value: [key, type] }) as Type<{ value: T }>;
   return converted(body, (value) => ({ value }), ({ value }) => value);
 }
 
-/** A header, followed by `body` if there is one. */
+/** Encodes a header, followed by `body` if there is one. */
 export function encodeAnswer(
   seq: bigint,
   { error, body = EMPTY_BYTES }: {
@@ -84,7 +94,7 @@ export function encodeAnswer(
   return concatBytes([encode(ANSWER_HEADER, { seq, error }), body], transient);
 }
 
-/** A record of a stream, header included. */
+/** Encodes a record of a stream with its header. */
 function encodeRecord<T>(seq: bigint, type: Type<T>, value: T): Uint8Array {
   return encodeAnswer(seq, { error: "", body: encode(type, value) });
 }
@@ -134,7 +144,11 @@ function formOf(type: string): Type<unknown> {
   return form as Type<unknown>;
 }
 
-/** @param id the number by which the client can answer the event, if it is a query */
+/**
+ * Encodes a record of an event stream.
+ *
+ * @param id for a query, the number with which the client can answer it
+ */
 export function encodeEvent(
   seq: bigint,
   event: SerfEvent,
@@ -143,7 +157,10 @@ export function encodeEvent(
   return encodeRecord(seq, formOf(event.type), { ...event, id });
 }
 
-/** @returns `undefined` for an unknown type of event */
+/**
+ * Decodes a record of an event stream; `undefined` for an unknown type of
+ * event.
+ */
 export function decodeEvent(body: Uint8Array): EventRecord | undefined {
   const type = decodeBody(TYPE, body);
   if (!EVENT_TYPES.includes(type) || type === "*") return undefined;
@@ -164,7 +181,7 @@ export function encodeReply(seq: bigint, reply: QueryRecord): Uint8Array {
   return encodeRecord(seq, QUERY_RECORD, { ...empty, ...reply });
 }
 
-/** @returns `undefined` for an unknown kind of record */
+/** Decodes a record of a query; `undefined` for an unknown kind of record. */
 export function decodeReply(body: Uint8Array): QueryRecord | undefined {
   const { kind, from, payload } = decodeBody(QUERY_RECORD, body);
   switch (kind) {
@@ -189,9 +206,9 @@ export function decodeLine(body: Uint8Array): string {
   return decodeBody(LOG, body);
 }
 
-// --- Answers of our own --------------------------------------------------------
+// --- Bodies that only our agents send ---------------------------------------
 
-/** A text in JSON. */
+/** The type of a value that is sent as a string of JSON. */
 export function json<T>(): Type<T> {
   return {
     write: (writer, value) => writer.text(JSON.stringify(value)),
@@ -208,7 +225,9 @@ export function json<T>(): Type<T> {
   };
 }
 
-/** An answer of our own, as one JSON document. A refusal comes without one. */
+/**
+ * The type of an answer that is one JSON document. A refusal has no document.
+ */
 export function document<T>(): Type<T> {
   const body = only("Document", json<T>());
   return {

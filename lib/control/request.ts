@@ -1,13 +1,18 @@
 /**
- * What a request is. The control port, its client, the rights and the record of changes follow
- * from its declaration in `requests.ts`.
+ * The type of a request's declaration. From the declarations in `requests.ts`,
+ * the control port and its client derive the encoding, the required rights and
+ * the line in the audit log.
  */
 
 import type { Rights, Scope } from "../access/rights.ts";
 import type { Type } from "../wire/record.ts";
 import { RpcWriter } from "./writer.ts";
 
-/** @typeParam Args what the client sends, `void` for nothing */
+/**
+ * Describes one request.
+ *
+ * @typeParam Args what the client sends; `void` for nothing
+ */
 export interface Declaration<Args, Answer> {
   readonly args?: Type<Args>;
   readonly answer?: Type<Answer>;
@@ -19,22 +24,28 @@ export interface Declaration<Args, Answer> {
    * - `records`: no body, but records follow until the client or the agent ends them
    */
   readonly form?: "plain" | "always" | "records";
-  /** What it needs; absent for what every client may do. */
+  /** The rights that it needs; absent if every client may send it. */
   readonly scope?: Scope | ((args: Args) => readonly Scope[]);
-  /** How the record of changes names it; `undefined` if it changes nothing. */
+  /** Its description in the audit log; `undefined` if it changes nothing. */
   change?(args: Args): string | undefined;
-  /** Whether the agent ends after it, so that only its beginning can be recorded. */
+  /**
+   * Whether the agent ends after it, so that the audit log can record only its
+   * start.
+   */
   readonly endsAgent?: boolean;
-  /** Whether it may close the port before it is answered, so that the port waits for that. */
+  /**
+   * Whether it may close the port. The port then waits for its answer before it
+   * closes.
+   */
   readonly closesPort?: boolean;
 }
 
 export interface Request<Args, Answer> extends Declaration<Args, Answer> {
-  /** Its name on the wire. */
+  /** The name of the command on the wire. */
   readonly command: string;
 }
 
-// Only the places where a request is declared, answered or called know its types.
+// Only the code that declares, answers or sends a request knows its types.
 // deno-lint-ignore no-explicit-any
 export type AnyRequest = Request<any, any>;
 
@@ -49,7 +60,7 @@ export function request<Args = void, Answer = void>(
   return { command, ...declaration };
 }
 
-/** What a request needs; empty for what every client may do. */
+/** The scopes that a request needs; empty if every client may send it. */
 export function scopesOf<Args>(
   { scope }: Request<Args, unknown>,
   args: Args,
@@ -69,7 +80,7 @@ export function missingScope<Args>(
 
 const writer = new RpcWriter();
 
-/** A value as the control port sends it. */
+/** Encodes a value in the msgpack dialect of the control port. */
 export function encode<T>(type: Type<T>, value: T): Uint8Array {
   type.write(writer.begin(), value);
   return writer.finish();
@@ -78,10 +89,11 @@ export function encode<T>(type: Type<T>, value: T): Uint8Array {
 const NIL = Uint8Array.of(0xc0);
 
 /**
- * The value of a body.
+ * Decodes a body.
  *
- * @param body found complete by a `ValueCutter`; `undefined` and nil for empty values
- * @throws {WireError} if it is of another type
+ * @param body a complete value from a `ValueCutter`; nil or `undefined` gives
+ *   the type's empty value
+ * @throws {WireError} if the body has another type
  */
 export function decodeBody<T>(type: Type<T>, body: Uint8Array = NIL): T {
   return type.read(body, 0, "body");

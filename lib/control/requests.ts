@@ -1,10 +1,12 @@
 /**
- * The requests that every agent answers. Optional parts bring their own (`lib/parts/part.ts`).
- * Nothing else is exported here, because the agent answers each export under its name
+ * Declares the requests that every agent answers. Optional parts bring their
+ * own (`lib/parts/part.ts`). This file must export no other values, because the
+ * agent answers each export with the function of the same name
  * (`lib/agent/answers.ts`).
  *
- * Fields are in the order of Go's declaration. What a person wrote in an answer is read
- * with U+FFFD for bytes that are not UTF-8, so one odd tag does not make a list fail.
+ * Fields are in the order of Go's declaration. In answers, text that users
+ * wrote is decoded with U+FFFD for invalid UTF-8 (`anyText`), so that one bad
+ * tag does not make a whole list fail.
  *
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 5.
  */
@@ -47,7 +49,9 @@ import type {
 import { document, json, MEMBERS, only } from "./records.ts";
 import { type ArgsOf, request } from "./request.ts";
 
-/** Nil for what the client leaves out; empty means the same. */
+/**
+ * A client may send nil for a payload, which means the same as an empty one.
+ */
 const payload = nilable(bytes);
 
 const version: Type<number> = {
@@ -62,7 +66,7 @@ const version: Type<number> = {
   },
 };
 
-/** Milliseconds, which travel as nanoseconds. */
+/** A duration in milliseconds, which is sent as nanoseconds. */
 const duration = converted(i64, nanosecondsOf, millisecondsOf);
 
 // --- The connection ---------------------------------------------------------------
@@ -81,7 +85,10 @@ export const stream = request("stream", {
   scope: "stream",
 });
 
-/** Streams the log, which tells what other clients do, and with `DEBUG` their payloads. */
+/**
+ * Streams the log. It needs `admin`, because the log shows what other clients
+ * do, and at `DEBUG` their payloads.
+ */
 export const monitor = request("monitor", {
   args: struct({ level: ["LogLevel", str] }),
   form: "records",
@@ -100,7 +107,7 @@ export const members = request("members", {
   scope: "read",
 });
 
-/** See `lib/kit/selection.ts`. */
+/** Lists the members that match a selection; see `lib/kit/selection.ts`. */
 export const membersFiltered = request("members-filtered", {
   args: struct({
     tags: ["Tags", map(str, str)],
@@ -123,7 +130,7 @@ const coordinateBody = struct({
   isKnown: ["Ok", bool],
 });
 
-/** `undefined` if the agent does not know the coordinate. */
+/** A coordinate, or `undefined` if the agent does not know it. */
 const coordinateOrNone: Type<CoordinateRecord | undefined> = {
   write: (writer, coordinate = NO_COORDINATE) =>
     coordinateBody.write(writer, {
@@ -148,12 +155,14 @@ export const forceLeave = request("force-leave", {
   change: ({ node, prune }) => `force-leave ${prune ? "-prune " : ""}${node}`,
 });
 
-/** Answers with what happened, by name of the member. */
+/**
+ * Forces several members to leave, and answers with the outcome for each name.
+ */
 export const forceLeaveAll = request("force-leave-all", {
   args: struct({
     nodes: ["Nodes", slice(str)],
     prune: ["Prune", bool],
-    /** Leaves out those that failed or left less than this long ago, ms. */
+    /** Skips the members that failed or left less than this long ago. */
     goneMs: ["GoneMs", int],
     isDryRun: ["DryRun", bool],
   }),
@@ -178,7 +187,9 @@ export const event = request("event", {
 });
 
 const part = {
-  /** Digest of the whole payload, 64 hexadecimal digits in lower case. */
+  /**
+   * The digest of the whole payload, as 64 hexadecimal digits in lower case.
+   */
   sha256: ["Sha256", str],
   size: ["Size", u32],
   offset: ["Offset", u32],
@@ -186,11 +197,13 @@ const part = {
 } as const;
 
 const displacement = {
-  /** Configs that the members may forget if there is no room for this one otherwise. */
+  /**
+   * The pushed files that members may drop if this one does not fit otherwise.
+   */
   displace: ["Displace", slice(str)],
 } as const;
 
-/** To let the members forget a config takes the right to replace it. */
+/** Letting members drop a pushed file needs the same right as replacing it. */
 function scopesToDisplace(
   { displace = [] }: { readonly displace?: readonly string[] | undefined },
 ) {
@@ -198,9 +211,9 @@ function scopesToDisplace(
 }
 
 /**
- * A part of an event whose payload is too large for gossip, or of a config. The parts come in
- * order, and the event is sent after the last one. Answers with how many other members have
- * the payload then.
+ * Uploads one part of a pushed file, or of an event whose payload is too large
+ * for gossip. The parts come in order, and the event is sent after the last
+ * one. The answer is the number of other members that have the payload by then.
  */
 export const eventPart = request("event-part", {
   args: struct({
@@ -211,7 +224,7 @@ export const eventPart = request("event-part", {
   }, displacement),
   answer: only("Copies", u32),
   scope: (part) => [`event:${eventNameOf(part)}`, ...scopesToDisplace(part)],
-  // One line for all parts.
+  // Only the last part gets a line in the audit log.
   change: (part) =>
     part.offset + part.payload.length < part.size
       ? undefined
@@ -228,8 +241,9 @@ function eventNameOf(
 }
 
 /**
- * A part of a config that some members try before it is pushed to all. Answers with the
- * claim that they need (`lib/parts/pushed_files/file_reference.ts`); empty before the last part.
+ * Uploads one part of a file that some members try before it is pushed to all.
+ * The answer to the last part is the claim that these members need
+ * (`lib/parts/pushed_files/claim.ts`); earlier answers are empty.
  */
 export const keepConfig = request("keep-config", {
   args: struct({ name: ["Name", str], ...part }, displacement),
@@ -237,14 +251,17 @@ export const keepConfig = request("keep-config", {
   scope: (part) => [`event:config:${part.name}`, ...scopesToDisplace(part)],
 });
 
-/** The versions of a config that are remembered, the newest first. */
+/** Lists the remembered versions of a pushed file, newest first. */
 export const configVersions = request("config-versions", {
   args: struct({ name: ["Name", str] }),
   answer: document<readonly RpcConfigVersion[]>(),
   scope: "read",
 });
 
-/** Answers with a part of the content of one version, which may be secret. */
+/**
+ * Reads a part of one version of a pushed file. The content may be secret, so
+ * this needs the right to push the file.
+ */
 export const configContent = request("config-content", {
   args: struct({
     name: ["Name", str],
@@ -272,7 +289,10 @@ export const readEvents = request("read-events", {
   scope: "stream",
 });
 
-/** The agent chooses the timeout if it is 0. */
+/**
+ * The fields of both kinds of query. If `timeoutMs` is 0, the agent chooses the
+ * timeout.
+ */
 const queryFields = {
   filterNodes: ["FilterNodes", sliceOrNil(str)],
   filterTags: ["FilterTags", nilable(map(str, str))],
@@ -286,8 +306,9 @@ const queryFields = {
 export const query = request("query", {
   args: struct(queryFields, {
     /**
-     * Sends it as a query for results, so that lost packets are asked for again. The records
-     * stay those of an ordinary query, which is what agents send that don't know this field.
+     * Sends it internally as a query for results, so that lost packets are
+     * requested again. The client still gets ordinary records, as it does from
+     * agents that do not know this field.
      */
     isReliable: ["Reliable", bool],
   }),
@@ -297,8 +318,9 @@ export const query = request("query", {
 });
 
 /**
- * A command of its own, so that an agent which does not know it sends no query. For its
- * records, see `QueryParams.wantsResults`.
+ * A query for results; see `QueryParams.wantsResults`. It is a separate
+ * command, so that an agent which does not know it refuses it instead of
+ * sending an ordinary query.
  */
 export const queryResults = request("query-results", {
   args: struct(queryFields),
@@ -307,7 +329,7 @@ export const queryResults = request("query-results", {
   change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),
 });
 
-/** Answers a query from a stream of the same connection. */
+/** Answers a query that arrived on an event stream of the same connection. */
 export const respond = request("respond", {
   args: struct({ id: ["ID", u64], payload: ["Payload", bytes] }),
   scope: "respond",
@@ -315,7 +337,9 @@ export const respond = request("respond", {
 
 // --- Keys -----------------------------------------------------------------------------
 
-/** Always nil: only a list tells of keys. */
+/**
+ * This field is nil in the answers to changes. Only `list-keys` reports keys.
+ */
 const noCounts: Type<ReadonlyMap<string, number> | undefined> = {
   write: (writer) => {
     writer.nil();
@@ -365,7 +389,10 @@ export const keyRings = request("key-rings", {
   change: () => "keys list",
 });
 
-/** Asks our agents how they handle their keys, and gives them a record; empty for none. */
+/**
+ * Asks our agents how they store and use their keys, and passes them a rotation
+ * record, which may be empty.
+ */
 export const keyHabits = request("key-habits", {
   args: struct({ record: ["Record", str] }),
   answer: keyDetails,
@@ -375,7 +402,7 @@ export const keyHabits = request("key-habits", {
 
 // --- The agent -------------------------------------------------------------------------
 
-/** Answers with how many addresses were contacted. */
+/** Joins other members, and answers with how many were contacted. */
 export const join = request("join", {
   args: struct({
     addresses: ["Existing", slice(str)],
@@ -400,9 +427,9 @@ export const tags = request("tags", {
   }),
   scope: ({ set, delete: deleted }) => {
     const names = [...set.keys(), ...deleted];
-    // Even a change of none is gossiped.
+    // A request without any tag still causes gossip, so it needs a right too.
     return (names.length === 0 ? [""] : names)
-      // Who may drain a member may also say why.
+      // A client that may drain a member may also give the reason.
       .map((name) => name === DRAIN_REASON_TAG ? "drain" : name)
       .map((name) => `tags:${name}` as const);
   },
@@ -468,7 +495,7 @@ export const plugins = request("plugins", {
   scope: "read",
 });
 
-/** Lets go of the held list of a plug-in. */
+/** Releases the held list of a plug-in. */
 export const releasePlugin = request("release-plugin", {
   args: struct({ name: ["Name", str] }),
   scope: "admin",

@@ -76,7 +76,9 @@ import * as requests from "./requests.ts";
 
 export type Requests = typeof requests;
 
-/** The names of those that the session answers itself. */
+/**
+ * The names of the requests that the session answers itself, without the agent.
+ */
 export type SessionRequests =
   | "handshake"
   | "auth"
@@ -85,10 +87,10 @@ export type SessionRequests =
   | "stop";
 
 export interface IncomingRequest {
-  /** That of its answer. */
+  /** The name of the function in `Answers` that handles it. */
   readonly name: string;
   readonly request: AnyRequest;
-  /** Of the type that the request declares. */
+  /** The decoded arguments, of the type that the request declares. */
   readonly args: unknown;
 }
 
@@ -105,19 +107,22 @@ export function commandsOf(
   );
 }
 
-/** Those of every agent. */
+/** The commands that every agent answers. */
 export const CORE_COMMANDS: Commands = commandsOf(requests);
 
 /** What the driver must do, in order. */
 export type SessionOutput =
   /** The client may give commands from now on. */
   | { readonly kind: "open" }
-  /** Perform it, then call `answer` or `refuse`. */
+  /** Perform the request, then call `answer` or `refuse`. */
   | { readonly kind: "request"; readonly asked: IncomingRequest }
   /** Follow the log at this level: call `startMonitor`, then `offerLog`. */
   | { readonly kind: "openMonitor"; readonly level: LogLevel }
   | { readonly kind: "closeMonitor" }
-  /** Call `compareToken` or `refuseToken` when it is the token's turn. */
+  /**
+   * Call `compareToken` or `refuseToken` when the rate limit on guesses allows
+   * it.
+   */
   | { readonly kind: "holdToken" }
   /** The client has tried something that its token does not allow. */
   | { readonly kind: "refused"; readonly asked: IncomingRequest }
@@ -133,12 +138,18 @@ export type SessionOutput =
 
 export interface Answer {
   readonly error: string;
-  /** A long one is in several parts, which are written one after another. */
+  /**
+   * The encoded body. A long body is in several parts, which are written one
+   * after another.
+   */
   readonly body?: Uint8Array | readonly Uint8Array[];
 }
 
 export interface SessionWrite {
-  /** An answer to a request, or the kind of the first record. */
+  /**
+   * What the bytes are: answers to requests, or records beginning with this
+   * kind.
+   */
   readonly of: "answer" | RecordWord;
   readonly bytes: Uint8Array;
 }
@@ -147,7 +158,7 @@ export interface SessionOptions {
   readonly known: KnownTokens;
   /** The client's address as the log names it, `ip:port`. */
   readonly peer: string;
-  /** All that the agent answers; unless given, what every agent does. */
+  /** The commands that the agent answers; the default is `CORE_COMMANDS`. */
   readonly commands?: Commands;
   /** Counts requests, beginning with the handshake. */
   readonly requestCount?: Counter;
@@ -187,10 +198,13 @@ export class ServerSession {
   #header = { command: "", seq: 0n };
   #strangerRequests = 0;
   #wrongTokens = 0;
-  /** Whether a query has begun, and its request is not answered yet. Records must wait for that. */
+  /**
+   * Whether a query has begun, but its request is not answered yet. Its records
+   * must wait for that answer.
+   */
   #isOpeningQuery = false;
   readonly #outputs: SessionOutput[] = [];
-  /** Headers and bodies that wait, in order; one write sends them all. */
+  /** The headers and bodies that wait to be written, in order. */
   readonly #responses: Uint8Array[] = [];
   readonly #answers: OwnAnswers = {
     handshake: ({ version }) => this.#respond(this.#shakeHands(version)),
@@ -219,7 +233,10 @@ export class ServerSession {
     return !["performing", "heldToken", "closed"].includes(this.#reading.kind);
   }
 
-  /** Whether a token waits for its turn. We read on, to notice if the client disconnects. */
+  /**
+   * Whether a token waits to be compared. The driver keeps reading, to notice
+   * if the client disconnects.
+   */
   get isTokenHeld(): boolean {
     return this.#reading.kind === "heldToken";
   }
@@ -233,7 +250,9 @@ export class ServerSession {
     return this.#reading.kind === "closed";
   }
 
-  /** Answers the first request with this error, and ends the session. */
+  /**
+   * Makes the session answer the first request with this error, and then close.
+   */
   turnAway(error: string): void {
     this.#refusal = error;
   }
@@ -268,10 +287,11 @@ export class ServerSession {
   }
 
   /**
-   * Answers the request that was handed out last, and continues with the next.
+   * Answers the current request, and continues with the next.
    *
-   * If the client has lost its right meanwhile, it gets a refusal instead of a body. A reload is
-   * the exception, because it may have ended the token itself.
+   * If the client has lost its right in the meantime, it gets a refusal instead
+   * of a body. A reload is the exception, because the reload itself may have
+   * revoked the token.
    */
   answer(answer: Answer): void {
     if (this.isClosed) return;
@@ -288,10 +308,10 @@ export class ServerSession {
   }
 
   /**
-   * Refuses the request that was handed out last if the client has lost its right before the
-   * agent could begin, and then continues with the next.
+   * Refuses the current request if the client lost its right while the request
+   * waited, and then continues with the next.
    *
-   * @returns whether the request must not be carried out
+   * @returns true if the request must not be carried out
    */
   refuseIfRightIsLost(): boolean {
     if (this.#reading.kind !== "performing") return true;
@@ -301,7 +321,9 @@ export class ServerSession {
     return true;
   }
 
-  /** Opens the stream for the replies to the query that was handed out last. */
+  /**
+   * Opens the stream for the replies to the current request, which is a query.
+   */
   openQuery(): QueryStream {
     const asked = this.#reading.kind === "performing"
       ? this.#reading.asked
@@ -329,7 +351,7 @@ export class ServerSession {
     this.#close();
   }
 
-  /** Ends the connection without answering the request handed out last. */
+  /** Ends the connection without answering the current request. */
   refuse(reason: string): void {
     if (this.isClosed) return;
     assert(this.#reading.kind === "performing", "a request is being performed");
@@ -337,7 +359,7 @@ export class ServerSession {
     this.#close();
   }
 
-  /** Ends the connection if it has a stream that its token allows no longer. */
+  /** Ends the connection if it has a stream that its token no longer allows. */
   reviewRights(): void {
     const { rights } = this.#holder;
     const isAllowed =
@@ -354,8 +376,9 @@ export class ServerSession {
   }
 
   /**
-   * Takes what to write next: responses, or else some records of one stream. A long part of a
-   * response comes alone, because other clients may be sent the same bytes.
+   * Takes what to write next: responses, or else some records of one stream. A
+   * long part of a response is returned alone and uncopied, because other
+   * clients may share the same bytes.
    *
    * @returns `undefined` if nothing waits
    */
@@ -475,7 +498,11 @@ export class ServerSession {
     return "";
   }
 
-  /** @returns whether the request was refused */
+  /**
+   * Checks the client's rights for a request.
+   *
+   * @returns whether the request was refused
+   */
   #refuseUnlessAllowed(asked: IncomingRequest): boolean {
     const { request, args } = asked;
     const scope = missingScope(request, args, this.#holder.rights);
@@ -493,7 +520,7 @@ export class ServerSession {
     }
     const why = rights.end === undefined ? "" : ` any more: it ${rights.end}`;
     const error = `${RpcErrorText.notAllowed} '${scope}'${why}`;
-    // Go's client reads a body after the refusal of some requests, too.
+    // For some requests, Go's client reads a body even after a refusal.
     this.#queue({ error, ...emptyAnswer(request) });
   }
 
@@ -526,7 +553,10 @@ export class ServerSession {
     if (isLast) this.#close();
   }
 
-  /** Whether the client may do everything, and so learns nothing from a guess. */
+  /**
+   * Whether the client may already do everything, so that its guesses need no
+   * limit.
+   */
   get #hasFullAccess(): boolean {
     return this.isOpen && hasFullAccess(this.#holder, this.options.known);
   }
@@ -612,7 +642,10 @@ function joined(parts: readonly Uint8Array[]): Uint8Array {
   return parts.length === 1 ? parts[0] as Uint8Array : concatBytes(parts);
 }
 
-/** The body of an answer that says nothing. */
+/**
+ * An answer's body with all fields empty, if the request has a body in its
+ * answer.
+ */
 export function emptyAnswer({ answer }: AnyRequest): Pick<Answer, "body"> {
   return answer ? { body: encode(answer, decodeBody(answer)) } : {};
 }

@@ -1,8 +1,8 @@
 /**
- * Formats an entry of the log as text or as JSON.
+ * Formats a log entry as text or as JSON.
  *
- * The objects have the keys of Consul, Nomad and Vault (`-log-json`), which many log
- * collectors know already.
+ * The JSON objects have the same keys as those of Consul, Nomad and Vault
+ * (`-log-json`), which many log collectors already know.
  *
  * Source: Go's `log` package (LstdFlags); hashicorp/go-hclog, `intlogger.go`
  * (jsonMapEntry).
@@ -11,7 +11,10 @@
 import type { LogLevel } from "../kit/log.ts";
 import { visibleText } from "../kit/visible.ts";
 
-/** `2026/11/20 12:49:06 [INFO] agent: text`, without a newline. */
+/**
+ * Formats a line as `2026/11/20 12:49:06 [INFO] agent: text`, without a
+ * newline.
+ */
 export function textLogLine(at: Date, level: LogLevel, text: string): string {
   return `${formatTime(at)} [${level}] ${text}`;
 }
@@ -46,7 +49,7 @@ export function jsonLogLine(
 /** The last result of `formatTime`; busy agents log many lines a second. */
 let latest = { second: Number.NaN, text: "" };
 
-/** `2026/11/20 12:49:06` in local time. */
+/** Formats a time as `2026/11/20 12:49:06`, in the local time zone. */
 export function formatTime(at: Date): string {
   const second = Math.floor(at.getTime() / 1_000);
   if (second !== latest.second) latest = { second, text: timeText(at) };

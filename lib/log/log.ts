@@ -1,18 +1,19 @@
 /**
  * The agent's log.
  *
- * Each entry goes to standard output, as text or JSON, if the agent's level
- * shows it, and into a ring with the last lines of all levels, which `serf
- * monitor` reads. `copyTo` adds the system's log.
+ * Each entry at or above the agent's level goes to standard output, as text or
+ * JSON. Entries of all levels also go into a ring buffer, which `serf monitor`
+ * reads. `copyTo` adds syslog.
  *
- * Lines for standard output are held back until the start-up text is printed. A
- * start that fails never shows them.
+ * Lines for standard output are held back until `open` is called, after the
+ * start-up text is printed. A start that fails never shows them.
  *
- * An entry is one line, even if it contains text of strangers: control
- * characters become visible (`kit/visible.ts`) for all consumers. Only errors
- * that list their causes have further lines, which begin with a tab.
+ * An entry is one line, even if it contains untrusted text: control characters
+ * are escaped (`kit/visible.ts`) for all consumers. Only errors that list their
+ * causes have further lines, which begin with a tab.
  *
- * We use no library: the line format, the held-back lines and the ring are most of it.
+ * We use no library, because the line format, the held-back lines and the ring
+ * buffer are most of the code.
  *
  * Source: serf `log_levels.go`, `gated_writer.go`, `log_writer.go`.
  */
@@ -25,18 +26,19 @@ import { visibleEntry } from "../kit/visible.ts";
 import { jsonLogLine, textLogLine } from "./line.ts";
 import { type LoggedProblem, RecentProblems } from "./recent_problems.ts";
 
-/** Lines kept for monitors that connect later. */
+/** The most lines that are kept for monitors which connect later. */
 export const MONITOR_LINES_MAX = 512;
 const GATED_LINES_MAX = 4_096;
 /**
- * Longest entry, characters; the rest is cut off. Clients can make us log text
- * that is almost as long as a request may be, and the ring keeps it.
+ * The most characters of an entry; longer entries are cut. Clients can make us
+ * log text that is almost as long as a request, and the ring buffer would keep
+ * it.
  */
 const ENTRY_LENGTH_MAX = 16_384;
 const STDOUT_PREFIX = "    ";
 
 export interface AgentLogOptions {
-  /** Least important level that standard output shows. */
+  /** The least important level that standard output shows. */
   readonly level: LogLevel;
   readonly isJson?: boolean;
   /** Writes whole lines to standard output. */
@@ -83,7 +85,7 @@ export class AgentLog {
   #rank: number;
   #isJson: boolean;
   #copy: ((level: LogLevel, text: string) => void) | undefined;
-  /** The lines held back; absent after `open`. */
+  /** The lines that are held back; `undefined` after `open`. */
   #gated: RingBuffer<string> | undefined = new RingBuffer<string>(
     GATED_LINES_MAX,
   );
@@ -94,7 +96,10 @@ export class AgentLog {
     this.#rank = logLevelRank(options.level);
   }
 
-  /** @param text begins with its component: `agent: Received event: ...` */
+  /**
+   * Logs a text that begins with its component, as in `agent: Received event:
+   * ...`.
+   */
   log(level: LogLevel, text: string): void {
     const atMs = this.#options.now();
     const rank = logLevelRank(level);
@@ -118,14 +123,17 @@ export class AgentLog {
         if (rank >= each.rank) each.listener(entry.line);
       }
     }
-    // The ring must not keep a long text.
+    // Building the line now releases the long text, which the ring buffer would
+    // otherwise keep.
     if (text.length > ENTRY_LENGTH_MAX) void entry.line;
   }
 
   /**
-   * Also passes further entries that standard output shows to another consumer.
+   * Passes all further entries that standard output shows to a second consumer
+   * too.
    *
-   * @param copy gets the text without time and level; `undefined` for no other consumer
+   * @param copy gets the text without time and level; `undefined` removes the
+   *   consumer
    */
   copyTo(
     copy: ((level: LogLevel, text: string) => void) | undefined,
@@ -133,6 +141,7 @@ export class AgentLog {
     this.#copy = copy;
   }
 
+  /** Writes the lines that were held back. Later lines are written at once. */
   open(): void {
     const gated = this.#gated?.toArray() ?? [];
     this.#gated = undefined;
@@ -149,9 +158,11 @@ export class AgentLog {
   }
 
   /**
-   * Calls `listener` with each new line of `level` and above, before `log` returns.
+   * Calls `listener` with each new line at or above `level`, before `log`
+   * returns.
    *
-   * @returns `backlog`: the lines so far, oldest first
+   * @returns the recent lines as `backlog`, oldest first, and a function that
+   *   ends the subscription
    */
   subscribe(
     level: LogLevel,
@@ -168,12 +179,12 @@ export class AgentLog {
     };
   }
 
-  /** The different errors or warnings of the last ten minutes, newest first. */
+  /** The distinct errors or warnings of the last ten minutes, newest first. */
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[] {
     return this.#problems.of(level, this.#options.now());
   }
 
-  /** @param text with its newline */
+  /** Writes or holds back a line, which includes its newline. */
   #show(text: string): void {
     if (this.#gated !== undefined) this.#gated.push(text);
     else this.#options.write(text);
@@ -192,7 +203,8 @@ function withoutNewline(text: string): string {
 function shortened(text: string): string {
   const missing = text.length - ENTRY_LENGTH_MAX;
   if (missing <= 0) return text;
-  // Encoded and decoded, because a slice would keep the whole string in memory.
+  // Copy the text by encoding and decoding it, because a slice would keep the
+  // whole string in memory.
   const kept = utf8Text(utf8Bytes(cutText(text, ENTRY_LENGTH_MAX)));
   return `${kept} ... (${missing} more characters)`;
 }

@@ -1,4 +1,4 @@
-/** Metrics of log lines that are lost. */
+/** The metrics that count lost log lines. */
 
 import { counter, MetricSet } from "../kit/metrics.ts";
 

@@ -1,8 +1,9 @@
 /**
- * The errors and warnings of the last ten minutes, for `serf doctor`.
+ * Keeps the errors and warnings of the last ten minutes, for `serf doctor`.
  *
- * The ring for `serf monitor` has all levels, so a busy agent drops an error from it within
- * seconds. Here, entries that differ only in their numbers are one, and a flood of warnings
+ * The ring buffer for `serf monitor` has all levels, so a busy agent overwrites
+ * an error in it within seconds. Here, entries that differ only in their
+ * numbers are merged, and each level has its own limit, so a flood of warnings
  * drops no errors.
  */
 
@@ -10,9 +11,12 @@ import type { LogLevel } from "../kit/log.ts";
 import { putNewest } from "../kit/newest.ts";
 
 const RECENT_MS = 600_000;
-/** Different entries of each level. */
+/** The most distinct entries for each level. */
 const ENTRIES_MAX = 16;
-/** Entries that are equal up to here, numbers aside, are the same, characters. */
+/**
+ * How many characters of two entries are compared to decide whether they are
+ * the same.
+ */
 const COMPARED_MAX = 256;
 
 type Entry = Pick<LoggedProblem, "line">;
@@ -20,7 +24,7 @@ type Entry = Pick<LoggedProblem, "line">;
 /** The latest of several entries that say the same. */
 export interface LoggedProblem {
   readonly line: string;
-  /** How often it was logged since it was first recent. */
+  /** How often it was logged without a gap of ten minutes. */
   readonly count: number;
 }
 
@@ -31,13 +35,17 @@ interface Kept {
 }
 
 export class RecentProblems {
-  /** By what they say, the latest at the end. */
+  /** The entries by their text without numbers, the latest last. */
   readonly #kept = {
     ERR: new Map<string, Kept>(),
     WARN: new Map<string, Kept>(),
   };
 
-  /** @param text of the entry, without its time */
+  /**
+   * Records an error or a warning, and ignores other levels.
+   *
+   * @param text the text of the entry, without its time
+   */
   add(level: LogLevel, text: string, entry: Entry, atMs: number): void {
     if (level !== "ERR" && level !== "WARN") return;
     const kept = this.#kept[level];
@@ -48,7 +56,7 @@ export class RecentProblems {
     putNewest(kept, key, { entry, atMs, count }, ENTRIES_MAX);
   }
 
-  /** Those of the last ten minutes, newest first. */
+  /** The entries of a level from the last ten minutes, newest first. */
   of(level: "ERR" | "WARN", nowMs: number): readonly LoggedProblem[] {
     return [...this.#kept[level].values()]
       .filter(({ atMs }) => nowMs - atMs < RECENT_MS)

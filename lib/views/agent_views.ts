@@ -1,8 +1,8 @@
 /**
- * The views of an agent: lists of members that programs can act on.
+ * The views of an agent: stabilised lists of members that programs can act on.
  *
- * Most agents have no readers, so `view_driver.ts` and the rules are loaded when the
- * first view is opened.
+ * Most agents have no readers, so `view_driver.ts` and the rules are loaded
+ * only when the first view is opened.
  */
 
 import { errorDetails } from "../kit/error_details.ts";
@@ -21,7 +21,10 @@ import type {
 import type { ViewSettings } from "./settings.ts";
 import type { RecentEvents, ViewDriver } from "./view_driver.ts";
 
-/** Its node is there when the first view is opened. */
+/**
+ * What the views need from the agent. `node` must exist by the time the first
+ * view is opened.
+ */
 interface ViewHost {
   readonly node: NodeDriver;
   readonly metrics: Metrics;
@@ -29,12 +32,15 @@ interface ViewHost {
   log(level: LogLevel, text: string): void;
 }
 
-/** The members in the snapshot that an agent started with. */
+/** The members in the snapshot that the agent started with. */
 type KnownMembers = Pick<RestoredSnapshot, "members" | "failed">;
 
 interface RuleSettings extends ViewSettings {
   readonly nodeName: string;
-  /** By which the agent finds others. */
+  /**
+   * This and the next two settings only show whether the agent has a way to
+   * find other members.
+   */
   readonly discover: string;
   readonly retryJoin: readonly string[];
   readonly startJoin: readonly string[];
@@ -42,7 +48,10 @@ interface RuleSettings extends ViewSettings {
 
 export class AgentViews implements ViewSource {
   readonly #host: ViewHost;
-  /** All views read these at each use. */
+  /**
+   * All views share this object and read it at each use, so a reload changes it
+   * in place.
+   */
   readonly #rules: ViewSettings;
   readonly #known: KnownMembers | undefined;
   readonly #serversPath: string | undefined;
@@ -64,7 +73,12 @@ export class AgentViews implements ViewSource {
     this.#rules = viewRules(settings, known);
   }
 
-  /** @throws {Error} also after `close` */
+  /**
+   * Opens a view, and loads the driver if this is the first.
+   *
+   * @throws {SyntaxError} if the selection is invalid
+   * @throws {Error} after `close`
+   */
   async open(selection: Selection, options?: OpenOptions): Promise<LiveView> {
     this.#loading ??= this.#load();
     const driver = await this.#loading;
@@ -73,8 +87,8 @@ export class AgentViews implements ViewSource {
   }
 
   /**
-   * Whether DNS and Consul's paths give a member work among those of its role; `undefined` if
-   * there is no such member.
+   * Whether DNS and the Consul API give a member traffic within its role;
+   * `undefined` if there is no such member.
    */
   async trafficStatusOf(name: string): Promise<TrafficStatus | undefined> {
     const view = await this.open({});
@@ -82,12 +96,15 @@ export class AgentViews implements ViewSource {
     return view.trafficStatusOf(name);
   }
 
-  /** An operator has removed a member, so no list keeps it as one of its last servers. */
+  /**
+   * Call this when an operator has removed a member. No list then keeps it as
+   * one of its last servers.
+   */
   async giveUp(name: string): Promise<void> {
     (await this.#loading)?.giveUp(name);
   }
 
-  /** Stabilises all views by the rules of these settings from now on. */
+  /** Applies these settings to all views from now on. */
   setRules(settings: RuleSettings): void {
     Object.assign(this.#rules, viewRules(settings, this.#known));
     this.#loading?.then((driver) => driver.rulesChanged()).catch((error) =>
@@ -98,7 +115,7 @@ export class AgentViews implements ViewSource {
     );
   }
 
-  /** Ends all views. Their readers are not told. */
+  /** Closes all views without notifying their readers. */
   async close(): Promise<void> {
     this.#isClosed = true;
     await (await this.#loading)?.close();
@@ -123,7 +140,10 @@ export class AgentViews implements ViewSource {
   }
 }
 
-/** The rules of all views: the settings, with the members that are expected. */
+/**
+ * The rules for all views: the settings, with a default for `expect` derived
+ * from the seeds and the snapshot.
+ */
 export function viewRules(
   settings: RuleSettings,
   snapshot: KnownMembers | undefined,
@@ -140,13 +160,14 @@ export function viewRules(
 }
 
 /**
- * How many members an agent expects after a start unless `expect` is set.
+ * How many members an agent waits for after a start, unless `expect` is set.
  *
- * An agent that knows no others need not wait. One with a seed waits for another
- * member. One with a snapshot waits for so many that its lists do not shrink by more
- * than that percentage over the restart.
+ * An agent that knows no other members need not wait. An agent with a seed
+ * waits for one other member. An agent with a snapshot waits until its lists
+ * would shrink by at most `viewShrinkPercent` across the restart.
  *
- * @param known.alive members that were alive before the start, this one included
+ * @param known.alive the members that were alive before the start, this one
+ *   included
  */
 export function expectedMembers(
   known: { readonly alive: number; readonly hasSeeds: boolean },

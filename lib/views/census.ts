@@ -1,20 +1,24 @@
 /**
- * What an agent remembers of each member for its views: how it was lost, and how often.
+ * The census: what an agent remembers about each member for its views, namely
+ * when it was lost and how often.
  *
- * A member is lost if it does less work than before and has not said so: it has failed, it is
- * unreachable, or a check of it has failed. Members that leave or drain are no loss.
+ * A member is lost if it stops accepting traffic without announcing that: it
+ * has failed, it is unreachable, or one of its checks is critical. A member
+ * that leaves or drains is not lost.
  *
- * One that is lost too often flaps, and views keep it out until it has been healthy for a while:
+ * A member that is lost too often flaps, and views keep it out until it has
+ * been healthy for a while:
  *
- *     lost   lost   lost ─── well for 1 min ──▶ back   lost ─── well for 2 min ──▶ back
+ *     lost   lost   lost ── healthy for 1 min ─▶ back   lost ── healthy for 2 min ─▶ back
  *     └── within 10 min ──┘                        └─ within 10 min ─┘
  *
- * To be unreachable does not count for that, unless a failure follows: three short cuts must not
- * cost a member a minute. `lib/swim/unreachable.ts` has shorter waits for such members.
+ * Being unreachable counts as a flap only if a failure follows, because three
+ * short network cuts must not keep a member out for a minute.
+ * `lib/swim/unreachable.ts` has shorter waits for that case.
  *
- * Source: routers damp routes in this way (RFC 2439). They did more harm than good while they
- * suppressed routes after few flaps, as the Routing Working Group of RIPE has found, so the
- * first two losses have no consequence.
+ * Source: route flap damping (RFC 2439). RIPE's Routing Working Group found
+ * that damping does more harm than good if it starts after few flaps, so by
+ * default the first two losses have no consequence.
  */
 
 import { acceptsTraffic, type ViewMember } from "./member.ts";
@@ -23,52 +27,74 @@ import type { ViewSettings } from "./settings.ts";
 /** The most forgotten members. Beyond this, the oldest are dropped. */
 export const FORGOTTEN_MAX = 1_024;
 
-/** What is known about a member. It never changes afterwards. */
+/** An immutable record of what is known about a member. */
 export interface CensusEntry {
   readonly view: ViewMember;
-  /** How it was lost; absent while it does the work that it did before. */
+  /**
+   * The present loss; absent while the member accepts as much traffic as
+   * before.
+   */
   readonly loss?: Loss;
-  /** Absent if it was never lost, or has left since. */
+  /**
+   * The history of losses; absent if the member was never lost, or has left
+   * since.
+   */
   readonly flaps?: Flaps;
-  /** When it failed or became unreachable, ms; absent if it has not, or was draining. */
+  /**
+   * When it failed or became unreachable; absent if it has not, or was draining
+   * then.
+   */
   readonly failedMs?: number;
 }
 
 interface Loss {
-  /** On the clock of the caller. */
+  /** When the member was lost, on the caller's clock. */
   readonly atMs: number;
   readonly before: CensusEntry;
 }
 
 interface Flaps {
-  /** The last losses. No more than it takes to be called flapping. */
+  /** The latest losses, at most `viewFlapFailures` of them. */
   readonly losses: readonly {
     readonly atMs: number;
-    /** Whether the member was alive, and only a check has failed. */
+    /** Whether the member stayed alive, and only a check failed. */
     readonly isByCheck: boolean;
   }[];
-  /** How long it must be healthy before it counts as steady, ms; 0 if it does not flap. */
+  /** How long it must stay healthy before it returns; 0 if it does not flap. */
   readonly waitMs: number;
-  /** Since when it is healthy, ms; `Infinity` while it is lost. */
+  /** When it became healthy again; `Infinity` while it is lost. */
   readonly healthySinceMs: number;
-  /** As it was when it was lost last: views show this while they keep it out. */
+  /**
+   * The member as it was at its last loss. Views show this while they keep it
+   * out.
+   */
   readonly lost: ViewMember;
 }
 
-/** A member with its new entry; `undefined` if it was forgotten. */
+/**
+ * A member's name with its new entry, which is `undefined` if the node has
+ * forgotten the member.
+ */
 export type CensusChange = readonly [
   name: string,
   entry: CensusEntry | undefined,
-  /** Whether it may have other tags than before, or is new. */
+  /** Whether the member is new, or its tags may have changed. */
   hasNewTags: boolean,
 ];
 
-/** All members of the cluster as this agent sees them, and by which rules they are shown. */
+/**
+ * All members of the cluster as this agent sees them, and the rules for showing
+ * them.
+ */
 export class Census {
   readonly #entries = new Map<string, CensusEntry>();
   #forgotten: readonly ViewMember[] = [];
 
-  /** @param wallMs the wall clock at an instant of the caller's clock */
+  /**
+   * Starts with no members.
+   *
+   * @param wallMs converts an instant of the caller's clock to the wall clock
+   */
   constructor(
     readonly rules: ViewSettings,
     readonly wallMs: (nowMs: number) => number,
@@ -110,18 +136,21 @@ export class Census {
     if (kept.length < this.#forgotten.length) this.#forgotten = kept;
   }
 
-  /** Members that have not failed, this one and those that left included. */
+  /**
+   * How many members have not failed, including this one and those that have
+   * left.
+   */
   get metCount(): number {
     return this.#entries.values()
       .reduce((sum, { view }) => sum + Number(view.status !== "failed"), 0);
   }
 
   /**
-   * How many members were live at an instant or failed shortly before, and how many
-   * of them failed. Members that have returned since count as live.
+   * Counts the members that failed in a period and have not returned (`lost`),
+   * and these together with the live members (`total`).
    *
-   * @param fromMs failures until then do not count
-   * @param toMs the instant; later failures count as live
+   * @param fromMs earlier failures are not counted at all
+   * @param toMs members that failed later count as live
    */
   losses(fromMs: number, toMs: number): { lost: number; total: number } {
     let lost = 0;
@@ -135,7 +164,11 @@ export class Census {
   }
 }
 
-/** @param known what was known before; `undefined` for a new member */
+/**
+ * The new entry of a member that has changed.
+ *
+ * @param known the previous entry; `undefined` for a new member
+ */
 export function entryAfter(
   known: CensusEntry | undefined,
   member: ViewMember,
@@ -160,7 +193,10 @@ export function entryAfter(
   };
 }
 
-/** When a member that has changed from `before` to `now` stopped working; see `ViewMember`. */
+/**
+ * The new value of `ViewMember.stoppedMs` for a member that has changed from
+ * `before` to `now`.
+ */
 function stoppedMsOf(
   before: ViewMember,
   now: ViewMember,
@@ -174,7 +210,10 @@ function stoppedMsOf(
   return works ? undefined : before.stoppedMs;
 }
 
-/** Whether a member is alive, reachable and has not said that it would go, whatever its checks say. */
+/**
+ * Whether a member is alive, reachable and not draining, whatever its checks
+ * say.
+ */
 export function isPresent({ view }: CensusEntry): boolean {
   return view.status === "alive" && !view.isUnreachable &&
     !view.service.isDraining;
@@ -192,7 +231,10 @@ function lossOf(
     : { atMs: nowMs, before: known };
 }
 
-/** Whether a member does less work than before, and has not said that it would. */
+/**
+ * Whether a member accepts less traffic than before without having announced
+ * it.
+ */
 function isLoss(before: ViewMember, now: ViewMember): boolean {
   const isAnnounced = now.service.isDraining || isLeaving(now);
   return !isAnnounced && acceptsLessTraffic(before, now);
@@ -202,7 +244,10 @@ function isLeaving({ status }: ViewMember): boolean {
   return status === "leaving" || status === "left";
 }
 
-/** Whether a member has given up work, for all of its services or for one. */
+/**
+ * Whether a member has stopped accepting traffic for at least one of its
+ * services.
+ */
 export function acceptsLessTraffic(
   before: ViewMember,
   now: ViewMember,
@@ -228,7 +273,7 @@ function flapsOf(
       : flaps;
   }
   if (view.isUnreachable) return flaps;
-  // A loss that began with silence has not been counted yet.
+  // A loss that began as unreachability has not been counted as a flap yet.
   const isCounted = !known.view.isUnreachable ||
     flaps?.healthySinceMs === Infinity;
   if (loss === known.loss && flaps !== undefined && isCounted) {
@@ -241,7 +286,7 @@ function flapsOf(
       [],
     { atMs: nowMs, isByCheck: view.status === "alive" },
   ].slice(-viewFlapFailures);
-  // One that has just returned need not fail so often again.
+  // A member that was flapping recently flaps again after a single loss.
   const wasFlapping = flaps !== undefined &&
     stableAtMs(flaps) > nowMs - viewFlapWindowMs;
   const isFlapping = wasFlapping || losses.length === viewFlapFailures;
@@ -250,7 +295,10 @@ function flapsOf(
   return { losses, waitMs, healthySinceMs: Infinity, lost };
 }
 
-/** It doubles if the last one was not enough. */
+/**
+ * The wait after a further loss. It doubles if the member had returned after
+ * the previous wait.
+ */
 function nextWaitMs(
   flaps: Flaps | undefined,
   { viewFlapWaitMinMs, viewFlapWaitMaxMs }: ViewSettings,
@@ -263,7 +311,11 @@ function nextWaitMs(
     : flaps.waitMs;
 }
 
-/** How to show a member that is lost. It stays the same value as long as it looks the same. */
+/**
+ * How views show a lost member, with the reason if it flaps. The object is
+ * reused while nothing visible changes, because lists compare members by
+ * identity.
+ */
 function lostView(
   view: ViewMember,
   { losses, waitMs }: Pick<Flaps, "losses" | "waitMs">,
@@ -294,7 +346,10 @@ function appearanceOf({ status, ip, port, tags }: ViewMember): string {
   return JSON.stringify([status, ip, port, ...tags]);
 }
 
-/** When a member no longer counts as flapping, ms; `Infinity` while it is lost. */
+/**
+ * When a member no longer counts as flapping: `Infinity` while it is lost, and
+ * `-Infinity` if it does not flap.
+ */
 export function stableAtMs({ waitMs, healthySinceMs }: Flaps): number {
   return waitMs === 0 ? -Infinity : healthySinceMs + waitMs;
 }

@@ -1,12 +1,15 @@
 /**
- * All views of one agent, as a value that a driver feeds.
+ * All views of one agent, as a state machine without I/O or timers.
+ * `view_driver.ts` feeds it.
  *
- *     changed members, time ──▶ engine ──▶ stable list per selection
+ *     changed members, time ──▶ engine ──▶ one stable list for each selection
  *
- * It knows all members of the cluster and remembers when they failed. From that it answers
- * the question behind the alone guard: how much of the cluster did we lose lately?
+ * The engine keeps the census of all members, which the lists share. It also
+ * decides when a starting agent has met enough of the cluster to publish its
+ * lists.
  *
- * After each call, look at what the lists publish, and ask `nextDeadlineMs` again.
+ * After each call, the driver must read what the lists publish, and ask for
+ * `nextDeadlineMs` again.
  */
 
 import { Census, type CensusChange, entryAfter } from "./census.ts";
@@ -21,13 +24,16 @@ import { displacedBy, giveUp, neededByRoles } from "./stopped.ts";
 export interface ViewEngineOptions {
   readonly rules: ViewSettings;
   readonly startedMs: number;
-  /** The wall clock at an instant of the caller's clock. */
+  /** Converts an instant of the caller's clock to the wall clock. */
   wallMs(nowMs: number): number;
   /** Whether a member that the node has just forgotten was removed by an operator. */
   isPruned?(name: string): boolean;
 }
 
-/** A member that has changed; `undefined` if it was forgotten. */
+/**
+ * A member that has changed, or `undefined` with the name of a member that the
+ * node has forgotten.
+ */
 export type MemberChange = readonly [
   name: string,
   member: ViewMember | undefined,
@@ -37,13 +43,19 @@ export class ViewEngine implements Timed {
   readonly census: Census;
   readonly #startedMs: number;
   readonly #lists = new Set<StableList>();
-  /** Why nothing is published yet; `undefined` once the cluster was met. */
+  /**
+   * Why nothing is published yet; `undefined` once the agent has met the
+   * cluster.
+   */
   #cold: Held | undefined;
-  /** Since when enough members are there, ms. */
+  /** Since when the expected number of members has been known. */
   #metMs: number | undefined;
   #openMs = Infinity;
   readonly #isPruned: (name: string) => boolean;
-  /** Until when all members of the last run are remembered, needed or not, ms. */
+  /**
+   * Until this time, all members of the previous run are remembered, whether or
+   * not a list needs them.
+   */
   #restoredUntilMs: number | undefined;
 
   constructor({ rules, startedMs, wallMs, isPruned }: ViewEngineOptions) {
@@ -58,7 +70,10 @@ export class ViewEngine implements Timed {
     };
   }
 
-  /** Takes the members of the agent's last run. Call it before the first `handleMembers`. */
+  /**
+   * Adds the members of the agent's previous run. Call it before the first
+   * `handleMembers`.
+   */
   restore(members: readonly ViewMember[]): void {
     if (members.length === 0) return;
     this.census.remember(members);
@@ -66,9 +81,11 @@ export class ViewEngine implements Timed {
   }
 
   /**
-   * Takes all members at the first call, and those that have changed at later ones.
+   * Takes all members in the first call, and the changed members in later
+   * calls.
    *
-   * @returns the members that have begun to flap, or must stay out for longer
+   * @returns the members that have begun to flap, or must now stay out for
+   *   longer
    */
   handleMembers(
     changed: Iterable<MemberChange>,
@@ -98,7 +115,8 @@ export class ViewEngine implements Timed {
       if (member.status === "alive" && before !== "alive") {
         arrivals.push(member);
       }
-      // A failed member cannot leave by itself.
+      // A failed member cannot leave by itself, so an operator has forced it
+      // out.
       if (member.status === "left" && before === "failed") forcedOut.push(name);
       const entry = entryAfter(
         known ?? forgotten.get(name),
@@ -123,17 +141,21 @@ export class ViewEngine implements Timed {
     this.#update([...changes, ...givenUp], nowMs);
     if (this.#cold === undefined) return flapping;
     this.#scheduleOpening(nowMs);
-    // An agent that knows enough members when it opens its first view has met them.
+    // If enough members are known in the very first call, there is no reason to
+    // wait for more.
     if (metCount === 0 && this.#metMs !== undefined) this.#openLists(nowMs);
     return flapping;
   }
 
-  /** An operator has removed these members. The node may not know them. */
+  /**
+   * Stops keeping members that an operator has removed. The node may no longer
+   * know them.
+   */
   giveUp(names: readonly string[], nowMs: number): void {
     this.#update(giveUp(this.census, names), nowMs);
   }
 
-  /** As `LiveView.release`. */
+  /** Implements `LiveView.release`. */
   release(list: StableList, nowMs: number): void {
     this.giveUp(list.stoppedNames, nowMs);
     list.release(nowMs);
@@ -158,15 +180,19 @@ export class ViewEngine implements Timed {
     if (census.forgotten !== before) this.#update([], nowMs);
   }
 
-  /** Call after the rules have changed; `handleTimeout` then does the rest. */
+  /** Call this after the rules have changed, and then call `handleTimeout`. */
   rulesChanged(nowMs: number): void {
     if (this.#cold !== undefined) this.#scheduleOpening(nowMs);
   }
 
-  /** Opens the views soon if enough members are there; others may be on their way. */
+  /**
+   * Sets the time at which the cold lists open. With enough members that is
+   * after a quiet moment, because more may be about to join.
+   */
   #scheduleOpening(nowMs: number): void {
     const { rules, metCount } = this.census;
-    // An agent that has met no other member knows nothing, however long it waits.
+    // After `viewHoldMs` any other member is enough. An agent that has met none
+    // stays cold, however long it waits.
     this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
     if (metCount < rules.expect) {
       this.#metMs = undefined;
@@ -207,7 +233,12 @@ export class ViewEngine implements Timed {
     return nextMs === Infinity ? undefined : nextMs;
   }
 
-  /** @param epoch the first part of each index; different for each call */
+  /**
+   * Opens a list for a selection.
+   *
+   * @param epoch the first part of each index of the list; it must differ for
+   *   each call
+   */
   open(selector: Selector, epoch: string, nowMs: number): StableList {
     const cold = this.#cold;
     const list = new StableList(this.census, selector, epoch, cold, nowMs);

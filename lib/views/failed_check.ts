@@ -1,29 +1,40 @@
 /**
- * What a member says of its failing checks when it is asked with the query `serf-checks`. Its
- * tags have only their names, because each change of them goes to everybody.
+ * Encodes and decodes a member's answer to the query `serf-checks`, which has
+ * the details of its failing checks. Its tags have only their names, because
+ * each change of a tag is gossiped to all members.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { parseJson } from "../kit/schema.ts";
 import { cutText } from "../kit/short_text.ts";
 
-/** A check that does not pass, or that keeps failing. Times are as in RFC 3339. */
+/**
+ * A check that does not pass, or that flaps. Times are in the format of RFC
+ * 3339.
+ */
 export interface FailedCheck {
   readonly name: string;
-  /** The service that it is about, if the member has several. */
+  /** The service that it checks, if the member has several. */
   readonly service?: string;
   readonly state: string;
   readonly since: string;
-  /** Until when it counts as failed although it passes. */
+  /**
+   * For a flapping check that passes now, until when it still counts as failed.
+   */
   readonly held_until?: string;
-  /** What the service has said. */
+  /** The output of the check. */
   readonly output: string;
 }
 
-/** Longest answer, bytes. Answers to queries have at most 1 KiB with their heads. */
+/**
+ * The longest answer. A query response may have at most 1 KiB, including its
+ * header.
+ */
 const ANSWER_BYTES_MAX = 800;
 const TIME = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d\.\d{3}Z$/;
-/** What is left of each output if they are too long together, characters. */
+/**
+ * The lengths to which outputs are cut, tried in order until the answer fits.
+ */
 const OUTPUT_CHARS = [600, 300, 150, 70, 30, 0];
 
 export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
@@ -43,7 +54,9 @@ export function encodeFailed(checks: readonly FailedCheck[]): Uint8Array {
   return encodeFailed(checks.slice(0, -1));
 }
 
-/** @returns those of the right form; any member can answer */
+/**
+ * Decodes an answer. Any member can send one, so malformed entries are dropped.
+ */
 export function decodeFailed(payload: Uint8Array): readonly FailedCheck[] {
   let items: unknown;
   try {

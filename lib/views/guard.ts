@@ -1,6 +1,6 @@
 /**
- * Decides whether the losses in a view may be published, or are held back because too many
- * members were lost together.
+ * Decides whether a view may publish its losses, or must hold them back because
+ * too many members were lost together.
  *
  *              too many are lost together
  *        open ─────────────────────────────▶ holding
@@ -8,20 +8,23 @@
  *          └────────────────────────────────────┘
  *            enough return, `hold` passed, or released
  *
- * Time does not end a hold of failed members while no member of the view works, or while the agent
- * has lost all other members: the hold would expire into the very damage that it prevents.
+ * A hold of failed members does not time out while no member of the view works,
+ * or while the agent has lost all other members. The timeout would cause
+ * exactly the damage that the hold prevents.
  *
- * While a guard holds, its window does not move on, or the list would lose half of its
- * members in each of them.
+ * During a hold, the window in which losses are counted stays fixed. Otherwise
+ * the list could lose half of its members in each new window.
  *
- * Checks of services that depend on each other fail within seconds, not at once, and the
- * members are alive. So if too many checks fail, the members that were published as lost in
- * the window come back, too: a few servers must not get the traffic of all.
+ * Services with a common dependency fail their checks over several seconds,
+ * while their members stay alive. So if too many checks fail, the members that
+ * were already published as lost within the window come back too: a few servers
+ * must not get the traffic of all.
  *
- * One guard looks at the whole view, and another one at each role: the view of a name server has
- * members of many roles, and each role is a list for somebody. The guard of a role holds failed
- * members back only while others of the role work. When all have failed, they are shown as
- * failed, and the floor (`traffic.ts`) keeps their traffic.
+ * One guard watches the whole view, and one more watches each role, because the
+ * view of a name server has many roles and each role is a separate list for its
+ * clients. The guard of a role holds failed members back only while other
+ * members of the role work. When all have failed, they are shown as failed, and
+ * the floor (`traffic.ts`) keeps their traffic.
  */
 
 import type { Census } from "./census.ts";
@@ -37,7 +40,7 @@ import {
 export class Guards {
   readonly #census: Census;
   readonly #whole: Guard;
-  /** By role, as long as there is something to guard. */
+  /** The guards of the roles that have a hold or a recent loss. */
   readonly #roles = new Map<string, Guard>();
 
   constructor(census: Census) {
@@ -45,12 +48,15 @@ export class Guards {
     this.#whole = new Guard(census);
   }
 
-  /** When a hold ends by time, ms; `Infinity` if there is none. */
+  /** When the next hold times out; `Infinity` if none will. */
   get endMs(): number {
     return Math.min(...this.#all().map(({ endMs }) => endMs));
   }
 
-  /** Whether only a change of the members, or an operator, ends the present hold. */
+  /**
+   * Whether the whole view is held without a timeout, so that only a change of
+   * the members or an operator ends the hold.
+   */
   get isHeldWithoutEnd(): boolean {
     return this.#whole.held !== undefined && this.#whole.endMs === Infinity;
   }
@@ -59,7 +65,11 @@ export class Guards {
     for (const guard of this.#all()) guard.release(nowMs);
   }
 
-  /** Decides anew. @returns why losses are held back, if any are */
+  /**
+   * Starts, continues or ends the holds for the present state of the list.
+   *
+   * @returns why losses are held back, if any are
+   */
   evaluate(items: readonly ListItem[], nowMs: number): Held | undefined {
     this.#whole.evaluate(items, nowMs);
     for (const item of items) {
@@ -79,8 +89,8 @@ export class Guards {
   }
 
   /**
-   * Why a member that is lost is shown as it was; `undefined` if it is not. If several guards
-   * hold it, the one of its role says most.
+   * Why a lost member is still shown as it was; `undefined` if it is not held.
+   * The guard of its role is asked first, because its reason is more specific.
    */
   heldFor(item: ListItem, nowMs: number): Held | undefined {
     const guards = [this.#roles.get(roleOf(item)), this.#whole];
@@ -95,18 +105,26 @@ export class Guards {
 class Guard {
   readonly #census: Census;
   readonly #role: string | undefined;
-  /** Losses until then are accepted and no longer counted, ms. */
+  /** Losses up to this time have been accepted, and are no longer counted. */
   #acceptedMs = -Infinity;
   #hold: {
     readonly sinceMs: number;
     readonly held: Held;
-    /** Whether members come back that were lost shortly before. */
+    /**
+     * Whether failed checks caused the hold. Members whose checks failed
+     * shortly before it then come back.
+     */
     readonly isByCheck: boolean;
-    /** Whether it holds back failed members, and not only those whose checks fail. */
+    /**
+     * Whether it also holds back failed members, and not only members whose
+     * checks fail.
+     */
     readonly coversFailures: boolean;
   } | undefined;
 
-  /** @param role of its members; `undefined` for the whole view */
+  /**
+   * Makes the guard of one role, or of the whole view if `role` is `undefined`.
+   */
   constructor(census: Census, role?: string) {
     this.#census = census;
     this.#role = role;
@@ -127,7 +145,10 @@ class Guard {
       this.#acceptedMs <= nowMs - viewShrinkWindowMs;
   }
 
-  /** Since when losses count that are not older than `windowMs`, ms. */
+  /**
+   * The start of the window in which losses are counted. During a hold, the
+   * window ends where the hold began.
+   */
   #countFromMs(nowMs: number, windowMs: number): number {
     const untilMs = this.#hold?.sinceMs ?? nowMs;
     return Math.max(this.#acceptedMs, untilMs - windowMs);
@@ -148,7 +169,7 @@ class Guard {
         lostMs > this.#countFromMs(nowMs, viewShrinkWindowMs);
   }
 
-  /** Whether a member is lost, and neither have readers seen it nor was it accepted. */
+  /** Whether a member has a loss that was neither published nor accepted. */
   #isNew(item: ListItem): boolean {
     const { loss } = item.entry;
     return loss !== undefined && loss.atMs > this.#acceptedMs &&
@@ -164,7 +185,8 @@ class Guard {
     const { lost, live } = failing.length === 0
       ? { lost: 0, live: 0 }
       : this.#tally(items, nowMs);
-    // Members without a role cannot replace each other.
+    // Members without a role cannot replace each other, so their guard ignores
+    // failures.
     const coversFailures = isWhole || this.#role !== "" && live > 0;
     const covered = coversFailures ? failing : failing.filter(isLostByCheck);
     const newMs = covered.filter((item) => this.#isNew(item))
@@ -174,7 +196,7 @@ class Guard {
       );
     this.#hold = undefined;
     if (newMs === Infinity) return;
-    // Only the whole cluster tells whether this agent is cut off.
+    // Only the whole cluster shows whether this agent is cut off.
     const cluster = isWhole
       ? this.#census.losses(fromMs, nowMs)
       : { lost: 0, total: 0 };
@@ -182,7 +204,7 @@ class Guard {
     const hasLostAll = isAlone && cluster.total - cluster.lost <= 1;
     const areAllChecks = covered.every(isLostByCheck);
     const isEndless = isWhole && !areAllChecks && (live === 0 || hasLostAll);
-    // Another guard may have held the first of them back until now.
+    // Count from the first loss: another guard may have held it back until now.
     const startMs = before?.sinceMs ?? newMs;
     if (!isEndless && nowMs >= startMs + rules.viewHoldMs) {
       if (before !== undefined) this.release(nowMs);
@@ -212,7 +234,10 @@ class Guard {
     this.#hold = { sinceMs: startMs, held, isByCheck, coversFailures };
   }
 
-  /** Counts the members that take work and those lost lately. */
+  /**
+   * Counts the members that accept traffic, and those that were lost within the
+   * window.
+   */
   #tally(
     items: readonly ListItem[],
     nowMs: number,

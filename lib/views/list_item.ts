@@ -1,9 +1,11 @@
 /**
- * A member in a view: as it is, as readers see it, and whether they give it work.
+ * One member in a stable list: its real state, the state that readers see, and
+ * the rules that compare the two.
  *
- * A member says for itself whether it wants work (`acceptsTraffic`), but programs go by a stable
- * list. So one whose check fails may keep its traffic, because too many others fail with it, and
- * one that is healthy may have to wait, because it flapped (`census.ts`).
+ * A member's own state says whether it accepts traffic (`acceptsTraffic`), but
+ * programs follow the stable list. So a member whose check fails may keep its
+ * traffic, because too many others fail with it, and a healthy member may have
+ * to wait, because it has flapped (`census.ts`).
  */
 
 import type { MemberStatus } from "../serf/member/member.ts";
@@ -18,16 +20,17 @@ import type { Held, TrafficStatus } from "./published.ts";
 import { isKeptByFloor, type Traffic } from "./traffic.ts";
 
 export interface ListItem {
+  /** The real state of the member. */
   entry: CensusEntry;
-  /** As published; `undefined` before that. */
+  /** The member as it was last published; absent before that. */
   shown?: ViewMember;
-  /** When its present loss was published, ms. */
+  /** When its present loss was published. */
   lostMs?: number | undefined;
-  /** Whether it stays out because it flaps. */
+  /** Whether it is kept out because it flaps. */
   isKeptOut?: boolean;
 }
 
-/** Whether readers have yet to see that a member is lost. */
+/** Whether a member is lost, and readers have not seen that yet. */
 export function isFailing({ entry: { view, loss }, shown }: ListItem): boolean {
   return loss !== undefined && shown !== undefined &&
     acceptsLessTraffic(shown, view);
@@ -44,18 +47,23 @@ export function roleOf({ entry: { view } }: ListItem): string {
 
 const GONE: readonly MemberStatus[] = ["leaving", "left", "failed"];
 
-/** Whether readers must learn immediately how a member has changed. */
+/**
+ * Whether a member has left or stopped accepting traffic since it was
+ * published. Such a change is published without delay.
+ */
 export function hasDeparted({ entry: { view }, shown }: ListItem): boolean {
   return shown !== undefined && (acceptsLessTraffic(shown, view) ||
     GONE.includes(view.status) && view.status !== shown.status);
 }
 
 /**
- * Sets `isKeptOut` of all rows. If more than `percentMax` of the members of a role flap, none of
- * them stays out: whatever the reason is, a list of few members helps nobody.
+ * Sets `isKeptOut` on all items. If more than `percentMax` of the members of a
+ * role flap, none is kept out, because the few remaining members could not
+ * carry the load.
  *
- * @param forgivenMs losses until then do not count
- * @returns when the first of them may return, ms; `Infinity` if none waits for that
+ * @param forgivenMs losses up to this time do not count
+ * @returns when the first flapping member may return; `Infinity` if none is
+ *   waiting
  */
 export function keepFlappingOut(
   items: readonly ListItem[],
@@ -89,17 +97,19 @@ export function keepFlappingOut(
 function staysOut({ entry: { view, loss, flaps }, shown }: ListItem): boolean {
   if (flaps === undefined) return false;
   if (loss !== undefined) return true;
-  // If its last loss was held back, it has never left the list, and need not now.
+  // If its last loss was held back, the member never left the list, and need
+  // not leave it now.
   const isListed = shown !== undefined && acceptsLessTraffic(shown, flaps.lost);
   return acceptsLessTraffic(view, flaps.lost) && !isListed;
 }
 
 /**
- * Whether a member gets traffic, together with the reasons that only its view knows.
+ * Whether a member gets traffic, with the reasons that only its view knows.
  *
- * @param item the member in the list
- * @param traffic the decision about the member as the list shows it
- * @param held why the list has the member as it was before; `undefined` if it does not
+ * @param traffic the decision of `traffic.ts` about the member as the list
+ *   shows it
+ * @param held why the list shows the member as it was before a loss;
+ *   `undefined` if it does not
  */
 export function trafficStatusIn(
   { entry: { view, loss, flaps }, isKeptOut }: ListItem,

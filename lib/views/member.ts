@@ -1,12 +1,13 @@
 /**
- * A member as everything above the engine has it: views, plug-ins, HTTP and DNS.
+ * A member as views, plug-ins, HTTP and DNS see it.
  *
- * Besides what the engine knows, it has what the tags of the member say about a service:
+ * It adds to the engine's `Member` what the member's tags say about its
+ * service:
  *
  *     serf tags -set port=8080 -set weight=3
  *
- * Any member can announce any tags, and readers write these values into configuration
- * files. So a value of the wrong form counts as absent.
+ * Any member can announce any tags, and readers write these values into
+ * configuration files. So a malformed value counts as absent.
  */
 
 import { formatIp, parseIp } from "../kit/address.ts";
@@ -15,76 +16,110 @@ import type { Member, MemberStatus } from "../serf/member/member.ts";
 
 export interface ViewMember extends Member {
   readonly service: Service;
-  /** Wall clock: when the member got its status, as far as this agent knows. */
+  /**
+   * When the member got its status, on the wall clock, as far as this agent
+   * knows.
+   */
   readonly sinceMs: number;
-  /** Whether readers give it work, if that is not what it says itself; see `traffic.ts`. */
+  /**
+   * Whether readers give it traffic. It is set only if this differs from
+   * `acceptsTraffic`; see `traffic.ts`.
+   */
   readonly getsTraffic?: boolean;
   /**
-   * When this agent last saw it stop working, ms; only comparable with that of other members.
-   * Absent if it works, if it was never seen working, or if an operator has given it up. The floor
-   * of `traffic.ts` goes by this.
+   * When this agent last saw it stop working, on the monotonic clock. It is
+   * absent if the member works, was never seen working, or was given up by an
+   * operator. The floor in `traffic.ts` uses it to find the members that
+   * stopped last.
    */
   readonly stoppedMs?: number | undefined;
-  /** Whether it is alive, but its machine answers nobody; see `lib/swim/unreachable.ts`. */
+  /**
+   * Set if it is alive, but its machine answers no member; see
+   * `lib/swim/unreachable.ts`.
+   */
   readonly isUnreachable?: true;
-  /** Whether its loss is held back: all else is as it was before. */
+  /**
+   * Set if its loss is held back. The other fields then show the member as it
+   * was before the loss.
+   */
   readonly isHeld?: true;
   /**
-   * Why it is shown as it was when it was lost, and not as it is, for people: "failed 3 times
-   * within 10 min, and stays out until it has been healthy for 1 min".
+   * Set if it flaps, and is therefore shown as it was when it was lost. The
+   * text is for people: "failed 3 times within 10 min, and stays out until it
+   * has been healthy for 1 min".
    */
   readonly flapping?: string;
 }
 
 /** What a member says about its service, in its tags. */
 export interface Service {
-  /** The tag `addr`, or else the gossip address. An IP address is in its usual form. */
+  /**
+   * The tag `addr`, or else the gossip address. An IP address is in its
+   * canonical form.
+   */
   readonly address: string;
   readonly port: number | undefined;
   readonly ports: ReadonlyMap<string, number>;
   /** The tag `weight`; 1 if absent. */
   readonly weight: number;
-  /** The tag `slot`: a place that a replacement can take over. */
+  /**
+   * The tag `slot`: a position in a list that a replacement member can take
+   * over.
+   */
   readonly slot: string | undefined;
   /** The tag `backup=yes`. */
   readonly isBackup: boolean;
-  /** The tag `drain=yes`: no new work, please. */
+  /** The tag `drain=yes`: the member wants no new traffic. */
   readonly isDraining: boolean;
-  /** The tags `check` under "" and `check.NAME` by name; read them with `healthOf`. */
+  /**
+   * The tag `check` under the key "", and each `check.NAME` under NAME. Read
+   * them with `healthOf`.
+   */
   readonly checks: ReadonlyMap<string, Health>;
 }
 
-/** What a member says of its own checks. */
+/** The state of a member's health checks. */
 export interface Health {
-  /** `critical`: no work, please. `warning` is only shown. */
+  /** A `critical` member wants no traffic. A `warning` is only shown. */
   readonly state: "healthy" | "warning" | "critical";
-  /** The checks in that state. The last one is `MORE_CHECKS` if there was no room for all. */
+  /**
+   * The names of the checks in that state. The last is `MORE_CHECKS` if not all
+   * names fit into the tag.
+   */
   readonly checks: readonly string[];
 }
 
-/** The tag that says what a member is for. Members with the same one can replace each other. */
+/**
+ * The tag that says what a member is for. Members with the same role can
+ * replace each other.
+ */
 export const ROLE_TAG = "role";
 export const DRAIN_TAG = "drain";
 /**
- * The tag that tells of failing checks, such as `critical:web+db`; absent while all is healthy.
- * With a dot and the name of a `port.NAME` behind it, it is about that service only.
+ * The tag that reports failing checks, such as `critical:web+db`. It is absent
+ * while all checks pass. A tag `check.NAME` is only about the service at
+ * `port.NAME`.
  */
 export const CHECK_TAG = "check";
-/** Stands for the checks that have no room in the tag. */
+/** Stands for the checks whose names do not fit into the tag. */
 export const MORE_CHECKS = "more";
-/** Names of checks with "+" between them. */
+/** Matches names of checks that are joined with "+". */
 const CHECK_NAMES = /^[\w.-]{1,32}(?:\+[\w.-]{1,32})*$/;
-/** Longest list of such names, in characters. */
+/** The most characters in the list of names in a tag. */
 export const CHECK_NAMES_MAX = 64;
 const HEALTHY: Health = { state: "healthy", checks: [] };
 const UNREACHABLE: Health = { state: "critical", checks: ["unreachable"] };
 const NO_CHECKS: ReadonlyMap<string, Health> = new Map();
 const NAMED_CHECK = `${CHECK_TAG}.`;
 const NAMED_PORT = "port.";
-/** Most members have none, and a map for each takes memory. */
+/** Most members have no named ports, and share this map to save memory. */
 const NO_PORTS: ReadonlyMap<string, number> = new Map();
 
-/** @param isUnreachable counts only for a member that is alive */
+/**
+ * Makes a `ViewMember` by parsing the service tags of a member.
+ *
+ * @param isUnreachable is ignored unless the member is alive
+ */
 export function viewMember(
   member: Member,
   sinceMs: number,
@@ -96,7 +131,10 @@ export function viewMember(
     : view;
 }
 
-/** A member in a list that an agent has sent or stored, without the versions of its protocols. */
+/**
+ * A member from a list that an agent has sent or stored, which lacks the
+ * protocol versions.
+ */
 export interface ListedMember {
   readonly name: string;
   readonly addr: Uint8Array;
@@ -127,7 +165,10 @@ export function roleOfMember({ tags }: Pick<Member, "tags">): string {
   return tags.get(ROLE_TAG) ?? "";
 }
 
-/** A member as it was while it worked: alive, reachable, and without failing checks. */
+/**
+ * A copy of a member as if it were working: alive, reachable and without
+ * failing checks.
+ */
 export function asWorking(
   { isUnreachable: _, ...member }: ViewMember,
 ): ViewMember {
@@ -156,7 +197,10 @@ function serviceOf({ ip, tags }: Member): Service {
   };
 }
 
-/** Whether a tag tells of checks. Such tags come and go, so nobody should be restarted for them. */
+/**
+ * Whether a tag reports checks. These tags change often, so they should not
+ * cause restarts of other programs.
+ */
 export function isCheckTag(tag: string): boolean {
   return tag === CHECK_TAG ||
     tag.startsWith(NAMED_CHECK) && tag.length > NAMED_CHECK.length;
@@ -173,7 +217,7 @@ function checksIn(
   return checks.size === 0 ? NO_CHECKS : checks;
 }
 
-/** Reads a value of the tag `check`; `undefined` if it has another form. */
+/** Parses a value of the tag `check`; `undefined` if it is malformed. */
 function readHealth(value: string): Health | undefined {
   const [, state, names = ""] = /^(warning|critical):(.+)$/s.exec(value) ?? [];
   if (names.length > CHECK_NAMES_MAX || !CHECK_NAMES.test(names)) {
@@ -183,20 +227,21 @@ function readHealth(value: string): Health | undefined {
 }
 
 /**
- * How a member is, or one of its services. An unreachable member has the critical check
- * `unreachable`: programs that users have written already know what to do with a critical check.
+ * The health of a member or of one of its services. An unreachable member gets
+ * the critical check `unreachable`, because existing programs already know what
+ * to do with a critical check.
  *
- * @param name of a `port.NAME`; "" for the member
+ * @param name the NAME of a `port.NAME`; "" for the member as a whole
  */
 export function healthOf(member: ViewMember, name = ""): Health {
   return member.isUnreachable ? UNREACHABLE : ownHealthOf(member, name);
 }
 
 /**
- * How a member is by its own checks, or one of its services: the worse of what it says of
- * itself and of that service.
+ * The health of a service by the member's own checks, ignoring reachability:
+ * the worse of the checks of the whole member and those of that service.
  *
- * @param name of a `port.NAME`; "" for the member
+ * @param name the NAME of a `port.NAME`; "" for the member as a whole
  */
 export function ownHealthOf({ service }: ViewMember, name = ""): Health {
   const whole = service.checks.get("") ?? HEALTHY;
@@ -204,7 +249,10 @@ export function ownHealthOf({ service }: ViewMember, name = ""): Health {
   return own === undefined || whole.state === "critical" ? whole : own;
 }
 
-/** Other programs show `FD00::0:2` as `fd00::2`, and readers compare. */
+/**
+ * Normalizes an IP address. Other programs show `FD00::0:2` as `fd00::2`, and
+ * plug-ins compare the two texts.
+ */
 function usualForm(address: string): string {
   const ip = parseIp(address);
   return ip === undefined ? address : formatIp(ip);
@@ -215,10 +263,11 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
 }
 
 /**
- * Whether a member takes new work: it is alive and reachable, does not drain, and no check of it is
- * critical. Views use this to tell losses. Whether the member gets traffic is decided in `traffic.ts`.
+ * Whether a member is ready for new traffic: it is alive, reachable and not
+ * draining, and has no critical check. Views use this to detect losses. Whether
+ * the member really gets traffic is decided in `traffic.ts`.
  *
- * @param name of a `port.NAME`, for the work of that service; "" for that of the member
+ * @param name the NAME of a `port.NAME`; "" for the member as a whole
  */
 export function acceptsTraffic(member: ViewMember, name = ""): boolean {
   const { status, service: { isDraining, checks } } = member;

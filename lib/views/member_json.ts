@@ -1,6 +1,7 @@
 /**
- * Members in JSON, the same over HTTP, for plug-ins and in the library. Clients of earlier
- * releases read it.
+ * The JSON form of members, which the HTTP port, plug-ins and the library
+ * share. Clients of earlier releases read it, so its fields must keep their
+ * names.
  */
 
 import type { Member, MemberStatus } from "../serf/member/member.ts";
@@ -21,51 +22,68 @@ export interface HttpService {
   readonly slot?: string;
   /** Whether the member has the tag `backup=yes`. */
   readonly backup: boolean;
-  /** Whether the member has the tag `drain=yes`, and wants no new work. */
+  /** Whether the member has the tag `drain=yes`, and wants no new traffic. */
   readonly drain: boolean;
-  /** What the member says of its checks; absent if all are healthy. `critical`: no work, please. */
+  /**
+   * The state of the member's checks; absent if all pass. A `critical` member
+   * wants no traffic.
+   */
   readonly health?: "warning" | "critical";
-  /** The checks that say so; the last one is `more` if there are others. */
+  /**
+   * The names of the checks in that state. The last is `more` if the list is
+   * incomplete.
+   */
   readonly checks?: readonly string[];
-  /** The same for services with a port of their own, by name, as far as it differs. */
+  /**
+   * The state of each service with a `port.NAME`, if it differs from `health`.
+   */
   readonly port_health?: Readonly<Record<string, "warning" | "critical">>;
 }
 
 /** A member in a list that is safe to act on. */
 export interface HttpMember {
-  /** Unique in the cluster. */
+  /** The member's name, which is unique in the cluster. */
   readonly name: string;
-  /** IP address for gossip. */
+  /** The IP address for gossip. */
   readonly addr: string;
-  /** Port for gossip. */
+  /** The port for gossip. */
   readonly port: number;
-  /** As the agent sees it. */
+  /** The status as this agent sees it. */
   readonly status: MemberStatus;
   /** The member's tags. */
   readonly tags: Readonly<Record<string, string>>;
-  /** Version of the Serf protocol. */
+  /** The version of the Serf protocol. */
   readonly protocol: number;
-  /** When it got this status, as far as the agent knows; as in ISO 8601. */
+  /** When it got this status, as far as the agent knows, in ISO 8601. */
   readonly since: string;
-  /** Estimated round trip time from the agent, ms; not in `watchMembers`. */
+  /** The estimated round-trip time from the agent; absent in `watchMembers`. */
   readonly rtt_ms?: number;
   /** What its tags say about its service. */
   readonly service: HttpService;
-  /** Whether programs that follow the list give it new work; only over HTTP. */
+  /**
+   * Whether programs that follow the list give it new traffic; present only
+   * over HTTP.
+   */
   readonly gets_work?: boolean;
   /** Present if it is alive, but its machine answers nobody. `service.health` is then `critical`. */
   readonly unreachable?: boolean;
-  /** Why it is shown as it was when it failed, though it may be back; absent if it is not. */
+  /** Why it is kept out although it may be back; absent unless it flaps. */
   readonly flapping?: string;
 }
 
 /** Why an agent shows an older list of members. */
 export interface HttpHeld {
-  /** Too many failed; the agent itself is cut off; it has not found the cluster yet. */
+  /**
+   * `shrink`: too many members failed together. `alone`: the agent itself may
+   * be cut off. `cold`: the agent has not found the cluster yet.
+   */
   readonly by: "shrink" | "alone" | "cold";
-  /** Since when, as in ISO 8601. */
+  /** When the hold began, in ISO 8601. */
   readonly since: string;
-  /** Until when at the latest; absent if only a recovery or a person ends it. */
+  /**
+   * When it ends at the latest; absent if only a recovery or an operator ends
+   * it.
+   */
   readonly until?: string;
   /** The reason, for people. */
   readonly text: string;
@@ -73,17 +91,22 @@ export interface HttpHeld {
 
 /** The members that match, at one moment. */
 export interface HttpMemberList {
-  /** Changes with the list. */
+  /** A value that changes whenever the list changes. */
   readonly index: string;
   /** Why `members` is an older list; `null` if it is current. */
   readonly held: HttpHeld | null;
-  /** For programs that act on the list. Sorted by name. */
+  /** The stabilised list for programs to act on, sorted by name. */
   readonly members: readonly HttpMember[];
-  /** Only if `members` differs: the members as they are now. Not in `watchMembers`. */
+  /**
+   * The members as they are now; present only if they differ from `members`,
+   * and never in `watchMembers`.
+   */
   readonly current?: readonly HttpMember[];
 }
 
-/** A member in an event, where nothing more is known about it. */
+/**
+ * The JSON of a member in an event, without the fields that only a view knows.
+ */
 export function eventMemberJson(
   member: Member,
 ): Omit<
@@ -146,8 +169,8 @@ export function heldJson(held: Held | undefined): HttpHeld | null {
 }
 
 /**
- * In UTC, to the millisecond, for years of four digits. The first call of `toISOString`,
- * which does the same, costs an agent 1.5 MB of memory.
+ * Formats a time as `toISOString` does, for years of four digits. We avoid that
+ * method because its first call costs an agent 1.5 MB of memory.
  */
 export function timeText(ms: number): string {
   const at = new Date(ms);

@@ -1,4 +1,4 @@
-/** Metrics of views. They exist once a view was opened. */
+/** The metrics of views. They appear when the first view is opened. */
 
 import { counter, gauge, MetricSet } from "../kit/metrics.ts";
 

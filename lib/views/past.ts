@@ -1,9 +1,10 @@
 /**
- * Tells a view engine what has happened before the first view was opened.
+ * Replays into a view engine what happened before the first view was opened.
  *
- * Most agents have no views until somebody looks, often because of an incident. What they see
- * then must be what others see who have followed the cluster: a list that is held stays held,
- * a member that flaps stays out, and the last servers of a list keep their traffic.
+ * Most agents have no views until somebody asks for one, often because of an
+ * incident. That view must agree with the views that were open all along: a
+ * held list is held, a flapping member stays out, and the last servers of a
+ * list keep their traffic.
  */
 
 import type { MemberEvent } from "../serf/event.ts";
@@ -18,13 +19,17 @@ import {
 } from "./member.ts";
 
 export interface PastEvent extends MemberEvent {
-  /** On the clock of the caller, never before that of the event before. */
+  /**
+   * When it happened, on the caller's clock. It is never earlier than the
+   * previous event.
+   */
   readonly atMs: number;
 }
 
 /**
- * Call before the engine gets the present members for the first time. If no member has
- * stopped working, it does nothing.
+ * Replays the events about members that have stopped working; without any, it
+ * does nothing. Call it before the engine gets the present members for the
+ * first time.
  */
 export function replayPast(
   engine: ViewEngine,
@@ -51,7 +56,7 @@ export function replayPast(
     for (const member of members) {
       if (before.has(member.name)) continue;
       const isNew = type === "member-join";
-      // As far as we know, it has worked until the first event about it.
+      // We assume that the member was working before the first event about it.
       before.set(member.name, isNew ? member : asWorking(member));
     }
   }

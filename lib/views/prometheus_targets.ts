@@ -1,8 +1,9 @@
 /**
- * The members as targets of Prometheus (`http_sd`).
+ * Converts members into targets for Prometheus (`http_sd`).
  *
- * Failed members stay, so that an alarm on `up == 0` sees them, and so do those whose checks
- * are critical: their metrics tell why. Left ones go.
+ * Failed members stay in the list, so that an alert on `up == 0` sees them. So
+ * do members with critical checks, whose metrics may show the reason. Members
+ * that have left are removed.
  *
  * Source: Prometheus, "HTTP Service Discovery".
  */
@@ -17,8 +18,10 @@ export interface PrometheusTarget {
 }
 
 /**
- * @param port a number, or the name of a `port.NAME` tag; `undefined` for the tag `port`.
- * Members without such a tag are left out
+ * Returns a target for each member that has the port.
+ *
+ * @param port a number, the NAME of a tag `port.NAME`, or `undefined` for the
+ *   tag `port`
  */
 export function targetsOf(
   members: readonly ViewMember[],

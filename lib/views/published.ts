@@ -1,49 +1,60 @@
 /**
- * A view: the members that match a selection, stabilised for readers that act
- * on the list, such as proxies, name servers and dashboards. These are the types
- * that readers see.
+ * The types that the readers of a view see.
+ *
+ * A view is the list of members that match a selection, stabilised for readers
+ * that act on it, such as proxies, name servers and dashboards.
  */
 
 import type { Selection } from "../kit/selection.ts";
 import type { ViewMember } from "./member.ts";
 import type { Obstacle } from "./traffic.ts";
 
+/** Why a view does not follow the members at present. */
 export interface Held {
   /**
-   * `shrink`: too many members of this view failed together. `alone`: this agent
-   * lost most members of the cluster. `cold`: it has not met the cluster since it
-   * started; `members` is empty and means nothing, so keep the list that you have.
+   * - `shrink`: too many members of this view failed together.
+   * - `alone`: this agent has lost most members of the cluster.
+   * - `cold`: the agent has not met the cluster since it started. `members` is
+   *   empty and means nothing, so readers should keep the list that they have.
    */
   readonly by: "shrink" | "alone" | "cold";
-  /** Wall clock. */
+  /** When the hold began, on the wall clock. */
   readonly sinceMs: number;
-  /** Wall clock; undefined: until the members recover or the view is released. */
+  /**
+   * When it times out, on the wall clock; `undefined` if only a recovery or a
+   * release ends it.
+   */
   readonly untilMs: number | undefined;
-  /** For people, as it is now: "6 of 9 members failed within 30 s". */
+  /**
+   * The present reason for people, such as "6 of 9 members failed within 30 s".
+   */
   readonly text: string;
 }
 
+/** The immutable state of a view at one moment. */
 export interface Published {
   /**
    * "EPOCH-N". N starts at 1 and counts the changes of this selection only.
    * EPOCH differs after each restart of the agent, so an index never repeats.
    */
   readonly index: string;
-  /** For programs that act on the list. Sorted by name. */
+  /** The stabilised list for programs to act on, sorted by name. */
   readonly members: readonly ViewMember[];
   /**
-   * For people: the members as this agent knows them now, whatever is held back. The same
-   * array as `members` unless the list is held, or keeps members out that flap.
+   * The members as this agent knows them now, for people. This is the same
+   * array as `members` unless the list is held or keeps flapping members out.
    */
   readonly current: readonly ViewMember[];
   /**
-   * The members that the floor keeps (`traffic.ts`) if the whole view is one list of servers,
-   * also those that a selection of live members leaves out of `members`.
+   * The members that the floor (`traffic.ts`) keeps if the whole view is one
+   * list of servers. They are here even if a selection by status leaves them
+   * out of `members`.
    */
   readonly lastServers: readonly ViewMember[];
   /**
-   * Members that the node no longer knows, and that are not in `members`. Readers that make
-   * several lists from one view add them, because the floor of such a list may need them.
+   * Members that the node no longer knows and that are not in `members`. A
+   * reader that makes several lists from one view adds them, because one of
+   * those lists may need them as its last servers.
    */
   readonly forgotten: readonly ViewMember[];
   readonly held: Held | undefined;
@@ -76,24 +87,39 @@ export function byName(a: ViewMember, b: ViewMember): number {
 
 /** A reader that makes one list of servers from its view. */
 export interface ListReader {
-  /** Its option `port`, see `offerAt`; `undefined` if it passes on only addresses. */
+  /**
+   * The reader's option `port` (see `offerAt`); `undefined` if it passes on
+   * only addresses.
+   */
   readonly port: string | undefined;
 }
 
-/** Whether those who follow a list give a member work; `traffic.ts` decides it. */
+/**
+ * Whether the readers of a list give a member traffic, and why; `traffic.ts`
+ * decides it.
+ */
 export interface TrafficStatus {
   readonly getsTraffic: boolean;
-  /** What speaks against it; absent if nothing does. */
+  /** The reason against giving it traffic; absent if there is none. */
   readonly obstacle?: Obstacle | "flapping" | "standby";
-  /** Whether this agent has never seen it work, so that others may still hold their lists. */
+  /**
+   * Set if its check was already failing when this agent first saw it. Agents
+   * that saw it working may still hold their lists.
+   */
   readonly isUnseen?: true;
-  /** Why it gets traffic in spite of that. */
+  /** The hold that keeps its traffic in spite of the obstacle. */
   readonly held?: Held;
-  /** Whether it gets traffic only because the list would have no server otherwise. */
+  /**
+   * Set if it gets traffic only because the list would otherwise have no
+   * server.
+   */
   readonly isLastServer?: true;
-  /** Why it stays out for longer than its trouble lasts, such as `failed 3 times within 10 min`. */
+  /**
+   * Why it stays out after it has recovered, such as `failed 3 times within 10
+   * min`.
+   */
   readonly flapping?: string;
-  /** Wall clock: when it comes back if it stays well. */
+  /** When a flapping member returns if it stays healthy, on the wall clock. */
   readonly returnsMs?: number;
 }
 
@@ -102,34 +128,38 @@ export interface LiveView {
   /**
    * Calls the listener after each change.
    *
-   * @returns ends the subscription
+   * @returns a function that ends the subscription
    */
   subscribe(listener: (published: Published) => void): () => void;
   /**
-   * Whether a member gets traffic; `undefined` if it is not selected.
+   * Whether a member gets traffic; `undefined` if it is not in the selection.
    *
-   * @param reader without one, each role counts as a list of its own
+   * @param reader if absent, each role counts as a separate list
    */
   trafficStatusOf(name: string, reader?: ListReader): TrafficStatus | undefined;
   /**
-   * Publishes all members as they are: ends a hold, lets members in that flap, and gives up the
-   * members that the floor keeps. The last of these applies to all views of the agent.
+   * Publishes all members as they are: ends a hold, lets flapping members in,
+   * and gives up the last servers that the floor keeps. Giving them up affects
+   * all views of the agent.
    */
   release(): void;
   close(): void;
 }
 
 export interface OpenOptions {
-  /** Whether a status that no member can have gives an empty list, instead of an error. */
+  /**
+   * Whether a status that no member can have gives an empty list instead of an
+   * error.
+   */
   readonly takesAnyStatus?: boolean;
 }
 
 /** Where readers get their views. The agent has it as `agent.views`. */
 export interface ViewSource {
   /**
-   * Equal selections share one view.
+   * Opens a view. Equal selections share one view.
    *
-   * @throws {SyntaxError} when an expression is malformed or too large
+   * @throws {SyntaxError} if an expression is malformed or too large
    */
   open(selection: Selection, options?: OpenOptions): Promise<LiveView>;
 }

@@ -1,14 +1,17 @@
 /**
- * The members that an agent has seen working, in a file beside its snapshot.
+ * Stores the members that an agent has seen working, in a file beside its
+ * snapshot.
  *
- * An agent that restarts learns only of live members. If the servers of a list restart at the
- * same time, as in an upgrade of all machines, it would publish the list without any. With this
- * file, the floor (`traffic.ts`) still has them. Only agents that have views write it.
+ * A restarted agent learns only of live members. If the servers of a list
+ * restart at the same time, as in an upgrade of all machines, it would publish
+ * an empty list. With this file, the floor (`traffic.ts`) still has them. Only
+ * agents that have views write it.
  *
  *     {"members": [{"name": "web1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "web"]],
  *                   "stopped": 1767225600000}], "saved": 1767225660000, "format": 1, ...}
  *
- * Times are ms of the wall clock. A member without `stopped` was working.
+ * Times are milliseconds of the wall clock. A member without `stopped` was
+ * working when the file was written.
  */
 
 import { parseIp } from "../kit/address.ts";
@@ -26,9 +29,12 @@ import {
   viewMemberOf,
 } from "./member.ts";
 
-/** Time from a change until the file is written, ms. Changes come in bursts. */
+/**
+ * The delay from a change until the file is written, so that a burst of changes
+ * causes one write.
+ */
 const SAVE_AFTER_MS = 2_000;
-/** Time until the next attempt if the file could not be written, ms. */
+/** The wait before the next attempt if the file could not be written. */
 const RETRY_AFTER_MS = 30_000;
 
 interface StoredMember {
@@ -41,9 +47,9 @@ interface StoredMember {
 
 export interface ServersMemoryOptions {
   readonly path: string;
-  /** All members that the views know, forgotten ones included. */
+  /** Returns all members that the views know, including forgotten ones. */
   members(): readonly ViewMember[];
-  /** The wall clock at an instant of the monotonic clock. */
+  /** Converts an instant of the monotonic clock to the wall clock. */
   wallMs(nowMs: number): number;
   warn(text: string): void;
 }
@@ -54,7 +60,10 @@ export class ServersMemory {
   #isWaiting = false;
   #isClosed = false;
   #saving = Promise.resolve();
-  /** The members in the file, as JSON. */
+  /**
+   * The JSON of the members in the file, kept to skip writes that change
+   * nothing.
+   */
   #saved: string | undefined;
   #hasFailed = false;
 
@@ -63,9 +72,11 @@ export class ServersMemory {
   }
 
   /**
-   * Reads the members of the last run, as members that have left.
+   * Reads the members of the previous run, and gives them the status `left`. An
+   * unreadable file causes a warning and an empty result.
    *
-   * @param startedMs when this run began, which counts as the end of the last one
+   * @param startedMs when this run began; the time between the runs is not
+   *   counted
    */
   async read(startedMs: number): Promise<readonly ViewMember[]> {
     const { path, wallMs, warn } = this.#options;
@@ -78,14 +89,14 @@ export class ServersMemory {
     }
   }
 
-  /** Call it after members have changed. */
+  /** Schedules a write. Call it after members have changed. */
   saveSoon(afterMs = SAVE_AFTER_MS): void {
     if (this.#isWaiting || this.#isClosed) return;
     this.#isWaiting = true;
     this.#wakeUp.set(monotonicMs() + afterMs);
   }
 
-  /** Writes what has changed. Never rejects. */
+  /** Writes any pending change. It never rejects. */
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#wakeUp.set();
@@ -124,7 +135,10 @@ export class ServersMemory {
   }
 }
 
-/** The members that work or have worked. In a large cluster, each role gets an equal share. */
+/**
+ * Chooses the members to store: those that work or have worked. If there are
+ * too many, each role gets an equal share, the most recently working first.
+ */
 function storedOf(
   members: readonly ViewMember[],
   wallMs: (nowMs: number) => number,
@@ -147,7 +161,7 @@ function storedOf(
     }));
 }
 
-/** @returns `undefined` if the text is damaged */
+/** Parses the file; `undefined` if it is damaged. */
 function decodeServers(
   text: string,
   startedMs: number,

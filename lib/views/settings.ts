@@ -1,4 +1,6 @@
-/** When views follow the cluster, and when they wait. */
+/**
+ * The settings that decide when views follow the cluster and when they wait.
+ */
 
 import type { SettingRow, ValuesOf } from "../kit/setting.ts";
 

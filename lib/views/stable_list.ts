@@ -1,10 +1,10 @@
 /**
- * The list of one view, stabilised.
+ * The stabilised list of one view.
  *
  * Programs act on this list: they route requests, write configuration files and
- * raise alarms. A list that is wrong for a moment makes them do harm, and the usual
- * reason for a wrong list is that the agent itself was cut off, or has just
- * started. So the list does not always follow the members:
+ * raise alarms. A list that is wrong for a moment makes them do harm, and the
+ * usual reason for a wrong list is that the agent itself was cut off, or has
+ * just started. So the list does not always follow the members:
  *
  *                 the cluster was met              too many members are lost
  *        cold ───────────────────────────▶ open ───────────────────────────▶ held
@@ -13,49 +13,54 @@
  *            `hold` passed, or released         enough of them return,
  *                                               `hold` passed, or released
  *
- * Time alone ends neither state if nothing would be left: a list stays cold while the agent has
- * met no other member, and held while no member of it works or the agent has lost all others.
- *
- * - **cold**: the agent has started and not met the cluster. The list is empty and
- *   says so.
+ * - **cold**: the agent has started and has not met the cluster. The list is
+ *   empty and says so.
  * - **open**: all changes are published.
- * - **held**: losses are held back, so these members stay as they were. All other
- *   changes are published.
+ * - **held**: losses are held back, so the lost members are shown as they were.
+ *   All other changes are published.
  *
- * People who look at the cluster need the opposite: what is known now, above all in an
- * incident. So a list that is cold or held has the members as they are beside it.
+ * Neither cold nor held times out if that would leave an empty list. A list
+ * stays cold while the agent has met no other member. It stays held while none
+ * of its members works, or while the agent has lost all other members.
+ *
+ * People who look at the cluster need the real state, above all in an incident.
+ * So the list also publishes `current`, which is never held back.
  *
  * How soon a change is published, with the names of the settings `views.*`:
  *
- * | Change                                      | Published                         |
- * | ------------------------------------------- | --------------------------------- |
- * | leaves, drains, is forgotten or deselected  | immediately                       |
- * | is lost: fails, is unreachable or critical  | immediately, unless held back     |
- * | joins, returns, has new tags or address     | after a quiet moment, `wait_min`, |
- * |                                             | but after `wait_max` at most      |
- * | returns, but flaps (`census.ts`)            | when it has been healthy for a while |
+ * | Change                                      | Published                          |
+ * | ------------------------------------------- | ---------------------------------- |
+ * | leaves, drains, is forgotten or deselected  | immediately                        |
+ * | is lost: fails, is unreachable or critical  | immediately, unless held back      |
+ * | joins, returns, has new tags or address     | after `wait_min` without a change, |
+ * |                                             | but after `wait_max` at most       |
+ * | returns, but flaps (`census.ts`)            | after it has stayed healthy        |
  *
- * Too many members are lost if a share is exceeded. Members that leave or drain count
- * nowhere.
+ * Too many members are lost if one of two shares exceeds its limit
+ * (`guard.ts`). Members that leave or drain count in neither.
  *
  *     shrink:  losses of this view within `shrink_window`
- *              / (those + members of this view that take work);
- *              also among the members of each role
- *     alone:   failures of all members of the cluster, within `hold`
+ *              / (these losses + members of this view that accept traffic);
+ *              also computed within each role
+ *     alone:   members of the cluster that failed within `hold`
+ *              / (these failures + live members of the cluster)
  *
- * The first guard sees a group of members vanish. The second one also sees the slow
- * case: an agent without any contact finds the others dead one by one, for minutes.
+ * The first share detects a group of members that vanishes at once. The second
+ * also detects the slow case: an agent that is cut off declares the others dead
+ * one by one, over minutes.
  *
- * What follows from these rules:
+ * These rules give two guarantees:
  *
- * 1. When losses are published, all but `shrink_percent` of the members that
- *    were live in any list of the last `shrink_window` are still live, not
- *    counting those that left or drained.
- * 2. A loss is published at most `hold` after it was noticed, unless nothing
- *    would be left. This may break rule 1. The members that are left are then the new whole.
+ * 1. When losses are published, at most `shrink_percent` of the members that
+ *    were live in any list of the last `shrink_window` are lost. Members that
+ *    left or drained are not counted.
+ * 2. A loss is published at most `hold` after it was noticed, unless the list
+ *    would be empty. This overrides rule 1, whose percentage then counts from
+ *    the remaining members.
  *
- * So in a cut, an agent on the larger side publishes the failures of the others, and one on the
- * smaller side the first half at most. `traffic.ts` decides who of them gets traffic.
+ * So in a network partition, an agent on the larger side publishes the failures
+ * of the others, and an agent on the smaller side publishes at most the first
+ * half. `traffic.ts` decides which listed members get traffic.
  */
 
 import { defined } from "../kit/assert.ts";
@@ -93,7 +98,10 @@ export class StableList {
   readonly #selector: Selector;
   readonly #epoch: string;
   readonly #items = new Map<string, ListItem>();
-  /** The forgotten members of the census at the last look, and those that are selected. */
+  /**
+   * A cache: the census's forgotten members when we last read them, and the
+   * selected ones among them.
+   */
   #forgotten: Record<"all" | "selected", readonly ViewMember[]> = {
     all: [],
     selected: [],
@@ -102,15 +110,15 @@ export class StableList {
   readonly #guards: Guards;
   #published: Published;
   #version = 1;
-  /** The first change that is not published yet, ms. */
+  /** When the oldest unpublished change happened. */
   #changedMs: number | undefined;
   #dueMs = Infinity;
-  /** When a member that flaps may return, ms. */
+  /** When the next flapping member may return. */
   #returnMs = Infinity;
-  /** When the list was last released, ms. Members that flapped until then are forgiven. */
+  /** When the list was last released. Flaps up to that time no longer count. */
   #releasedMs = -Infinity;
 
-  /** @param census already up to date */
+  /** Builds the list from a census that is already up to date. */
   constructor(
     census: Census,
     selector: Selector,
@@ -141,7 +149,7 @@ export class StableList {
     return this.#published;
   }
 
-  /** As `LiveView.trafficStatusOf`. */
+  /** Implements `LiveView.trafficStatusOf`. */
   trafficStatusOf(
     name: string,
     nowMs: number,
@@ -166,13 +174,19 @@ export class StableList {
     );
   }
 
-  /** The names of the selected members that the floor of some list may keep. */
+  /**
+   * The names of the selected members that have stopped working, and so could
+   * be kept as last servers.
+   */
   get stoppedNames(): string[] {
     return this.#all().filter(({ stoppedMs }) => stoppedMs !== undefined)
       .map(({ name }) => name);
   }
 
-  /** The selected members as readers see them, in any status, and then the forgotten ones. */
+  /**
+   * The selected members in any status as readers see them, in the order of
+   * `#items`, followed by the forgotten members.
+   */
   #all(): ViewMember[] {
     const { forgotten } = this.#census;
     if (this.#forgotten.all !== forgotten) {
@@ -184,7 +198,9 @@ export class StableList {
     ).concat(this.#forgotten.selected);
   }
 
-  /** When `handleTimeout` has work, ms; `Infinity` if nothing is pending. */
+  /**
+   * When `handleTimeout` must be called next; `Infinity` if nothing is pending.
+   */
   get nextDeadlineMs(): number {
     return Math.min(this.#dueMs, this.#returnMs, this.#guards.endMs);
   }
@@ -193,15 +209,20 @@ export class StableList {
     if (nowMs >= this.nextDeadlineMs) this.#publish(nowMs);
   }
 
-  /** Takes changes of the census, also of members that are not selected. */
+  /**
+   * Applies changes of the census. They may include members outside of the
+   * selection.
+   */
   update(changes: readonly CensusChange[], nowMs: number): void {
-    // Members outside of the selection can end a hold, and can replace forgotten ones.
+    // Even a member outside of the selection can end a hold, or displace a
+    // forgotten member.
     let hasChanged = this.#guards.isHeldWithoutEnd ||
       this.#forgotten.all !== this.#census.forgotten;
     let isUrgent = false;
     for (const [name, entry, hasNewTags] of changes) {
       const item = this.#items.get(name);
-      // Comparing again is too much work when hundreds fail, and views are many.
+      // Match the selection again only if tags changed: with many views and
+      // hundreds of failures, matching is expensive.
       const isSelected = entry !== undefined &&
         (hasNewTags ? this.#selects(entry) : item !== undefined);
       if (isSelected) {
@@ -228,8 +249,8 @@ export class StableList {
   }
 
   /**
-   * Publishes the members as they are. Losses that were held back are then accepted, and
-   * members that flap are forgiven.
+   * Publishes the members as they are. Losses that were held back are accepted,
+   * and flapping members are let in.
    */
   release(nowMs: number): void {
     const { held } = this.#published;
@@ -245,8 +266,8 @@ export class StableList {
   }
 
   /**
-   * Repeats the losses of the last `viewHoldMs`, so that a view opened during an
-   * incident shows what it would show if it had been open before.
+   * Replays the losses of the last `viewHoldMs`, so that a view opened during
+   * an incident shows what it would show if it had been open before.
    */
   #replay(nowMs: number): void {
     const { entries, rules: { viewHoldMs } } = this.#census;
@@ -292,7 +313,8 @@ export class StableList {
     const held = this.#cold ?? this.#update(items, nowMs);
     const last = this.#published;
     const lists = this.#listsOf(items);
-    // A list that is as before stays the same array, so that readers can compare quickly.
+    // An unchanged list keeps its array, so that readers can compare by
+    // identity.
     const reused = (name: keyof Lists) =>
       isSameList(lists[name], last[name]) ? last[name] : lists[name];
     const members = reused("members");
@@ -330,7 +352,8 @@ export class StableList {
     const shown = all.map((member, i) =>
       withTrafficFlag(member, getsTraffic(i))
     );
-    // The usual case, which saves a second decision about thousands of members.
+    // Usually some server works. The floor then keeps none, and we skip a
+    // second pass over thousands of members.
     const hasServer = traffic.some((each) =>
       each.port !== undefined && isKnownToWork(each)
     );
@@ -355,7 +378,11 @@ export class StableList {
     };
   }
 
-  /** Updates what readers see of each member. @returns why losses are held back, if any are */
+  /**
+   * Updates what readers see of each member.
+   *
+   * @returns why losses are held back, if any are
+   */
   #update(items: readonly ListItem[], nowMs: number): Held | undefined {
     this.#returnMs = keepFlappingOut(items, {
       percentMax: this.#census.rules.viewShrinkPercent,
@@ -381,7 +408,7 @@ export class StableList {
     item.shown = isKeptOut && flaps !== undefined ? flaps.lost : view;
   }
 
-  /** Members in the order of the list, without those of other statuses. */
+  /** Keeps the members whose status is selected, and sorts them by name. */
   #listOf(members: readonly ViewMember[]): ViewMember[] {
     return members.filter(({ status }) => this.#selector.hasStatus(status))
       .sort(byName);
@@ -395,10 +422,16 @@ function isSameList(
   return a.length === b.length && a.every((member, i) => member === b[i]);
 }
 
-/** By the members without a note. A list stays the same as long as its members do. */
+/**
+ * Caches the results of `withTrafficFlag`, because lists compare members by
+ * identity.
+ */
 const flaggedCopies = new WeakMap<ViewMember, ViewMember>();
 
-/** A member with a note if readers do the opposite of what it says. */
+/**
+ * Returns the member itself, or a copy with `getsTraffic` set if that differs
+ * from what its own state suggests.
+ */
 function withTrafficFlag(member: ViewMember, getsTraffic: boolean): ViewMember {
   if (getsTraffic === acceptsTraffic(member)) return member;
   const known = flaggedCopies.get(member) ?? { ...member, getsTraffic };

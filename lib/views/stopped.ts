@@ -1,20 +1,24 @@
 /**
- * Decides how long an agent remembers members that have stopped working, for the floor of its
- * lists (`traffic.ts`).
+ * Decides how long an agent remembers members that have stopped working. The
+ * floor (`traffic.ts`) needs them as the last servers of a list.
  *
  *     works ──▶ stopped ──reaped, or the agent restarts──▶ forgotten ──no list needs it──▶ dropped
  *                  │                                           │
  *                  └───────────────▶ given up ◀────────────────┘
  *
- * No timer drops a member that a list needs. A member is given up if an operator forces it out
- * or releases its view, or if a member of another role has taken its address.
+ * No timer drops a member that a list needs. A member is given up if an
+ * operator forces it out or releases its view, or if a member of another role
+ * has taken its address.
  */
 
 import type { Census, CensusChange } from "./census.ts";
 import { roleOfMember, type ViewMember } from "./member.ts";
 import { isKeptByFloor, LAST_WAVE_MS, trafficByRole } from "./traffic.ts";
 
-/** The names of the members that the floor keeps in the roles of the forgotten ones. */
+/**
+ * The names of the members that the floor keeps, in the roles that have
+ * forgotten members.
+ */
 export function neededByRoles(census: Census): string[] {
   const roles = new Set(census.forgotten.map(roleOfMember));
   roles.delete("");
@@ -23,7 +27,10 @@ export function neededByRoles(census: Census): string[] {
     .map(({ member }) => member.name);
 }
 
-/** The names of gone members whose gossip address now belongs to a member of another role. */
+/**
+ * The names of the stopped members whose gossip address now belongs to a newly
+ * arrived member of another role.
+ */
 export function displacedBy(
   census: Census,
   arrivals: readonly ViewMember[],
@@ -41,8 +48,9 @@ export function displacedBy(
 }
 
 /**
- * Takes members out of every floor until they have worked again. Members of the same role that
- * stopped long before them go too, or they would take their place.
+ * Excludes members from every floor until they have worked again. Members of
+ * the same role that stopped long before them are excluded too, because they
+ * would otherwise become the last servers.
  *
  * @returns the changes of the census
  */
@@ -74,7 +82,7 @@ export function giveUp(
   });
 }
 
-/** The members that the node knows, and the forgotten ones. */
+/** The members that the node knows, followed by the forgotten members. */
 export function allOf({ entries, forgotten }: Census): ViewMember[] {
   return [...entries.values()].map(({ view }) => view).concat(forgotten);
 }

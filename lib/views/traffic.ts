@@ -1,29 +1,35 @@
 /**
- * The one rule for who gets traffic. Plug-ins, DNS, Consul's paths, `serf why` and rollouts
- * give it their list of members, and only translate its answer into their format.
+ * The one rule for which members get traffic. Plug-ins, DNS, the Consul API,
+ * `serf why` and rollouts pass in their list of members, and only translate the
+ * result into their format.
  *
- * A member is out if the first of these obstacles applies:
+ * A member is out if one of these obstacles applies. The first that applies is
+ * reported:
  *
- * | Obstacle      | The member                                                   |
- * | ------------- | ------------------------------------------------------------ |
- * | `gone`        | has failed, is leaving or has left                           |
- * | `drain`       | has the tag `drain`                                          |
- * | `unreachable` | is on a machine that answers nobody                          |
- * | `check`       | has a critical check                                         |
- * | `port`        | has no port, while the reader passes ports on and others do  |
- * | `weight`      | has the weight 0                                             |
+ * | Obstacle      | The member                                                  |
+ * | ------------- | ----------------------------------------------------------- |
+ * | `gone`        | has failed, is leaving or has left                          |
+ * | `drain`       | has the tag `drain`                                         |
+ * | `unreachable` | is on a machine that answers no member                      |
+ * | `check`       | has a critical check                                        |
+ * | `port`        | has no port, while the reader needs ports and others do     |
+ * | `weight`      | has the weight 0                                            |
  *
- * Of the others, backups stand by while a regular member gets traffic.
+ * Among the other members, backups stand by as long as a regular member gets
+ * traffic.
  *
- * A member whose loss is held back (`guard.ts`) arrives here as it was before the loss, marked
- * with `isHeld`. It counts as gone if the only members that are known to work are backups:
- * that is the moment for which they are there.
+ * A member whose loss is held back (`guard.ts`) arrives here as it was before
+ * the loss, marked with `isHeld`. It counts as gone if the only members that
+ * are known to work are backups, because that is the situation that backups are
+ * for.
  *
- * **The floor.** If that leaves no member that is known to work, the members that stopped last
- * keep the traffic. An empty list fails every request for certain, while a member whose agent
- * restarts or is cut off usually still serves. Members that were healthy when they went come
- * first; members with critical checks are used only if there are no others. The floor never
- * overrules an operator: a member that is drained or has the weight 0 stays out.
+ * **The floor.** If no member is known to work, the members that stopped last
+ * keep the traffic; we call them the last servers. An empty list fails every
+ * request for certain, while a member whose agent restarts or is cut off
+ * usually still serves. Members that were healthy when they stopped come first,
+ * and members with critical checks are used only if there are no others. The
+ * floor never overrules an operator: a member that is drained or has the weight
+ * 0 stays out.
  *
  * Source: Envoy's panic threshold, here at zero healthy hosts.
  */
@@ -40,39 +46,49 @@ export type Obstacle =
 
 /** The service of a member that a reader is interested in. */
 export interface Offer {
-  /** The name of a `port.NAME`, whose checks count too; "" for the member as a whole. */
+  /**
+   * The NAME of a `port.NAME`, whose checks then count too; "" for the member
+   * as a whole.
+   */
   readonly service: string;
   readonly port: number | undefined;
 }
 
-/** What a reader does with one member of its list. */
+/** The decision about one member of a list. */
 export interface Traffic {
   readonly member: ViewMember;
   /**
-   * `standby`: a backup that is not needed now. Programs that know backups list it as one, and
-   * all others leave it out.
+   * `standby` is a backup that is not needed now. Programs that support backups
+   * list it as such, and all others leave it out.
    */
   readonly state: "active" | "standby" | "out";
-  /** What speaks against the member. If it is not out in spite of that, the floor keeps it. */
+  /**
+   * The reason against giving the member traffic. If it is not out in spite of
+   * that, the floor keeps it.
+   */
   readonly obstacle: Obstacle | undefined;
-  /** `undefined` if the member has no such port, or the reader has not asked for ports. */
+  /**
+   * The service port; `undefined` if the member has none, or the reader does
+   * not use ports.
+   */
   readonly port: number | undefined;
 }
 
 /**
- * Members that stopped within this time before the last one belong to the floor, ms. It covers
- * a restart of all machines one after another. Addresses of members that went earlier may belong
- * to other machines by now.
+ * The floor includes the members that stopped within this time before the last
+ * one. It covers a restart of all machines one after another. The addresses of
+ * members that stopped earlier may belong to other machines by now.
  */
 export const LAST_WAVE_MS = 600_000;
 
 const ADDRESS_ONLY: Offer = { service: "", port: undefined };
 
 /**
- * Decides who gets traffic among members that can replace each other.
+ * Decides which of a group of interchangeable members get traffic.
  *
- * @param members in any status
- * @param offerOf where a member serves; leave it out for a reader that passes on only addresses
+ * @param members the members, in any status
+ * @param offerOf returns a member's service and port; omit it for a reader that
+ *   passes on only addresses
  * @returns an entry for each member, in the same order
  */
 export function trafficOf(
@@ -111,7 +127,7 @@ interface Entry extends Omit<Traffic, "state"> {
   readonly isEligible: boolean;
 }
 
-/** Takes out the members that are only held, if backups work and no regular member does. */
+/** Marks held members as gone if backups work and no regular member does. */
 function withBackupsFirst(entries: readonly Entry[]): readonly Entry[] {
   const working = entries.filter(isKnownToWork);
   const areAllBackups = working.length > 0 &&
@@ -141,8 +157,8 @@ function obstacleOf(
 function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
   if (entries.some(isKnownToWork)) return new Set();
   const hasHeld = entries.some(({ obstacle }) => obstacle === undefined);
-  // Drained members count here. Otherwise a drain of the last server would bring back members
-  // that went days ago.
+  // Drained members count here. Otherwise draining the last server would bring
+  // back members that stopped days ago.
   const lastMs = entries.reduce(
     (ms, { member }) => Math.max(ms, member.stoppedMs ?? -Infinity),
     -Infinity,
@@ -155,22 +171,29 @@ function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
   return new Set(hasHeld || healthy.length > 0 ? healthy : lastWave);
 }
 
-/** Whether a member could take traffic, by what it says itself and not because of a hold. */
+/**
+ * Whether a member can really serve traffic, and does not only look so because
+ * of a hold.
+ */
 export function isKnownToWork(
   { member, obstacle }: Omit<Traffic, "state">,
 ): boolean {
   return obstacle === undefined && !member.isHeld;
 }
 
-/** Whether a member is in a list only because the list would have no server otherwise. */
+/**
+ * Whether a member is in a list only because the list would otherwise have no
+ * server.
+ */
 export function isKeptByFloor({ state, obstacle }: Traffic): boolean {
   return state !== "out" && obstacle !== undefined;
 }
 
 /**
- * Reads the option `port` of a reader.
+ * Turns a reader's option `port` into the function `offerOf` for `trafficOf`.
  *
- * @param port a number for all members, the NAME of a tag `port.NAME`, or "" for the tag `port`
+ * @param port a number for all members, the NAME of a tag `port.NAME`, or ""
+ *   for the tag `port`
  */
 export function offerAt(port: string): (member: ViewMember) => Offer {
   if (port === "") {
@@ -181,8 +204,8 @@ export function offerAt(port: string): (member: ViewMember) => Offer {
 }
 
 /**
- * `trafficOf` for a list with several roles: each role is a list of its own, with the tag `port`.
- * A member without a role is judged as an address in the whole list.
+ * Applies `trafficOf` to each role separately, with the tag `port`. A member
+ * without a role is judged within the whole list, ignoring ports.
  *
  * @returns an entry for each member, in the same order
  */
@@ -190,7 +213,8 @@ export function trafficByRole(members: readonly ViewMember[]): Traffic[] {
   const roles = members.map(roleOfMember);
   const lists = Map.groupBy(members, (_, i) => roles[i] as string);
   const whole = lists.delete("") ? trafficOf(members) : [];
-  // The entries of each role are in the order of its members.
+  // Each role gets an iterator, which yields its entries in the order of its
+  // members.
   const entries = new Map(
     [...lists].map((
       [role, list],

@@ -1,8 +1,9 @@
 /**
- * Explains why a member gets traffic, or gets none, although it is reached.
+ * Explains in sentences why a member that answers gets traffic, or gets none.
  *
- * `traffic.ts` has the decision. Here it becomes a sentence, together with what the
- * member says of its checks. That is certain, unless the agent was started after the failure.
+ * `traffic.ts` makes the decision; this file adds what the member reports about
+ * its checks. The explanation is certain unless this agent started after the
+ * failure, because other agents may then still hold their lists.
  */
 
 import { DRAIN_REASON_BYTES_MAX } from "../kit/drain_tags.ts";
@@ -12,7 +13,10 @@ import { quoteText } from "../kit/quote.ts";
 import type { ViewMember } from "./member.ts";
 import type { Published, TrafficStatus } from "./published.ts";
 
-/** Why a member gets no traffic, or does so in spite of something. */
+/**
+ * Why a member gets no traffic, or gets traffic in spite of a problem. The
+ * library exports this name.
+ */
 export type WorkCause =
   | "drained"
   | "held"
@@ -20,55 +24,71 @@ export type WorkCause =
   | "checkWarns"
   | "flaps";
 
-/** The same with its sentence, see `lib/parts/why/words.ts`. */
+/** A cause with the detail for its sentence in `lib/parts/why/words.ts`. */
 export interface TrafficVerdict {
   readonly cause: WorkCause;
   readonly isCertain: boolean;
   readonly detail: string;
 }
 
-/** A check of the member's own services that others go by. */
+/** A health check of a member that does not pass. */
 export interface FailingCheck {
   readonly name: string;
-  /** The service that it is about; empty for the whole member. */
+  /** The service that it checks; empty for the whole member. */
   readonly service?: string;
   readonly isCritical: boolean;
-  /** What the service has said; empty if the member has not told. */
+  /** The output of the check; empty if the member has not answered. */
   readonly output: string;
-  /** When it began to fail, such as `14:02 UTC`; empty if the member has not told. */
+  /**
+   * When it began to fail, such as `14:02 UTC`; empty if the member has not
+   * answered.
+   */
   readonly since: string;
-  /** It passes, but others go by its failures until then, because it kept failing. */
+  /**
+   * For a flapping check that passes now, until when it still counts as failed.
+   */
   readonly heldUntil?: string;
 }
 
-/** Whether a member gets traffic from those who follow the cluster, with texts for people. */
+/** A `TrafficStatus` with texts for people. */
 export interface DescribedTraffic
   extends Omit<TrafficStatus, "held" | "returnsMs"> {
-  /** Why it gets traffic in spite of that, such as `5 of 5 members failed their checks`. */
+  /**
+   * Why a hold keeps its traffic, such as `5 of 5 members failed their checks`.
+   */
   readonly held?: string | undefined;
-  /** When that ends, or when it comes back, such as `14:02 UTC`; absent while it is unknown. */
+  /**
+   * When the hold ends or the flapping member returns, such as `14:02 UTC`;
+   * absent if that is unknown.
+   */
   readonly until?: string | undefined;
-  /** Since when it drains; absent if the agent does not remember. */
+  /** Since when it has been draining; absent if the agent does not remember. */
   readonly drainsSince?: string | undefined;
-  /** Why it drains, in the words of whoever has drained it. */
+  /** The reason that the operator gave for the drain. */
   readonly drainReason?: string | undefined;
-  /** The plug-ins of the asked agent that have it in their lists as one that takes work. */
+  /** The plug-ins of the asked agent whose lists give it traffic. */
   readonly lists: readonly string[];
 }
 
-/** The same in reports, for programs. Agents of earlier releases do not have it. */
+/**
+ * Whether a member gets traffic, in the report of `serf why`. Agents of earlier
+ * releases do not send it.
+ */
 export interface WorkReport {
   readonly gets_work: boolean;
   readonly lists: readonly string[];
-  /** What the verdict does not say, in a sentence; empty if there is nothing. */
+  /** A sentence with what the verdict does not already say; it may be empty. */
   readonly text: string;
 }
 
-/** What is left of the output of a check, characters. */
+/** The most characters of a check's output that are quoted. */
 const OUTPUT_CHARS = 120;
-/** Most members that a sentence names. */
+/** The most members that a sentence names. */
 const NAMES_MAX = 5;
-/** Why a member that is healthy gets no traffic. Operators mostly intend that, so it is no verdict. */
+/**
+ * Why a healthy member may get no traffic. Operators usually intend these
+ * cases, so they are mentioned but are not a verdict.
+ */
 const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
   {
     port: "it has no port in its tags, unlike the others",
@@ -77,7 +97,10 @@ const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
   };
 const MAYBE_HELD = "agents that have seen it work may still hold their lists";
 
-/** @returns `undefined` if there is nothing to explain */
+/**
+ * Finds the cause that affects a member's traffic; `undefined` if there is
+ * nothing to explain.
+ */
 export function explainTraffic({ check, traffic }: {
   readonly check: FailingCheck | undefined;
   readonly traffic: DescribedTraffic | undefined;
@@ -118,7 +141,7 @@ export function explainTraffic({ check, traffic }: {
   return check && verdict("checkWarns", checkText(check));
 }
 
-/** Whether others give a member work, as the end of a sentence about its trouble. */
+/** Says whether a member gets traffic, as a clause that can end a sentence. */
 export function trafficText(traffic: DescribedTraffic): string {
   const unused = unusedText(traffic);
   if (unused !== undefined) return `it gets no traffic: ${unused}`;
@@ -162,9 +185,11 @@ export function lastServersText(members: readonly ViewMember[]): string {
 }
 
 /**
- * What a view waits for that no timer ends, as the rest of a sentence about the view.
+ * Describes a state of a view that no timer ends, as the predicate of a
+ * sentence about the view.
  *
- * @returns `undefined` if it follows the members, or will by itself
+ * @returns `undefined` if the view follows the members, or will do so again by
+ *   itself
  */
 export function lastingProblemOf(
   { held, members, forgotten, lastServers }: Published,

@@ -1,13 +1,14 @@
 /**
- * The views of a running agent: lists of members that programs can act on.
+ * Connects the view engine to a running agent: reads changed members, runs the
+ * timer, notifies readers and logs holds.
  *
  *     node ──changed names──▶ timer ──changed members──▶ view engine ──▶ subscribers
  *
- * Equal selections share a view. It stays up to date after its last reader has
- * closed it, so that a reader who only looks from time to time still gets a stable
- * list with an index that counts on.
+ * Equal selections share a view. A view stays up to date after its last reader
+ * has closed it, so a reader that only polls still gets a stable list whose
+ * index keeps counting.
  *
- * `lib/views/stable_list.ts` has the rules.
+ * `stable_list.ts` has the rules.
  */
 
 import { Budget } from "../kit/budget.ts";
@@ -46,32 +47,39 @@ import { allOf } from "./stopped.ts";
 import { lastingProblemOf } from "./traffic_text.ts";
 
 /**
- * Shortest time between two looks at the changed members, ms. In a large cluster a new list
- * takes milliseconds, and thousands of members may join one by one.
+ * The shortest time between two refreshes for changed members. In a large
+ * cluster a new list takes milliseconds, and thousands of members may join one
+ * by one.
  */
 export const REFRESH_INTERVAL_MS = 100;
 /**
- * How long to wait for further changes, ms. When many members fail together, the news come in
- * several packets, and each new list wakes all who wait for one.
+ * How long to wait for further changes. When many members fail together, the
+ * updates arrive in several packets, and each new list wakes all its readers.
  */
 const GATHER_MS = 5;
-/** Members that are read at once for the first view. The agent does other work before more. */
+/**
+ * How many members are read for the first view before the agent's other tasks
+ * get a turn.
+ */
 const READ_AT_ONCE = 256;
 /**
- * The wall clock was set if it differs by more than this from what the monotonic clock says,
- * ms. Many machines get the right time only after their agent has started.
+ * If the wall clock moves by more than this against the monotonic clock, it was
+ * set. Many machines get the right time only after their agent has started.
  */
 const CLOCK_SLACK_MS = 1_000;
-/** Views kept up to date. Beyond this, those without readers are closed. */
+/**
+ * The most views that are kept up to date. Beyond this, views without readers
+ * are closed.
+ */
 const VIEWS_MAX = 64;
 /**
- * Log lines about views that are held when they are opened. Clients of the HTTP port can
- * open new ones in a loop.
+ * Limits the log lines that others can cause: HTTP clients can open held views
+ * in a loop, and members can keep changing their tags.
  */
 const LOG_RATE = { perSecond: 1, burst: VIEWS_MAX };
 /**
- * When the log warns of a view that is cold or keeps members without an end, ms: after more time
- * than restarts take, and then again and again.
+ * When the log warns about a view that stays cold, stays held or keeps its last
+ * servers. The first warning waits for longer than a restart takes.
  */
 const REMINDERS = { firstMs: 60_000, everyMs: 600_000 };
 
@@ -96,9 +104,12 @@ export interface ViewDriverOptions {
   >;
   /** Whether the machine of a live member is silent. */
   isUnreachable?(name: string): boolean;
-  /** The file that keeps the servers over a restart; absent if the agent has no snapshot. */
+  /**
+   * The file that keeps the servers across a restart; absent if the agent has
+   * no snapshot.
+   */
   readonly serversPath?: string | undefined;
-  /** Knows what has happened to them before the first view is opened. */
+  /** Has the events from before the first view was opened. */
   readonly journal?: RecentEvents;
   log(level: LogLevel, text: string): void;
 }
@@ -110,7 +121,10 @@ interface SharedView {
   readonly list: StableList;
   readonly readers: Set<Set<Listener>>;
   notified: Published;
-  /** When the log warns of its trouble next; `Infinity` while it has none. */
+  /**
+   * When the log next warns about a lasting problem; `Infinity` while there is
+   * none.
+   */
   remindMs: number;
 }
 
@@ -118,26 +132,33 @@ export class ViewDriver implements ViewSource {
   readonly #options: ViewDriverOptions;
   readonly #engine: ViewEngine;
   readonly #memory: ServersMemory | undefined;
-  /** By the key of their selection, the last one opened at the end. */
+  /** The views by the key of their selection, the most recently opened last. */
   readonly #views = new Map<string, SharedView>();
   readonly #openedLines = new Budget(LOG_RATE);
-  /** By member, the tags such as `backup=true` that the log has named. */
+  /**
+   * For each member, the tags such as `backup=true` that we have already warned
+   * about.
+   */
   readonly #looseTags = new Map<string, string>();
   readonly #looseTagLines = new Budget(LOG_RATE);
   readonly #wakeUp = new WakeUp(() => this.#refresh());
   #refreshedMs = -Infinity;
-  /** When the first of the changed members has changed. */
+  /** When the oldest change in `#changed` happened. */
   #changedMs = -Infinity;
   /** The wall clock when the monotonic clock was 0. */
   #epochMs = wallEpochMs();
   readonly #wallMs = (nowMs: number) => Math.round(this.#epochMs + nowMs);
   /**
-   * The members that have changed since the last look; at first, all. Those that were read for
-   * the first view, and have not changed again, need not be read again.
+   * The members that have changed since the last refresh; at first, all
+   * members. A value is present if `#readAll` has already read the member and
+   * it has not changed since.
    */
   readonly #changed = new Map<string, MemberChange | undefined>();
   #reading: Promise<void> | undefined;
-  /** Whether the engine has the members of the last run, which must come before the others. */
+  /**
+   * Whether the engine has the members of the previous run, which it needs
+   * before any others.
+   */
   #isRestored = false;
   #isClosed = false;
 
@@ -165,7 +186,10 @@ export class ViewDriver implements ViewSource {
     await this.#memory?.close();
   }
 
-  /** An operator has removed a member, so no floor may keep it. The node need not know it. */
+  /**
+   * Stops keeping a member that an operator has removed. The node may no longer
+   * know it.
+   */
   giveUp(name: string): void {
     if (this.#isClosed || this.#refreshedMs === -Infinity) return;
     this.#refresh();
@@ -173,7 +197,10 @@ export class ViewDriver implements ViewSource {
     this.#publish();
   }
 
-  /** Call whenever members have changed. Notes their names and sets the timer. */
+  /**
+   * Call this whenever members have changed. It records their names and sets
+   * the timer.
+   */
   membersChanged(names: ReadonlySet<string>): void {
     const isWaiting = this.#changed.size > 0;
     for (const name of names) this.#changed.set(name, undefined);
@@ -226,10 +253,14 @@ export class ViewDriver implements ViewSource {
     return reader;
   }
 
-  /** Reads the members before the first view is opened: thousands take long. */
+  /**
+   * Reads all members for the first view, in slices, because thousands take a
+   * long time.
+   */
   async #readAll(): Promise<void> {
     const { startedMs, rules } = this.#options;
-    // Later, the members of the last run have either returned or are gone.
+    // After that time, the members of the previous run have either returned or
+    // are gone for good.
     if (this.#memory && monotonicMs() < startedMs + rules.viewHoldMs) {
       this.#engine.restore(await this.#memory.read(startedMs));
     }
@@ -252,13 +283,13 @@ export class ViewDriver implements ViewSource {
         return view.list.published;
       },
       subscribe: (call) => {
-        // The same function may be there twice.
+        // The wrapper lets the same function subscribe twice.
         const listener: Listener = (published) => call(published);
         own.add(listener);
         return () => own.delete(listener);
       },
       release: () => {
-        // Failures since the last look belong to what is released.
+        // Refresh first, so that the release also covers the latest failures.
         this.#refresh();
         this.#engine.release(view.list, monotonicMs());
         this.#publish();
@@ -269,7 +300,10 @@ export class ViewDriver implements ViewSource {
     };
   }
 
-  /** If there are too many views, closes those that were not read for longest. */
+  /**
+   * If there are too many views, closes the least recently opened views that
+   * have no readers.
+   */
   #closeIdle(): void {
     for (const [key, { readers, list }] of this.#views) {
       if (this.#views.size <= VIEWS_MAX) return;
@@ -279,7 +313,12 @@ export class ViewDriver implements ViewSource {
     }
   }
 
-  /** @returns whether the wall clock was set, so that the times of all members change */
+  /**
+   * Detects that the wall clock was set, and then marks all members as changed,
+   * because their times move.
+   *
+   * @returns whether the clock was set
+   */
   #followClock(): boolean {
     const epochMs = wallEpochMs();
     if (Math.abs(epochMs - this.#epochMs) <= CLOCK_SLACK_MS) return false;
@@ -302,6 +341,10 @@ export class ViewDriver implements ViewSource {
     return [name, member && viewMember(member, statusMs, isUnreachable)];
   }
 
+  /**
+   * Feeds the changed members and the time to the engine, and publishes the
+   * result.
+   */
   #refresh(): void {
     if (!this.#isRestored) return;
     this.#followClock();
@@ -325,7 +368,10 @@ export class ViewDriver implements ViewSource {
     this.#publish();
   }
 
-  /** Logs tags that take traffic away here, and that agents before 0.2.0 ignore. */
+  /**
+   * Warns about values such as `drain=true`, which take traffic away here, but
+   * which agents before 0.2.0 ignore.
+   */
   #noteLooseTags([name, member]: MemberChange, nowMs: number): void {
     const tags = member === undefined ? "" : looseYesTags(member.tags);
     if (tags === "") {
@@ -347,7 +393,8 @@ export class ViewDriver implements ViewSource {
     let lastMs = -Infinity;
     return records.flatMap(({ atMs, event }) => {
       if (event === undefined || !isMemberEvent(event)) return [];
-      // The wall clock may have been set meanwhile.
+      // The wall clock may have been set since, so keep the times in order and
+      // in the past.
       lastMs = Math.min(Math.max(lastMs, atMs - this.#epochMs), nowMs);
       return [{ ...event, atMs: lastMs }];
     });
@@ -366,7 +413,8 @@ export class ViewDriver implements ViewSource {
         try {
           call(published);
         } catch (error) {
-          // A bug of one reader must not keep the others from their lists.
+          // A bug in one reader must not keep the other readers from getting
+          // their lists.
           reportError(error);
         }
       }
@@ -383,7 +431,8 @@ export class ViewDriver implements ViewSource {
     before: Held | undefined,
     isLogged: boolean,
   ): void {
-    // The numbers in its text may change while it goes on.
+    // Compare only the start: the numbers in the text change while one hold
+    // continues.
     if (held?.sinceMs === before?.sinceMs) return;
     const { metrics, log } = this.#options;
     const isHolding = held !== undefined && held.by !== "cold";
@@ -399,7 +448,10 @@ export class ViewDriver implements ViewSource {
     }
   }
 
-  /** Warns again and again while a view with readers waits for something that may never come. */
+  /**
+   * Warns repeatedly while a view with readers waits for something that may
+   * never happen.
+   */
   #remind(view: SharedView): void {
     const nowMs = monotonicMs();
     const text = view.readers.size > 0
@@ -433,7 +485,10 @@ function wallEpochMs(): number {
   return wallMs() - monotonicMs();
 }
 
-/** `all members`, or the conditions as the flags of `serf members`. */
+/**
+ * Names a selection in the log: `all members`, or its conditions as in the
+ * flags of `serf members`.
+ */
 function labelOf({ name, status, tags }: Selection): string {
   const conditions = [
     ...(name ? [`name=${name}`] : []),

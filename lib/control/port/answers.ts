@@ -1,5 +1,6 @@
 /**
- * How an agent is asked to carry out a request. What it does is in `lib/agent/answers.ts`.
+ * The interface between a control port and the agent that carries out its
+ * requests. The agent's side is in `lib/agent/answers.ts`.
  */
 
 import type { AccessControl, Rights } from "../../access/rights.ts";
@@ -20,30 +21,36 @@ import type { QueryListener } from "../../net/driver.ts";
 import { KeyError } from "../../net/key_error.ts";
 import type { TokenTurns } from "./token_turns.ts";
 
-/** Begins a query. @returns gives it up */
+/** Starts a query, and returns a function that cancels it. */
 export type QueryStart = (listener: QueryListener) => () => void;
 
-/** The client that has sent a request, and what its connection carries. */
+/** The client that sent a request: its rights, and access to its connection. */
 export interface Asker {
   readonly rights: Rights;
-  /** The query that it has been sent under this number. */
+  /**
+   * Finds a query that this client received under this number, and can still
+   * answer.
+   */
   pendingQuery(id: bigint): QueryEvent | undefined;
-  /** Begins a query, and passes on its replies. */
+  /** Starts a query, and streams its replies to the client. */
   openQuery(start: QueryStart): void;
 }
 
-/** An answer that is encoded already, in parts. */
+/** An answer that is already encoded, in one or more parts. */
 export class EncodedAnswer {
   constructor(readonly body: readonly Uint8Array[]) {}
 }
 
 type Result<Name, Request> =
   | AnswerOf<Request>
-  // Others are never long.
+  // Only these answers can be long enough to need encoding in pieces.
   | (Name extends "readEvents" | "members" | "membersFiltered" ? EncodedAnswer
     : never);
 
-/** A function for each of some requests. The client gets the message of its error. */
+/**
+ * A handler for each of these requests. If a handler throws, the client gets
+ * the error's message.
+ */
 export type AnswersTo<Requests> = {
   readonly [Name in keyof Requests]: (
     args: ArgsOf<Requests[Name]>,
@@ -51,10 +58,10 @@ export type AnswersTo<Requests> = {
   ) => Result<Name, Requests[Name]> | Promise<Result<Name, Requests[Name]>>;
 };
 
-/** What every agent answers. */
+/** The handlers that every agent has. */
 export type Answers = AnswersTo<Omit<Requests, SessionRequests>>;
 
-/** Its tokens, which all ports share. */
+/** The agent's tokens and audit log, which all ports share. */
 export interface RpcAccess
   extends KnownTokens, Pick<AccessControl, "audit" | "refuse" | "subscribe"> {
   readonly turns: TokenTurns;
@@ -62,39 +69,47 @@ export interface RpcAccess
 
 /** What the control port needs from an agent. */
 export interface RpcTarget {
-  /** All requests that it answers. */
+  /** All requests that the agent answers. */
   readonly commands: Commands;
-  /** By the names in `commands`. */
+  /** The handlers, under the names in `commands`. */
   readonly answers: Answers;
   readonly access: RpcAccess;
   readonly metrics: Metrics;
-  /** @returns ends the subscription */
+  /**
+   * Calls the listener with each event.
+   *
+   * @returns a function that ends the subscription
+   */
   subscribeEvents(listener: (event: SerfEvent) => void): () => void;
   /**
-   * Tells the agent of clients that may answer queries, so that it does not report that nothing
-   * handles them.
+   * Registers clients that may answer queries, so that the agent does not
+   * report that nothing handles such a query.
    *
-   * @returns ends that
+   * @returns a function that removes the registration
    */
   addResponder(mayAnswer: (query: QueryEvent) => boolean): () => void;
-  /** `backlog` has the recent lines at or above the level, oldest first. */
+  /**
+   * Calls the listener with each new log line at or above the level. `backlog`
+   * has the recent lines, oldest first.
+   */
   subscribeLog(
     level: LogLevel,
     listener: (line: string) => void,
   ): { backlog: string[]; unsubscribe(): void };
-  /** @param text begins with the component: `agent.ipc: ...` */
+  /** Logs a text that begins with its component, as in `agent.ipc: ...`. */
   log(level: LogLevel, text: string): void;
 }
 
-/** The client has made a mistake that ends the connection instead of being answered. */
+/** A mistake of the client that ends the connection without an answer. */
 export class UnanswerableError extends Error {}
 
 /**
- * Carries out a request. Its errors become part of the answer, also those of encoding it.
+ * Carries out a request. An error in the handler or in encoding its result
+ * becomes the answer's error.
  *
- * @returns the answer itself unless it must be waited for, so that the answers to
- * several requests can be sent together
- * @throws {UnanswerableError}
+ * @returns the answer without a promise if the handler is synchronous, so that
+ *   the answers to pipelined requests can be sent together
+ * @throws {UnanswerableError} if the handler throws one
  */
 export function answerTo(
   { name, request, args }: IncomingRequest,
@@ -108,7 +123,7 @@ export function answerTo(
   };
   const fail = (cause: Error): Answer => {
     if (cause instanceof UnanswerableError) throw cause;
-    // An empty text would report success.
+    // An empty error text would mean success.
     const error = cause.message || String(cause);
     if (form !== "always") return { error };
     return cause instanceof KeyError && answer

@@ -1,8 +1,10 @@
 /**
- * Limits the log lines that any stranger can cause at the control port.
+ * Limits the log lines that unauthenticated clients can cause at the control
+ * port.
  *
  * Each kind of line has a budget. Further lines are only counted, and a summary
- * is logged now and then: an attack shows in the log but does not fill the disk.
+ * is logged after 10 s. So an attack shows in the log, but does not fill the
+ * disk.
  */
 
 import { Budget } from "../../kit/budget.ts";
@@ -20,7 +22,11 @@ export class ClientLines {
   readonly #complaints;
   #timer: ReturnType<typeof setTimeout> | undefined;
 
-  /** @param unlogged counts the lines that are left out */
+  /**
+   * Starts with full budgets.
+   *
+   * @param unlogged counts the lines that are left out
+   */
   constructor(
     log: { log(level: LogLevel, text: string): void },
     unlogged: Counter,

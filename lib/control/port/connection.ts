@@ -1,10 +1,11 @@
 /**
- * One client of the RPC port, between its socket, its session (`server_session.ts`, which has
- * the protocol) and the agent.
+ * One client of the control port. It connects the socket, the session
+ * (`server_session.ts`, which has the protocol) and the agent.
  *
- * One loop reads and one writes, so a client that reads slowly does not delay the others. The
- * data that waits for it is limited: the session bounds the records, and further requests are
- * read only after the last answers have been written.
+ * Each connection has its own read loop and write loop, so a client that reads
+ * slowly does not delay the others. The data that waits for a client is
+ * limited: the session bounds the records, and further requests are read only
+ * after the previous answers have been written.
  *
  * Source: serf, `ipc.go`.
  */
@@ -42,29 +43,41 @@ import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { peerOf, type RpcConn } from "../../net/listener.ts";
 import type { RpcMetrics } from "../../net/metrics.ts";
 
-/** Buffer size of a read, and so the limit of pipelined requests, bytes. */
+/**
+ * The size of the read buffer, which also limits how many pipelined requests
+ * are read at once.
+ */
 const READ_BYTES = 16_384;
 /**
- * How long the end of a query is delayed after its last ack or answer, ms. HashiCorp's command
- * stops at the end even if answers wait in another channel of its client. Their agent rarely
- * ends a query right after an answer; ours does.
+ * How long the end of a query is delayed after its last ack or answer.
+ * HashiCorp's `serf query` stops at the end even if answers still wait in
+ * another channel of its client. HashiCorp's agent rarely ends a query right
+ * after an answer, but ours does.
  */
 const QUERY_END_DELAY_MS = 200;
-/** How long a client that will be refused may take to send a request, ms. */
+/** How long a client that will be refused may take to send a request. */
 const REFUSAL_LIMIT_MS = 1_000;
-/** How long the last writes may take after the end of a session, ms. */
+/** How long the last writes may take after the end of a session. */
 const CLOSE_LIMIT_MS = 10_000;
-/** How long a client may take to end its side after we have ended ours, ms. */
+/** How long a client may take to close its side after we have closed ours. */
 const LINGER_MS = 1_000;
-/** How much input to discard after that, bytes: the largest request may be on its way. */
+/**
+ * How much input we discard in that time. The largest possible request may be
+ * on its way.
+ */
 const LINGER_BYTES_MAX = REQUEST_LIMITS.bytesMax;
-/** How long a shutdown waits for answers, mainly those to a leave or reload, ms. */
+/**
+ * How long a shutdown waits for answers, mainly those to a leave or a reload.
+ */
 const SHUTDOWN_LIMIT_MS = 1_000;
 
-/** How many refused clients may be told why at a time; others are closed silently. */
+/**
+ * The most refused clients that are given the reason at a time. Others are
+ * closed silently.
+ */
 export const REFUSALS_MAX = 64;
 
-/** What the clients of a port have in common. */
+/** The state that all connections of a port share. */
 export interface ClientPort {
   readonly endpoint: RpcEndpoint;
   readonly target: RpcTarget;
@@ -72,7 +85,7 @@ export interface ClientPort {
   readonly counts: RpcMetrics;
   readonly lines: ClientLines;
   readonly slots: ClientSlots<Connection>;
-  /** Clients without a place that are being told so. */
+  /** The clients without a slot that are still being told so. */
   readonly refused: Set<Connection>;
   readonly fit: Fit;
 }
@@ -95,7 +108,10 @@ export class Connection {
   #isAwaited = false;
   #isDropped = false;
   #hasClientEnded = false;
-  /** Resolved and removed at the next change, if anything waits for one. */
+  /**
+   * Wakes the callers of `#until` at the next change of state; `undefined` if
+   * none waits.
+   */
   #change: PromiseWithResolvers<void> | undefined;
   #cancelLimit: () => void = () => {};
 
@@ -127,7 +143,7 @@ export class Connection {
     disableDelay(conn);
   }
 
-  /** Serves the client if there is a place for it. */
+  /** Serves the client if it gets a slot, and refuses it otherwise. */
   start(): void {
     const { slots, counts, lines, limits } = this.#port;
     const admission = slots.allocate(this, this.#source);
@@ -150,7 +166,10 @@ export class Connection {
     this.#readAll().catch(this.#fail);
   }
 
-  /** Tells a client that there is no room, unless too many are being told. */
+  /**
+   * Tells a client that there are too many clients, or just closes it if too
+   * many are being told.
+   */
   #refuse(): void {
     const { refused, counts, lines, fit } = this.#port;
     counts.refusals.add();
@@ -168,7 +187,7 @@ export class Connection {
     this.#readAll().catch(this.#fail);
   }
 
-  /** An error that no answer can report ends this connection, and nothing else. */
+  /** Handles an unexpected error by ending this connection only. */
   readonly #fail = (error: unknown): void => {
     this.#complain(
       "ERR",
@@ -182,7 +201,7 @@ export class Connection {
     this.#drop();
   }
 
-  /** Must be called after tokens have expired or were revoked. */
+  /** Call this after tokens have expired or were revoked. */
   reviewRights(): void {
     this.#session.reviewRights();
     this.#processOutputs();
@@ -212,7 +231,7 @@ export class Connection {
     return this.#session.responseBytes > 0 || this.#writing === "answer";
   }
 
-  /** Resolves when something is so, or the connection has ended. */
+  /** Resolves when the condition holds, or the connection has ended. */
   async #until(condition: () => boolean): Promise<void> {
     while (!this.#isDropped && !condition()) {
       this.#change ??= Promise.withResolvers<void>();
@@ -258,10 +277,14 @@ export class Connection {
     this.#announceChange();
   }
 
-  /** Logs a client's mistake, within a limit unless it has proved that it may connect. */
+  /**
+   * Logs a client's mistake. The rate is limited unless the client has proved
+   * that it may connect.
+   */
   #complain(level: LogLevel, text: string): void {
     const { endpoint, lines, target } = this.#port;
-    // The system restricts who can use a Unix socket, so that no token is needed.
+    // File permissions restrict who can use a Unix socket, so it counts as
+    // proof without a token.
     const isKnown = this.#session.isOpen &&
       (this.#session.holder.name !== NO_TOKEN || "path" in endpoint);
     if (isKnown) target.log(level, text);
@@ -351,7 +374,7 @@ export class Connection {
     const { endsAgent = false, closesPort = endsAgent } = asked.request;
     this.#isAwaited = closesPort;
     if (endsAgent) {
-      // Afterwards the log may be closed.
+      // Record it now, because the log may be closed afterwards.
       this.#audit(asked, "started");
       target.log("INFO", "agent.ipc: Graceful leave triggered");
     }
@@ -361,7 +384,8 @@ export class Connection {
         pendingQuery: (id) => streams.pendingQuery(id),
         openQuery: (start) => this.#openQuery(start),
       });
-      // Without a pause, the answers to requests that came together are sent together.
+      // Await only if necessary, so that the answers to pipelined requests are
+      // sent together.
       const answer = pending instanceof Promise ? await pending : pending;
       if (!endsAgent) this.#audit(asked, answer.error || "ok");
       else if (answer.error !== "") {
@@ -392,14 +416,15 @@ export class Connection {
     let lastReplyMs = -Infinity;
     let cancel = start({
       onReply: (reply) => {
-        // HashiCorp's command never asks for results.
+        // HashiCorp's command never asks for results, so their end needs no
+        // delay.
         if (!stream.content.isLossless) lastReplyMs = monotonicMs();
         stream.offer(reply);
         this.#processOutputs();
       },
       onDone: () => {
         this.#queryCancels.delete(cancel);
-        // A disconnected client has given up the query already.
+        // A disconnected client has already cancelled the query.
         if (this.#isDropped) return;
         const end = () => {
           this.#queryCancels.delete(cancel);
@@ -492,8 +517,9 @@ export class Connection {
 }
 
 /**
- * Whether a failed read only says that the client has ended. Our commands end TLS without
- * `close_notify`, and Windows resets the connections of a process that ends.
+ * Whether a failed read only means that the client has ended. Our commands end
+ * TLS without `close_notify`, and Windows resets the connections of a process
+ * that exits.
  */
 function isUsualEnd(error: unknown): boolean {
   return error instanceof Deno.errors.UnexpectedEof ||

@@ -1,6 +1,7 @@
 /**
- * The members of a cluster as an answer, which is encoded once for all clients. To encode ten
- * thousand takes as long as others wait for an answer to a ping, so that is done in pieces.
+ * Encodes the list of members as an answer, once for all clients. Encoding ten
+ * thousand members takes as long as other members wait for the ack of a ping,
+ * so it is done in pieces, with pauses for the agent's other tasks.
  */
 
 import { defined } from "../../kit/assert.ts";
@@ -12,7 +13,10 @@ import { RpcWriter } from "../writer.ts";
 import { yieldToSockets } from "../../net/turns.ts";
 import { EncodedAnswer } from "./answers.ts";
 
-/** Members of a piece. It takes some milliseconds at first, and then less than one. */
+/**
+ * The members in one piece. A piece takes a few milliseconds at first, and less
+ * than one once the code is warm.
+ */
 const PIECE_MEMBERS = 512;
 
 type List = readonly RpcMember[];
@@ -21,7 +25,10 @@ type Encoded = EncodedAnswer | Promise<EncodedAnswer>;
 
 const known = new WeakMap<List, Encoded>();
 
-/** @param list must not change */
+/**
+ * The encoded answer for a list. It is cached by identity, so the list must
+ * never change.
+ */
 export function encodedMembers(list: List): Encoded {
   let answer = known.get(list);
   if (answer !== undefined) return answer;
@@ -34,7 +41,8 @@ export function encodedMembers(list: List): Encoded {
 }
 
 async function encodeInPieces(list: List): Promise<EncodedAnswer> {
-  // The members are the last field, so the empty list is the last byte.
+  // The members are the last field, so the last byte is the empty list, which
+  // we replace.
   const empty = encode(defined(members.answer, "the answer of members"), []);
   const head = new RpcWriter().array(list.length).finish();
   const parts = [empty.subarray(0, -1), head];

@@ -1,6 +1,7 @@
 /**
- * The agent's RPC port: a listener, and a connection for each client. Strangers get a limited
- * share of the connections, log lines and comparisons of tokens; see `limits.ts`.
+ * The agent's control port: a listener, and a `Connection` for each client.
+ * Unauthenticated clients get a limited share of the connections, log lines and
+ * token comparisons; see `limits.ts`.
  *
  * Source: serf, `ipc.go`.
  */
@@ -18,14 +19,14 @@ import type { RpcEndpoint } from "../../net/endpoint.ts";
 import { RpcListener } from "../../net/listener.ts";
 import { reportError } from "../../platform/mod.ts";
 
-/** Time between two looks at the file of a Unix socket, ms. */
+/** How often we check that the file of a Unix socket still exists. */
 const SOCKET_CHECK_INTERVAL_MS = 30_000;
 
 export interface RpcServerOptions {
   readonly target: RpcTarget;
-  /** With port 0 the system chooses one. */
+  /** The address to listen on. With port 0, the system chooses a port. */
   readonly at: RpcEndpoint;
-  /** For TLS; see `RpcListener.open`. */
+  /** The certificates, if the port uses TLS; see `RpcListener.open`. */
   readonly certificates?: CertificateSource;
   readonly limits?: RpcLimits;
 }
@@ -39,7 +40,11 @@ export class RpcServer {
   readonly #unsubscribe: readonly (() => void)[];
   #isShutDown = false;
 
-  /** @throws the system's error when it cannot listen on the address */
+  /**
+   * Starts listening.
+   *
+   * @throws {Error} the system's error if it cannot listen on the address
+   */
   constructor(
     { target, at, certificates, limits = RPC_LIMITS }: RpcServerOptions,
   ) {
@@ -89,8 +94,9 @@ export class RpcServer {
   }
 
   /**
-   * Closes the port and all connections. Answers that are ready, and those to a leave or a
-   * reload, are sent first. Then the port can be opened again.
+   * Closes the port and all connections. Answers that are ready, and those to a
+   * leave or a reload, are sent first. Afterwards the address can be bound
+   * again.
    */
   async shutdown(): Promise<void> {
     if (this.#isShutDown) return;
@@ -106,10 +112,11 @@ export class RpcServer {
 }
 
 /**
- * Warns when the file of a Unix socket is gone, as after a cleanup of its directory. Only a
- * restart creates it again, and that is for the operator to decide.
+ * Warns when the file of a Unix socket is gone, for example after a cleanup of
+ * its directory. Only a restart creates it again, and the operator must decide
+ * on that.
  *
- * @returns stops watching
+ * @returns a function that stops watching
  */
 export function watchSocket(
   path: string,
@@ -129,7 +136,7 @@ export function watchSocket(
   return () => clearInterval(timer);
 }
 
-/** @returns `undefined` if there is no file */
+/** Identifies the file at a path; `undefined` if there is none. */
 function inodeOf(path: string): string | undefined {
   try {
     const { dev, ino } = Deno.lstatSync(path);

@@ -1,21 +1,24 @@
 /**
- * Prevents clients from finding the agent's token by trying many. One object for all ports,
- * because a guess costs the same at each of them.
+ * Limits the rate at which clients can guess tokens. All ports share one
+ * object, because a guess is equally useful at each of them.
  *
- *     a token comes ──none waits, budget left──▶ compared ──wrong──▶ budget shrinks
- *          │                                        ▲
- *          ├──otherwise──▶ waits in line ──its turn, budget left
- *          └──line of its source is full──▶ refused without comparing
+ *     a token arrives ──none waits, budget left──▶ compared ──wrong──▶ budget shrinks
+ *          │                                          ▲
+ *          ├──otherwise──▶ waits in a queue ──its turn, budget left
+ *          └──the queue of its source is full──▶ refused without comparing
  *
- * Only wrong tokens use up the budget. While a source has none left, its correct tokens must
- * wait like wrong ones, because an immediate answer would reveal them.
+ * Only wrong tokens use up the budget. While a source has none left, its
+ * correct tokens must wait like wrong ones, because an immediate answer would
+ * reveal that they are correct.
  */
 
 import { Budget, SourceBudgets } from "../../kit/budget.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { RPC_LIMITS, type RpcLimits } from "../limits.ts";
 
-/** Most sources with a budget of their own. The total budget always applies. */
+/**
+ * The most sources that have their own budget. The total budget always applies.
+ */
 const SOURCES_MAX = 4_096;
 const INTERVAL_MS = 20;
 
@@ -47,15 +50,20 @@ export class TokenTurns {
     return this.#waiting.size === 0 && this.#mayGuess(source);
   }
 
-  /** Must be called after each wrong token, before anything else. */
+  /**
+   * Charges a wrong token to the budgets. Call it before any other token is
+   * compared.
+   */
   onWrong(source: string): void {
     this.#perSource.take(source, 1, monotonicMs());
     this.#overAll.take(1, monotonicMs());
   }
 
   /**
-   * @param compare called when it is its turn, perhaps immediately
-   * @returns false when the line of its source is full
+   * Queues a token for comparison.
+   *
+   * @param compare is called when it is the token's turn, perhaps immediately
+   * @returns false if the queue of its source is full
    */
   wait(client: object, source: string, compare: () => void): boolean {
     const queue = [...this.#waiting.values()]
@@ -71,7 +79,10 @@ export class TokenTurns {
     if (this.#waiting.size === 0) this.clear();
   }
 
-  /** Drops all waiting tokens without comparing them, for the end of the agent. */
+  /**
+   * Drops all waiting tokens without comparing them, as at the end of the
+   * agent.
+   */
   clear(): void {
     this.#waiting.clear();
     clearTimeout(this.#timer);

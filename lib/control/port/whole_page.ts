@@ -1,6 +1,7 @@
 /**
- * Answers clients that take a page of events with fewer records than they have asked for as the
- * last one, such as version 0.1.1. It can be long, so it is read and encoded in pieces.
+ * Answers `read-events` for clients such as version 0.1.1, which take a page
+ * with fewer records than they asked for as the last page. A full page can be
+ * long, so it is read and encoded in pieces.
  */
 
 import { defined } from "../../kit/assert.ts";
@@ -11,12 +12,19 @@ import { RpcWriter } from "../writer.ts";
 import { lossyStr } from "../../wire/record.ts";
 import { EncodedAnswer } from "./answers.ts";
 
-/** Most records, whatever the client asks for. */
+/** The most records, whatever the client asks for. */
 const RECORDS_MAX = 1_024;
-/** With one more record, clients still accept it: `RESPONSE_LIMITS`. */
+/**
+ * A page ends at this size, so that it stays within `RESPONSE_LIMITS` even with
+ * one more record.
+ */
 const BYTES_MAX = 62_000_000;
 
-/** @param read reads a page that may be short */
+/**
+ * Reads until the page is full or the journal has no more records.
+ *
+ * @param read reads one page, which may be short
+ */
 export async function wholePage(
   query: RpcEventRequest,
   read: (query: RpcEventRequest) => Promise<RpcEventPage>,
@@ -37,7 +45,8 @@ export async function wholePage(
     page = await read({ since, max: max - records.length, waitMs: 0 });
     lost += page.lost;
   }
-  // The records are the last field, so the empty list is the last byte.
+  // The records are the last field, so the last byte is the empty list, which
+  // we replace.
   const answer = defined(readEvents.answer, "the answer of read-events");
   const fields = encode(answer, { ...page, lost, records: [] });
   const list = new RpcWriter().array(records.length).finish();

@@ -3,9 +3,9 @@
  * gossip, and must not be reflected at a victim: a UDP answer goes to the
  * source address of the question, which anyone can forge.
  *
- * |    within the budget of its source and the total ──▶ answer
- * |    ... but the answers far exceed the questions ───▶ "ask over TCP"
- * |    beyond the budgets ──▶ sometimes "ask over TCP" ──▶ otherwise dropped
+ *     within the budget of its source and the total ──▶ answer
+ *     ... but the answers far exceed the questions ───▶ "ask over TCP"
+ *     beyond the budgets ──▶ sometimes "ask over TCP" ──▶ otherwise dropped
  *
  * A source address cannot be forged over TCP, which has separate budgets. So a
  * client whose address is misused still gets its answers.

@@ -6,8 +6,8 @@
  * of the whole text, so that every agent gives them the same name, also after a
  * restart:
  *
- * |    Web-1      ->  web-1
- * |    my node!   ->  my-node-7c2910
+ *     Web-1      ->  web-1
+ *     my node!   ->  my-node-7c2910
  *
  * DNS ignores case, so valid texts that differ only in case have the same name.
  *

@@ -5,9 +5,9 @@
  * The records form a circle, and are encoded once for all answers. Each client
  * gets the records that follow its own offset on the circle:
  *
- * |             client A ──▶ r1  r2  r3
- * |                       r8            r4
- * |                         r7  r6  r5 ◀── client B
+ *              client A ──▶ r1  r2  r3
+ *                        r8            r4
+ *                          r7  r6  r5 ◀── client B
  *
  * So every member gets its share of the clients. A client gets nearly the same
  * subset each time, because HAProxy and nginx replace the servers that an

@@ -64,9 +64,9 @@ function binaryOf(ip: string): string | undefined {
  * Runs zone transfers, interleaved with each other and with the agent's other
  * tasks.
  *
- * |    secondary 1   packet ────────── packet ────────── packet
- * |    secondary 2          packet ────────── packet
- * |    the agent           ↑      ↑   other work    ↑
+ *     secondary 1   packet ────────── packet ────────── packet
+ *     secondary 2          packet ────────── packet
+ *     the agent           ↑      ↑   other work    ↑
  *
  * The zone of a large cluster has hundreds of packets. Each is encoded only
  * after the previous one was sent, so a slow secondary costs no memory for

@@ -1,14 +1,14 @@
 /**
  * The members as a DNS zone: which names exist, and which records they have.
  *
- * |    serf.                                SOA, NS
- * |    ns.serf.                             A, AAAA of this agent
- * |    NODE.node.serf.                      A or AAAA, TXT, SRV: gossip
- * |    NODE                                 the same, for a member called x.node.serf
- * |    NODE.addr.serf.                      A or AAAA: the tag `addr`, if it is an IP
- * |    VALUE.TAG.serf., in any number       A, AAAA, SRV: members with these tags
- * |    _SERVICE._tcp.serf., or before tags  SRV: members that offer the service
- * |    4.3.2.10.in-addr.arpa.               PTR
+ *     serf.                                SOA, NS
+ *     ns.serf.                             A, AAAA of this agent
+ *     NODE.node.serf.                      A or AAAA, TXT, SRV: gossip
+ *     NODE                                 the same, for a member called x.node.serf
+ *     NODE.addr.serf.                      A or AAAA: the tag `addr`, if it is an IP
+ *     VALUE.TAG.serf., in any number       A, AAAA, SRV: members with these tags
+ *     _SERVICE._tcp.serf., or before tags  SRV: members that offer the service
+ *     4.3.2.10.in-addr.arpa.               PTR
  *
  * A member offers SERVICE if it has the tag `port.SERVICE`, or the role SERVICE
  * and the tag `port`. Every member offers `serf`, which is gossip.

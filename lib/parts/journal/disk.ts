@@ -2,9 +2,9 @@
  * Stores the journal on disk, as append-only lines in segment files of limited
  * size.
  *
- * |    DIR/runs                        the runs of the agent (`runs.ts`)
- * |    DIR/000000000001.jsonl          the format, then records 1, 2, ... one to a line
- * |    DIR/000000004711.jsonl          the next segment, named by its first record
+ *     DIR/runs                        the runs of the agent (`runs.ts`)
+ *     DIR/000000000001.jsonl          the format, then records 1, 2, ... one to a line
+ *     DIR/000000004711.jsonl          the next segment, named by its first record
  *
  * A long record, such as one about thousands of members, is packed (compressed,
  * see `packed_lines.ts`). So is a finished segment, to about a sixth of its

@@ -2,10 +2,10 @@
  * The journal: a numbered sequence of the events that this agent has seen, for
  * any number of readers.
  *
- * |    events, notes ──add──▶ the newest, in memory ──▶ /v1/events, /v1/queries
- * |                                │
- * |                                └─▶ disk, if there is one ──▶ /v1/event-log, `serf events`,
- * |                                                              handlers that resume
+ *     events, notes ──add──▶ the newest, in memory ──▶ /v1/events, /v1/queries
+ *                                 │
+ *                                 └─▶ disk, if there is one ──▶ /v1/event-log, `serf events`,
+ *                                                               handlers that resume
  *
  * A reader only holds a position in the journal, so a slow reader costs no
  * memory. It learns later how many records it has missed. The id of a record is

@@ -3,7 +3,7 @@
  * agent may have damaged. A line has the record's number, its time and its
  * JSON:
  *
- * |    4711 1798000000000 {"id":"1a2b3c4d-4711","at":"...","type":"user",...}
+ *     4711 1798000000000 {"id":"1a2b3c4d-4711","at":"...","type":"user",...}
  *
  * A line is a record if its JSON is complete and its id ends with the line's
  * number. Other lines are skipped, and so is a record whose number is not

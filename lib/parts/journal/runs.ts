@@ -2,8 +2,8 @@
  * The list of the agent's runs that have written a journal. It gives cursors
  * their meaning.
  *
- * |    run 1a2b3c4d   records 1 2 3 4 5 [6 7]
- * |    run 5e6f7a8b                      6 7 8 9 ...
+ *     run 1a2b3c4d   records 1 2 3 4 5 [6 7]
+ *     run 5e6f7a8b                      6 7 8 9 ...
  *
  * A cursor names a run and a record: `1a2b3c4d-5`. A crash of the machine can
  * delete records that readers have already seen, here 6 and 7, and the next run

@@ -34,7 +34,12 @@ const SEVERITIES: Readonly<Record<LogLevel, number>> = {
   ERR: 3,
 };
 
-/** By number. Those in lower case cannot be chosen. Source: RFC 3164, section 4.1.1. */
+/**
+ * The facilities in the order of their numbers. Names in lower case are
+ * placeholders that cannot be chosen.
+ *
+ * Source: RFC 3164, section 4.1.1.
+ */
 const FACILITIES = [
   "KERN",
   "USER",
@@ -70,9 +75,12 @@ const DAEMON_PATHS: readonly string[] = [
   "/var/run/log",
 ];
 
-/** Lines being sent at the same time; further ones are dropped. */
+/**
+ * The most lines that are being sent at the same time. Further lines are
+ * dropped.
+ */
 const WAITING_MAX = 1_024;
-/** Longest line, bytes; longer ones are cut, since many daemons refuse them. */
+/** Longer lines are cut, because many daemons refuse them. */
 const LINE_BYTES_MAX = 8_192;
 
 const MONTHS = [
@@ -129,9 +137,11 @@ interface Syslog extends Disposable {
 /**
  * Connects to the log daemon.
  *
- * @param options `facility`: in any case; `onDropped`: called for each dropped line, by `write`
- * or later; `paths`: sockets to try
- * @throws {Error} for an unknown facility, or without a daemon
+ * @param options.facility the name of the facility, in upper or lower case
+ * @param options.onDropped is called for each dropped line, during `write` or
+ *   later
+ * @param options.paths the sockets to try
+ * @throws {Error} if the facility is unknown, or no daemon listens
  */
 export async function openSyslog(
   { facility, onDropped, now = () => new Date(), paths = DAEMON_PATHS }: {
@@ -146,7 +156,8 @@ export async function openSyslog(
   const folder = await makeTempFolder();
   let socket: Deno.DatagramConn;
   try {
-    // Deno's datagram sockets need a path, but only while they are bound.
+    // Deno's datagram sockets need a path to bind to, which can be removed
+    // right afterwards.
     socket = Deno.listenDatagram({
       transport: "unixpacket",
       path: `${folder}/socket`,
@@ -182,8 +193,9 @@ export async function openSyslog(
 }
 
 /**
- * In memory if the usual place is full: a log must not keep the agent from starting. The
- * service has the first of these folders, and root the other.
+ * Creates a temporary folder. If the usual location is full, it falls back to
+ * memory file systems, because a log must not keep the agent from starting. The
+ * service may write to `/run/serf`, and root to `/run`.
  */
 async function makeTempFolder(): Promise<string> {
   const options = { prefix: "serf-syslog-" };
@@ -194,7 +206,8 @@ async function makeTempFolder(): Promise<string> {
       try {
         return await Deno.makeTempDir({ ...options, dir });
       } catch {
-        // The first error says more.
+        // Try the next folder. If all fail, the first error is the most useful
+        // one.
       }
     }
     throw error;
@@ -215,7 +228,10 @@ export function syslogLine(
   return `<${priority}>${stamp} serf[${pid}]: ${text}\n`;
 }
 
-/** The first path where a daemon listens. It ignores an empty datagram. */
+/**
+ * The first path at which a daemon listens. We probe with an empty datagram,
+ * which daemons ignore.
+ */
 async function listeningPath(
   socket: Deno.DatagramConn,
   paths: readonly string[],
@@ -225,7 +241,7 @@ async function listeningPath(
       await socket.send(EMPTY_BYTES, { transport: "unixpacket", path });
       return path;
     } catch {
-      // Perhaps the next one.
+      // Try the next path.
     }
   }
   return undefined;

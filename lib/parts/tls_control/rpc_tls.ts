@@ -1,6 +1,6 @@
 /**
- * The second control port of an agent, which speaks TLS (`rpc_tls_addr`). Clients without it,
- * HashiCorp's among them, still have the first one, on loopback.
+ * The second control port of an agent, which uses TLS (`rpc_tls_addr`). Clients
+ * without TLS, such as HashiCorp's, still use the first port on loopback.
  */
 
 import { checkListen } from "../../net/listen_check.ts";

@@ -2,10 +2,10 @@
  * The theories about what is wrong with a member. `evidence.ts` explains the
  * terms.
  *
- * |    Does the member answer the asker now?
- * |      no     -> find the reason: left, crashed, hangs, cut off, other keys, ...
- * |      partly -> find what is blocked: UDP, TCP, long packets
- * |      yes    -> it is healthy; recent events are explained, but blame nobody
+ *     Does the member answer the asker now?
+ *       no     -> find the reason: left, crashed, hangs, cut off, other keys, ...
+ *       partly -> find what is blocked: UDP, TCP, long packets
+ *       yes    -> it is healthy; recent events are explained, but blame nobody
  *
  * Each theory looks for the facts that its cause leaves behind. It also lists
  * the theories that it beats: those that rest on some of the same facts, but
