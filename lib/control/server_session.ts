@@ -46,6 +46,13 @@ import {
   type KnownTokens,
   NO_TOKEN,
 } from "./auth.ts";
+import {
+  type Commands,
+  CORE_COMMANDS,
+  type IncomingRequest,
+  type Requests,
+  type SessionRequests,
+} from "./commands.ts";
 import { parseEventFilters } from "./event_filter.ts";
 import { RPC_LIMITS, type RpcLimits } from "./limits.ts";
 import {
@@ -60,7 +67,6 @@ import {
 import {
   type QueryStream,
   RecordStreams,
-  type RecordWord,
   WRITE_BYTES,
 } from "./record_streams.ts";
 import { encodeAnswer, REQUEST_HEADER } from "./records.ts";
@@ -73,86 +79,7 @@ import {
   scopesOf,
 } from "./request.ts";
 import * as requests from "./requests.ts";
-
-export type Requests = typeof requests;
-
-/**
- * The names of the requests that the session answers itself, without the agent.
- */
-export type SessionRequests =
-  | "handshake"
-  | "auth"
-  | "stream"
-  | "monitor"
-  | "stop";
-
-export interface IncomingRequest {
-  /** The name of the function in `Answers` that handles it. */
-  readonly name: string;
-  readonly request: AnyRequest;
-  /** The decoded arguments, of the type that the request declares. */
-  readonly args: unknown;
-}
-
-/** Requests by their command on the wire. */
-export type Commands = ReadonlyMap<string, Omit<IncomingRequest, "args">>;
-
-export function commandsOf(
-  requests: Readonly<Record<string, AnyRequest>>,
-): Commands {
-  return new Map(
-    Object.entries(requests).map(([name, request]) =>
-      [request.command, { name, request }] as const
-    ),
-  );
-}
-
-/** The commands that every agent answers. */
-export const CORE_COMMANDS: Commands = commandsOf(requests);
-
-/** What the driver must do, in order. */
-export type SessionOutput =
-  /** The client may give commands from now on. */
-  | { readonly kind: "open" }
-  /** Perform the request, then call `answer` or `refuse`. */
-  | { readonly kind: "request"; readonly asked: IncomingRequest }
-  /** Follow the log at this level: call `startMonitor`, then `offerLog`. */
-  | { readonly kind: "openMonitor"; readonly level: LogLevel }
-  | { readonly kind: "closeMonitor" }
-  /**
-   * Call `compareToken` or `refuseToken` when the rate limit on guesses allows
-   * it.
-   */
-  | { readonly kind: "holdToken" }
-  /** The client has tried something that its token does not allow. */
-  | { readonly kind: "refused"; readonly asked: IncomingRequest }
-  | {
-    readonly kind: "log";
-    readonly level: LogLevel;
-    readonly text: string;
-    /** Whether the client caused it with its input, and so can repeat it at will. */
-    readonly isComplaint: boolean;
-  }
-  /** Close the connection once the responses have been sent. */
-  | { readonly kind: "close" };
-
-export interface Answer {
-  readonly error: string;
-  /**
-   * The encoded body. A long body is in several parts, which are written one
-   * after another.
-   */
-  readonly body?: Uint8Array | readonly Uint8Array[];
-}
-
-export interface SessionWrite {
-  /**
-   * What the bytes are: answers to requests, or records beginning with this
-   * kind.
-   */
-  readonly of: "answer" | RecordWord;
-  readonly bytes: Uint8Array;
-}
+import type { Answer, SessionOutput, SessionWrite } from "./session_output.ts";
 
 export interface SessionOptions {
   readonly known: KnownTokens;

@@ -12,10 +12,8 @@ import assert from "node:assert/strict";
 import { concatBytes } from "../../lib/kit/bytes.ts";
 import type { RpcMember } from "../../lib/control/protocol.ts";
 import type { QueryStream } from "../../lib/control/record_streams.ts";
-import {
-  type IncomingRequest,
-  ServerSession,
-} from "../../lib/control/server_session.ts";
+import type { IncomingRequest } from "../../lib/control/commands.ts";
+import { ServerSession } from "../../lib/control/server_session.ts";
 import type { SerfEvent } from "../../lib/serf/event.ts";
 import type { Member } from "../../lib/serf/member/member.ts";
 import { decodeValue } from "../../lib/wire/msgpack_value.ts";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { ClientSession } from "../../lib/control/client_session.ts";
 import { decodeBody } from "../../lib/control/request.ts";
-import { CORE_COMMANDS } from "../../lib/control/server_session.ts";
+import { CORE_COMMANDS } from "../../lib/control/commands.ts";
 import { decodeValue } from "../../lib/wire/msgpack_value.ts";
 import {
   bytesOf,

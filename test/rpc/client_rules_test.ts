@@ -9,10 +9,8 @@ import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
 import { isSameSecret } from "../../lib/control/auth.ts";
 import { REQUEST_LIMITS, STRANGER_LIMITS } from "../../lib/control/protocol.ts";
 import { decodeBody } from "../../lib/control/request.ts";
-import {
-  CORE_COMMANDS,
-  ServerSession,
-} from "../../lib/control/server_session.ts";
+import { CORE_COMMANDS } from "../../lib/control/commands.ts";
+import { ServerSession } from "../../lib/control/server_session.ts";
 import { RpcWriter } from "../../lib/control/writer.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
 import {

@@ -14,10 +14,8 @@ import {
   PENDING_QUERIES_MAX,
   type QueryStream,
 } from "../../lib/control/record_streams.ts";
-import {
-  ServerSession,
-  type SessionOutput,
-} from "../../lib/control/server_session.ts";
+import { ServerSession } from "../../lib/control/server_session.ts";
+import type { SessionOutput } from "../../lib/control/session_output.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
 import type { MsgpackValue } from "../../lib/wire/msgpack_value.ts";
 import { queryEvent } from "../tools/fake_agent.ts";

@@ -22,10 +22,8 @@ import { ClientSession } from "../../../lib/control/client_session.ts";
 import { filterMembers } from "../../../lib/kit/selection.ts";
 import type { ArgsOf } from "../../../lib/control/request.ts";
 import type { membersFiltered } from "../../../lib/control/requests.ts";
-import {
-  type IncomingRequest,
-  ServerSession,
-} from "../../../lib/control/server_session.ts";
+import type { IncomingRequest } from "../../../lib/control/commands.ts";
+import { ServerSession } from "../../../lib/control/server_session.ts";
 import { member } from "../../../test/tools/fake_agent.ts";
 import { EXPRESSIONS, pick } from "./messages.ts";
 import { Tally } from "./tally.ts";

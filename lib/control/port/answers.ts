@@ -8,14 +8,14 @@ import type { LogLevel } from "../../kit/log.ts";
 import type { Metrics } from "../../kit/metrics.ts";
 import type { KnownTokens } from "../auth.ts";
 import { type AnswerOf, type ArgsOf, encode } from "../request.ts";
-import {
-  type Answer,
-  type Commands,
-  emptyAnswer,
-  type IncomingRequest,
-  type Requests,
-  type SessionRequests,
-} from "../server_session.ts";
+import type {
+  Commands,
+  IncomingRequest,
+  Requests,
+  SessionRequests,
+} from "../commands.ts";
+import { emptyAnswer } from "../server_session.ts";
+import type { Answer } from "../session_output.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import type { QueryListener } from "../../net/driver.ts";
 import { KeyError } from "../../net/key_error.ts";

@@ -19,12 +19,9 @@ import { type ClientSlots, sourceOf } from "../client_slots.ts";
 import type { RpcLimits } from "../limits.ts";
 import { REQUEST_LIMITS, RpcErrorText } from "../protocol.ts";
 import { WRITE_BYTES } from "../record_streams.ts";
-import {
-  type IncomingRequest,
-  ServerSession,
-  type SessionOutput,
-  type SessionWrite,
-} from "../server_session.ts";
+import type { IncomingRequest } from "../commands.ts";
+import { ServerSession } from "../server_session.ts";
+import type { SessionOutput, SessionWrite } from "../session_output.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { closeQuietly, disableDelay, writeAll } from "../../net/conn.ts";

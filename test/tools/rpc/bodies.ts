@@ -10,7 +10,7 @@ import {
   type Request,
 } from "../../../lib/control/request.ts";
 import * as requests from "../../../lib/control/requests.ts";
-import { CORE_COMMANDS } from "../../../lib/control/server_session.ts";
+import { CORE_COMMANDS } from "../../../lib/control/commands.ts";
 import type { Type } from "../../../lib/wire/record.ts";
 
 type Answered<Answer> = Pick<Request<unknown, Answer>, "answer" | "command">;
