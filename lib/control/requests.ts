@@ -5,7 +5,7 @@
  * (`lib/agent/answers.ts`).
  *
  * Fields are in the order of Go's declaration. In answers, text that users
- * wrote is decoded with U+FFFD for invalid UTF-8 (`anyText`), so that one bad
+ * wrote is decoded with U+FFFD for invalid UTF-8, so that one bad
  * tag does not make a whole list fail.
  *
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 5.
@@ -242,8 +242,8 @@ function eventNameOf(
 
 /**
  * Uploads one part of a file that some members try before it is pushed to all.
- * The answer to the last part is the claim that these members need
- * (`lib/parts/pushed_files/claim.ts`); earlier answers are empty.
+ * The answer to the last part is the file reference that these members need
+ * (`lib/parts/pushed_files/file_reference.ts`); earlier answers are empty.
  */
 export const keepConfig = request("keep-config", {
   args: struct({ name: ["Name", str], ...part }, displacement),
