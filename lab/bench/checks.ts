@@ -6,7 +6,7 @@
  * Three agents and the script run side by side for a minute, so that a noisy machine
  * affects all alike. Each check asks a local web server every 5 s. Processor time is that
  * of the agent with checks less that of the one without; the script's has its processes.
- * An agent that has rested may show more memory than a busy one: it has had no reason yet
+ * An idle agent may show more memory than a busy one: it has had no reason yet
  * to give back what its start has left.
  */
 
@@ -55,8 +55,11 @@ async function startAgent(
   Deno.writeTextFileSync(file, JSON.stringify({ checks }));
   const child = new Deno.Command(EXECUTABLE, {
     args: [
-      ...["agent", `-node=${name}`, `-config-file=${file}`],
-      ...[`-bind=127.0.0.1:${freePort()}`, `-rpc-addr=127.0.0.1:${freePort()}`],
+      "agent",
+      `-node=${name}`,
+      `-config-file=${file}`,
+      `-bind=127.0.0.1:${freePort()}`,
+      `-rpc-addr=127.0.0.1:${freePort()}`,
     ],
     stdout: "piped",
     stderr: "null",

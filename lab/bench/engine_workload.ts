@@ -17,7 +17,7 @@ import { encodeMessage, type NodeDescriptor } from "../../lib/wire/messages.ts";
 import { PacketCodec } from "../../lib/wire/packet.ts";
 
 const PORT = 7_946;
-/** Members that a gossip packet tells of; about what fits into 1,400 bytes. */
+/** Members that a gossip packet describes; about what fits into 1,400 bytes. */
 const ALIVES_PER_PACKET = 12;
 /** Time between packets, ms. */
 const PACKET_EVERY_MS = 0.1;
@@ -40,7 +40,7 @@ function descriptor(index: number): NodeDescriptor {
 
 /**
  * An engine in a cluster of 1,000, and packets for it: one half pings, one half
- * gossip, of which every tenth packet brings news and the others repeat it.
+ * gossip, of which every tenth packet brings a new update and the others repeat it.
  */
 export function makePacketWork(count: number): PacketWork {
   const random = new Random(1);

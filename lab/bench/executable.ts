@@ -67,8 +67,11 @@ class Agents implements AsyncDisposable {
     const rpc = `127.0.0.1:${freePort()}`;
     const child = new Deno.Command(program, {
       args: [
-        ...[...args, "agent", `-node=n${this.#children.length}`],
-        ...[`-bind=${bind}`, `-rpc-addr=${rpc}`],
+        ...args,
+        "agent",
+        `-node=n${this.#children.length}`,
+        `-bind=${bind}`,
+        `-rpc-addr=${rpc}`,
         ...(this.#firstBind ? [`-join=${this.#firstBind}`] : []),
       ],
       stdout: "piped",

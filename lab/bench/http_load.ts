@@ -39,7 +39,11 @@ export class HttpLoadClient {
     while (missing > 0) missing -= await this.#read();
   }
 
-  /** Asks until the time is over. @returns the number of answers */
+  /**
+   * Asks until the time is over.
+   *
+   * @returns the number of answers
+   */
   async repeat(endMs: number): Promise<number> {
     let answers = 0;
     while (performance.now() < endMs) {

@@ -31,8 +31,8 @@ const PAGE_MB = 4_096 / 1_048_576;
 class Reader {
   received = 0;
   breaks = 0;
-  /** Missing events that the agent has told of. */
-  told = 0;
+  /** Missed events that the agent has announced as lost. */
+  announced = 0;
   #id = "";
   #text = "";
   #conn: Deno.TcpConn | undefined;
@@ -82,7 +82,7 @@ class Reader {
     for (const record of records) {
       this.#id = /^id: (.*)$/m.exec(record)?.[1] ?? this.#id;
       if (record.includes('"name":"tick"')) this.received++;
-      else this.told += Number(/"lost":(\d+)/.exec(record)?.[1] ?? 0);
+      else this.announced += Number(/"lost":(\d+)/.exec(record)?.[1] ?? 0);
     }
   }
 }
@@ -157,8 +157,8 @@ if (import.meta.main) {
   await pause(3_000);
   const total = (count: (reader: Reader) => number) =>
     reading.reduce((sum, reader) => sum + count(reader), 0);
-  const untold = total(({ received, told }) =>
-    Math.abs(sent - received - told)
+  const unannounced = total(({ received, announced }) =>
+    Math.abs(sent - received - announced)
   );
   const steady = reading.slice(RESTLESS).map((reader) => reader.received);
   print(memory);
@@ -170,8 +170,8 @@ if (import.meta.main) {
       `${Math.min(...steady)} to ${Math.max(...steady)}`,
     ],
     ["breaks", `${total((reader) => reader.breaks)}`],
-    ["events missed, with notice", `${total((reader) => reader.told)}`],
-    ["events missed without notice, or sent twice", `${untold}`],
+    ["events missed, with notice", `${total((reader) => reader.announced)}`],
+    ["events missed without notice, or sent twice", `${unannounced}`],
     [
       "processor time of the agent",
       `${(100 * cpuShare).toFixed(0)} % of a core`,
@@ -180,5 +180,5 @@ if (import.meta.main) {
   ]);
   for (const reader of readers) reader.end();
   await Promise.all(ends);
-  if (untold > 0 || accusations.length > 0) Deno.exitCode = 1;
+  if (unannounced > 0 || accusations.length > 0) Deno.exitCode = 1;
 }

@@ -76,7 +76,9 @@ const shown = (all: readonly number[] = []) =>
 for (const [i, { program, child }] of agents.entries()) {
   const { residentMb = 0, privateMb = 0 } = memory[i] ?? {};
   rows.push([
-    ...[program, shown(times[i]?.version), shown(times[i]?.members)],
+    program,
+    shown(times[i]?.version),
+    shown(times[i]?.members),
     `${(100 * (idle[i] ?? 0)).toFixed(2)} %`,
     `${residentMb.toFixed(1)}, ${privateMb.toFixed(1)} MB`,
   ]);

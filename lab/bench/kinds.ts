@@ -22,7 +22,7 @@ const STARTS_PER_ROUND = 10;
 const EVENTS = 10_000;
 const PAYLOAD_BYTES = 100;
 /** Long enough for V8 to return the memory that it no longer needs, ms. */
-const REST_MS = 20_000;
+const IDLE_MS = 20_000;
 const READY = "Log data will now stream in";
 const AGENT = ["agent", "-log-level=warn", "-bind=127.0.0.1:0"];
 
@@ -73,16 +73,16 @@ async function measureRound(sides: readonly Side[]): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const agents = sides.map((side) => stack.use(new Agent(side)));
   for (const { child } of agents) await waitForOutput(child, READY);
-  const rest = async (when: string) => {
-    await pause(REST_MS);
+  const settleAndMeasure = async (when: string) => {
+    await pause(IDLE_MS);
     for (const agent of agents) {
       agent.noteMemory(`${when}: resident`, "VmRSS");
       agent.noteMemory(`${when}: anonymous`, "RssAnon");
     }
   };
-  await rest("idle");
+  await settleAndMeasure("idle");
   await Promise.all(agents.map((agent) => agent.sendEvents()));
-  await rest("after 10,000 events");
+  await settleAndMeasure("after 10,000 events");
   for (const agent of agents) agent.noteMemory("peak: resident", "VmHWM");
   for (let i = 0; i < STARTS_PER_ROUND; i++) {
     for (const { side: { program, times }, address } of agents) {

@@ -59,7 +59,9 @@ async function buildEmpty(scratch: string): Promise<string> {
   );
   const output = `${scratch}/empty-program`;
   await buildSelfExtracting({
-    ...{ program, output, target: HERE },
+    program,
+    output,
+    target: HERE,
     runtime: Deno.readFileSync(Deno.execPath()),
   });
   return output;

@@ -43,7 +43,7 @@ export interface Cost {
   readonly privateMb: number;
 }
 
-/** @param entry absent to measure the rest */
+/** @param entry absent to measure the process without a plug-in */
 export async function measure(
   load: Load,
   entry: EntryJson | undefined,

@@ -16,7 +16,7 @@ import { machine } from "./machine.ts";
 const [agentCount = 15, rounds = 60] = Deno.args.map(Number);
 /** Between two queries, ms. With even distances, all would meet gossip at the same point. */
 const SPACING_MS = [300, 500] as const;
-/** After the joins, until gossip is at rest, ms. */
+/** After the joins, until their gossip is over, ms. */
 const REST_MS = 5_000;
 
 /** Each returns the number of members that have answered. */

@@ -55,7 +55,11 @@ export class LoadClient {
     return client;
   }
 
-  /** Sends one request. @returns the header and the body of the answer */
+  /**
+   * Sends one request.
+   *
+   * @returns the header and the body of the answer
+   */
   async ask(request: LoadRequest): Promise<MsgpackValue[]> {
     await this.#write(request.bytes);
     const values: Uint8Array[] = [];

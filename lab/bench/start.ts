@@ -34,7 +34,11 @@ function childrenMs(): number {
   return 10 * (Number(fields[13]) + Number(fields[14]));
 }
 
-/** Runs a program. @returns its processor time, ms */
+/**
+ * Runs a program.
+ *
+ * @returns its processor time, ms
+ */
 export async function processorMs(
   { program, args, until }: Omit<Step, "title">,
 ): Promise<number> {
@@ -134,7 +138,9 @@ if (import.meta.main) {
       .filter(({ name }) => !name.startsWith("."));
     const options = { scratch, folder: `${scratch}/cache/${unpacked?.name}` };
     const other = [
-      ...["agent", "-bind=127.0.0.1:0", "-rpc-addr=127.0.0.1:0"],
+      "agent",
+      "-bind=127.0.0.1:0",
+      "-rpc-addr=127.0.0.1:0",
     ];
     const columns = [
       stepsOf(["members", `-rpc-addr=${rpc}`], ["program", "client"], options),

@@ -145,7 +145,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   cluster: {
     commands: [
       "deno task bench:cluster -format=markdown " +
-      "-measures=start,join,idle,events,queries,storm,kill,silence:3,leave",
+      "-measures=start,join,idle,events,queries,storm,kill,silence:2,leave",
     ],
     quick: [
       "deno task bench:cluster -format=markdown -nodes=3 -rounds=1 " +

@@ -94,8 +94,8 @@ function historyOf(members: readonly ViewMember[]): [number, SerfEvent][] {
   ];
 }
 
-/** The agent `web-1` of this cluster. `tell` sends what has happened so far. */
-export function exampleCluster(): { target: HttpTarget; tell(): void } {
+/** The agent `web-1` of this cluster. `emitHistory` sends its past events. */
+export function exampleCluster(): { target: HttpTarget; emitHistory(): void } {
   const nowMs = Date.now();
   const members: ViewMember[] = [];
   const coordinates = new Map<string, ReturnType<HttpTarget["coordinate"]>>();
@@ -139,7 +139,7 @@ export function exampleCluster(): { target: HttpTarget; tell(): void } {
   });
   return {
     target,
-    tell() {
+    emitHistory() {
       const { now } = Date;
       for (const [minutes, event] of historyOf(members)) {
         // The port notes the time of each event.

@@ -1,5 +1,5 @@
 /**
- * Takes the pictures of the dashboard for `docs/http.md`, with Chromium:
+ * Takes the pictures of the dashboard for the README and `docs/http.md`, with Chromium:
  *
  *     deno run -A lab/screenshots/screenshots.ts [FOLDER]
  *
@@ -18,9 +18,9 @@ const PICTURES = [
 ] as const;
 
 const [folder = new URL("../../docs", import.meta.url).pathname] = Deno.args;
-const { target, tell } = exampleCluster();
+const { target, emitHistory } = exampleCluster();
 await using port = await servePort(target);
-tell();
+emitHistory();
 await using browser = await openBrowser();
 for (const { name, width, height, colorScheme } of PICTURES) {
   const viewport = { width, height };

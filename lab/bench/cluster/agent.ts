@@ -1,8 +1,8 @@
 /**
  * One measured agent: its process, what it logs, and a connection to its RPC port.
  *
- * What members do is read from the agent's log, which has a line as soon as Serf
- * knows; streams of events tell it up to seconds later, coalesced. User events and
+ * Changes of members are read from the agent's log, which has a line as soon as Serf
+ * knows; event streams coalesce them, and report them up to seconds later. User events and
  * queries are read from RPC streams.
  */
 
@@ -46,7 +46,7 @@ export interface AgentOptions {
   readonly command: readonly string[];
   /** Flags beside those for names and addresses. */
   readonly flags: readonly string[];
-  /** What its results are shown under. */
+  /** The label of its results. */
   readonly label: string;
   readonly name: string;
   /** An IPv4 address of its own. */
@@ -59,7 +59,7 @@ export class Agent {
   readonly #lines: string[] = [];
   #child: Deno.ChildProcess | undefined;
   #client: RpcClient | undefined;
-  /** Whether `openViews` was called in this life. */
+  /** Whether `openViews` was called since the process started. */
   #hasViews = false;
 
   constructor(options: AgentOptions, listener: Listener) {
@@ -104,7 +104,10 @@ export class Agent {
     const startMs = performance.now();
     const child = new Deno.Command(program, {
       args: [
-        ...[...args, "agent", `-node=${name}`, `-bind=${this.address}`],
+        ...args,
+        "agent",
+        `-node=${name}`,
+        `-bind=${this.address}`,
         `-rpc-addr=${rpcAddress}`,
         ...(join === undefined ? [] : [`-join=${join}`]),
         ...flags,
@@ -172,13 +175,13 @@ export class Agent {
   /** Reads until the process ends. */
   async #readLog(child: Deno.ChildProcess, onRunning: () => void) {
     child.status.then(() => running.delete(child));
-    let rest = "";
+    let partialLine = "";
     for await (
       const text of child.stdout.pipeThrough(new TextDecoderStream())
     ) {
       const nowMs = performance.now();
-      const lines = (rest + text).split("\n");
-      rest = lines.pop() ?? "";
+      const lines = (partialLine + text).split("\n");
+      partialLine = lines.pop() ?? "";
       for (const line of lines) {
         if (line.includes("Serf agent running!")) onRunning();
         const change = readChange(line);

@@ -1,4 +1,4 @@
-/** What all measures share: what they work with, how they wait, choose and record. */
+/** The context that all measures share, and their functions to wait, choose and record. */
 
 import type { Agent } from "./agent.ts";
 import type { Cluster } from "./cluster.ts";
@@ -14,14 +14,14 @@ export interface Bench {
   readonly results: Results;
   /** Counted from 0. */
   readonly round: number;
-  /** Is told what happens next. */
+  /** Receives the title of each step when it begins. */
   onProgress(what: string): void;
 }
 
 /**
  * Records when the last observer had seen everything, for each kind of observers.
  *
- * @param actor whose doing it was, if the time says more of it than of observers
+ * @param actor the agent that caused the change; if given, the time counts for its kind instead
  */
 export function recordLast(
   { results, round }: Bench,
@@ -64,7 +64,7 @@ export function between([low, high]: readonly [number, number]): number {
   return low + (high - low) * Math.random();
 }
 
-/** One of them at random. */
+/** Picks an agent at random. */
 export function pick(agents: readonly Agent[]): Agent {
   return agents[Math.floor(Math.random() * agents.length)] as Agent;
 }

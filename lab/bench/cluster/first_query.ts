@@ -2,7 +2,7 @@
  * The first query of an agent, and the next ones: when it acks its own query, and when its
  * handler script answers.
  *
- * Each agent is alone and at rest. Those that ack have no handler to start.
+ * Each agent is alone and idle. The agents that only ack have no handler to start.
  */
 
 import { pause } from "../footprint.ts";
@@ -11,7 +11,7 @@ import { type Bench, between, byLabel } from "./bench.ts";
 import type { RowId } from "./results.ts";
 
 const HANDLER = "-event-handler=query:response=echo 1";
-/** After a start, until the agent is at rest, ms. */
+/** After a start, until the agent is idle, ms. */
 const REST_MS = 3_000;
 /** Queries after the first one. */
 const NEXT = 5;
@@ -28,7 +28,7 @@ type Reply = keyof typeof REPLIES;
 /** Asks new agents, one after the other. */
 export async function askNewAgents(bench: Bench, count: number): Promise<void> {
   const { cluster, results, round, onProgress } = bench;
-  // A mix has nothing to add.
+  // A mixed cluster is skipped, because the other two clusters already measure both programs.
   if (byLabel(cluster.agents).size > 1) return;
   onProgress(`first queries: ${count}`);
   const { options } = cluster.agents[0] as Agent;

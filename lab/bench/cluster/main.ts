@@ -17,8 +17,8 @@
  * and changes of members from the agents' logs: both implementations log a change when it
  * happens, but hold back the event for streams, to group it with others.
  *
- * **Events and queries.** A random agent sends each one, 200 to 400 ms after the last; with even
- * distances, all would meet the gossip interval at the same point. The cost per delivery is
+ * **Events and queries.** A random agent sends each one, 200 to 400 ms after the last; with a fixed
+ * interval, all would meet the gossip interval at the same point. The cost per delivery is
  * everything that the agents used during the series, idle gossip included, divided by the
  * events that they received.
  *
@@ -31,7 +31,7 @@
  * headers. Elsewhere nothing is counted, and the kernel of a silent machine still accepts
  * connections. The output says so.
  *
- * **Mixed clusters.** News and failures count for the agents that receive or notice them; starts,
+ * **Mixed clusters.** Events and failures count for the agents that receive or notice them; starts,
  * joins, leaves and queries for the agent that acts.
  *
  * Progress is on standard error, the result on standard output. An interrupt ends all agents.
@@ -183,7 +183,7 @@ function wordsOf(text: string): string[] {
   return text.split(/\s+/).filter((word) => word !== "");
 }
 
-/** @throws {Error} when the command does not tell its version */
+/** @throws {Error} when the command does not print its version */
 function sideOf(label: string, commandLine: string): Side {
   const command = wordsOf(commandLine);
   const [program = "", ...args] = command;

@@ -33,7 +33,10 @@ Deno.test({
   async fn() {
     const plot = Deno.makeTempFileSync({ suffix: ".svg" });
     const { success, stdout, stderr } = await benchmark(
-      ...["-rounds=1", `-measures=${SMALL}`, "-format=json", `-plot=${plot}`],
+      "-rounds=1",
+      `-measures=${SMALL}`,
+      "-format=json",
+      `-plot=${plot}`,
     ).output();
     const progress = new TextDecoder().decode(stderr);
     assert.ok(success, progress);

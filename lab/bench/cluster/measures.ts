@@ -1,15 +1,15 @@
 /**
- * The life of one measured cluster: it forms, works, loses members and gets them
- * back, while the times of everything are taken.
+ * Runs the measures on one cluster: it forms, is idle, carries events and queries, and then
+ * loses members and gets them back.
  */
 
 import { memoryOf, pause } from "../footprint.ts";
 import type { Agent } from "./agent.ts";
 import { type Bench, byLabel } from "./bench.ts";
 import { costsOf, minus } from "./costs.ts";
+import { askQueries, sendEvents, storm } from "./events.ts";
 import { askNewAgents } from "./first_query.ts";
 import { form, loseMember, LOSSES } from "./membership.ts";
-import { askQueries, sendEvents, storm } from "./news.ts";
 import type { RowId } from "./results.ts";
 import type { Counts } from "./schedule.ts";
 
@@ -36,7 +36,7 @@ export async function measureCluster(
 
 async function startAlone(bench: Bench, count: number): Promise<void> {
   const { cluster, results, round, onProgress } = bench;
-  // A mix has nothing to add: its commands are started alone for the other clusters.
+  // A mixed cluster is skipped, because the other two clusters already measure both programs.
   if (byLabel(cluster.agents).size > 1) return;
   onProgress(`starts: ${count}`);
   const agent = cluster.agents[0] as Agent;

@@ -1,7 +1,7 @@
 /**
  * Members come, go and return.
  *
- * What has not been seen by all others after a minute counts as missing.
+ * A change that not all other members have seen after a minute counts as missing.
  */
 
 import { pause } from "../footprint.ts";
@@ -17,8 +17,8 @@ const SETTLE_MS = 5_000;
 const SPACING_MS = [1_000, 2_000] as const;
 
 /**
- * Starts agents and, after a rest, lets them join, all at the same time; then the last
- * ones, which join at their start.
+ * Forms the cluster. Most agents start at the same time and, after a pause, join at the same
+ * time. The newcomers then start one by one, with `-join`.
  */
 export async function form(
   bench: Bench,

@@ -12,7 +12,7 @@
 
 import { openLibc } from "../../../lib/platform/libc.ts";
 
-/** Of `unshare(2)`. */
+/** The flag of `unshare(2)` for a new network namespace. */
 const CLONE_NEWNET = 0x4000_0000;
 const TABLE = "bench";
 
@@ -90,7 +90,7 @@ export function rulesFor(hosts: readonly string[], port: number): string {
     ...counters,
     `map sent { type ipv4_addr : counter; elements = { ${elements.join()} } }`,
     "set cut { type ipv4_addr; }",
-    // On arrival: a sender is told when its own packets are dropped on their way out.
+    // Packets are dropped on arrival, because a sender gets an error if they are dropped on output.
     "chain input { type filter hook input priority 0;",
     `ip daddr @cut udp dport ${port} drop`,
     `ip daddr @cut tcp dport ${port} drop`,

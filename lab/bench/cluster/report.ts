@@ -133,7 +133,7 @@ export function renderJson(heading: Heading, results: Results): string {
   }, (_, value) => typeof value === "number" ? roundOff(value) : value);
 }
 
-/** Three digits behind the point; of milliseconds, no more has a meaning. */
+/** Rounds to three decimals; more have no meaning for milliseconds. */
 function roundOff(value: number): number {
   return Number(value.toFixed(3));
 }
@@ -154,7 +154,7 @@ function formatRange(values: readonly number[], unit: Unit): string {
   return `${numbers.join("..")} ${isLong ? "s" : unit}`.trimEnd();
 }
 
-/** Three digits, or all of those before the point. */
+/** Shows three significant digits, or all digits of a larger whole number. */
 function formatNumber(value: number): string {
   if (!Number.isFinite(value)) return "-";
   const size = Number(Math.abs(value).toPrecision(3));

@@ -150,7 +150,7 @@ export function summarize({ rounds }: Samples): Summary {
   };
 }
 
-/** As numbers of a typed array, whose order takes no function: storms have many. */
+/** Sorts in a typed array, which is faster than a comparator for the many samples of a storm. */
 export function sorted(values: readonly number[]): Float64Array {
   return Float64Array.from(values).sort();
 }

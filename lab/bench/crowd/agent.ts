@@ -24,7 +24,10 @@ export class MeasuredAgent implements AsyncDisposable {
   constructor(program: string) {
     this.program = program;
     this.#args = [
-      ...["agent", "-node=agent", `-bind=${GOSSIP}`, `-rpc-addr=${RPC}`],
+      "agent",
+      "-node=agent",
+      `-bind=${GOSSIP}`,
+      `-rpc-addr=${RPC}`,
       `-snapshot=${this.#folder}/snapshot`,
       `-event-handler=user:${HANDLED}=true`,
       ...(hasHttp(program) ? [`-config-file=${this.#writeConfig()}`] : []),
@@ -86,7 +89,7 @@ export class MeasuredAgent implements AsyncDisposable {
     return this.#endedCpuSeconds + cpuSecondsOf(this.#pid);
   }
 
-  /** Begins to look for the most memory at a time. Source: proc(5), `clear_refs`. */
+  /** Resets the peak of resident memory. Source: proc(5), `clear_refs`. */
   forgetPeak(): void {
     Deno.writeTextFileSync(`/proc/${this.#pid}/clear_refs`, "5");
   }
@@ -96,7 +99,11 @@ export class MeasuredAgent implements AsyncDisposable {
     return Number(/^VmHWM:\s+(\d+) kB/m.exec(status)?.[1]) / 1_024;
   }
 
-  /** Runs a command of the same program with this agent. @throws {Error} if it fails */
+  /**
+   * Runs a command of the same program with this agent.
+   *
+   * @throws {Error} if it fails
+   */
   async run(...args: readonly string[]): Promise<void> {
     const { success } = await new Deno.Command(this.program, {
       args: [...args, `-rpc-addr=${RPC}`],

@@ -8,8 +8,8 @@ import { DNS, HTTP } from "./agent.ts";
 
 const READ_BYTES = 262_144;
 const HEAD_BYTES_MAX = 1_024;
-/** One is enough for all: nobody looks at what is in it. */
-const rest = new Uint8Array(READ_BYTES);
+/** All clients share this buffer, because its content is never read. */
+const discarded = new Uint8Array(READ_BYTES);
 
 /** One connection to the HTTP port. */
 export class HttpClient implements Disposable {
@@ -36,14 +36,20 @@ export class HttpClient implements Disposable {
     const [head = ""] = new TextDecoder().decode(start).split("\r\n\r\n", 1);
     if (!head.startsWith("HTTP/1.1 200 ")) throw new Error(`${path}: ${head}`);
     const length = Number(/^Content-Length: (\d+)/im.exec(head)?.[1]);
-    while (count < head.length + 4 + length) count += await this.#read(rest);
+    while (count < head.length + 4 + length) {
+      count += await this.#read(discarded);
+    }
     return head;
   }
 
-  /** Reads a stream. @throws {Error} when the connection is closed */
+  /**
+   * Reads a stream.
+   *
+   * @throws {Error} when the connection is closed
+   */
   async follow(path: string): Promise<never> {
     await this.#send(path);
-    while (true) await this.#read(rest);
+    while (true) await this.#read(discarded);
   }
 
   async #send(path: string): Promise<void> {
@@ -83,6 +89,8 @@ export async function askDns(
   await conn.write(Uint8Array.of(0, question.length, ...question));
   await conn.closeWrite();
   let total = 0;
-  for (let count; (count = await conn.read(rest)) !== null;) total += count;
+  for (let count; (count = await conn.read(discarded)) !== null;) {
+    total += count;
+  }
   if (total < bytesMin) throw new Error(`${name}: an answer of ${total} bytes`);
 }

@@ -1,6 +1,6 @@
 /** A program of this folder that answers each line on its standard input with one. */
 
-/** In real time. The pinger waits for none of the others, and the members for both. */
+/** Real-time priorities: the pinger preempts the agent, and both preempt the imitated members. */
 const PRIORITIES = { members: 1, agent: 2, pinger: 3 } as const;
 type Role = keyof typeof PRIORITIES;
 
@@ -62,10 +62,10 @@ export class Helper implements AsyncDisposable {
 }
 
 async function* linesOf(child: Deno.ChildProcess): AsyncGenerator<string> {
-  let rest = "";
+  let partialLine = "";
   for await (const text of child.stdout.pipeThrough(new TextDecoderStream())) {
-    const lines = (rest + text).split("\n");
-    rest = lines.pop() ?? "";
+    const lines = (partialLine + text).split("\n");
+    partialLine = lines.pop() ?? "";
     yield* lines;
   }
 }

@@ -17,14 +17,14 @@ export interface Job {
   readonly title: string;
   /** Whether HashiCorp's agent has nothing like it. */
   readonly isOurs?: true;
-  /** How long what it has caused goes on, ms. */
+  /** How long the agent is still busy after the job, ms. */
   readonly settleMs: number;
   run(crowd: Crowd): Promise<unknown>;
 }
 
-/** After a question. */
+/** How long a request keeps the agent busy, ms. */
 const SHORTLY_MS = 500;
-/** After changes: agents collect them for up to three seconds before they tell of them. */
+/** The same for changes of members, which agents coalesce for up to three seconds. */
 const LATER_MS = 3_500;
 /** How long changes go on while clients read, ms. */
 const READING_MS = 4_000;
@@ -98,7 +98,7 @@ export const JOBS: Readonly<Record<string, Job>> = {
     run: ({ order }) => order({ do: "exchange" }),
   },
   idle: {
-    title: "nothing, 3 s",
+    title: "idle for 3 s",
     settleMs: 0,
     run: () => pause(3_000),
   },

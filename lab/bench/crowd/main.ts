@@ -23,7 +23,7 @@ import { renderTable, type Sample } from "./report.ts";
 
 /** Where the invented members listen. */
 const PORT = 7_946;
-/** A pinger that was late by more shows pauses that there were not, ms. */
+/** A pinger that was late by more reports pauses that did not happen, ms. */
 const LATENESS_MAX_MS = 10;
 
 const FLAGS = {
@@ -49,13 +49,15 @@ async function measure(
   await agent.start();
   await using crowd = await Helper.start(
     "members",
-    ...[String(members), String(PORT), GOSSIP],
+    String(members),
+    String(PORT),
+    GOSSIP,
   );
   await using pinger = await Helper.start("pinger", GOSSIP);
   const order: Crowd["order"] = async (given) =>
     void await crowd.ask(JSON.stringify(given));
   const isOurs = hasHttp(program);
-  // What it still does for its start.
+  // The agent finishes its start first.
   await pause(2_000);
   for (const id of jobs) {
     const job = JOBS[id];

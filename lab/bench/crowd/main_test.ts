@@ -16,8 +16,12 @@ Deno.test({
       Deno.execPath(),
       {
         args: [
-          ...["run", "-A", "lab/bench/crowd/main.ts", "-members=20"],
-          ...[`-jobs=${JOBS}`, `-plot=${plot}`],
+          "run",
+          "-A",
+          "lab/bench/crowd/main.ts",
+          "-members=20",
+          `-jobs=${JOBS}`,
+          `-plot=${plot}`,
         ],
         cwd: ROOT,
       },

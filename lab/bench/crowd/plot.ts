@@ -55,7 +55,7 @@ export function renderPlot(
   return picture(title, programs, height, [...titles, ...parts]);
 }
 
-/** Places on a logarithmic axis of this length. */
+/** Positions on a logarithmic axis of this length. */
 function scale(
   values: readonly number[],
   length: number,

@@ -1,8 +1,8 @@
 /**
  * User events and queries: one by one, and many at a time.
  *
- * They are 200 to 400 ms apart, at random: an even distance could beat with the
- * agents' gossip interval, and all would meet the same moment of it.
+ * They are 200 to 400 ms apart, at random: with a fixed interval, all of them could
+ * fall on the same moment of the agents' gossip interval.
  */
 
 import { pause } from "../footprint.ts";
@@ -20,7 +20,7 @@ import type { RowId } from "./results.ts";
 import { RollCall } from "./roll_call.ts";
 
 /** Longest wait for a user event or the acks of a query, ms. */
-const NEWS_LIMIT_MS = 10_000;
+const DELIVERY_LIMIT_MS = 10_000;
 /** Between two user events or queries, ms. */
 const SPACING_MS = [200, 400] as const;
 const STORM_EVENTS_PER_SECOND = 100;
@@ -106,7 +106,7 @@ async function finishEvents(
   const { cluster, network, results, round } = bench;
   await pause(COSTS_AFTER_MS);
   const after = costsOf(bench);
-  await waitForAll(sent.map(({ receivers }) => receivers), NEWS_LIMIT_MS);
+  await waitForAll(sent.map(({ receivers }) => receivers), DELIVERY_LIMIT_MS);
   for (const { receivers, startMs } of sent) {
     for (const [{ label }, timeMs] of receivers.timesMs) {
       results.add(rows.each, label, round, timeMs - startMs);
@@ -142,14 +142,14 @@ export async function askQueries(bench: Bench, count: number): Promise<void> {
     const acks = new RollCall(cluster.present.map(({ name }) => name));
     const startMs = performance.now();
     const noteAcks = async () => {
-      const options = { acks: true, timeoutMs: NEWS_LIMIT_MS };
+      const options = { acks: true, timeoutMs: DELIVERY_LIMIT_MS };
       for await (const reply of await asker.client.query("bench", options)) {
         if (reply.kind === "ack") acks.answer(reply.from, performance.now());
       }
     };
-    // It ends with its time, long after the last ack.
+    // The stream ends at the query's timeout, long after the last ack, so it is not awaited.
     noteAcks().catch(() => {});
-    await acks.wait(NEWS_LIMIT_MS);
+    await acks.wait(DELIVERY_LIMIT_MS);
     const lastMs = Math.max(...acks.timesMs.values());
     if (acks.missing.size === 0) {
       results.add("queryAcks", asker.label, round, lastMs - startMs);
