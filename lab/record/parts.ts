@@ -172,7 +172,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   overhead: {
     commands: ["deno task bench:overhead"],
-    minutes: 0.7,
+    minutes: 0.5,
     isTimed: true,
     // The figures of an agent itself are in other tables.
     show: ([costs = []]) => [
@@ -185,8 +185,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   kinds: {
     commands: ["deno run -A lab/bench/kinds.ts 1"],
-    minutes: 1.2,
+    minutes: 1.3,
     isTimed: true,
+    // The memory after events needs several rounds, because it depends on when V8 collects garbage.
+    show: ([kinds = []]) => [
+      kinds.filter(([title = ""]) => !title.startsWith("after ")),
+    ],
   },
   members: {
     commands: [
