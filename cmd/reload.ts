@@ -3,7 +3,7 @@
  * has changed.
  */
 
-import { strangerText } from "../lib/agent/other_agent.ts";
+import { whyNotAnAgent } from "../lib/agent/other_agent.ts";
 import {
   isTokenRefusal,
   RpcErrorText,
@@ -43,7 +43,7 @@ export const command: Command = agentCommand({
     if (pid < 0) return call.failUsage("-pid must be the number of a process.");
     const sendSignal = (reason: string): number => {
       try {
-        const stranger = strangerText(pid);
+        const stranger = whyNotAnAgent(pid);
         if (stranger !== undefined) throw new Error(stranger);
         Deno.kill(pid, "SIGHUP");
       } catch (error) {

@@ -9,7 +9,7 @@ export const AGENT_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a Ctrl-C that arrives twice aborts the leave",
   file: "lib/agent/signals.ts",
-  right: "if (nowMs - this.#interruptAtMs < ECHO_MS) return true;",
+  right: "if (nowMs - this.#interruptAtMs < REPEAT_WINDOW_MS) return true;",
   wrong: "if (nowMs - this.#interruptAtMs < 0) return true;",
   tests: ["test/agent/signals_test.ts"],
 }, {

@@ -19,7 +19,8 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a reload lets everybody in while the new token waits for a restart",
   file: "lib/agent/reload.ts",
-  right: "if (doors.length > 0) complain(doorsText(doors));",
+  right:
+    "if (accessSettings.length > 0) complain(accessUnchangedText(accessSettings));",
   wrong: "",
   tests: ["test/agent/reload_test.ts"],
 }, {

@@ -16,7 +16,7 @@ export interface AgentProcess {
   /** The files and folders that the settings come from. */
   readonly configPaths: readonly string[];
   /** The warnings about the settings in force, as of the last start or reload. */
-  readonly doubts: readonly string[];
+  readonly warnings: readonly string[];
   /** The metrics of the last minute. Names that these rights may not see are masked. */
   recentMetrics(rights?: Rights): RpcMetricsReport;
   /** The state of each seed; `undefined` until the agent begins to join. */
@@ -44,7 +44,7 @@ export interface AgentProcess {
 export const NO_PROCESS: AgentProcess = {
   descriptors: undefined,
   configPaths: [],
-  doubts: [],
+  warnings: [],
   recentMetrics: () => ({ startedMs: 0, intervals: [] }),
   reportSeeds: () => Promise.resolve(undefined),
   reload: () => Promise.reject(new Error(RpcErrorText.stillJoining)),

@@ -54,7 +54,7 @@ import {
   starting,
   startText,
 } from "../net/start_error.ts";
-import { doubtsAbout } from "./doubts.ts";
+import { allWarnings } from "./warnings.ts";
 
 /** Most mistakes that are listed. The wrong file may have thousands. */
 const PROBLEMS_MAX = 40;
@@ -121,7 +121,7 @@ export async function checkConfiguration(
   const settings = { merged, layers };
   notes.push(
     ...warn([...lost, ...await missingFolders(merged)]),
-    ...warn(await doubtsAbout(merged, layers)),
+    ...warn(await allWarnings(merged, layers)),
   );
   for (const { name, key, isIgnored, effect } of SETTINGS) {
     if (!isIgnored) continue;
@@ -197,11 +197,11 @@ async function checkSeedFiles(
   if (![...startJoin, ...retryJoin].some(isFile)) return;
   const { askSeed } = await import("../parts/discovery/providers/ask.ts");
   const { signal } = new AbortController();
-  const doubts: string[] = [];
+  const warnings: string[] = [];
   const failureOf = async (seed: string): Promise<string | undefined> => {
     if (!isFile(seed)) return undefined;
     const from = `from '${shownSeed(seed)}'`;
-    const warn = (text: string) => void doubts.push(`Seeds ${from}: ${text}`);
+    const warn = (text: string) => void warnings.push(`Seeds ${from}: ${text}`);
     return await askSeed(seed, { defaultPort: 0, signal, warn })
       .then(() => undefined, ({ message }) => `No seeds ${from}: ${message}`);
   };
@@ -210,7 +210,7 @@ async function checkSeedFiles(
   if (startJoin.length > 0 && !atStart.includes(undefined)) {
     throw new AgentStartError(atStart.join("\n"), { setting: "startJoin" });
   }
-  for (const text of new Set([...doubts, ...atStart, ...later])) {
+  for (const text of new Set([...warnings, ...atStart, ...later])) {
     if (text !== undefined) log.log("WARN", `agent: ${text}`);
   }
 }

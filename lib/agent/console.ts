@@ -11,7 +11,7 @@ import { formatEndpoint, type HostPort } from "../kit/address.ts";
 import type { LogLevel } from "../kit/log.ts";
 import { visibleText } from "../kit/visible.ts";
 import { formatRpcEndpoint, type RpcEndpoint } from "../net/endpoint.ts";
-import type { StartUpFact } from "../parts/part.ts";
+import type { StartUpRow } from "../parts/part.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { jsonLogLine } from "../log/line.ts";
 
@@ -67,20 +67,20 @@ export class AgentConsole {
   }
 
   /** Prints a detail of the last message. */
-  tell(message: string): void {
+  sayDetail(message: string): void {
     this.#out("INFO", message, `    ${message}\n`);
   }
 
-  /** Prints that the agent is running, and the table of facts. */
-  introduce(facts: readonly StartUpFact[]): void {
-    const fields = facts.map(({ label, value }) =>
+  /** Prints that the agent is running, and the table of rows. */
+  announceStart(rows: readonly StartUpRow[]): void {
+    const fields = rows.map(({ label, value }) =>
       [label.toLowerCase().replaceAll(" ", "_"), value] as const
     );
     this.#out(
       "INFO",
       "Serf agent running!",
       `==> Serf agent running!\n` +
-        startUpTable(facts).map((row) => `    ${row}\n`).join(""),
+        startUpTable(rows).map((row) => `    ${row}\n`).join(""),
       Object.fromEntries(fields),
     );
   }
@@ -121,13 +121,13 @@ function ignoreErrors(write: () => void): void {
   }
 }
 
-/** In the order of the original. @param ports the facts of our own ports, which it lacks */
-export function startUpFacts(
+/** In the order of the original. @param ports the rows of our own ports, which it lacks */
+export function startUpRows(
   settings: AgentSettings,
   gossip: HostPort,
   rpcAt: RpcEndpoint,
-  ports: readonly StartUpFact[],
-): StartUpFact[] {
+  ports: readonly StartUpRow[],
+): StartUpRow[] {
   const { advertise, discover, rpcAddr } = settings;
   const show = ({ host, port }: HostPort) => formatEndpoint(host, port);
   const isEncrypted = settings.encryptKey !== undefined ||
@@ -158,8 +158,8 @@ export function startUpFacts(
   ];
 }
 
-export function startUpTable(facts: readonly StartUpFact[]): string[] {
-  return facts.map(({ label, value, isQuoted, isRagged }) =>
+export function startUpTable(rows: readonly StartUpRow[]): string[] {
+  return rows.map(({ label, value, isQuoted, isRagged }) =>
     `${isRagged ? label : label.padStart(LABEL_WIDTH)}: ` +
     (isQuoted ? `'${value}'` : value)
   );

@@ -30,8 +30,8 @@ import { reportError } from "../platform/mod.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 
 /** How long a start waits for an agent that has freed its ports and is about to end, ms. */
-const ENDING_MS = 2_000;
-const LOOK_EVERY_MS = 50;
+const RELEASE_WAIT_MS = 2_000;
+const POLL_INTERVAL_MS = 50;
 /** Time between two checks that the agent still has its locks, ms. */
 const RENEW_EVERY_MS = 1_000;
 const FOLDER_MODE = 0o700;
@@ -85,27 +85,27 @@ export class FileLocks implements FileClaims, AsyncDisposable {
    * @throws {AgentStartError} if another agent has something that only one can use
    */
   async takeAll(): Promise<void> {
-    const places = await this.#places();
-    for (const place of places) {
-      const { setting, path, lockPath, isFolder } = place;
+    const targets = await this.#exclusivePaths();
+    for (const target of targets) {
+      const { setting, path, lockPath, isFolder } = target;
       if (isFolder) {
         // Opening the folder reports why it cannot be made.
         await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE })
           .catch(() => {});
       }
-      const result = await this.#take(lockPath, ENDING_MS);
+      const result = await this.#take(lockPath, RELEASE_WAIT_MS);
       let holder = result.is === "held" ? result.holder : undefined;
-      if (!isFolder) holder ??= await earlierHolderOf(path);
+      if (!isFolder) holder ??= await legacyHolderOf(path);
       if (holder !== undefined) {
         throw new AgentStartError(setupText(inUseText(path, holder)), {
           setting,
           remedy: "needs a path that no other agent uses",
         });
       }
-      this.#report(place, result);
+      this.#report(target, result);
     }
-    if (places.length > 0) {
-      this.#renewing = this.#renew(places).catch(reportError);
+    if (targets.length > 0) {
+      this.#renewing = this.#renew(targets).catch(reportError);
     }
     for (const { setting, effect } of SHARED) {
       const path = this.#settings[setting];
@@ -130,8 +130,8 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   /** Names a running agent that has our files, in a sentence. Changes nothing. */
-  async findRival(): Promise<string | undefined> {
-    for (const { path, lockPath } of await this.#places()) {
+  async findOtherOwner(): Promise<string | undefined> {
+    for (const { path, lockPath } of await this.#exclusivePaths()) {
       const holder = await holderOf(lockPath);
       if (holder !== undefined) return inUseText(path, holder);
     }
@@ -167,21 +167,21 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   /** Takes missing locks again, until all are released. */
-  async #renew(places: readonly Place[]): Promise<void> {
+  async #renew(targets: readonly ExclusivePath[]): Promise<void> {
     while (await pause(RENEW_EVERY_MS, this.#released.signal)) {
-      for (const place of places) {
-        const { path, lockPath, isFolder } = place;
+      for (const target of targets) {
+        const { path, lockPath, isFolder } = target;
         if (await this.#holds(lockPath)) continue;
         if (isFolder) {
           // It may exist. If it cannot be made, taking the lock fails and is reported.
           await Deno.mkdir(path, { mode: FOLDER_MODE }).catch(() => {});
         }
-        this.#report(place, await this.#take(lockPath, 0));
+        this.#report(target, await this.#take(lockPath, 0));
       }
     }
   }
 
-  #report({ path, lockPath }: Place, result: LockResult): void {
+  #report({ path, lockPath }: ExclusivePath, result: LockResult): void {
     if (result.is === "ours") {
       this.#problems.delete(lockPath);
       return;
@@ -195,7 +195,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   /** The files and folders of this agent that only one agent can use. */
-  #places(): Promise<readonly Place[]> {
+  #exclusivePaths(): Promise<readonly ExclusivePath[]> {
     const used = EXCLUSIVE.filter(({ setting }) => this.#settings[setting]);
     return Promise.all(used.map(async ({ setting, folderUse }) => {
       const path = this.#settings[setting];
@@ -208,7 +208,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 }
 
-interface Place {
+interface ExclusivePath {
   readonly setting: string;
   readonly path: string;
   readonly lockPath: string;
@@ -216,13 +216,13 @@ interface Place {
 }
 
 /** Agents up to version 0.2.0, and nodes of the library, lock the snapshot itself. */
-async function earlierHolderOf(snapshot: string): Promise<string | undefined> {
-  const endMs = monotonicMs() + ENDING_MS;
+async function legacyHolderOf(snapshot: string): Promise<string | undefined> {
+  const endMs = monotonicMs() + RELEASE_WAIT_MS;
   while (await isLockedDirectly(snapshot)) {
     if (monotonicMs() >= endMs) {
       return "another process, such as an agent of an earlier release";
     }
-    await pause(LOOK_EVERY_MS);
+    await pause(POLL_INTERVAL_MS);
   }
   return undefined;
 }

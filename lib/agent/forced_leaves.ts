@@ -5,7 +5,7 @@ import type { NodeDriver } from "../net/driver.ts";
 import type { RpcForcedLeaves } from "../control/protocol.ts";
 
 /** How many leaves are gossiped at the same time; a packet holds about thirty. */
-const AT_ONCE = 128;
+const BATCH_SIZE = 128;
 
 /**
  * @returns by name: `forgotten`, `left`, `not gone for so long`, `unknown`, or the status of
@@ -33,8 +33,8 @@ export async function forceLeaveAll(
     const outcome = engine.member(name)?.status ?? "forgotten";
     return [name, outcome + error] as const;
   };
-  for (let start = 0; start < waiting.length; start += AT_ONCE) {
-    const some = waiting.slice(start, start + AT_ONCE);
+  for (let start = 0; start < waiting.length; start += BATCH_SIZE) {
+    const some = waiting.slice(start, start + BATCH_SIZE);
     for (const [name, outcome] of await Promise.all(some.map(force))) {
       outcomes.set(name, outcome);
     }

@@ -64,7 +64,7 @@ export class Joining {
   /** Ends what belongs to the present settings. */
   #replaced = new AbortController();
   /** Whether the node looks for the seeds. */
-  #isKeeping = false;
+  #isLookingForSeeds = false;
 
   /** @param signal aborted when the agent ends */
   constructor(
@@ -81,7 +81,7 @@ export class Joining {
   }
 
   /** Looks for the seeds of new settings. */
-  follow(next: JoinSettings): void {
+  reload(next: JoinSettings): void {
     const changed = changedSettings(this.#settings, next);
     if (!OWN_SETTINGS.some((name) => changed.includes(name))) return;
     this.#replaced.abort();
@@ -117,7 +117,7 @@ export class Joining {
         return new Set(alive.map(({ ip, port }) => formatEndpoint(ip, port)));
       },
       onAnswer: () => {
-        if (this.#isKeeping) this.#lookForSeeds();
+        if (this.#isLookingForSeeds) this.#lookForSeeds();
       },
       log: (level, text) => agent.log(level, text),
     });
@@ -146,7 +146,7 @@ export class Joining {
           pause: (ms) => this.#pause(ms, this.#signal),
         },
       );
-      console.tell(joinedText(this.#agent, contacted));
+      console.sayDetail(joinedText(this.#agent, contacted));
       return true;
     } catch (error) {
       console.complain((error as Error).message);
@@ -155,8 +155,8 @@ export class Joining {
   }
 
   /** Joins with retries. Fulfilled when there were too many failed attempts; otherwise never. */
-  keep(): Promise<void> {
-    this.#isKeeping = true;
+  keepJoining(): Promise<void> {
+    this.#isLookingForSeeds = true;
     this.#lookForSeeds();
     const { promise: gaveUp, resolve: giveUp } = Promise.withResolvers<void>();
     this.retryJoin().then((outcome) => outcome === "gaveUp" && giveUp()).catch(

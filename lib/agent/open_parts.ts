@@ -18,7 +18,7 @@ import { defined } from "../kit/assert.ts";
 import { pause } from "../net/clock.ts";
 import type { PartServices, StageContexts } from "../parts/context.ts";
 import type { PartAnswers, PartName } from "../parts/list.ts";
-import type { Answerer, OpenPart, Stage, StartUpFact } from "../parts/part.ts";
+import type { Answerer, OpenPart, Stage, StartUpRow } from "../parts/part.ts";
 import { reportError } from "../platform/mod.ts";
 import type { PlainSettings } from "./config/agent_settings.ts";
 import {
@@ -135,8 +135,10 @@ export class OpenParts {
   }
 
   /** The rows that parts add to the table which the agent prints when it is up. */
-  get facts(): readonly StartUpFact[] {
-    return [...this.#slots.values()].flatMap(({ part }) => part?.fact ?? []);
+  get startUpRows(): readonly StartUpRow[] {
+    return [...this.#slots.values()].flatMap(({ part }) =>
+      part?.startUpRow ?? []
+    );
   }
 
   /** Finds who answers a query of another member; `undefined` if no part does. */

@@ -19,7 +19,7 @@ const SCRIPT = /(?:^|\/)(?:main\.ts|start\.js)$/;
 /**
  * @returns what the process is instead, for people; `undefined` if it is an agent
  */
-export function strangerText(pid: number): string | undefined {
+export function whyNotAnAgent(pid: number): string | undefined {
   if (Deno.build.os === "windows") return "Windows has no such signal";
   const words = commandLineOf(pid);
   if (words.length === 0) return "No such process";

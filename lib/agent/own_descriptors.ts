@@ -34,7 +34,7 @@ const MEMINFO_DROPS = 8;
 const SOCKADDR_BYTES = 28;
 const PORT_OFFSET = 2;
 /** Descriptors that are looked at together. An idle agent has about thirty. */
-const AT_ONCE = 512;
+const BATCH_SIZE = 512;
 /**
  * Free numbers in a row after which no other is expected to be open. The system gives out
  * the lowest free one, but many clients may have come and gone before the last.
@@ -119,9 +119,9 @@ export class OwnDescriptors {
     for (
       let first = 0;
       first < limit && !isBehindAll(first);
-      first += AT_ONCE
+      first += BATCH_SIZE
     ) {
-      const count = Math.min(AT_ONCE, limit - first);
+      const count = Math.min(BATCH_SIZE, limit - first);
       // Each is a descriptor, 16 bits of questions and 16 bits of answers.
       const asked = new Int32Array(2 * count);
       for (let i = 0; i < count; i++) asked[2 * i] = first + i;

@@ -29,7 +29,7 @@ import {
 } from "./config/settings.ts";
 import { explainError } from "./config/layers.ts";
 import type { MergedSettings } from "./config/table.ts";
-import { type AgentConsole, startUpFacts } from "./console.ts";
+import { type AgentConsole, startUpRows } from "./console.ts";
 import { OpenParts } from "./open_parts.ts";
 import { InitProcess } from "./init_process.ts";
 import { Joining } from "./joining.ts";
@@ -68,16 +68,16 @@ export interface ProcessOptions {
 }
 
 /** Time before an agent tries again to get its name, ms. */
-const NAME_PAUSE_MS = 30_000;
+const NAME_RETRY_MS = 30_000;
 
 /** How an agent has ended: for good, or to start again under a name. */
-type End = number | { readonly nodeName: string; readonly pauseMs: number };
+type Outcome = number | { readonly nodeName: string; readonly pauseMs: number };
 
 /**
  * What belongs to the process and not to one agent. It is opened once: the first agent
  * drops the permissions that this takes.
  */
-interface ProcessDuties {
+interface ProcessResources {
   init?: InitProcess | undefined;
   service?: ServiceNotifier | undefined;
   descriptors?: OwnDescriptors | undefined;
@@ -93,13 +93,13 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
   const { sources, console } = options;
   const openFilesMax = raiseOpenFilesLimit() ?? Infinity;
   CONNECTIONS.setLimit(openFilesMax);
-  const duties: ProcessDuties = { openFilesMax };
+  const resources: ProcessResources = { openFilesMax };
   try {
-    let end = await run(options, duties);
+    let end = await run(options, resources);
     while (typeof end !== "number") {
       const { nodeName, pauseMs } = end;
       await pause(pauseMs);
-      end = await run(options, duties, nodeName);
+      end = await run(options, resources, nodeName);
     }
     return end;
   } catch (error) {
@@ -108,11 +108,11 @@ export async function runProcess(options: ProcessOptions): Promise<number> {
     console.complain(explainError(error, sources.layers));
     return 1;
   } finally {
-    await duties.init?.endOthers();
-    duties.service?.[Symbol.dispose]();
-    duties.descriptors?.close();
-    await duties.memory?.close();
-    duties.ignoredReloads?.[Symbol.dispose]();
+    await resources.init?.endOthers();
+    resources.service?.[Symbol.dispose]();
+    resources.descriptors?.close();
+    await resources.memory?.close();
+    resources.ignoredReloads?.[Symbol.dispose]();
   }
 }
 
@@ -129,9 +129,9 @@ function warnOfFewFiles(openFilesMax: number, log: AgentLog): void {
 /** Runs one agent. @param nodeName instead of the one in the settings */
 async function run(
   options: ProcessOptions,
-  duties: ProcessDuties,
+  resources: ProcessResources,
   nodeName?: string,
-): Promise<End> {
+): Promise<Outcome> {
   const { sources, console } = options;
   // A SIGHUP from now on may be about a change that this start does not read. It waits until
   // the agent is up.
@@ -161,18 +161,18 @@ async function run(
     const { exportMetrics } = await import("../parts/telemetry/otel.ts");
     cleanup.defer(exportMetrics(metrics, settings.nodeName));
   }
-  const service = duties.service ??= await openService(options, log);
+  const service = resources.service ??= await openService(options, log);
   cleanup.use(ignoreSignals());
   cleanup.use(
     onDumpSignal(() => console.writeError(metricsText(telemetry.report()))),
   );
-  if (Deno.pid === 1) duties.init ??= InitProcess.start(log);
+  if (Deno.pid === 1) resources.init ??= InitProcess.start(log);
   console.say("Starting Serf agent...");
-  const doubts = await logWarnings(merged, sources, log);
+  const warnings = await logWarnings(merged, sources, log);
   // Before any peer can reach us.
-  duties.descriptors ??= OwnDescriptors.open();
-  duties.memory ??= openMemoryFreer();
-  const { descriptors, memory } = duties;
+  resources.descriptors ??= OwnDescriptors.open();
+  resources.memory ??= openMemoryFreer();
+  const { descriptors, memory } = resources;
   const process = new RunningProcess({
     sources,
     log,
@@ -180,7 +180,7 @@ async function run(
     service,
     descriptors,
     memory,
-    doubts,
+    warnings,
   });
   const agent = await Agent.start(settings, log, metrics, process, parts);
   cleanup.defer(() => agent.shutdown());
@@ -190,25 +190,27 @@ async function run(
   await parts.open("ports", agent, settings, cleanup);
   await parts.openConfigured();
   await logPorts(merged, sources, log);
-  warnOfFewFiles(duties.openFilesMax, log);
-  options.dropPermissions(settings, duties.init !== undefined);
+  warnOfFewFiles(resources.openFilesMax, log);
+  options.dropPermissions(settings, resources.init !== undefined);
   console.say("Starting Serf agent RPC...");
-  console.introduce(startUpFacts(settings, agent.bound, rpcAt, parts.facts));
+  console.announceStart(
+    startUpRows(settings, agent.bound, rpcAt, parts.startUpRows),
+  );
   const end = new AbortController();
   cleanup.defer(() => end.abort());
   // Released before anything is closed, so that a further signal ends a shutdown that hangs.
   cleanup.use(signals);
   /** What follows this agent after the cluster has given its name to another member. */
-  const afterLoss = (
+  const afterNameLoss = (
     { onConflict }: Pick<AgentSettings, "onConflict">,
-  ): End => {
+  ): Outcome => {
     if (onConflict === "stop") return 1;
     isLast = false;
-    duties.ignoredReloads ??= ignoreReloads();
+    resources.ignoredReloads ??= ignoreReloads();
     const digits = crypto.getRandomValues(new Uint8Array(2)).toHex();
     const [nodeName, pauseMs] = onConflict === "rename"
       ? [`${configured.nodeName}-${digits}`, 0]
-      : [configured.nodeName, NAME_PAUSE_MS];
+      : [configured.nodeName, NAME_RETRY_MS];
     console.say(
       `The cluster has given our name to another member. Starting again as ${nodeName}`,
     );
@@ -219,7 +221,7 @@ async function run(
   if (!await joining.atStart(console)) {
     await agent.shutdown();
     // The vote about the name can be over before all seeds have answered.
-    return await agent.down === "nameLost" ? afterLoss(settings) : 1;
+    return await agent.down === "nameLost" ? afterNameLoss(settings) : 1;
   }
   const reloader = new Reloader(merged, {
     prepareReload(next) {
@@ -228,7 +230,7 @@ async function run(
         log.setLevel(readLogLevel(next.logLevel));
         log.setJson(next.logJson);
         console.open(next.logJson);
-        joining.follow(next);
+        joining.reload(next);
         apply();
         return [];
       };
@@ -263,9 +265,9 @@ async function run(
         log.log("ERR", `agent: Failed to reload: ${errorDetails(error)}`);
       }
     },
-    gaveUp: joining.keep(),
+    gaveUp: joining.keepJoining(),
   });
-  return hasLostName ? afterLoss(reloader.current) : code;
+  return hasLostName ? afterNameLoss(reloader.current) : code;
 }
 
 /** Opens the log and the metrics, and the parts that get copies of them. */

@@ -121,7 +121,7 @@ export class Reloader {
     target.say("Reloading configuration...");
     const applies: ApplySettings[] = [];
     const prepare = async (given: MergedSettings) => {
-      const next = this.#withoutLate(given);
+      const next = this.#applicableNow(given);
       const forParts = {
         ...next,
         eventHandlers: next.eventHandlers.map(parseHandler),
@@ -139,7 +139,7 @@ export class Reloader {
       target.say("Failed to reload configs");
       throw error;
     }
-    const next = this.#withoutLate(given);
+    const next = this.#applicableNow(given);
     const changed = await this.#apply(next, applies, complain);
     // Other members may take seconds to confirm the tags, which have a queue of their own.
     endTurn();
@@ -149,16 +149,20 @@ export class Reloader {
       changed.delete("tags");
       complain(`Failed to update tags: ${(error as Error).message}`);
     }
-    const late = changedSettings(next, given);
+    const kept = changedSettings(next, given);
     const needRestart = SETTINGS.filter((setting) =>
-      late.includes(setting.name) && needsRestart(setting)
+      kept.includes(setting.name) && needsRestart(setting)
     );
     if (needRestart.length > 0) {
       const labels = labelsOf(needRestart).join(", ");
       target.say(`Changed, but used only after a restart: ${labels}`);
     }
-    const doors = needRestart.filter(({ limitsAccess }) => limitsAccess);
-    if (doors.length > 0) complain(doorsText(doors));
+    const accessSettings = needRestart.filter(({ limitsAccess }) =>
+      limitsAccess
+    );
+    if (accessSettings.length > 0) {
+      complain(accessUnchangedText(accessSettings));
+    }
     return {
       changed: labelsOf(SETTINGS.filter(({ name }) => changed.has(name))),
       needRestart: labelsOf(needRestart),
@@ -167,7 +171,7 @@ export class Reloader {
   }
 
   /** The settings, with the present values of those that need a restart. */
-  #withoutLate(given: MergedSettings): MergedSettings {
+  #applicableNow(given: MergedSettings): MergedSettings {
     const { clusterName } = this.#current;
     const tags = new Map(given.tags);
     if (given.clusterName !== clusterName) {
@@ -175,9 +179,9 @@ export class Reloader {
       tags.delete(CLUSTER_TAG);
       if (clusterName !== "") tags.set(CLUSTER_TAG, clusterName);
     }
-    const late = SETTINGS.filter(needsRestart)
+    const kept = SETTINGS.filter(needsRestart)
       .map(({ name }) => [name, this.#current[name]]);
-    return { ...given, tags, ...Object.fromEntries(late) };
+    return { ...given, tags, ...Object.fromEntries(kept) };
   }
 
   /** @returns the settings that have changed, or whose files have a new content */
@@ -233,7 +237,7 @@ function labelsOf(settings: readonly Setting[]): string[] {
   return settings.map(({ label }) => label);
 }
 
-function doorsText(settings: readonly Setting[]): string {
+function accessUnchangedText(settings: readonly Setting[]): string {
   const labels = labelsOf(settings).join(", ");
   const text = settings.length === 1
     ? `Restart the agent: ${labels} decides who can use it, and still has its old value`

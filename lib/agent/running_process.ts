@@ -15,7 +15,7 @@ import type { AgentProcess } from "./agent_process.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import type { SettingsSources } from "./config/settings.ts";
 import type { MergedSettings } from "./config/table.ts";
-import { doubtsAbout } from "./doubts.ts";
+import { allWarnings } from "./warnings.ts";
 import type { MemoryFreer } from "./free_memory.ts";
 import type { Joining } from "./joining.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
@@ -35,7 +35,7 @@ interface RunningProcessOptions {
   readonly descriptors: OwnDescriptors | undefined;
   readonly memory: MemoryFreer | undefined;
   /** The warnings about the settings at the start. */
-  readonly doubts: readonly string[];
+  readonly warnings: readonly string[];
 }
 
 export class RunningProcess implements AgentProcess {
@@ -43,7 +43,7 @@ export class RunningProcess implements AgentProcess {
   readonly configPaths: readonly string[];
 
   readonly #options: RunningProcessOptions;
-  #doubts: readonly string[];
+  #warnings: readonly string[];
   /** Set when the agent begins to join. */
   #joining: Joining | undefined;
   /** Set when the agent has joined. */
@@ -55,7 +55,7 @@ export class RunningProcess implements AgentProcess {
     this.#options = options;
     this.descriptors = options.descriptors;
     this.configPaths = options.sources.given.paths;
-    this.#doubts = options.doubts;
+    this.#warnings = options.warnings;
   }
 
   /** From now on, `reportSeeds` has an answer. */
@@ -68,8 +68,8 @@ export class RunningProcess implements AgentProcess {
     this.#reloader = reloader;
   }
 
-  get doubts(): readonly string[] {
-    return this.#doubts;
+  get warnings(): readonly string[] {
+    return this.#warnings;
   }
 
   recentMetrics(rights: Rights = ALL_RIGHTS): RpcMetricsReport {
@@ -94,8 +94,8 @@ export class RunningProcess implements AgentProcess {
       );
       failure = report.problems.join(". ");
       await logPorts(reloader.current, sources, log);
-      this.#doubts = await logWarnings(reloader.current, sources, log);
-      return { ...report, warnings: this.#doubts };
+      this.#warnings = await logWarnings(reloader.current, sources, log);
+      return { ...report, warnings: this.#warnings };
     } catch (error) {
       failure = (error as Error).message;
       throw error;
@@ -142,7 +142,7 @@ export async function logWarnings(
   { layers }: SettingsSources,
   log: AgentLog,
 ): Promise<readonly string[]> {
-  const all = await doubtsAbout(merged, layers);
+  const all = await allWarnings(merged, layers);
   for (const warning of all) log.log("WARN", `agent: ${warning}`);
   return all;
 }

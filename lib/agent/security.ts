@@ -40,13 +40,13 @@ export interface SecuritySummary {
 
 const COMMAND_LINE = "command line";
 
-export interface JudgedSettings {
+export interface SettingsWithSources {
   readonly merged: MergedSettings;
   readonly layers: readonly SettingsLayer[];
 }
 
 export async function summarizeSecurity(
-  { merged, layers }: JudgedSettings,
+  { merged, layers }: SettingsWithSources,
 ): Promise<SecuritySummary> {
   const { advertise, discover, statsdAddr, statsiteAddr, tokensFile } = merged;
   const encryption = await encryptionOf(merged, layers);
@@ -105,7 +105,7 @@ export async function summarizeSecurity(
 
 /** @returns warnings, each a sentence without its period */
 export async function securityWarnings(
-  { merged, layers }: JudgedSettings,
+  { merged, layers }: SettingsWithSources,
 ): Promise<string[]> {
   const ports = await openPortsOf({ merged, layers });
   const warnings = ports.flatMap(({ reach, danger }) =>
@@ -158,7 +158,7 @@ function secretsOf(
 }
 
 export async function openPortsOf(
-  { merged, layers }: JudgedSettings,
+  { merged, layers }: SettingsWithSources,
 ): Promise<readonly OpenPort[]> {
   const { rpcAddr, rpcAuth, tokensFile } = merged;
   const tokens = [

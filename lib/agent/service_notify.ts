@@ -40,7 +40,7 @@ const PATH_BYTES_MAX = 108;
 /** Heartbeats in the time that systemd allows between two. */
 const BEATS_PER_LIMIT = 4;
 /** A node is stuck if its work is overdue for this part of it. */
-const OVERDUE_PART = 1 / 2;
+const OVERDUE_FRACTION = 1 / 2;
 /** Attempts to send a state, and the pause between them, ms. */
 const ATTEMPTS = 20;
 const RETRY_MS = 100;
@@ -108,11 +108,13 @@ export class ServiceNotifier implements Disposable {
    */
   ready(overdueMs: () => number): void {
     this.#overdueMs = overdueMs;
-    this.#tell("READY=1").catch(reportError);
+    this.#notify("READY=1").catch(reportError);
     if (this.#limitMs === undefined) return;
     const limitMs = this.#limitMs;
     const beat = () => {
-      if (this.#overdueMs() < limitMs * OVERDUE_PART) this.#send("WATCHDOG=1");
+      if (this.#overdueMs() < limitMs * OVERDUE_FRACTION) {
+        this.#send("WATCHDOG=1");
+      }
     };
     beat();
     clearInterval(this.#beats);
@@ -130,19 +132,19 @@ export class ServiceNotifier implements Disposable {
     this.#libc.symbols.clock_gettime(CLOCK_MONOTONIC, time);
     const [seconds = 0n, nanos = 0n] = time;
     const micros = seconds * 1_000_000n + nanos / 1_000n;
-    this.#tell(`RELOADING=1\nMONOTONIC_USEC=${micros}`).catch(reportError);
+    this.#notify(`RELOADING=1\nMONOTONIC_USEC=${micros}`).catch(reportError);
   }
 
-  /** @param trouble shown by `systemctl status` until the next reload; may be empty */
-  reloaded(trouble: string): void {
-    this.#tell(`READY=1\nSTATUS=${trouble.replaceAll("\n", " ")}`).catch(
+  /** @param failure shown by `systemctl status` until the next reload; may be empty */
+  reloaded(failure: string): void {
+    this.#notify(`READY=1\nSTATUS=${failure.replaceAll("\n", " ")}`).catch(
       reportError,
     );
   }
 
   /** Reports that the process is about to end. */
   stopping(): void {
-    this.#tell("STOPPING=1").catch(reportError);
+    this.#notify("STOPPING=1").catch(reportError);
   }
 
   [Symbol.dispose](): void {
@@ -156,7 +158,7 @@ export class ServiceNotifier implements Disposable {
    * Sends a state, with further attempts while systemd is busy. Later states wait for it:
    * if the end of a reload came before its beginning, the reload would never end.
    */
-  async #tell(state: string): Promise<void> {
+  async #notify(state: string): Promise<void> {
     const waiting = this.#waiting;
     if (waiting.length === WAITING_MAX) waiting.splice(1, 2);
     waiting.push(state);

@@ -29,7 +29,7 @@ const RELOAD_GRACE_MS = 250;
 /** Signals that may wait to be handled; further ones are dropped. */
 const SIGNALS_WAITING_MAX = 4;
 /** A second SIGINT within this time may come from the same Ctrl-C, ms. */
-const ECHO_MS = 500;
+const REPEAT_WINDOW_MS = 500;
 
 /** The signals that the agent handles, as Go names them. */
 export type AgentSignal = "interrupt" | "terminated" | "hangup";
@@ -78,13 +78,13 @@ export function signalTableOf(os: typeof Deno.build.os): SignalTable {
  * Recognizes a Ctrl-C that arrives twice: from the terminal, and from the process that has
  * started this one (`deno task`, `npx`). The second would abort the leave.
  */
-export class EchoFilter {
+export class RepeatedInterruptFilter {
   #interruptAtMs = -Infinity;
 
   /** @param nowMs monotonic */
-  isEcho(signal: AgentSignal, nowMs: number): boolean {
+  isRepeat(signal: AgentSignal, nowMs: number): boolean {
     if (signal !== "interrupt") return false;
-    if (nowMs - this.#interruptAtMs < ECHO_MS) return true;
+    if (nowMs - this.#interruptAtMs < REPEAT_WINDOW_MS) return true;
     this.#interruptAtMs = nowMs;
     return false;
   }
@@ -92,7 +92,7 @@ export class EchoFilter {
 
 /** This process's signals; until disposed of, they have no default effect. */
 export class ProcessSignals implements Disposable {
-  readonly #echoes = new EchoFilter();
+  readonly #repeats = new RepeatedInterruptFilter();
   readonly #waiting: AgentSignal[] = [];
   readonly #listeners = new DisposableStack();
   #wake: ((signal: AgentSignal) => void) | undefined;
@@ -121,7 +121,7 @@ export class ProcessSignals implements Disposable {
   }
 
   #onSignal(signal: AgentSignal): void {
-    if (this.#echoes.isEcho(signal, monotonicMs())) return;
+    if (this.#repeats.isRepeat(signal, monotonicMs())) return;
     const wake = this.#wake;
     this.#wake = undefined;
     if (wake !== undefined) wake(signal);
@@ -155,12 +155,12 @@ function onSignals(
   names: readonly Deno.Signal[],
   listener: () => void,
 ): Disposable {
-  const ends = new DisposableStack();
+  const cleanup = new DisposableStack();
   for (const name of names) {
     Deno.addSignalListener(name, listener);
-    ends.defer(() => Deno.removeSignalListener(name, listener));
+    cleanup.defer(() => Deno.removeSignalListener(name, listener));
   }
-  return ends;
+  return cleanup;
 }
 
 export interface EndOptions {

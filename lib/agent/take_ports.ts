@@ -41,9 +41,9 @@ export async function takePorts(
     return sockets;
   } catch (cause) {
     if (!(cause instanceof AgentStartError)) throw cause;
-    const rival = await locks.findRival();
-    if (rival === undefined) throw cause;
-    throw new AgentStartError(`${cause.message}\n    ${rival}`, { cause });
+    const otherOwner = await locks.findOtherOwner();
+    if (otherOwner === undefined) throw cause;
+    throw new AgentStartError(`${cause.message}\n    ${otherOwner}`, { cause });
   }
 }
 

@@ -139,7 +139,7 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
   /** What the agent and other parts may use of it; see `PartServices` in `context.ts`. */
   readonly service?: Service;
   /** Its row in the table that the agent prints when it is up. */
-  readonly fact?: StartUpFact;
+  readonly startUpRow?: StartUpRow;
   /** A function for each of its `requests`. */
   readonly answers?: AnswersTo<Requests>;
   /** Prepares to answer all of its `queries` that wait, such as by reading files. Never throws. */
@@ -240,7 +240,7 @@ export interface Verification {
 }
 
 /** A row of the table that the agent prints when it is up. */
-export interface StartUpFact {
+export interface StartUpRow {
   readonly label: string;
   readonly value: string | boolean;
   /** Whether the value is printed in quotes. */

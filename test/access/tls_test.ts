@@ -142,7 +142,7 @@ Deno.test("the HTTP port speaks TLS if its address says so", async () => {
   await using ends = new AsyncDisposableStack();
   const parts = new OpenParts();
   await parts.open("ports", a.agent, settings, ends);
-  const address = String(parts.facts[0]?.value).replace(
+  const address = String(parts.startUpRows[0]?.value).replace(
     "127.0.0.1",
     "localhost",
   );

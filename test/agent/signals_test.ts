@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import {
   type AgentSignal,
   awaitEnd,
-  EchoFilter,
   type EndingAgent,
   type EndOptions,
   ignoredSignalsOf,
+  RepeatedInterruptFilter,
   signalTableOf,
 } from "../../lib/agent/signals.ts";
 import { SerfProcess } from "../tools/process.ts";
@@ -125,8 +125,8 @@ Deno.test("awaitEnd() has left when handlers take too long after it", async () =
   }
 });
 
-Deno.test("EchoFilter counts two SIGINTs within half a second as one", () => {
-  const filter = new EchoFilter();
+Deno.test("RepeatedInterruptFilter counts two SIGINTs within half a second as one", () => {
+  const filter = new RepeatedInterruptFilter();
   const signals: readonly (readonly [AgentSignal, number, boolean])[] = [
     ["interrupt", 0, false],
     ["hangup", 1, false],
@@ -138,8 +138,8 @@ Deno.test("EchoFilter counts two SIGINTs within half a second as one", () => {
     ["interrupt", 999, true],
     ["interrupt", 1_000, false],
   ];
-  for (const [signal, atMs, isEcho] of signals) {
-    assert.equal(filter.isEcho(signal, atMs), isEcho, `${signal} ${atMs}`);
+  for (const [signal, atMs, isRepeat] of signals) {
+    assert.equal(filter.isRepeat(signal, atMs), isRepeat, `${signal} ${atMs}`);
   }
 });
 

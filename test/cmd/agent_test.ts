@@ -5,7 +5,7 @@
  */
 
 import assert from "node:assert/strict";
-import { startUpFacts, startUpTable } from "../../lib/agent/console.ts";
+import { startUpRows, startUpTable } from "../../lib/agent/console.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { readSettings } from "../agent/read_settings.ts";
 import { PortSource } from "../tools/e2e/ports.ts";
@@ -310,7 +310,7 @@ Deno.test("startUpTable() aligns all rows except one, like the original", async 
     snapshotPath: "/var/lib/serf/snapshot",
   }], { hostname: () => "" });
   const rows = startUpTable(
-    startUpFacts(
+    startUpRows(
       settings,
       { host: "::1", port: 29946 },
       { host: "127.0.0.1", port: 7374 },

@@ -35,7 +35,7 @@ export async function servePort(
     tlsCertFile: "",
     tlsKeyFile: "",
   }, limits);
-  const port = Number(/:(\d+)$/.exec(`${http.fact?.value}`)?.[1]);
+  const port = Number(/:(\d+)$/.exec(`${http.startUpRow?.value}`)?.[1]);
   return {
     port,
     url: `http://127.0.0.1:${port}`,

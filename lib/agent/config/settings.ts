@@ -422,7 +422,7 @@ export function hasUsableSeed(
  * unknown now may exist later.
  *
  * @param canJoin whether another seed or mDNS can lead to the cluster. An
- *   invalid address then causes only a warning; see `trouble_ahead.ts`
+ *   invalid address then causes only a warning; see `likely_problems.ts`
  * @throws {ConfigError} if the seed can never name a member
  */
 async function checkSeed(

@@ -53,7 +53,7 @@ import {
   type LoadedPart,
   nothingToReload,
   type PortAgent,
-  type StartUpFact,
+  type StartUpRow,
 } from "../part.ts";
 import {
   type LiveView,
@@ -149,7 +149,7 @@ export const part: LoadedPart<DnsSettings, PortAgent> = {
   async open(agent, settings) {
     const port = await DnsPort.open(agent, settings);
     return {
-      fact: port.fact,
+      startUpRow: port.startUpRow,
       reload: nothingToReload,
       close: () => port[Symbol.asyncDispose](),
     };
@@ -285,7 +285,7 @@ export class DnsPort implements AsyncDisposable {
     this.#zoneChanged();
   }
 
-  get fact(): StartUpFact {
+  get startUpRow(): StartUpRow {
     const value = formatEndpoint(this.at.host, this.at.port);
     return { label: "DNS addr", value, isQuoted: true };
   }

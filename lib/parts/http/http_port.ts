@@ -104,7 +104,7 @@ export async function openHttpPort(
     formatRpcEndpoint(listener.endpoint);
   agent.describe("http_addr", value);
   return {
-    fact: { label: "HTTP addr", value, isQuoted: true },
+    startUpRow: { label: "HTTP addr", value, isQuoted: true },
     async reload(next) {
       const nextHosts = hostsOf(next);
       // Without TLS in the new settings, the open port keeps its certificate.

@@ -51,7 +51,7 @@ export interface ExaminedAgent extends PartAgent {
   readonly answers: Answers & Partial<ServiceAnswers>;
   readonly process: {
     readonly descriptors: OwnDescriptors | undefined;
-    readonly doubts: readonly string[];
+    readonly warnings: readonly string[];
     recentMetrics(): RpcMetricsReport;
   };
   readonly journal: Pick<Journal, "recent">;

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
-import { troubleAhead } from "../../lib/agent/trouble_ahead.ts";
+import { likelyProblems } from "../../lib/agent/likely_problems.ts";
 import { tempFolder } from "../tools/folder.ts";
 
-Deno.test("troubleAhead() finds nothing in the defaults", async () => {
-  assert.deepEqual(await troubleAhead(DEFAULT_SETTINGS), []);
+Deno.test("likelyProblems() finds nothing in the defaults", async () => {
+  assert.deepEqual(await likelyProblems(DEFAULT_SETTINGS), []);
 });
 
-Deno.test("troubleAhead() names scripts and addresses that cannot work", {
+Deno.test("likelyProblems() names scripts and addresses that cannot work", {
   ignore: Deno.build.os === "windows",
 }, async () => {
   const settings = {
@@ -23,7 +23,7 @@ Deno.test("troubleAhead() names scripts and addresses that cannot work", {
     statsdAddr: "10.0.0.1",
     statsiteAddr: "metrics.invalid:8125",
   };
-  assert.deepEqual(await troubleAhead(settings), [
+  assert.deepEqual(await likelyProblems(settings), [
     "The event handler 'user:deploy*' takes only events with exactly this name, " +
     "* included; 'user' takes all",
     "An event handler cannot run: /none/deploy.sh does not exist",
@@ -33,7 +33,7 @@ Deno.test("troubleAhead() names scripts and addresses that cannot work", {
   ]);
 });
 
-Deno.test("troubleAhead() finds files that a command could not change", {
+Deno.test("likelyProblems() finds files that a command could not change", {
   ignore: Deno.build.os === "windows",
 }, async () => {
   using folder = tempFolder();
@@ -49,11 +49,11 @@ Deno.test("troubleAhead() finds files that a command could not change", {
   const missing =
     `'serf tags' will not work here, because it could not write ` +
     `${settings.tagsFile}: no such file or directory`;
-  assert.deepEqual(await troubleAhead(settings), [missing]);
+  assert.deepEqual(await likelyProblems(settings), [missing]);
   await Deno.chmod(folder.path, 0o555);
   if (Deno.uid() === 0) process.seteuid?.(65_534);
   try {
-    assert.deepEqual(await troubleAhead(settings), [
+    assert.deepEqual(await likelyProblems(settings), [
       "'serf keys' will not work here, because it could not write " +
       `${settings.keyringFile}: permission denied`,
       missing,
@@ -67,11 +67,11 @@ Deno.test("troubleAhead() finds files that a command could not change", {
   await Deno.chmod(folder.path, 0o755);
 });
 
-Deno.test("troubleAhead() finds a template that cannot be meant", async () => {
+Deno.test("likelyProblems() finds a template that cannot be meant", async () => {
   using folder = tempFolder({ in: "{% for s in server %}{% endfor %}" });
   const files = { template: folder.at("in"), file: folder.at("out") };
   const plugins = [new Map(Object.entries({ use: "template", ...files }))];
-  const [warning = ""] = await troubleAhead({ ...DEFAULT_SETTINGS, plugins });
+  const [warning = ""] = await likelyProblems({ ...DEFAULT_SETTINGS, plugins });
   assert.match(
     warning,
     /^The plug-in template changes nothing: "server" does not exist\n/,

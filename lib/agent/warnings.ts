@@ -9,16 +9,16 @@
 import { warningsOf } from "./config/settings.ts";
 import type { MergedSettings, SettingsLayer } from "./config/table.ts";
 import { securityWarnings } from "./security.ts";
-import { troubleAhead } from "./trouble_ahead.ts";
+import { likelyProblems } from "./likely_problems.ts";
 
 /** @returns a sentence for each, without its period */
-export async function doubtsAbout(
+export async function allWarnings(
   merged: MergedSettings,
   layers: readonly SettingsLayer[],
 ): Promise<readonly string[]> {
   return [
     ...warningsOf(layers),
-    ...await troubleAhead(merged),
+    ...await likelyProblems(merged),
     ...await securityWarnings({ merged, layers }),
   ];
 }

@@ -1,6 +1,6 @@
 /**
  * What an agent will meet although it can start: a script that is missing, a file that it
- * could not write. `doubts.ts` brings it to the operator.
+ * could not write. `warnings.ts` brings it to the operator.
  */
 
 import { checkReplaceable, isMadeByService } from "../net/disk/usable.ts";
@@ -34,17 +34,17 @@ const PERCENTS = ["viewShrinkPercent", "viewAlonePercent"] as const;
 const DNS_LABEL_BYTES_MAX = 63;
 
 /** @returns warnings, each a sentence without its period */
-export async function troubleAhead(
+export async function likelyProblems(
   settings: MergedSettings,
 ): Promise<readonly string[]> {
   const warnings = [
-    ...valueDoubts(settings),
-    ...seedDoubts(settings),
+    ...valueWarnings(settings),
+    ...seedWarnings(settings),
     ...await handlerWarnings(settings.eventHandlers),
   ];
   for (const [name, command] of Object.entries(CHANGED_FILES)) {
     const path = settings[name as keyof typeof CHANGED_FILES];
-    const reason = path === "" ? undefined : await writeTrouble(path);
+    const reason = path === "" ? undefined : await writeProblem(path);
     if (reason === undefined) continue;
     warnings.push(
       `'${command}' will not work here, because it could not write ${path}: ${reason}`,
@@ -72,47 +72,47 @@ export async function troubleAhead(
 }
 
 /** Values that a start accepts, as in the original, and that nobody can have meant. */
-function valueDoubts(settings: MergedSettings): string[] {
+function valueWarnings(settings: MergedSettings): string[] {
   const keyOf = (name: keyof MergedSettings) => settingOf(name)?.key;
-  const doubts: string[] = [];
+  const warnings: string[] = [];
   for (const { name, kind, label, takes } of SETTINGS) {
     const value = settings[name];
     if (kind !== "text" || typeof value !== "string") continue;
     if (value !== value.trim()) {
-      doubts.push(
+      warnings.push(
         `'${label}' begins or ends with white space, which belongs to the value`,
       );
     }
     if (takes.startsWith("an address") && /^[^/]+:\s*$/.test(value)) {
-      doubts.push(
+      warnings.push(
         `'${label}' has no port after its colon, perhaps a variable that is not set, ` +
           "so it means any port",
       );
     }
   }
   if (PLACEHOLDER.test(settings.rpcAuth.trim())) {
-    doubts.push(
+    warnings.push(
       "'rpc_auth' looks like a placeholder that was not replaced. It counts as " +
         "the token all the same, and others may be able to guess it",
     );
   }
   for (const [min, max] of RANGES) {
     if (settings[min] <= settings[max]) continue;
-    doubts.push(`'${keyOf(min)}' is longer than '${keyOf(max)}'`);
+    warnings.push(`'${keyOf(min)}' is longer than '${keyOf(max)}'`);
   }
   for (const name of PERCENTS) {
     if (settings[name] <= 100) continue;
-    doubts.push(`'${keyOf(name)}' is over 100 percent, which counts as 100`);
+    warnings.push(`'${keyOf(name)}' is over 100 percent, which counts as 100`);
   }
   const labels = `_serf_${settings.discover}`.split(".");
   if (labels.some((text) => utf8Bytes(text).length > DNS_LABEL_BYTES_MAX)) {
-    doubts.push("'discover' is too long for DNS, so no agent finds another");
+    warnings.push("'discover' is too long for DNS, so no agent finds another");
   }
-  return doubts;
+  return warnings;
 }
 
 /** Names the addresses to join that are probably wrong. */
-function seedDoubts(settings: MergedSettings): string[] {
+function seedWarnings(settings: MergedSettings): string[] {
   // Without a usable seed, resolving the settings refuses the wrong ones.
   const canJoin = hasUsableSeed(settings);
   return (["startJoin", "retryJoin"] as const).flatMap((name) => {
@@ -140,17 +140,17 @@ async function pluginWarnings(
   const warnings: string[] = [];
   for (const { name, plugin, doubts } of entries) {
     const { file, warnings: others = [] } = plugin;
-    const trouble = plugin.mode === "pushedFile"
+    const renderError = plugin.mode === "pushedFile"
       ? undefined
       : plugin.renderError;
-    if (trouble !== undefined) {
-      warnings.push(`The plug-in ${name} changes nothing: ${trouble}`);
+    if (renderError !== undefined) {
+      warnings.push(`The plug-in ${name} changes nothing: ${renderError}`);
     }
     warnings.push(
       ...[...doubts, ...others].map((text) => `The plug-in ${name}: ${text}`),
     );
     if (file === undefined) continue;
-    const reason = await writeTrouble(file, { isPlugin: true });
+    const reason = await writeProblem(file, { isPlugin: true });
     if (reason === undefined) continue;
     warnings.push(`The plug-in ${name} cannot write ${file}: ${reason}`);
   }
@@ -158,7 +158,7 @@ async function pluginWarnings(
 }
 
 /** Why a file could not be replaced, or created. */
-async function writeTrouble(
+async function writeProblem(
   path: string,
   { isPlugin = false } = {},
 ): Promise<string | undefined> {
