@@ -47,10 +47,10 @@ export const command: Command = agentCommand({
         call.terminal.err(`Warning: ${warning}.\n`);
       }
       const result = !undo
-        ? "gets no new work"
+        ? "gets no new traffic"
         : outcome.isHeldByRollout
-        ? "is being deployed, and gets work again when that has succeeded"
-        : "gets work again";
+        ? "is being deployed, and gets traffic again when that has succeeded"
+        : "gets traffic again";
       return call.print({
         text: `${oneLine(outcome.node)} ${result}\n`,
         json: {

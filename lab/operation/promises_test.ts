@@ -193,8 +193,8 @@ Deno.test("promise 3: a drain that a full disk cannot keep needs a warning", () 
     commands: [command("drain", ["w1"], 10, { output })],
     outcomes: outcomes({}),
   });
-  assertBreaks(drain("w1 gets no new work"), "drain ended");
-  assertBreaks(drain("w1 gets no new work\nWarning: no space left"));
+  assertBreaks(drain("w1 gets no new traffic"), "drain ended");
+  assertBreaks(drain("w1 gets no new traffic\nWarning: no space left"));
 });
 
 Deno.test("promise 3: the last pushed file is everywhere in the end", () => {

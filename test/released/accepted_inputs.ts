@@ -200,7 +200,7 @@ const UNTIDY_FILES: readonly Input[] = [
       "20-host.json": { http_addr: "" },
     }),
     prints: [/http_addr +\(none\) /],
-    warns: /'http_addr' in DIR\/20-host\.json takes back/,
+    warns: /'http_addr' in DIR\/20-host\.json overrides/,
   },
   {
     what: "a later file with tags in the place of a file of tags",
@@ -210,7 +210,7 @@ const UNTIDY_FILES: readonly Input[] = [
       "20-host.json": { tags_file: "", tags: { role: "web" } },
     }),
     prints: [/tags +role=web /],
-    warns: /'tags_file' in DIR\/20-host\.json takes back/,
+    warns: /'tags_file' in DIR\/20-host\.json overrides/,
   },
   {
     what: "a wrong seed among right ones",

@@ -92,7 +92,7 @@ export function emptyValueWarnings(layers: readonly SettingsLayer[]): string[] {
     }
     const location = `'${label}' in ${last.origin ?? "the command line"}`;
     return isSetIn(last, name)
-      ? `${location} takes back what ${before.origin} says, which HashiCorp's agent would go by`
+      ? `${location} overrides the value in ${before.origin}, which HashiCorp's agent would keep`
       : `${location} is empty and has no effect, so the value in ${before.origin} counts`;
   });
 }

@@ -41,7 +41,7 @@ export function refuseOtherTags(tags: ReadonlyMap<string, string>): void {
   if (tags.size === 0) return;
   throw new SettingError("Tags config not allowed while using tag files", {
     setting: "tags",
-    remedy: 'stands beside "tags_file"; remove one of them',
+    remedy: 'conflicts with "tags_file"; remove one of them',
   });
 }
 

@@ -72,7 +72,7 @@ export async function openKeyring(
       "Encryption key not allowed while using a keyring",
       {
         setting: "encryptKey",
-        remedy: 'stands beside "keyring_file"; remove one of them',
+        remedy: 'conflicts with "keyring_file"; remove one of them',
       },
     );
   });

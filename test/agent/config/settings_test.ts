@@ -108,8 +108,8 @@ Deno.test("mergeLayers() lets later layers take back what earlier ones say", () 
   assert.equal(notes.length, 4);
   assert.deepEqual(notes.slice(0, 2), [
     "'node_name' in b.json is empty and has no effect, so the value in a.json counts",
-    "'leave_on_terminate' in b.json takes back what a.json says, which " +
-    "HashiCorp's agent would go by",
+    "'leave_on_terminate' in b.json overrides the value in a.json, which " +
+    "HashiCorp's agent would keep",
   ]);
 });
 
