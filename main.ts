@@ -12,7 +12,8 @@ start().catch(reportError);
 
 async function start(): Promise<void> {
   await takeOverFromLauncher();
-  // Loaded here, because a static import would run before the debugger is shut.
+  // Loaded here, because a static import would run before the debugger is
+  // disabled.
   const { runProgram } = await import("./cmd/mod.ts");
   await runProgram();
 }

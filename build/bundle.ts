@@ -29,8 +29,9 @@ import { runDeno } from "./run_deno.ts";
 const ROOT = Deno.realPathSync(join(import.meta.dirname ?? "", ".."));
 
 /**
- * The joined files. Each has these modules, and everything that they import, except for what
- * is in a file above it.
+ * Returns the groups of modules that are joined into one file each. A group
+ * contains its modules and everything that they import, except what an earlier
+ * group already contains.
  */
 function joinedFiles(): CodeSplittingGroup[] {
   let shared: Set<string> | undefined;
@@ -49,7 +50,7 @@ function joinedFiles(): CodeSplittingGroup[] {
       test: modules(
         ...["cmd/event", "cmd/info", "cmd/leave", "cmd/members", "cmd/query"],
         "lib/api/rpc_client",
-        // They are loaded when asked for, and would otherwise bring the agent.
+        // These are loaded on demand, and would otherwise pull in the agent.
         ...["lib/net/retry_refused", "lib/net/resolve"],
       ),
     },
@@ -60,7 +61,7 @@ function joinedFiles(): CodeSplittingGroup[] {
     },
     {
       name: "agent",
-      // With the parts that every agent opens.
+      // This group includes the parts that every agent opens.
       test: modules(
         "cmd/agent",
         "lib/parts/handlers/open",
@@ -72,7 +73,8 @@ function joinedFiles(): CodeSplittingGroup[] {
     },
     {
       name: "http_port",
-      // With the endpoints of parts. What Consul's clients need is loaded for the first of them.
+      // This group includes the endpoints of parts. The code for Consul's API
+      // is loaded on its first request.
       test: /\/lib\/parts\/(http\/(\w+|routes\/[a-z]+)|\w+\/endpoints)\.ts$/,
       // Other ports need some of it, too.
       includeDependenciesRecursively: false,
@@ -86,8 +88,8 @@ function joinedFiles(): CodeSplittingGroup[] {
 }
 
 /**
- * Files that a running agent may need at any time, even if an upgrade has removed them. The
- * files that import them have Deno read them at the start.
+ * Files that a running agent may need at any time, even after an upgrade has
+ * removed them from disk. Their importers make Deno read them at the start.
  */
 const READ_EARLY = ["later", "re2", "files"];
 const READERS = ["agent", "later", "http_port"];
@@ -99,30 +101,32 @@ const READERS = ["agent", "later", "http_port"];
 const KEPT_NAMES = { function: true, class: true };
 
 /**
- * A file of the bundle that names all others, and runs none.
+ * A file of the bundle that references all other files without running them.
  *
- * Deno reads every file that it finds in an `import()` before the program starts, so the other
- * files hide most of these names (`lateReader`). This file is for those who must know them:
- * `deno compile`, which embeds only the files that it finds, and the launchers for Windows, where
- * the program cannot keep the right to read its own files (`permissions.ts`).
+ * Before the program starts, Deno reads every file that it finds in an
+ * `import()`, so the other files hide most of these names (`lateReader`). Two
+ * users need the full list: `deno compile`, which embeds only the files that it
+ * finds, and the launchers for Windows, where the program cannot keep the right
+ * to read its own files (`permissions.ts`).
  */
 export const ALL_FILES = "all.js";
 
 export interface BundleOptions {
-  /** By default the program. */
+  /** The entry module. The default is `main.ts`. */
   readonly entry?: string;
   readonly into: string;
   readonly commit?: string | undefined;
 }
 
-/** @returns the path of the file where the bundled program starts */
+/** Writes the bundle, and returns the path of its entry file. */
 export async function bundle(options: BundleOptions): Promise<string> {
   const { entry = "main.ts", into, commit } = options;
-  // Brings the packages.
+  // Download the npm packages into Deno's cache.
   await runDeno(["cache", "--quiet", "--frozen", "main.ts"], ROOT);
   await using build = await rolldown({
     input: { start: resolve(ROOT, entry) },
-    // Otherwise all files would import a Node module, which takes each start 40 ms.
+    // Otherwise every file would import a Node module, which adds 40 ms to each
+    // start.
     platform: "neutral",
     tsconfig: false,
     preserveEntrySignatures: "allow-extension",
@@ -163,7 +167,11 @@ export async function bundle(options: BundleOptions): Promise<string> {
   return join(into, start.fileName);
 }
 
-/** @throws {Error} if one of them does not exist any more */
+/**
+ * Returns a test for whether a module is one of these.
+ *
+ * @throws {Error} if one of them no longer exists
+ */
 function modules(...names: readonly string[]): (id: string) => boolean {
   const paths = names.map((name) =>
     Deno.realPathSync(join(ROOT, `${name}.ts`))
@@ -171,11 +179,15 @@ function modules(...names: readonly string[]): (id: string) => boolean {
   return (id) => paths.includes(id);
 }
 
-/** Whether an agent may load a file only when somebody needs that part; see `lib/parts/part.ts`. */
+/**
+ * Whether a module belongs to a part that an agent loads on demand; see
+ * `lib/parts/part.ts`.
+ */
 function isPartOnDemand(id: string, context: ChunkingContext): boolean {
   const { dynamicImporters = [], importedIds = [] } =
     context.getModuleInfo(id) ?? {};
-  // Node's layer takes 30 ms, and the HTTP port needs some of the same file.
+  // Loading Deno's Node layer takes 30 ms, and the HTTP port needs other code
+  // from the same file.
   return !importedIds.some((each) => each.startsWith("node:")) &&
     dynamicImporters.some((part) =>
       context.getModuleInfo(part)?.code?.includes('opens: "onDemand"')
@@ -205,7 +217,7 @@ function sharedModules(context: ChunkingContext): Set<string> {
 const resolver: Plugin = {
   name: "resolver",
   resolveId(name, importer, { kind }) {
-    // The program runs on Deno, and need not choose.
+    // The bundle always runs on Deno, so it needs no choice of platform.
     if (name.endsWith("/platform/mod.ts")) {
       return join(ROOT, "lib/platform/deno.ts");
     }
@@ -219,7 +231,10 @@ const resolver: Plugin = {
   },
 };
 
-/** Hides the names of files from Deno that it need not read before they are imported. */
+/**
+ * Hides file names in `import()` from Deno, so that it does not read those
+ * files at the start.
+ */
 const lateReader: Plugin = {
   name: "late reader",
   renderChunk: (code, { name }, _options, { chunks }) =>
@@ -233,8 +248,8 @@ const lateReader: Plugin = {
 };
 
 /**
- * The abbreviated commit that is checked out, followed by `+CHANGES` if files differ;
- * `undefined` if git does not tell it.
+ * Returns the abbreviated commit that is checked out, followed by `+CHANGES` if
+ * files differ, or `undefined` if git fails.
  */
 export async function commitOf(root: string): Promise<string | undefined> {
   const commit = await git(root, "rev-parse", "--short", "HEAD");
@@ -245,21 +260,21 @@ export async function commitOf(root: string): Promise<string | undefined> {
 }
 
 /**
- * Git runs programs that the settings of a repository name. By default it refuses a
- * repository that belongs to another user, and we leave it at that.
+ * Runs git. A repository's settings can make git run programs, so by default
+ * git refuses a repository of another user, and we keep that protection.
  */
 async function git(
   root: string,
   ...args: readonly string[]
 ): Promise<string | undefined> {
-  // The others lead git to another repository or, under sudo, make it trust a repository of
-  // the calling user.
+  // The removed variables could point git to another repository or, under sudo,
+  // make it trust a repository of the calling user.
   const kept = Object.entries(Deno.env.toObject()).filter(([name]) =>
     !/^(GIT_(?!CONFIG)|SUDO_)/.test(name)
   );
   try {
     const { success, stdout } = await new Deno.Command("git", {
-      // Would name a program that git runs to find changes.
+      // This setting could name a program that git runs to find changes.
       args: ["-c", "core.fsmonitor=false", "-C", root, ...args],
       clearEnv: true,
       env: {

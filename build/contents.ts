@@ -24,7 +24,10 @@ interface Package {
   readonly dependencies: readonly string[];
 }
 
-/** By name with version, with all dependencies. */
+/**
+ * Returns the bundled packages and all their dependencies, keyed by name and
+ * version.
+ */
 async function bundledPackages(): Promise<[string, Package][]> {
   // `deno info` knows only packages in the cache.
   await runDeno(["cache", "--quiet", "main.ts"], ROOT);
@@ -33,7 +36,7 @@ async function bundledPackages(): Promise<[string, Package][]> {
     readonly npmPackages: Readonly<Record<string, Package>>;
   } = JSON.parse(await runDeno(["info", "--json", "main.ts"], ROOT));
   const found = new Set(modules.flatMap(({ npmPackage }) => npmPackage ?? []));
-  // Grows while we go through it.
+  // The set grows during the iteration, which yields the transitive closure.
   for (const id of found) {
     for (const next of npmPackages[id]?.dependencies ?? []) found.add(next);
   }

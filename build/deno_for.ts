@@ -1,6 +1,6 @@
 /**
- * Deno for other systems, from npm, which compares each file with its hash in
- * `build/deno/package-lock.json`.
+ * Downloads Deno for other systems from npm, which verifies each file against
+ * its hash in `build/deno/package-lock.json`.
  */
 
 import { join } from "node:path";
@@ -14,14 +14,16 @@ const SYSTEMS: Readonly<Record<string, string>> = {
 };
 const NPM = Deno.build.os === "windows" ? "npm.cmd" : "npm";
 
-/** npm has not brought Deno. The message has its reason. */
+/** npm could not install Deno. The message contains its reason. */
 export class MissingDenoError extends Error {
   override name = "MissingDenoError";
 }
 
 /**
+ * Returns the Deno executable for a target.
+ *
  * @param target a key of `TARGETS`
- * @throws {MissingDenoError}
+ * @throws {MissingDenoError} if npm cannot install it
  */
 export async function denoFor(target: string): Promise<Uint8Array> {
   const [system = "", cpu = ""] = target.split("-");
@@ -49,7 +51,7 @@ export async function denoFor(target: string): Promise<Uint8Array> {
   }
 }
 
-/** Runs `npm ci`. @returns why it has failed */
+/** Runs `npm ci`, and returns the reason if it fails. */
 async function install(
   cwd: string,
   flags: readonly string[],

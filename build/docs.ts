@@ -90,7 +90,10 @@ const RIGHTS = [
   ["admin", "everything, including the log, which shows what others do"],
 ] as const;
 
-/** What a request to the control port needs; nothing if there is none of this name. */
+/**
+ * Returns the rights that a request to the control port needs, or none for an
+ * unknown name.
+ */
 function scopesFor(command: string): readonly Scope[] {
   const { request } = COMMANDS.get(command) ?? {};
   if (request === undefined) return [];

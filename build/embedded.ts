@@ -35,14 +35,17 @@ interface Metadata {
 }
 
 interface ListEntry {
-  /** The name, and the place among the contents. */
+  /** The file's name, and its offset and length in the contents. */
   readonly File?: {
     readonly n: string;
     readonly o: readonly [offset: number, length: number];
   };
 }
 
-/** Whether a file has the beginning of this data. It may be for any system. */
+/**
+ * Whether a file contains the start of this data. The file may be built for any
+ * system.
+ */
 export function isCompiled(executable: Uint8Array): boolean {
   const { buffer, byteOffset, length } = executable;
   const bytes = Buffer.from(buffer, byteOffset, length);
@@ -51,7 +54,12 @@ export function isCompiled(executable: Uint8Array): boolean {
     bytes.toString("latin1", end - MAGIC.length, end) === MAGIC;
 }
 
-/** @throws {Error} if this is no output of `deno compile`, or if its format has changed */
+/**
+ * Extracts the files and flags from a compiled executable.
+ *
+ * @throws {Error} if this is not an output of `deno compile`, or if its format
+ *   has changed
+ */
 export function readEmbedded(executable: Uint8Array): Embedded {
   const { buffer, byteOffset, length } = executable;
   const bytes = Buffer.from(buffer, byteOffset, length);
@@ -83,7 +91,7 @@ function flagsOf(metadata: Metadata): string[] {
       const flag = `--${name.replace("_", "-")}`;
       return values.length === 0 ? flag : `${flag}=${values.join()}`;
     });
-  // The first one stands for the name of the program.
+  // The first element is a placeholder for the program's name.
   const [, ...engine] = metadata.v8_flags;
   return [
     ...permissions,

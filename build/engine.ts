@@ -1,15 +1,17 @@
 /** The flags of V8, which are the same for every kind of executable and for every command. */
 
 /**
- * They are chosen for an agent, which uses little memory for long. So V8 collects its garbage
- * early and without helper threads, closes gaps, and keeps no free pages. It moves at most 4 MB
- * at a time: an agent that has met 10,000 members would stand still if it moved all. V8 takes the
- * memory of its compilers from the system and returns it. It compiles only what runs a thousand
- * times, and only the code of very busy agents with the slowest compiler: in a crowd of new agents
- * on one machine, its compilers took a quarter of the processor from agents that had to answer.
+ * The flags are tuned for an agent, which runs for a long time with a small
+ * heap. V8 collects garbage early and without helper threads, compacts the
+ * heap, and keeps no free pages. It compacts at most 4 MB at a time, since an
+ * agent with 10,000 members would stall if it moved everything. Its compilers
+ * allocate from the system and return the memory. It compiles only code that
+ * runs a thousand times, and uses the optimising compiler only in very busy
+ * agents: when many new agents started on one machine, their compilers took a
+ * quarter of the processor from agents that had to answer.
  *
- * A simulation, with its large heap, needs more time with them than from source. An executable
- * of `deno compile` cannot choose its flags by the command.
+ * A simulation has a large heap, and is slower with these flags than from
+ * source. An executable of `deno compile` cannot choose its flags by command.
  */
 export const ENGINE_FLAGS = `--v8-flags=${
   [

@@ -24,7 +24,10 @@ export function pathFor(target: string, prefix: string): string {
   return `${prefix}-${target}${isForWindows(target) ? ".exe" : ""}`;
 }
 
-/** Where an executable is that extracts itself. Windows runs scripts by their suffix. */
+/**
+ * Returns the path of a self-extracting file. Windows recognises scripts by
+ * their suffix.
+ */
 export function selfExtractingPath(path: string): string {
   return path.replace(/\.exe$/, ".cmd");
 }
@@ -47,10 +50,14 @@ export class Builder implements Disposable {
   }
 
   /**
-   * @param output for Windows, the suffix of a self-extracting file becomes `.cmd`
+   * Builds one executable.
+   *
+   * @param output its path; for a self-extracting file for Windows, the suffix
+   *   becomes `.cmd`
    * @param target a key of `TARGETS`
-   * @throws {DownloadError} when a compiled file is wanted, and its run-time cannot be had
-   * @throws {MissingDenoError} when npm does not bring Deno for another system
+   * @throws {DownloadError} if a compiled file is wanted and its runtime cannot
+   *   be downloaded
+   * @throws {MissingDenoError} if npm cannot install Deno for another system
    */
   async build(output: string, kind: WantedKind, target = HERE): Promise<void> {
     if (kind === "self-extracting") {
@@ -70,7 +77,10 @@ export class Builder implements Disposable {
     }
   }
 
-  /** @returns for each target that could not be built, why */
+  /**
+   * Builds the executables of all targets, and returns the reason for each
+   * target that failed.
+   */
   async buildAll(
     prefix: string,
     kind: WantedKind,
@@ -117,8 +127,8 @@ export class Builder implements Disposable {
   }
 
   /**
-   * Lets `make` write a file, and then puts it in the place of an older one. That one
-   * may be running, which is why it cannot be overwritten.
+   * Lets `make` write a temporary file, and renames it to `output`. The old
+   * file may be running, so it cannot be overwritten in place.
    */
   async #replace(
     output: string,

@@ -7,7 +7,10 @@
 import { dirname, join, relative } from "node:path";
 import ts from "typescript";
 
-/** The choice that the source makes, and the name under which a package has made it. */
+/**
+ * Matches imports of the platform module, which the package replaces by a
+ * conditional import.
+ */
 const PLATFORM = /"[./]+\/platform\/mod\.ts"/g;
 const OWN_PLATFORM = '"#platform"';
 const IMPORT = /(?:from\s+|import\(\s*|import\s+)"(\.[^"]+\.ts)"/g;
@@ -54,8 +57,9 @@ export function writeLibrary(
 }
 
 /**
- * Writes only the JavaScript of some files, and of all that they lead to. @returns the
- * sources
+ * Writes only the JavaScript of these files and of everything that they import.
+ *
+ * @returns the paths of the source files
  */
 export function writeScripts(
   root: string,
@@ -78,7 +82,7 @@ export function writeScripts(
 
 function filesOf(root: string, entries: readonly string[]): string[] {
   const found = new Set(entries);
-  // Grows while we go through it.
+  // The set grows during the iteration, which yields the transitive closure.
   for (const path of found) {
     const source = Deno.readTextFileSync(join(root, path));
     for (const [, specifier = ""] of source.matchAll(IMPORT)) {

@@ -13,7 +13,10 @@ import type { Archive, Release } from "./package.ts";
 import { gzip, MODIFIED_SECONDS, type TarFile, textFile } from "./tar.ts";
 
 const PACKAGING = new URL("../packaging/", import.meta.url);
-/** First of the settings in /etc/serf, so that those of the machine win. */
+/**
+ * This file sorts first in /etc/serf, so that the machine's own settings
+ * override it.
+ */
 const SETTINGS = "etc/serf/00-service.json";
 const INIT_SCRIPT = "etc/init.d/serf";
 const UNITS = "usr/lib/systemd/system";
@@ -67,7 +70,10 @@ export async function* linuxPackages(
   }
 }
 
-/** Says which packages cannot be made here; a line for each, known before a long build. */
+/**
+ * Returns a line for each package that cannot be built here, so that users
+ * learn it before a long build.
+ */
 export async function missingTools(): Promise<string[]> {
   const lines: string[] = [];
   for (const { tool, kind, toolPackage } of TOOLS) {
@@ -141,12 +147,12 @@ async function buildRpm(
     _rpmdir: folder,
     _rpmfilename: "serf.rpm",
     staged,
-    // Nothing of the machine that builds it.
+    // Record nothing about the build machine, so that builds are reproducible.
     _buildhost: "localhost",
     use_source_date_epoch_as_buildtime: "1",
     clamp_mtime_to_source_date_epoch: "1",
     _binary_payload: "w6.gzdio",
-    // The executable stays as it is.
+    // Keep rpmbuild from stripping the executable.
     __os_install_post: "%{nil}",
     debug_package: "%{nil}",
     _build_id_links: "none",
@@ -178,7 +184,7 @@ async function installedFiles(
   ];
 }
 
-/** Where a package has a file of the archive. */
+/** Maps a file of the archive to its path in a package. */
 async function installed(file: TarFile, zshFolder: string): Promise<TarFile> {
   const { name, bytes } = file;
   const [, page, section] = /^man\/(.*\.(\d))$/.exec(name) ?? [];
@@ -214,7 +220,10 @@ function copied(name: string, path: string, isExecutable = false): TarFile {
   return { ...textFile(name, read(path)), isExecutable };
 }
 
-/** A file of `packaging`, with the places that packages use. */
+/**
+ * Reads a file of `packaging`, and replaces its paths by those that packages
+ * use.
+ */
 function read(path: string): string {
   return Deno.readTextFileSync(new URL(path, PACKAGING))
     .replaceAll("/usr/local/", "/usr/");

@@ -49,7 +49,7 @@ export async function manPages(): Promise<Map<string, string>> {
   const configuration = read("configuration.md");
   const pages = new Map([["serf.1", overviewPage(commands)]]);
   for (const command of commands) {
-    // The overview says all there is about such a command.
+    // A command without a description appears only in the overview.
     if (command.description.length === 0) continue;
     const more = command.name === "agent"
       ? ["Joining", "Signals", "Reload", "Logs"].map((title) =>

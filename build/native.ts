@@ -34,7 +34,11 @@ export class DownloadError extends Error {
   }
 }
 
-/** @throws {DownloadError} when the run-time cannot be downloaded */
+/**
+ * Runs `deno compile`.
+ *
+ * @throws {DownloadError} if the runtime cannot be downloaded
+ */
 export async function compile({ program, output, target, runtime }: {
   /** The entry point of the bundle. */
   readonly program: string;

@@ -15,10 +15,12 @@ const INCLUDED = [
   ...["RELIABILITY.md", "SECURITY.md"],
   ...["docs", "packaging"],
 ];
-/** Needs the source, which is not in the archive, or is packed in another way. */
+/**
+ * These need the source, which is not in the archive, or are packed separately.
+ */
 const EXCLUDED = ["docker", "npm", "debian", "rpm"]
   .map((name) => `packaging/${name}/`);
-/** Sections of README.md that need the source, and what stands there instead. */
+/** Sections of README.md that need the source, and their replacements. */
 const SECTIONS = {
   "Install": "",
   "Try it": `## Install
@@ -44,11 +46,14 @@ export interface Archive {
 
 export interface Release {
   readonly version: string;
-  /** What they have beside the executable; see `commonFiles`. */
+  /**
+   * The files that every archive contains besides the executable; see
+   * `commonFiles`.
+   */
   readonly files: readonly TarFile[];
 }
 
-/** @param target a key of `TARGETS` */
+/** Builds the archive for a target, which is a key of `TARGETS`. */
 export async function packRelease(
   target: string,
   executable: Uint8Array,
@@ -102,7 +107,11 @@ function pageOf({ name, bytes }: TarFile, names: ReadonlySet<string>): TarFile {
   );
 }
 
-/** @throws {Error} if README.md lacks one of the sections */
+/**
+ * Adapts README.md to an archive without sources.
+ *
+ * @throws {Error} if README.md lacks one of the sections
+ */
 function readmeForArchive(text: string): string {
   let readme = text.replaceAll("./dist/serf", "serf");
   for (const [title, instead] of Object.entries(SECTIONS)) {

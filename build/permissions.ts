@@ -32,9 +32,9 @@ const READ_VARIABLES = [
 ];
 
 /**
- * System information that the program does not need. A list of what it does need (host
- * name, network interfaces, user, file mask) is not possible: Deno has no name for the
- * mask, which a control port that is a Unix socket needs.
+ * System information that the program does not need. An allow list (host name,
+ * network interfaces, user, umask) is not possible, because Deno has no name
+ * for the umask, which a control port on a Unix socket needs.
  */
 const DENIED_SYSTEM_QUESTIONS = [
   ...["cpus", "getPriority", "getegid", "homedir", "loadavg"],
@@ -62,7 +62,7 @@ export function denoFlags(code?: string): readonly string[] {
     "--unstable-net",
     // Peers, clients and resolvers are known only at run time.
     "--allow-net",
-    // The files that it reads, and logs.
+    // The agent writes the files that it reads, and logs.
     "--allow-write",
     // Handler scripts are arbitrary command lines. Allowing only the shell is not enough:
     // Deno could neither kill a process group nor start programs while LD_ variables are

@@ -30,7 +30,7 @@ import { taskFlags } from "./task_flags.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
 const SUMS = "SHA256SUMS";
-/** What an earlier release may have left. */
+/** Matches the files of an earlier release. */
 const OURS = /^serf[_-].*\.(tar\.gz|zip|deb|rpm|cdx\.json)$/;
 
 const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
@@ -119,7 +119,7 @@ function nameIn(line: string): string {
   return line.slice(line.indexOf(" ")).trim();
 }
 
-/** Writes a file of the release. @returns its line of the sums */
+/** Writes a file of the release, and returns its line for SHA256SUMS. */
 async function put({ name, bytes }: Archive): Promise<string> {
   const path = join(output, name);
   Deno.writeFileSync(path, bytes);

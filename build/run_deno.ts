@@ -1,7 +1,8 @@
 /**
- * Runs `deno ARGS` with the Deno that runs the build, and returns its standard output.
+ * Runs `deno ARGS` with the Deno that runs the build, and returns its standard
+ * output.
  *
- * @throws {Error} with what it has said when it fails
+ * @throws {Error} with its error output if it fails
  */
 export async function runDeno(
   args: readonly string[],

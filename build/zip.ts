@@ -1,6 +1,6 @@
 /**
- * Writes zip archives that are the same bytes every time. They are found from their end,
- * whatever stands before them in a file.
+ * Writes reproducible zip archives. A zip file is read from its end, so a
+ * script may precede it.
  */
 
 import { type Zippable, zipSync } from "fflate";

@@ -1,10 +1,11 @@
-/** Questions to a name server with `dig`, as a user asks them. */
+/** Queries a name server with `dig`, as a user would. */
 
 import { pathOf } from "./stage.ts";
 
 /**
- * @param words such as `web1.serf.example SRV`
- * @returns the answers, sorted and with blanks between them; empty without any
+ * Runs `dig`, and returns the answers sorted and separated by spaces.
+ *
+ * @param words its arguments, such as `web1.serf.example SRV`
  */
 export async function askDns(port: number, words: string): Promise<string> {
   const { stdout } = await new Deno.Command(pathOf("dig"), {

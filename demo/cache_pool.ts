@@ -9,7 +9,10 @@ import { play } from "./play.ts";
 import { until } from "./web_farm.ts";
 
 const KEYS = Array.from({ length: 2_000 }, (_, i) => `user:${i}`);
-/** The places in the pool. The fifth machine takes that of the third one. */
+/**
+ * The slot of each machine in the pool. The fifth machine takes the slot of the
+ * third.
+ */
 const SLOTS: Readonly<Record<string, string>> = {
   a: "cache1",
   b: "cache2",

@@ -10,7 +10,7 @@ interface Protocol {
   flags(port: number): string[];
   set(key: string): string;
   get(key: string): string;
-  /** Ends the answer to any of both. */
+  /** Matches the end of the response to a get or a set. */
   readonly end: RegExp;
   readonly found: RegExp;
   /** Asks a cache, not the proxy, for the number of its keys. */
@@ -47,7 +47,10 @@ const PROTOCOLS = {
   },
 } satisfies Record<string, Protocol>;
 
-/** A command as twemproxy wants it, which does not know the short form. */
+/**
+ * Encodes a Redis command as an array, because twemproxy does not accept inline
+ * commands.
+ */
 function resp(...words: readonly string[]): string {
   const parts = words.map((word) => `$${word.length}\r\n${word}\r\n`);
   return `*${words.length}\r\n${parts.join("")}`;

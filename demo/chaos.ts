@@ -12,8 +12,8 @@ import type { DemoCluster, Slot } from "./cluster.ts";
 const CALM_MS = 1_500;
 /** How long an agent stays down after all others have noticed, ms. */
 const DOWN_MS = 1_500;
-/** Time between questions to the agents, ms. */
-const LOOK_INTERVAL_MS = 100;
+/** The time between two polls of the agents. */
+const POLL_INTERVAL_MS = 100;
 
 export interface ChaosOptions {
   /** Ends the chaos. */
@@ -101,7 +101,7 @@ export async function until(
   while (!signal.aborted) {
     await cluster.poll();
     if (isMet()) return;
-    await pause(LOOK_INTERVAL_MS, signal);
+    await pause(POLL_INTERVAL_MS, signal);
   }
 }
 

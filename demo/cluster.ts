@@ -28,7 +28,10 @@ const OUTPUT_LINES_MAX = 50;
  * too slow itself, so that the contact has closed the connection.
  */
 const LATE_JOIN = /Failed to join /;
-/** How often an agent is started whose join takes too long: the machine may be busy. */
+/**
+ * How often an agent is started again if its join times out, as on a busy
+ * machine.
+ */
 const STARTS_MAX = 10;
 /** How many agents start at the same time. More would only take the processors from each other. */
 const STARTS_AT_ONCE = Math.max(2, navigator.hardwareConcurrency);
@@ -224,7 +227,8 @@ export class DemoCluster implements AsyncDisposable {
         const { message } = error as Error;
         if (starts === STARTS_MAX || !LATE_JOIN.test(message)) throw error;
         await process.exited;
-        // The others may know it by that address already.
+        // Keep the address, since other agents may already know the member by
+        // it.
         Object.assign(slot, addressesIn(message));
       }
     }

@@ -47,7 +47,7 @@ import { type NodeEvent, SerfNode } from "../lib/mod.ts";
 
 /** How long each step may take, ms. */
 const STEP_LIMIT_MS = 30_000;
-const LOOK_INTERVAL_MS = 10;
+const POLL_INTERVAL_MS = 10;
 
 const startMs = performance.now();
 const printed = new Set<string>();
@@ -74,7 +74,7 @@ async function until(...lines: string[]): Promise<void> {
         `Never happened: ${lines.filter((l) => !printed.has(l))}`,
       );
     }
-    await new Promise((done) => setTimeout(done, LOOK_INTERVAL_MS));
+    await new Promise((done) => setTimeout(done, POLL_INTERVAL_MS));
   }
 }
 

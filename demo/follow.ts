@@ -11,7 +11,7 @@ import { play } from "./play.ts";
 import type { Stage } from "./stage.ts";
 import { until } from "./web_farm.ts";
 
-/** What a user sees after an event. */
+/** Describes what a user should observe after an event. */
 export interface Sight {
   /** "dig finds n4". */
   readonly text: string;

@@ -63,20 +63,20 @@ export function renderChanges(
   after: readonly Observer[],
 ): string[] {
   const places = new Map(after.map(({ name }, i) => [name, i]));
-  const placeOf = (name: string) => places.get(name) ?? places.size;
+  const indexOf = (name: string) => places.get(name) ?? places.size;
   return after.flatMap(({ name, view }, i) => {
     const old = before[i]?.view;
     if (view === undefined) {
       return old === undefined ? [] : [`${name} does not answer`];
     }
-    const news = new Map<string, string[]>();
+    const changes = new Map<string, string[]>();
     for (const [other, status] of view) {
       if (old?.get(other) === status) continue;
-      news.set(status, [...news.get(status) ?? [], other]);
+      changes.set(status, [...changes.get(status) ?? [], other]);
     }
     // In the order of the table: n2 before n10.
-    return [...news].map(([status, others]) => {
-      const sorted = others.toSorted((a, b) => placeOf(a) - placeOf(b));
+    return [...changes].map(([status, others]) => {
+      const sorted = others.toSorted((a, b) => indexOf(a) - indexOf(b));
       return `${name} sees ${sorted.join(", ")} ${status}`;
     });
   });

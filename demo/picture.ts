@@ -18,7 +18,7 @@ const LIMIT_MS = 180_000;
 /** How long to show a frame, and the last one, s. */
 const FRAME_SECONDS = 1.5;
 const LAST_FRAME_SECONDS = 5;
-/** What the demo writes before each page but the first. */
+/** The escape sequence that the demo writes before each page but the first. */
 // deno-lint-ignore no-control-regex -- it is an escape sequence
 const ERASE = /\x1b\[\d+A\x1b\[J/;
 const CTRL_C = Uint8Array.of(3);

@@ -4,7 +4,10 @@ import { MissingProgram, Stage } from "./stage.ts";
 
 export interface Scene {
   readonly stage: Stage;
-  /** Ends with the demonstration, also by a signal; the last one first. */
+  /**
+   * Registers a resource that is disposed of when the demo ends, even by a
+   * signal, in reverse order.
+   */
   use<T extends AsyncDisposable>(resource: T): T;
   /** Prints a line with the time since the start. */
   say(text: string): void;
@@ -12,7 +15,7 @@ export interface Scene {
 
 const SIGNALS = ["SIGINT", "SIGTERM", "SIGHUP"] as const;
 
-/** Prints, and exits with 1 if something is missing or goes wrong. */
+/** Runs a demo, and exits with 1 if a program is missing or a step fails. */
 export async function play(
   act: (scene: Scene) => Promise<void>,
 ): Promise<void> {

@@ -25,10 +25,10 @@ export function fitPage(
   const cut = (line: string) => line.slice(0, columns - 1);
   const below = ["", ...footer, "", ...reports.slice(-REPORTS_SHOWN).map(cut)];
   // The cursor needs a row, too.
-  const room = Math.max(1, rows - heightOf(below, columns) - 1);
-  const shown = table.length <= room ? table : [
-    ...table.slice(0, room - 1),
-    `... ${table.length - room + 1} more rows need a larger window`,
+  const rowsLeft = Math.max(1, rows - heightOf(below, columns) - 1);
+  const shown = table.length <= rowsLeft ? table : [
+    ...table.slice(0, rowsLeft - 1),
+    `... ${table.length - rowsLeft + 1} more rows need a larger window`,
   ];
   return [...shown.map(cut), ...below];
 }

@@ -1,13 +1,14 @@
 /**
- * A place for real programs of others, for demonstrations and tests: a folder of its own,
- * free ports on 127.0.0.1, and processes that end with it. It needs no special rights.
+ * A sandbox for third-party programs in demos and tests: a temporary folder,
+ * free ports on 127.0.0.1, and processes that end with it. It needs no special
+ * rights.
  */
 
 import { dirname } from "node:path";
 import { PortSource } from "../test/tools/e2e/ports.ts";
 import { packagesOf, type ProgramName } from "../test/tools/programs.ts";
 
-/** Debian has servers where only root looks for programs. */
+/** Debian installs servers in folders that are only on root's PATH. */
 const FOLDERS_OF_ROOT = ["/usr/sbin", "/sbin"];
 /** How long a program may take to end after SIGTERM, ms. */
 const STOP_LIMIT_MS = 5_000;
@@ -17,7 +18,11 @@ export class MissingProgram extends Error {
   override name = "MissingProgram";
 }
 
-/** @throws {MissingProgram} with its package */
+/**
+ * Finds an installed program.
+ *
+ * @throws {MissingProgram} with the name of its package
+ */
 export function pathOf(program: ProgramName): string {
   const folders = (Deno.env.get("PATH") ?? "").split(":");
   for (const folder of [...folders, ...FOLDERS_OF_ROOT]) {
@@ -25,7 +30,7 @@ export function pathOf(program: ProgramName): string {
     try {
       if (Deno.statSync(path).isFile) return path;
     } catch {
-      // Not there.
+      // The program is not in this folder.
     }
   }
   throw new MissingProgram(
@@ -51,12 +56,12 @@ function signal(child: Deno.ChildProcess, name: Deno.Signal): void {
   try {
     child.kill(name);
   } catch {
-    // Its end is about to be noticed.
+    // The process has already exited.
   }
 }
 
 export class Stage implements AsyncDisposable {
-  /** Without links in its path. */
+  /** The path of the folder, with links resolved. */
   readonly folder: string = Deno.realPathSync(
     Deno.makeTempDirSync({ prefix: "serf_stage_" }),
   );

@@ -34,7 +34,7 @@ import {
 } from "./tour.ts";
 
 /** Time between updates, ms. */
-const LOOK_INTERVAL_MS = 500;
+const POLL_INTERVAL_MS = 500;
 const NODES_MAX = 100;
 
 /** Where the first agent listens. */
@@ -109,7 +109,8 @@ class Demo implements AsyncDisposable {
         http: ifFree("127.0.0.1:7380"),
       });
     } catch {
-      // A port was taken meanwhile, or for UDP. Any other failure happens again.
+      // A port was taken in the meantime, or is taken for UDP. Any other
+      // failure will recur and be reported.
       await this.#launchFirst({
         gossip: ANY_PORT,
         rpc: ANY_PORT,
@@ -157,7 +158,7 @@ class Demo implements AsyncDisposable {
         this.#screen.report(line);
       }
       this.#screen.show(observersOf(this.#cluster));
-      await pause(LOOK_INTERVAL_MS, signal);
+      await pause(POLL_INTERVAL_MS, signal);
     }
   }
 }

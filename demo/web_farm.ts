@@ -11,8 +11,8 @@ import { DemoCluster, type Slot } from "./cluster.ts";
 import type { Stage } from "./stage.ts";
 
 /** How long anything may take, ms: a busy machine starts agents slowly. */
-const PATIENCE_MS = 120_000;
-const LOOK_INTERVAL_MS = 20;
+const TIMEOUT_MS = 120_000;
+const POLL_INTERVAL_MS = 20;
 /** Requests that are under way at any moment. */
 const CLIENTS = 8;
 /** Pause of a client after an answer, ms. */
@@ -99,7 +99,7 @@ export class WebFarm implements AsyncDisposable {
     await this.#stage.stop(server);
   }
 
-  /** As if somebody pulled the plug. */
+  /** Kills a machine's agent and server, as a power failure would. */
   kill(name: string): void {
     const { slot, server } = this.machines.get(name) as Machine;
     server.kill("SIGKILL");
@@ -111,7 +111,7 @@ export class WebFarm implements AsyncDisposable {
   }
 }
 
-/** Clients that ask again and again, each time over a new connection. */
+/** Clients that send requests in a loop, each over a new connection. */
 export class Clients {
   readonly #url: string;
   readonly #answers = new Map<string, number>();
@@ -146,7 +146,10 @@ export class Clients {
   }
 }
 
-/** @returns the name of a server, or "error" and the reason */
+/**
+ * Sends one request, and returns the name of the server, or "error" and the
+ * reason.
+ */
 export async function ask(url: string): Promise<string> {
   try {
     const response = await fetch(url, {
@@ -161,22 +164,22 @@ export async function ask(url: string): Promise<string> {
 }
 
 /**
- * Waits until something is so. An error counts as "not yet".
+ * Polls until a condition holds. An error counts as "not yet".
  *
- * @returns how long it took, ms
+ * @returns how long it took, in milliseconds
  */
 export async function until(
   what: string,
   isSo: () => unknown,
 ): Promise<number> {
   const startMs = performance.now();
-  while (performance.now() - startMs < PATIENCE_MS) {
+  while (performance.now() - startMs < TIMEOUT_MS) {
     try {
       if (await isSo()) return performance.now() - startMs;
     } catch {
       // Not yet.
     }
-    await pause(LOOK_INTERVAL_MS);
+    await pause(POLL_INTERVAL_MS);
   }
-  throw new Error(`Not seen within ${PATIENCE_MS / 1_000} s: ${what}`);
+  throw new Error(`Not seen within ${TIMEOUT_MS / 1_000} s: ${what}`);
 }

@@ -1,11 +1,17 @@
-/** An agent of the journey, with its folder, its settings and its processes. */
+/**
+ * An agent of the journey (the smoke test in `main.ts`), with its folder,
+ * settings and processes.
+ */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { eventually, Process } from "./program.ts";
 
 const IS_WINDOWS = Deno.build.os === "windows";
-/** Notes the name of each user event in a file beside itself, and answers queries. */
+/**
+ * A handler that appends the name of each user event to a file next to itself,
+ * and answers queries.
+ */
 const HANDLER = IS_WINDOWS
   ? '@echo off\r\nif "%SERF_EVENT%"=="user" >>"%~dp0handled" echo %SERF_USER_EVENT%\r\n' +
     "echo %~1 from %SERF_SELF_NAME%\r\n"
@@ -44,7 +50,7 @@ export class Agent implements AsyncDisposable {
   readonly #rpcAddress: string = freeAddress();
   readonly #program: readonly string[];
   readonly #folder: string;
-  /** The last one is the current one. */
+  /** All processes of this agent so far. The last is the current process. */
   readonly #processes: Process[] = [];
 
   /** @param parent the folder in which it gets its own */

@@ -19,7 +19,7 @@ import { Process } from "./program.ts";
 const IDLE_CONNECTIONS = 300;
 const ALARMING = /\[(WARN|ERR)\]|^==> (WARNING|Error)/i;
 const EXPECTED: readonly RegExp[] = [
-  // An agent that returns contradicts the news of its crash.
+  // A restarted agent refutes the reports of its crash.
   /Refuting an? (dead|suspect|alive) message/,
   // The idle connections are closed.
   /failed to receive: i\/o timeout|more messages were refused|Too many streams at once/,
@@ -99,7 +99,10 @@ const STEPS: readonly Step[] = [
   }],
 ];
 
-/** @returns the output of a command that needs no agent */
+/**
+ * Runs a command that needs no agent, checks that it succeeds, and returns its
+ * output.
+ */
 async function succeed(command: readonly string[]): Promise<string> {
   const { code, text } = await new Process(command).outcome();
   assert.ok(code === 0, `It exits with ${code}:\n${text}`);
@@ -163,8 +166,8 @@ async function handleDespiteIdle({ one, two }: Cluster): Promise<void> {
   );
 }
 
-/** @returns whether all steps have passed */
-async function travel(folder: string): Promise<boolean> {
+/** Runs all steps, and returns whether they passed. */
+async function runSteps(folder: string): Promise<boolean> {
   await using one = new Agent(Deno.args, folder, "one");
   await using two = new Agent(Deno.args, folder, "two");
   for (const [title, take] of STEPS) {
@@ -186,12 +189,13 @@ if (Deno.args.length === 0) {
   console.error("Usage: deno task journey PROGRAM [ARGUMENT ...]");
   Deno.exit(2);
 }
-// The blank is in every path that the agents get.
+// The space in the name tests paths with spaces everywhere.
 const folder = await Deno.makeTempDir({ prefix: "serf journey " });
-// A damaged self-extracting file would run what an intact one has unpacked.
+// Use a fresh cache. Otherwise a damaged self-extracting file would run what an
+// intact one has unpacked.
 Deno.env.set("SERF_CACHE_DIR", join(folder, "cache"));
 try {
-  if (await travel(folder)) console.info("It works");
+  if (await runSteps(folder)) console.info("It works");
   else Deno.exitCode = 1;
 } finally {
   await Deno.remove(folder, { recursive: true });

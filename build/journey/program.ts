@@ -1,7 +1,7 @@
 /** Runs the executable that the journey tries, as a command or as an agent. */
 
 /** Enough for a first start that unpacks the file and waits for a virus scanner, ms. */
-export const PATIENCE_MS = 90_000;
+export const TIMEOUT_MS = 90_000;
 const POLL_MS = 200;
 /** How long the output of a killed process may stay open, ms. */
 const CLOSING_MS = 5_000;
@@ -52,7 +52,7 @@ export class Process implements AsyncDisposable {
 
   /** Waits for its end, and kills it if that takes too long. */
   async outcome(): Promise<Outcome> {
-    const timer = setTimeout(() => this.kill(), PATIENCE_MS);
+    const timer = setTimeout(() => this.kill(), TIMEOUT_MS);
     const code = await this.#ended.finally(() => clearTimeout(timer));
     return { code, text: this.text };
   }
@@ -106,7 +106,7 @@ export async function eventually(
   check: () => unknown,
   isHopeless: () => boolean,
 ): Promise<void> {
-  const endMs = performance.now() + PATIENCE_MS;
+  const endMs = performance.now() + TIMEOUT_MS;
   while (true) {
     try {
       await check();

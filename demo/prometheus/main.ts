@@ -3,7 +3,7 @@
 import { demonstrate, type Sight } from "../follow.ts";
 import { Prometheus } from "./server.ts";
 
-/** All that ever fired. */
+/** Selects all alerts that have fired in the last five minutes. */
 const ALARMS = 'count_over_time(ALERTS{alertstate="firing"}[5m])';
 
 await demonstrate((stage) => {

@@ -201,7 +201,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "control/protocol.ts STREAMS_MAX",
     "control/protocol.ts WAITING_RECORDS_MAX",
   ],
-  "Queries of one client": [
+  "Running queries of one client": [
     "control/protocol.ts QUERIES_MAX",
     "control/protocol.ts WAITING_RECORDS_MAX",
   ],
