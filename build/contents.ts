@@ -133,7 +133,11 @@ function component(
 ) {
   const licenses = license && [{ license: { id: license } }];
   return {
-    ...{ type, "bom-ref": purl, name, version, purl },
+    type,
+    "bom-ref": purl,
+    name,
+    version,
+    purl,
     ...(licenses && { licenses }),
   };
 }

@@ -31,7 +31,10 @@ export async function allHelp(): Promise<CommandHelp[]> {
     [...COMMANDS].map(async ([name, load]) => {
       const help = (await load()).help(NO_ENVIRONMENT);
       return {
-        ...{ name, usage: name, description: [], examples: [] },
+        name,
+        usage: name,
+        description: [],
+        examples: [],
         ...help && partsOfHelp(help),
         synopsis: known[name] ?? "",
         flags: Object.entries(help?.flags ?? {}).map(([name, flag]) => ({

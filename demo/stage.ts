@@ -78,7 +78,11 @@ export class Stage implements AsyncDisposable {
     return this.#ports.take("127.0.0.1").port;
   }
 
-  /** Writes a file, and the folders above it. @returns its path */
+  /**
+   * Writes a file, and the folders above it.
+   *
+   * @returns its path
+   */
   write(name: string, text: string): string {
     const path = `${this.folder}/${name}`;
     Deno.mkdirSync(dirname(path), { recursive: true });

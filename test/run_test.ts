@@ -84,14 +84,20 @@ Deno.test("planOf() has each file once, the longest first, whole programs apart"
 Deno.test("timesAfter() keeps a time until it has changed much, and long files alone", () => {
   const old = { "a_test.ts": 20, "b_test.ts": 20, "gone_test.ts": 90 };
   const seconds = {
-    ...{ "a_test.ts": 38, "b_test.ts": 41, "c_test.ts": 6.4, "d_test.ts": 2.9 },
+    "a_test.ts": 38,
+    "b_test.ts": 41,
+    "c_test.ts": 6.4,
+    "d_test.ts": 2.9,
     "test/serf": 30,
   };
   const results = new Map(
     Object.entries(seconds).map(([file, seconds]) => [file, { seconds }]),
   );
   assert.deepEqual(timesAfter(old, results), {
-    ...{ "a_test.ts": 20, "b_test.ts": 41, "c_test.ts": 6, "test/serf": 30 },
+    "a_test.ts": 20,
+    "b_test.ts": 41,
+    "c_test.ts": 6,
+    "test/serf": 30,
   });
 });
 

@@ -110,12 +110,23 @@ export interface Figures {
 
 function nothingSeen(): Figures {
   return {
-    ...{ probes: 0, probesInTime: 0, slowestProbeMs: 0 },
-    ...{ failures: 0, suspicions: 0 },
-    ...{ joins: 0, failedJoins: 0, slowestJoinMs: 0 },
-    ...{ commands: 0, failedCommands: 0, slowestCommandMs: 0 },
-    ...{ moreMemoryMb: 0, cpuMs: 0, durationMs: 0 },
-    ...{ bytesIn: 0, bytesOut: 0, logBytes: 0 },
+    probes: 0,
+    probesInTime: 0,
+    slowestProbeMs: 0,
+    failures: 0,
+    suspicions: 0,
+    joins: 0,
+    failedJoins: 0,
+    slowestJoinMs: 0,
+    commands: 0,
+    failedCommands: 0,
+    slowestCommandMs: 0,
+    moreMemoryMb: 0,
+    cpuMs: 0,
+    durationMs: 0,
+    bytesIn: 0,
+    bytesOut: 0,
+    logBytes: 0,
   };
 }
 
@@ -146,8 +157,12 @@ class Probes implements Disposable {
   #send(): void {
     const seqNo = ++this.#seqNo;
     const ping = encodeMessage({
-      ...{ kind: "ping", seqNo, node: VICTIM },
-      ...{ sourceAddr: EMPTY_BYTES, sourcePort: 0, sourceNode: "" },
+      kind: "ping",
+      seqNo,
+      node: VICTIM,
+      sourceAddr: EMPTY_BYTES,
+      sourcePort: 0,
+      sourceNode: "",
     });
     const { host: hostname, port } = this.#victim.gossip;
     this.#sentMs.set(seqNo, performance.now());
@@ -223,10 +238,17 @@ export class Siege implements AsyncDisposable {
     this.#countSink();
   }
 
-  /** Starts the cluster. @param kind whose program the victim is */
+  /**
+   * Starts the cluster.
+   *
+   * @param kind whose program the victim is
+   */
   static async begin(cluster: Cluster, kind: Kind): Promise<Siege> {
     const victim = await cluster.start({
-      ...{ kind, name: VICTIM, logLevel: "info", rpcAuth: TOKEN },
+      kind,
+      name: VICTIM,
+      logLevel: "info",
+      rpcAuth: TOKEN,
     });
     const join = [victim.gossip.text];
     const peers: Agent[] = [];

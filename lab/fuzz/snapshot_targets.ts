@@ -37,7 +37,9 @@ export const SNAPSHOT_TARGETS: readonly FuzzTarget[] = [{
         clock: believed(restored.clock),
         eventClock: believed(restored.eventClock),
         queryClock: believed(restored.queryClock),
-        ...{ complaints: [], isDamaged: false, bytes: again.bytes },
+        complaints: [],
+        isDamaged: false,
+        bytes: again.bytes,
       });
     }
   },

@@ -58,7 +58,11 @@ async function exchange(
   }
 }
 
-/** Reads a list again and again, for ever. @returns the list, whose readings grow */
+/**
+ * Reads a list again and again, for ever.
+ *
+ * @returns the list, whose readings grow
+ */
 export function watchList(
   kind: ListKind,
   reader: Machine,

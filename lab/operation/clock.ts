@@ -9,7 +9,11 @@ const LATE_MS = 200;
 const QUEUE_MAX = 5;
 const QUEUE_TICKS = 10;
 
-/** Watches whether this machine is overloaded, for ever. @returns when it was; it grows */
+/**
+ * Watches whether this machine is overloaded, for ever.
+ *
+ * @returns when it was; it grows
+ */
 export function watchStalls(nowMs: () => number): readonly Span[] {
   const stalls: Span[] = [];
   const queues: number[] = [];
@@ -34,7 +38,11 @@ export function delay(ms: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)));
 }
 
-/** Asks until the answer is yes, or the time is over. @returns the last answer */
+/**
+ * Asks until the answer is yes, or the time is over.
+ *
+ * @returns the last answer
+ */
 export async function eventually(
   condition: () => boolean | Promise<boolean>,
   { withinMs, everyMs = 200 }: { withinMs: number; everyMs?: number },

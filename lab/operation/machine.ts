@@ -203,7 +203,11 @@ export class Machine {
     this.#agent.signal(signal);
   }
 
-  /** Runs `serf` here. @returns its exit code, and its standard output and error */
+  /**
+   * Runs `serf` here.
+   *
+   * @returns its exit code, and its standard output and error
+   */
   async serf(
     args: readonly string[],
   ): Promise<{ readonly code: number; readonly output: string }> {

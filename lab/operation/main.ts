@@ -55,9 +55,18 @@ function readOptions(args: string[]): Options {
   const { values } = parseArgs({
     args,
     options: {
-      ...{ seed: text, seeds: text, minutes: text, parallel: text },
-      ...{ replays: text, replay: text, older: text, logs: text },
-      ...{ "no-shrink": flag, plans: flag, traffic: flag, help: flag },
+      seed: text,
+      seeds: text,
+      minutes: text,
+      parallel: text,
+      replays: text,
+      replay: text,
+      older: text,
+      logs: text,
+      "no-shrink": flag,
+      plans: flag,
+      traffic: flag,
+      help: flag,
     },
   });
   const whole = (name: string, given: string, min: number) => {

@@ -11,7 +11,11 @@ const AGENT_PORTS = "{ 7946, 7947 }";
 /** From `sched.h` of Linux. */
 const CLONE_NEWNET = 0x4000_0000;
 
-/** Runs a program to its end. @throws {AssertionError} if it fails */
+/**
+ * Runs a program to its end.
+ *
+ * @throws {AssertionError} if it fails
+ */
 export function mustRun(program: string, ...args: string[]): void {
   const { success, stderr } = new Deno.Command(program, { args }).outputSync();
   const reason = new TextDecoder().decode(stderr);

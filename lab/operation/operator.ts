@@ -105,7 +105,10 @@ export class Operator {
       const requests = this.site.machine(server).requestTimesMs
         .filter((ms) => fromMs <= ms && ms < untilMs).length;
       deploys.set(`${server} ${from}`, {
-        ...{ server, release, requests, isFinished: until !== undefined },
+        server,
+        release,
+        requests,
+        isFinished: until !== undefined,
         fromMs: this.site.timeOf(fromMs),
         untilMs: this.site.timeOf(untilMs),
       });

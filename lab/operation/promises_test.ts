@@ -9,8 +9,13 @@ import { type Rule, violationsIn } from "./promises.ts";
 function assertBreaks(parts: Partial<History>, ...rules: Rule[]): void {
   const violations = violationsIn({
     endMs: 200_000,
-    ...{ troubles: [], stalls: [], commands: [], deploys: [] },
-    ...{ lists: [], requests: [], outcomes: [] },
+    troubles: [],
+    stalls: [],
+    commands: [],
+    deploys: [],
+    lists: [],
+    requests: [],
+    outcomes: [],
     ...parts,
   });
   assert.deepEqual(violations.map(({ rule }) => rule), rules);
@@ -33,14 +38,25 @@ function command(
   more: Partial<Command> = {},
 ): Command {
   return {
-    ...{ kind, about, at: "mon", args: [kind], value: "v1" },
-    ...{ fromMs: atS * 1_000, untilMs: (atS + 1) * 1_000 },
-    ...{ code: 0, output: "", notDoneAt: [] },
+    kind,
+    about,
+    at: "mon",
+    args: [kind],
+    value: "v1",
+    fromMs: atS * 1_000,
+    untilMs: (atS + 1) * 1_000,
+    code: 0,
+    output: "",
+    notDoneAt: [],
     ...more,
   };
 }
 
-/** HAProxy's list, which begins with all servers. @param changes by second */
+/**
+ * HAProxy's list, which begins with all servers.
+ *
+ * @param changes by second
+ */
 function haproxy(changes: Record<number, readonly Name[] | null>): List[] {
   const readings = Object.entries({ 0: SERVERS, ...changes })
     .map(([atS, servers]) => ({ atMs: Number(atS) * 1_000, servers }));
@@ -49,7 +65,10 @@ function haproxy(changes: Record<number, readonly Name[] | null>): List[] {
 
 function outcomes(ofW1: Partial<Outcome>): Outcome[] {
   return MACHINES.map((machine) => ({
-    ...{ machine, sees: MACHINES, isDrained: false, config: "v1" },
+    machine,
+    sees: MACHINES,
+    isDrained: false,
+    config: "v1",
     ...(machine === "w1" && ofW1),
   }));
 }

@@ -143,7 +143,11 @@ function measureRow(
       for (const openMs of OPEN_MS) {
         tell(`${parts.name}, ${slow} slow, ${blockedMs} + ${openMs} ms`);
         const counts = countFalsePositives({
-          ...{ ...cluster, parts, slow, blockedMs, openMs },
+          ...cluster,
+          parts,
+          slow,
+          blockedMs,
+          openMs,
         });
         row.counts.push({ ...counts, slow, blockedMs });
       }

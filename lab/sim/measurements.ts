@@ -41,7 +41,10 @@ export function runScale(
     let crowd: Crowd | undefined;
     let sent: SentBytes | undefined;
     const report = measureCurves({
-      ...{ seed, nodes, profile: "lan", failed: 0 },
+      seed,
+      nodes,
+      profile: "lan",
+      failed: 0,
       onPart: (name, share) => {
         progress.at(`${nodes} nodes: ${name}`, share);
         sent?.atPart(name);
@@ -240,8 +243,12 @@ export function runCrashes(
         const what = takesMachine ? "machines" : "processes";
         progress.at(`${what} crash, run ${run}`, done++ / runs);
         const times = timeCrashes({
-          ...{ seed: seed + run, nodes, loss, takesMachine },
-          ...{ crashes: perRun, everyMs: CRASH_EVERY_MS },
+          seed: seed + run,
+          nodes,
+          loss,
+          takesMachine,
+          crashes: perRun,
+          everyMs: CRASH_EVERY_MS,
           settings: { swim: { crashEvidence } },
         });
         knownMs.push(...times.knownMs);

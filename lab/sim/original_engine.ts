@@ -56,7 +56,11 @@ export function isOriginal({ name }: { readonly name: string }): boolean {
   return Number(name.slice(1)) % 2 === 1;
 }
 
-/** Makes the engines of a mixed cluster. @param makeOurs those of ours, the real ones by default */
+/**
+ * Makes the engines of a mixed cluster.
+ *
+ * @param makeOurs those of ours, the real ones by default
+ */
 export function mixedEngines(
   makeOurs: EngineFactory = (config, seeds) => new SerfEngine(config, seeds),
 ): EngineFactory {

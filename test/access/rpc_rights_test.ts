@@ -16,11 +16,23 @@ import { request, shaken, written } from "../rpc/sessions.ts";
 
 /** HashiCorp's commands, and whether Go's client reads a body after an error, too. */
 const HAS_BODY: Readonly<Record<string, boolean>> = {
-  ...{ "event": false, "force-leave": false, "leave": false, "monitor": false },
-  ...{ "query": false, "respond": false, "stream": false, "tags": false },
-  ...{ "get-coordinate": true, "install-key": true, "join": true },
-  ...{ "list-keys": true, "members": true, "members-filtered": true },
-  ...{ "remove-key": true, "stats": true, "use-key": true },
+  "event": false,
+  "force-leave": false,
+  "leave": false,
+  "monitor": false,
+  "query": false,
+  "respond": false,
+  "stream": false,
+  "tags": false,
+  "get-coordinate": true,
+  "install-key": true,
+  "join": true,
+  "list-keys": true,
+  "members": true,
+  "members-filtered": true,
+  "remove-key": true,
+  "stats": true,
+  "use-key": true,
 };
 
 /** A body without fields. */

@@ -156,7 +156,11 @@ Deno.test("the HTTP port speaks TLS if its address says so", async () => {
   );
 });
 
-/** Writes a file for this test only. @returns its path */
+/**
+ * Writes a file for this test only.
+ *
+ * @returns its path
+ */
 async function written(content: string | Uint8Array): Promise<string> {
   const path = await Deno.makeTempFile();
   const bytes = typeof content === "string" ? utf8Bytes(content) : content;

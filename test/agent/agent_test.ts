@@ -168,8 +168,11 @@ Deno.test("clients may send the pings of Serf, and no other internal queries", a
       const replies: string[] = [];
       const query = { name, payload: utf8Bytes(payload), requestAck: true };
       sendQuery(a.agent, {
-        ...{ ...query, filterNodes: [], filterTags: new Map() },
-        ...{ relayFactor: 0, timeoutMs: 60_000 },
+        ...query,
+        filterNodes: [],
+        filterTags: new Map(),
+        relayFactor: 0,
+        timeoutMs: 60_000,
       }, {
         onReply: ({ kind, from }) => replies.push(`${kind} ${from}`),
         onDone: () => resolve(replies),

@@ -2,7 +2,11 @@ import assert from "node:assert/strict";
 import { watchSocket } from "../../lib/control/port/server.ts";
 import { tempFolder } from "../tools/folder.ts";
 
-/** Starts to watch. @returns a function that looks at the socket as the interval does */
+/**
+ * Starts to watch.
+ *
+ * @returns a function that looks at the socket as the interval does
+ */
 function watch(path: string, log: (text: string) => void): () => void {
   const { setInterval } = globalThis;
   let look = () => {};

@@ -19,13 +19,18 @@ async function linesWith(reuseAddr: boolean): Promise<string[]> {
   const lines: string[] = [];
   const found: string[] = [];
   const service = {
-    ...{ cluster: `t${crypto.randomUUID().slice(0, 8)}`, instance: "d1" },
-    ...{ hostName: "h0", ip: "127.0.0.1" },
+    cluster: `t${crypto.randomUUID().slice(0, 8)}`,
+    instance: "d1",
+    hostName: "h0",
+    ip: "127.0.0.1",
   };
   const options = {
     iface: "lo",
-    ...{ usesIpv4: true, usesIpv6: true, port },
-    ...{ pollIntervalMs: 50, pollWaitMs: 50 },
+    usesIpv4: true,
+    usesIpv6: true,
+    port,
+    pollIntervalMs: 50,
+    pollWaitMs: 50,
     log: (level: string, text: string) => lines.push(`[${level}] ${text}`),
     onRefused: () => {},
   };

@@ -214,7 +214,8 @@ Deno.test("members that fail almost together change a list once", async () => {
       // Failures are published at once.
       rules: {
         ...viewRules(SETTINGS, undefined),
-        ...{ viewShrinkPercent: 100, viewAlonePercent: 100 },
+        viewShrinkPercent: 100,
+        viewAlonePercent: 100,
       },
     },
   );

@@ -21,8 +21,12 @@ const query = { payload: "x", nodes: ["a"], tags, acks: true };
 const limits = { relayFactor: 1, timeoutMs: 9 };
 const results = { payload: "x", nodes: ["a"], tags, ...limits, signal };
 const earlierQuery = {
-  ...{ name: "load", payload: "x", filterNodes: ["a"], filterTags: tags },
-  ...{ requestAck: true, ...limits },
+  name: "load",
+  payload: "x",
+  filterNodes: ["a"],
+  filterTags: tags,
+  requestAck: true,
+  ...limits,
 };
 const KEYS = { installKey: ["K"], useKey: ["K"], removeKey: ["K"] };
 
@@ -184,7 +188,11 @@ Deno.test("a wrong argument is named in the error", async () => {
   });
 });
 
-/** Starts and stops a node. @returns its warnings about options */
+/**
+ * Starts and stops a node.
+ *
+ * @returns its warnings about options
+ */
 async function warningsOf(given: object): Promise<string[]> {
   const warnings: string[] = [];
   const options = Object.assign(given, {

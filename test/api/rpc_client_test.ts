@@ -188,8 +188,12 @@ Deno.test("RpcClient.query() returns the replies, and collect() waits for all of
   };
   const client = await desk.connect();
   const replies = await client.query("load", {
-    ...{ payload: "now", nodes: ["n1"], tags: { role: "w.*" } },
-    ...{ acks: true, relayFactor: 3, timeoutMs: 1_500 },
+    payload: "now",
+    nodes: ["n1"],
+    tags: { role: "w.*" },
+    acks: true,
+    relayFactor: 3,
+    timeoutMs: 1_500,
   });
   const { acks, responses } = await replies.collect();
   assert.deepEqual(acks, ["n1"]);

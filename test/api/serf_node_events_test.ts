@@ -88,7 +88,9 @@ Deno.test("SerfNode.query() returns the acks and answers of all members", async 
   });
   const seen: string[] = [];
   const replies = a.query("load", {
-    ...{ payload: "now", acks: true, timeoutMs: PATIENT_MS },
+    payload: "now",
+    acks: true,
+    timeoutMs: PATIENT_MS,
   });
   for await (const reply of replies) {
     seen.push(
@@ -120,7 +122,8 @@ Deno.test("SerfNode.query() asks only the members that its filters select", asyn
   await b.setTags({ role: "web" });
   // How many match is not known, so that it would run for all its time.
   const byTag = b.query("who", {
-    ...{ tags: { role: "^w.b$" }, timeoutMs: PATIENT_MS },
+    tags: { role: "^w.b$" },
+    timeoutMs: PATIENT_MS,
   });
   for await (const reply of byTag) {
     assert.ok(reply.kind === "response");

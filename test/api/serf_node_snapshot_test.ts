@@ -24,7 +24,10 @@ Deno.test("SerfNode rejoins from its snapshot after a crash, and after a leave o
   const own = atLoopback();
   const start = (options: SerfNodeOptions = {}) =>
     SerfNode.start({
-      ...{ ...own, name: "us", snapshot: { path }, logLevel: "INFO" },
+      ...own,
+      name: "us",
+      snapshot: { path },
+      logLevel: "INFO",
       ...options,
     });
   const first = await start();
@@ -57,7 +60,10 @@ Deno.test("SerfNode with seeds gets what it has missed, and nothing from before 
   /** The events of one run, until the last one. */
   const run = async (last: string) => {
     const node = await SerfNode.start({
-      ...{ ...own, name: "us", snapshot: { path }, seeds: [peer.address] },
+      ...own,
+      name: "us",
+      snapshot: { path },
+      seeds: [peer.address],
     });
     const heard: string[] = [];
     const listening = (async () => {

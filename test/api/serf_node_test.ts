@@ -261,7 +261,9 @@ Deno.test("SerfNode copies its tags, and keeps them if others are too long", asy
   assert.deepEqual([...node.tags], [["role", "web"]]);
   // The compiler for the expression is loaded first; the ack ends the loop.
   const asked = node.query("x", {
-    ...{ tags: { role: "^web$" }, acks: true, timeoutMs: 60_000 },
+    tags: { role: "^web$" },
+    acks: true,
+    timeoutMs: 60_000,
   });
   for await (const reply of asked) {
     assert.deepEqual([reply.kind, reply.from], ["ack", "a"]);

@@ -86,7 +86,9 @@ Deno.test("one program works with a SerfNode and with an RpcClient", async () =>
   assert.ok(Object.keys(TWINS).length > 0);
   const node = await SerfNode.start({ name: "a", bind: "127.0.0.1:0" });
   const settings = await readSettings([{
-    ...{ nodeName: "a", bind: "127.0.0.1:0", rpcAddr: "127.0.0.1:0" },
+    nodeName: "a",
+    bind: "127.0.0.1:0",
+    rpcAddr: "127.0.0.1:0",
   }], { hostname: () => "host" });
   const log = new AgentLog({ level: "ERR", write() {}, now: Date.now });
   const agent = await Agent.start(settings, log);

@@ -31,7 +31,9 @@ async function build(target: string): Promise<string> {
   }
   const output = join(shop.folder(), "serf.cmd");
   await buildSelfExtracting({
-    ...{ program: join(folder, "start.js"), output, target },
+    program: join(folder, "start.js"),
+    output,
+    target,
     runtime: await denoFor(target),
   });
   return output;

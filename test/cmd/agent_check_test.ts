@@ -240,7 +240,9 @@ Deno.test("-check -format=report prints everything as one document", async () =>
   assert.deepEqual(ports, [
     { name: "rpc", address, reach, users: everybody },
     {
-      ...{ name: "gossip", address: "0.0.0.0", reach },
+      name: "gossip",
+      address: "0.0.0.0",
+      reach,
       users: "no key: anyone may join",
     },
   ]);
@@ -252,8 +254,12 @@ Deno.test("-check -format=report prints everything as one document", async () =>
   assert.deepEqual(gossip, { bind: "0.0.0.0", reach, advertise: null });
   assert.deepEqual(others, {
     encryption: { on: false, keys_from: null, keys: null, mode: null },
-    ...{ handlers: 0, discover: null, metrics_to: [], log_level: "INFO" },
-    ...{ syslog: null, validates_names: false },
+    handlers: 0,
+    discover: null,
+    metrics_to: [],
+    log_level: "INFO",
+    syslog: null,
+    validates_names: false,
   });
   const bad = await check(["-format=report", "-profile=x"]);
   assert.deepEqual([bad.code, bad.stderr], [1, ""]);

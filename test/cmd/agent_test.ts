@@ -273,8 +273,13 @@ Deno.test("agent -log-json writes only JSON objects, even during start-up or if 
   assert.deepEqual(introduction, {
     "@level": "info",
     "@message": "Serf agent running!",
-    ...{ node_name: "j", bind_addr: bind, rpc_addr: rpc, encrypted: false },
-    ...{ snapshot: false, profile: "lan", message_compression_enabled: true },
+    node_name: "j",
+    bind_addr: bind,
+    rpc_addr: rpc,
+    encrypted: false,
+    snapshot: false,
+    profile: "lan",
+    message_compression_enabled: true,
   });
   assert.equal(entries[4]?.["@module"], "agent");
 

@@ -36,7 +36,9 @@ Deno.test("serf keys -format=json prints one document, also for a failure", asyn
   const agent = new FakeTarget({ onChangeKeys: () => Promise.resolve(REPORT) });
   const listed = await serf(["keys", "-format=json", "-list"], { agent });
   const shown = {
-    ...{ nodes: 3, responses: 3, errors: 2 },
+    nodes: 3,
+    responses: 3,
+    errors: 2,
     messages: { n10: "a|b", n2: "no" },
   };
   assert.equal(listed.code, 0);

@@ -10,8 +10,13 @@ import { FakeTerminal } from "../tools/fake_terminal.ts";
 
 const START_MS = Date.UTC(2026, 10, 20, 13, 0, 40);
 const VALUES = {
-  ...{ count: 2, sum: 300, min: 100, max: 200 },
-  ...{ deviation: 70.5, last: 200, lastMs: START_MS + 1_250.5 },
+  count: 2,
+  sum: 300,
+  min: 100,
+  max: 200,
+  deviation: 70.5,
+  last: 200,
+  lastMs: START_MS + 1_250.5,
 };
 
 const SINGLE = { count: 1, sum: 0.5, min: 0.5, max: 0.5, deviation: 0 };
@@ -60,12 +65,24 @@ Deno.test("serf metrics -format=json prints one document", async () => {
       start: "2026-11-20T13:00:40.000Z",
       gauges: [{ name: "goroutines", value: 200 }],
       counters: [{
-        ...{ name: "udp.sent", count: 2, sum: 300, min: 100, max: 200 },
-        ...{ mean: 150, stddev: 70.5, last_updated },
+        name: "udp.sent",
+        count: 2,
+        sum: 300,
+        min: 100,
+        max: 200,
+        mean: 150,
+        stddev: 70.5,
+        last_updated,
       }],
       samples: [{
-        ...{ name: "probeNode", count: 1, sum: 0.5, min: 0.5, max: 0.5 },
-        ...{ mean: 0.5, stddev: 0, last_updated },
+        name: "probeNode",
+        count: 1,
+        sum: 0.5,
+        min: 0.5,
+        max: 0.5,
+        mean: 0.5,
+        stddev: 0,
+        last_updated,
       }],
     }],
   });

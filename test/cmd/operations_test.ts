@@ -153,14 +153,16 @@ const SEEN: readonly Partial<Observations>[] = [
   {
     advertised: { address: "192.0.2.1:7946", isOurs: false },
     trials: new Map([["b", {
-      ...{ shortMs: undefined, longMs: undefined },
+      shortMs: undefined,
+      longMs: undefined,
       stream: "answered",
     }]]),
   },
   { members: HEALTHY.members.slice(0, 1), trials: new Map(), expect: 0 },
   {
     seeds: [{
-      ...{ address: "no-such-host.invalid", isOwn: false },
+      address: "no-such-host.invalid",
+      isOwn: false,
       error: "lookup no-such-host.invalid: no such host",
     }],
   },

@@ -15,7 +15,10 @@ const WEB = { role: "web", port: "80" };
 const MEMBERS = JSON.stringify({
   members: [
     {
-      ...{ name: "web2", addr: "[fd00::2]:7946", port: 7946, status: "alive" },
+      name: "web2",
+      addr: "[fd00::2]:7946",
+      port: 7946,
+      status: "alive",
       tags: WEB,
     },
     { name: "web1", addr: "10.0.0.1", tags: WEB },
@@ -128,8 +131,14 @@ Deno.test("serf plugin new writes examples that work", async () => {
 
 Deno.test("the status tells what is wrong, and what to do", () => {
   const row = {
-    ...{ name: "nginx", use: "nginx", file: "/etc/nginx/x", members: 9 },
-    ...{ in_step: true, held: null, error: null, last_change: null },
+    name: "nginx",
+    use: "nginx",
+    file: "/etc/nginx/x",
+    members: 9,
+    in_step: true,
+    held: null,
+    error: null,
+    last_change: null,
   };
   const error = { text: "no right\nhere", since: "T" };
   const text = "6 of 9 members failed";

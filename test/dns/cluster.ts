@@ -179,7 +179,11 @@ export async function dig(
     .filter((line) => line !== "").sort();
 }
 
-/** Waits until a name server gives these answers. @throws {Error} with its output */
+/**
+ * Waits until a name server gives these answers.
+ *
+ * @throws {Error} with its output
+ */
 export async function answers(
   server: { readonly host: string; readonly port: number },
   question: readonly string[],

@@ -6,7 +6,11 @@ import { bindConfig, type DnsCluster, type Program } from "./cluster.ts";
 
 export interface Secondary {
   readonly program: ProgramName;
-  /** Starts it until the end of the cluster. @param at where it shall answer */
+  /**
+   * Starts it until the end of the cluster.
+   *
+   * @param at where it shall answer
+   */
   start(cluster: DnsCluster, at: HostPort, primary: HostPort): Program;
 }
 

@@ -150,11 +150,15 @@ testCluster(
     } as const;
     const ours = await cluster.start({
       ...common,
-      ...{ kind: "ours", name: "o", tags: { kind: "ours", role: "web" } },
+      kind: "ours",
+      name: "o",
+      tags: { kind: "ours", role: "web" },
     });
     const theirs = await cluster.start({
       ...common,
-      ...{ kind: "hashicorp", name: "t", join: [ours.gossip.text] },
+      kind: "hashicorp",
+      name: "t",
+      join: [ours.gossip.text],
       tags: { kind: "theirs", role: "web" },
     });
     const asked = { ours: theirs, hashicorp: ours };

@@ -15,7 +15,8 @@ testCluster(
     const snapshot = cluster.writeFile("snapshot", "");
     const flags = [`-event-handler=${handler}`];
     let first = await cluster.start({
-      ...{ kind: "ours", name: "first" },
+      kind: "ours",
+      name: "first",
       extraArgs: flags,
     });
     const others: Agent[] = [];

@@ -23,7 +23,10 @@ testCluster(
     const pathOf = (name: string) => `${folder}/${name}.snapshot`;
     const start = (kind: Kind, name: string, join: readonly Agent[] = []) =>
       cluster.start({
-        ...{ kind, name, encrypt, join: join.map(({ gossip }) => gossip.text) },
+        kind,
+        name,
+        encrypt,
+        join: join.map(({ gossip }) => gossip.text),
         extraArgs: [`-snapshot=${pathOf(name)}`],
       });
     /** Starts one again that has nothing but its snapshot. */

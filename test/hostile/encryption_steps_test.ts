@@ -105,15 +105,25 @@ class Stranger implements Disposable {
     const { port } = this.#socket.addr as Deno.NetAddr;
     const id = ++this.#lastId;
     const body = encodeSerfMessage({
-      ...{ kind: "query", ltime: BigInt(id), id, sourceNode: "x", port },
-      ...{ addr: Uint8Array.of(127, 0, 0, 1), filters: [], relayFactor: 0 },
-      ...{ flags: QueryFlag.noBroadcast, timeoutNs: 60_000_000_000n },
-      ...{ name: "serf-encrypt", payload: encodeStep({ stage }) },
+      kind: "query",
+      ltime: BigInt(id),
+      id,
+      sourceNode: "x",
+      port,
+      addr: Uint8Array.of(127, 0, 0, 1),
+      filters: [],
+      relayFactor: 0,
+      flags: QueryFlag.noBroadcast,
+      timeoutNs: 60_000_000_000n,
+      name: "serf-encrypt",
+      payload: encodeStep({ stage }),
     });
     this.#answers = [];
     const { host: hostname, port: to } = gossip;
     await this.#socket.send(encodeMessage({ kind: "user", body }), {
-      ...{ transport: "udp", hostname, port: to },
+      transport: "udp",
+      hostname,
+      port: to,
     });
     await until("an answer", () => this.#answers.length > 0);
     return this.#answers[0] as StepAnswer;

@@ -66,9 +66,18 @@ class Target {
   ): void {
     const id = ++this.#lastId;
     const query: QueryMessage = {
-      ...{ kind: "query", ltime: BigInt(id >> 9) + 1n, id, addr, port },
-      ...{ sourceNode, filters: [], flags: 0, relayFactor: 0 },
-      ...{ timeoutNs: 3_000_000_000n, name, payload },
+      kind: "query",
+      ltime: BigInt(id >> 9) + 1n,
+      id,
+      addr,
+      port,
+      sourceNode,
+      filters: [],
+      flags: 0,
+      relayFactor: 0,
+      timeoutNs: 3_000_000_000n,
+      name,
+      payload,
     };
     this.#feed({ kind: "user", body: encodeSerfMessage(query) }, nowMs);
   }
@@ -135,8 +144,12 @@ Deno.test("a stranger cannot change the keys of a member that accepts plaintext"
   const ring = new Keyring([own]);
   const target = new Target(ring);
   const record = {
-    ...{ revision: 1, to: "0123456789abcdef", from: [], startedMs: 0 },
-    ...{ keepOldMs: 0, isDone: false },
+    revision: 1,
+    to: "0123456789abcdef",
+    from: [],
+    startedMs: 0,
+    keepOldMs: 0,
+    isDone: false,
   };
   const changes = [
     ["install-key", his],

@@ -55,14 +55,26 @@ function forgedAnswer(question: QueryMessage, from: string): Message {
   const { ltime, id } = question;
   const { addr, port } = { ...nodeOf(from), addr: Uint8Array.of(10, 0, 9, 9) };
   const record = {
-    ...{ name: from, addr, port, tags: new Map(), status: 1 },
-    ...{ protocolMin: 1, protocolMax: 5, protocolCur: 2 },
-    ...{ delegateMin: 2, delegateMax: 5, delegateCur: 5 },
+    name: from,
+    addr,
+    port,
+    tags: new Map(),
+    status: 1,
+    protocolMin: 1,
+    protocolMax: 5,
+    protocolCur: 2,
+    delegateMin: 2,
+    delegateMax: 5,
+    delegateCur: 5,
   };
   const payload = encodeConflictResponse(record);
   const body = encodeSerfMessage({
     kind: "queryResponse",
-    ...{ ltime, id, from, flags: 0, payload },
+    ltime,
+    id,
+    from,
+    flags: 0,
+    payload,
   });
   return { kind: "user", body };
 }

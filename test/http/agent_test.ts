@@ -63,7 +63,9 @@ Deno.test("POST /v1/join says how many have answered, or why none", async () => 
 Deno.test("/v1/keys lists keys, and reports what has failed where", async () => {
   const report = {
     ...NO_KEY_REPORT,
-    ...{ nodes: 3, responses: 3, messages: new Map([["a", "note"]]) },
+    nodes: 3,
+    responses: 3,
+    messages: new Map([["a", "note"]]),
     keyCounts: new Map([["AAEC", 3]]),
   };
   const target = new FakeTarget({

@@ -99,7 +99,8 @@ Deno.test("a library for Consul reports for an application", async () => {
 Deno.test("heartbeats arrive from a library that names its datacenter", async () => {
   await using test = await open();
   const consul = new Consul({
-    ...{ host: "127.0.0.1", port: test.port.port },
+    host: "127.0.0.1",
+    port: test.port.port,
     defaults: { dc: "dc1", token: "", wait: "5s" },
   });
   await consul.agent.check.pass({ id: "jobs" });

@@ -10,7 +10,11 @@ import { until } from "../tools/until.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { servePort, type TestPort } from "../tools/http_port.ts";
 
-/** Reads `count` records, then disconnects. @returns their names, and the last id */
+/**
+ * Reads `count` records, then disconnects.
+ *
+ * @returns their names, and the last id
+ */
 async function take(
   port: TestPort,
   count: number,

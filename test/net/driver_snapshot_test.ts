@@ -40,8 +40,11 @@ Deno.test("NodeDriver keeps gossiping while the disk stalls", async () => {
     text += utf8Text(contents);
   };
   const disk: SnapshotDisk = {
-    ...{ append: write, replace: write, close: () => {} },
-    ...{ sync: () => stall.promise, change: () => Promise.resolve(undefined) },
+    append: write,
+    replace: write,
+    close: () => {},
+    sync: () => stall.promise,
+    change: () => Promise.resolve(undefined),
   };
   const restored = readSnapshot(utf8Bytes(""), { rejoinAfterLeave: false });
   using a = new Node("a");
@@ -87,7 +90,8 @@ Deno.test("NodeDriver rewrites a snapshot that another program has changed", asy
   const name = await Deno.realPath(path);
   const read = () => Deno.readTextFile(path).catch(() => "");
   const snapshot = await SnapshotStore.open(path, {
-    ...{ rejoinAfterLeave: false, intervalMs: 20 },
+    rejoinAfterLeave: false,
+    intervalMs: 20,
   });
   using a = new Node("a", { snapshot });
   let events = 0n;

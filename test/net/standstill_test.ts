@@ -15,7 +15,9 @@ function standStill(): void {
 }
 
 /**
- * Lets the answers be read. @returns whether the machine stood still again, for so long
+ * Lets the answers be read.
+ *
+ * @returns whether the machine stood still again, for so long
  * that they may have come too late
  */
 async function standsStillAgain(): Promise<boolean> {

@@ -12,8 +12,11 @@ const pem = (name: string) => Deno.readTextFileSync(FOLDER + name);
 
 function serve(name: string): Deno.HttpServer<Deno.NetAddr> {
   return Deno.serve({
-    ...{ hostname: "127.0.0.1", port: 0, onListen() {} },
-    ...{ cert: pem(`${name}.pem`), key: pem(`${name}.key`) },
+    hostname: "127.0.0.1",
+    port: 0,
+    onListen() {},
+    cert: pem(`${name}.pem`),
+    key: pem(`${name}.key`),
   }, () => new Response("well"));
 }
 

@@ -54,7 +54,10 @@ async function roll(
     isForced,
     warn: (text) => warnings.push(text),
     screen: {
-      ...{ begun: ignore, changed: ignore, settling: ignore, remark: ignore },
+      begun: ignore,
+      changed: ignore,
+      settling: ignore,
+      remark: ignore,
       waveBegun: (nodes) => onWave(waves.push(nodes.join(" "))),
     },
   });

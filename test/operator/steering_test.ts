@@ -27,7 +27,11 @@ const begin = (plan: RolloutPlan) => ({ kind: "new", plan }) as const;
 const RESUME = { kind: "resume", name: "deploy", retries: false } as const;
 const RETRY = { ...RESUME, retries: true };
 
-/** Runs a command to its end. @returns why it has stopped, if it has */
+/**
+ * Runs a command to its end.
+ *
+ * @returns why it has stopped, if it has
+ */
 async function finish(
   cluster: FakeCluster,
   task: Parameters<Steering["run"]>[0],
@@ -175,7 +179,11 @@ Deno.test("a resumed rollout keeps the pause after the last wave", async () => {
   assert.ok(cluster.clock.nowMs - nowMs > 500_000);
 });
 
-/** Runs `serf rollout -abort`. @returns the members that took part, with their states */
+/**
+ * Runs `serf rollout -abort`.
+ *
+ * @returns the members that took part, with their states
+ */
 async function abort(cluster: FakeCluster): Promise<Record<string, string>> {
   const work = abortRollouts(cluster.connect(), "deploy");
   await cluster.clock.run(work);

@@ -162,7 +162,11 @@ export class DebianMachine implements AsyncDisposable {
     ];
   }
 
-  /** Runs a script that must succeed. @returns what it prints */
+  /**
+   * Runs a script that must succeed.
+   *
+   * @returns what it prints
+   */
   async call(script: string): Promise<string> {
     const { code, stdout, stderr } = await this.run(script);
     assert.equal(code, 0, `${script}\n${stdout}${stderr}`);

@@ -287,7 +287,8 @@ async function testPods(objects: readonly Manifest[]): Promise<void> {
 
   const world = {
     folder: folder.path,
-    ...{ apiPort: api.addr.port, port },
+    apiPort: api.addr.port,
+    port,
     key: randomKey(32),
   };
   await using a = new Pod(container, "pod-a", addresses[0], world);

@@ -35,7 +35,11 @@ const NAMED = /^\/\/ (\w+\.mjs) /;
 const FIRST = "first.mjs";
 const HOURS_AGO = new Date(Date.now() - 7_200_000);
 
-/** Packs what `npm pack` would, but for the program. @returns the path of the file */
+/**
+ * Packs what `npm pack` would, but for the program.
+ *
+ * @returns the path of the file
+ */
 async function pack(folder: string): Promise<string> {
   const entries = Object.values(config.exports).map((path) => path.slice(2));
   writeLibrary(ROOT, entries, join(folder, "dist/npm"));
@@ -81,7 +85,10 @@ function mistakesIn(folder: string): string[] {
   );
   const files = Object.keys(STORIES).map((name) => join(folder, name));
   const program = ts.createProgram([entries, ...files], {
-    ...{ allowJs: true, checkJs: true, noEmit: true, strict: false },
+    allowJs: true,
+    checkJs: true,
+    noEmit: true,
+    strict: false,
     target: ts.ScriptTarget.ES2022,
     module: ts.ModuleKind.NodeNext,
     lib: ["lib.esnext.d.ts", "lib.dom.d.ts", "lib.dom.iterable.d.ts"],
@@ -108,8 +115,12 @@ class Instance {
   constructor(command: readonly string[], cwd: string) {
     const [program = "", ...args] = command;
     this.#child = new Deno.Command(program, {
-      ...{ args, cwd, env: { NO_COLOR: "1" } },
-      ...{ stdin: "piped", stdout: "piped", stderr: "piped" },
+      args,
+      cwd,
+      env: { NO_COLOR: "1" },
+      stdin: "piped",
+      stdout: "piped",
+      stderr: "piped",
     }).spawn();
     this.#input = this.#child.stdin.getWriter();
     this.#ended = Promise.all([

@@ -17,7 +17,11 @@ const FILES = [
   ...["/usr/share/doc/serf/copyright", "/usr/share/doc/serf/docs/service.md"],
 ];
 
-/** Makes the packages of an invented release. @returns their paths, by name */
+/**
+ * Makes the packages of an invented release.
+ *
+ * @returns their paths, by name
+ */
 async function packagesIn(folder: string): Promise<Map<string, string>> {
   const release = {
     version: "1.2.0-rc.1",

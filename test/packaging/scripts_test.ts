@@ -162,7 +162,8 @@ Deno.test({
       assert.equal(script.pid, pid);
 
       script.configure({
-        ...{ bind: gossip.text, rpc_addr: rpc.text },
+        bind: gossip.text,
+        rpc_addr: rpc.text,
         tags: { role: "reloaded" },
       });
       assert.deepEqual(await script.call("reload"), {
@@ -304,7 +305,9 @@ Deno.test({
 /** What `serf members -format=json` prints of these addresses, by name. */
 function membersJson(addresses: Readonly<Record<string, string>>): string {
   const members = Object.entries(addresses).map(([name, addr]) => ({
-    ...{ name, addr, port: 7946 },
+    name,
+    addr,
+    port: 7946,
     tags: { role: "web", addr: "10.9.9.9:7946" },
     status: "alive",
   }));

@@ -60,7 +60,11 @@ function answersIn(bytes: Uint8Array): Map<number, Set<string>> {
   return answers;
 }
 
-/** Sends what an old client sent. @returns what the old client missed in the answers */
+/**
+ * Sends what an old client sent.
+ *
+ * @returns what the old client missed in the answers
+ */
 async function replay(
   { sent, received }: Conversation,
   { rpc }: Agent,

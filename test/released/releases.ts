@@ -70,7 +70,11 @@ export class ReleasedProgram implements AsyncDisposable {
     return new ReleasedProgram(source);
   }
 
-  /** The address of one of its modules, for `import`. @param path such as `lib/engine.ts` */
+  /**
+   * The address of one of its modules, for `import`.
+   *
+   * @param path such as `lib/engine.ts`
+   */
   moduleUrl(path: string): string {
     return pathToFileURL(`${this.#source}/${path}`).href;
   }

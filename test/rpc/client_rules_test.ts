@@ -143,7 +143,10 @@ function seqsOf(session: ServerSession): unknown[] {
 }
 
 const EVENT: UserEvent = {
-  ...{ type: "user", ltime: 1n, name: "e", coalesce: false },
+  type: "user",
+  ltime: 1n,
+  name: "e",
+  coalesce: false,
   payload: new Uint8Array(300),
 };
 

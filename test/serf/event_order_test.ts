@@ -26,7 +26,10 @@ class Bench {
     if (previous !== undefined) this.missed.noteMissingLink(previous, nowMs);
     const event: UserEvent = {
       type: "user",
-      ...{ ltime: BigInt(ltime), name, payload: NO_BYTES, coalesce: false },
+      ltime: BigInt(ltime),
+      name,
+      payload: NO_BYTES,
+      coalesce: false,
     };
     this.order.add({ event, key: name, previous });
   }
@@ -165,7 +168,10 @@ Deno.test("a node delivers what it holds when it leaves or stops", () => {
     const { cluster, nodes } = joined(["a", "b"]);
     const [a] = nodes as [Node];
     const body = encodeSerfMessage({
-      ...{ kind: "userEvent", ltime: 9n, name: "late", coalesce: false },
+      kind: "userEvent",
+      ltime: 9n,
+      name: "late",
+      coalesce: false,
       payload: NO_BYTES,
     });
     cluster.call(a, (engine, nowMs) => {

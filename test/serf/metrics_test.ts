@@ -164,8 +164,12 @@ const ONE_ENGINE: readonly Situation<Stage>[] = [
   ["clocks of a push/pull are impossible", "ltime_refused=3 refused=3", (s) => {
     const far = 2n ** 64n - 1n;
     const body = encodePushPull({
-      ...{ ltime: far, eventLTime: far, queryLTime: far },
-      ...{ statusLTimes: new Map(), leftMembers: [], events: [] },
+      ltime: far,
+      eventLTime: far,
+      queryLTime: far,
+      statusLTimes: new Map(),
+      leftMembers: [],
+      events: [],
     });
     mergeState(s, body, false);
   }],

@@ -103,7 +103,10 @@ Deno.test("MissedEvents does not ask for events that another member has confirme
 /** Lets a node hear an event from somebody outside of the cluster. */
 function hear(cluster: Cluster, node: Node, ltime: number, name: string): void {
   const body = encodeSerfMessage({
-    ...{ kind: "userEvent", ltime: BigInt(ltime), name, coalesce: false },
+    kind: "userEvent",
+    ltime: BigInt(ltime),
+    name,
+    coalesce: false,
     payload: new Uint8Array(0),
   });
   cluster.call(node, (engine, nowMs) => {

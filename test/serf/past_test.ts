@@ -269,7 +269,10 @@ function stateWith(name: string, ageMs: number | undefined): Uint8Array {
     ...(ageMs !== undefined && { ageMs }),
   };
   return encodePushPull({
-    ...{ ltime: 1n, eventLTime: 5n, queryLTime: 1n, leftMembers: [] },
+    ltime: 1n,
+    eventLTime: 5n,
+    queryLTime: 1n,
+    leftMembers: [],
     statusLTimes: new Map(),
     events: [{ ltime: 1n, events: [event] }],
   });

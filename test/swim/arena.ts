@@ -167,7 +167,11 @@ export class Arena {
     return nodes;
   }
 
-  /** Joins some addresses. @returns has the outcome once there is one */
+  /**
+   * Joins some addresses.
+   *
+   * @returns has the outcome once there is one
+   */
   join(node: Node, addresses: readonly string[]): { outcome?: JoinOutcome } {
     const join: { outcome?: JoinOutcome } = {};
     const targets = addresses.map((address) => ({ address }));

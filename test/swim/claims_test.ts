@@ -73,7 +73,9 @@ Deno.test("a member that passes on a refuted accusation is shown the proof", () 
   const answersTo = (from: string) => {
     const accusation = encodeMessage({
       kind: "dead",
-      ...{ incarnation: 1, node: "b", from: "x" },
+      incarnation: 1,
+      node: "b",
+      from: "x",
     });
     const both = encodeCompound([accusation, accusation]);
     b.engine.handlePacket(from, both);

@@ -141,7 +141,11 @@ Deno.test("a member that holds no lines is asked less and less often", () => {
   assert.equal(linesOf(a), 0);
 });
 
-/** A stranger asks to hold a line in the name of a member. @returns ends it */
+/**
+ * A stranger asks to hold a line in the name of a member.
+ *
+ * @returns ends it
+ */
 function forgeLine(node: Node, name: string): () => void {
   const { engine } = node;
   const id = engine.handleStreamOpened("10.9.9.9:50000");

@@ -64,7 +64,10 @@ export function queryEvent(given: Partial<QueryEvent> = {}): QueryEvent {
 
 export function userEvent(given: Partial<UserEvent> = {}): UserEvent {
   return {
-    ...{ type: "user", ltime: 1n, name: "deploy", coalesce: false },
+    type: "user",
+    ltime: 1n,
+    name: "deploy",
+    coalesce: false,
     payload: new Uint8Array(0),
     ...given,
   };

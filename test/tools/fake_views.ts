@@ -10,8 +10,10 @@ import type {
 
 /** Why an agent that has not met its cluster has no list. */
 export const COLD: Held = {
-  ...{ by: "cold", text: "too early" },
-  ...{ sinceMs: 0, untilMs: undefined },
+  by: "cold",
+  text: "too early",
+  sinceMs: 0,
+  untilMs: undefined,
 };
 
 /** One view for every selection, which a test changes by hand. */

@@ -63,8 +63,11 @@ Deno.test("viewMember() takes unusable values for absent ones", () => {
 
 Deno.test("viewMember() takes values as people write them", () => {
   const { service } = viewMember("a", {
-    ...{ port: "8080 ", weight: " 3", addr: " 10.0.0.7" },
-    ...{ drain: "True", backup: "1" },
+    port: "8080 ",
+    weight: " 3",
+    addr: " 10.0.0.7",
+    drain: "True",
+    backup: "1",
   });
   const { port, weight, address, isDraining, isBackup } = service;
   assert.deepEqual([port, weight, address], [8_080, 3, "10.0.0.7"]);
@@ -75,13 +78,23 @@ Deno.test("serviceTagDoubts() names what readers ignore", () => {
   const doubtsIn = (tags: Readonly<Record<string, string>>) =>
     serviceTagDoubts(new Map(Object.entries(tags)));
   const right = {
-    ...{ port: "80", "port.a": "81", weight: "0", addr: "fd00::2" },
-    ...{ drain: "no", backup: "on", check: "critical:web", role: "port=x" },
+    port: "80",
+    "port.a": "81",
+    weight: "0",
+    addr: "fd00::2",
+    drain: "no",
+    backup: "on",
+    check: "critical:web",
+    role: "port=x",
   };
   assert.deepEqual(doubtsIn(right), []);
   const wrong = {
-    ...{ port: "8080/tcp", "port.a": "99999", weight: "0.5" },
-    ...{ addr: "10.0.0.9:80", drain: "soon", backup: "x" },
+    port: "8080/tcp",
+    "port.a": "99999",
+    weight: "0.5",
+    addr: "10.0.0.9:80",
+    drain: "soon",
+    backup: "x",
   };
   assert.equal(doubtsIn(wrong).length, 6);
   assert.deepEqual(doubtsIn({ addr: "http://10.0.0.9" }), [

@@ -37,7 +37,11 @@ export function sleep(seconds: number): Promise<void> {
   return new Promise((resolve) => setTimeout(resolve, seconds * 1_000));
 }
 
-/** Asks until the answer is yes, or the time is over. @returns the last answer */
+/**
+ * Asks until the answer is yes, or the time is over.
+ *
+ * @returns the last answer
+ */
 export async function eventually(
   seconds: number,
   condition: () => boolean | Promise<boolean>,

@@ -241,13 +241,24 @@ export class EngineMeter {
     const ltimeOf = (clock: string) => BigInt(stats.get(clock) as string);
     const payload = new Uint8Array(0);
     const messages: SerfMessage[] = [{
-      ...{ kind: "userEvent", ltime: ltimeOf("event_time") },
-      ...{ name: HONEST_EVENT, payload, coalesce: false },
+      kind: "userEvent",
+      ltime: ltimeOf("event_time"),
+      name: HONEST_EVENT,
+      payload,
+      coalesce: false,
     }, {
-      ...{ kind: "query", ltime: ltimeOf("query_time"), id },
-      ...{ addr: bytesOfIp(ipOf(HONEST)), port: PORT, sourceNode: HONEST },
-      ...{ filters: [], flags: 0, relayFactor: 0, timeoutNs: QUERY_NS },
-      ...{ name: HONEST_QUERY, payload },
+      kind: "query",
+      ltime: ltimeOf("query_time"),
+      id,
+      addr: bytesOfIp(ipOf(HONEST)),
+      port: PORT,
+      sourceNode: HONEST,
+      filters: [],
+      flags: 0,
+      relayFactor: 0,
+      timeoutNs: QUERY_NS,
+      name: HONEST_QUERY,
+      payload,
     }];
     victim.events.length = 0;
     this.#cluster.call(honest, (engine, nowMs) => {

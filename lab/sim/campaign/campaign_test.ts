@@ -21,7 +21,11 @@ import { fewest, partOf, type PlanPart, shrink } from "./shrink.ts";
 
 function entryOf(run: number, changes: Partial<Entry> = {}): Entry {
   return {
-    ...{ run, nodes: 10, virtualMs: 360_000, inputs: 5, hash: "" },
+    run,
+    nodes: 10,
+    virtualMs: 360_000,
+    inputs: 5,
+    hash: "",
     faults: { ...noFaultCounts(), loss: run },
     falseFailures: 1,
     agreedAfterMs: 100 * run,

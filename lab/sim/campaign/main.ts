@@ -58,8 +58,13 @@ function readArgs(args: string[]): CampaignArgs | undefined {
   const { values } = parseArgs({
     args,
     options: {
-      ...{ hours: text, runs: text, cores: text, journal: text, replay: text },
-      ...{ report: flag, help: flag },
+      hours: text,
+      runs: text,
+      cores: text,
+      journal: text,
+      replay: text,
+      report: flag,
+      help: flag,
     },
   });
   if (values.help) return undefined;

@@ -26,7 +26,12 @@ export function finish(run: number): Entry {
       tries,
     });
   return {
-    ...{ run, nodes: options.nodes, virtualMs, inputs, hash, falseFailures },
+    run,
+    nodes: options.nodes,
+    virtualMs,
+    inputs,
+    hash,
+    falseFailures,
     faults: report.faults,
     agreedAfterMs: report.agreedAfterMs ?? virtualMs - options.untilMs,
     used: { ...used, agreement: Math.min(used.agreement, 1) },

@@ -15,7 +15,11 @@ Deno.test("a crowd can join a cluster that begins formed", () => {
   const nodes = 130;
   let seen: Crowd | undefined;
   const report = measureCurves({
-    ...{ seed: 1, nodes, formedAbove: 100, profile: "lan", failed: 0 },
+    seed: 1,
+    nodes,
+    formedAbove: 100,
+    profile: "lan",
+    failed: 0,
     onCluster: (cluster, untilMs) => {
       assert.equal(cluster.nodes.filter(({ isUp }) => isUp).length, 29);
       const settled = cluster.nodes.slice(0, 29);

@@ -20,8 +20,12 @@ const CONFIGS = [LIFEGUARD_CONFIGS[0], LIFEGUARD_CONFIGS.at(-1)].map((parts) =>
 Deno.test("Lifeguard reduces false failures", () => {
   const [swim = 0, lifeguard = 0] = CONFIGS.map((parts) =>
     countFalsePositives({
-      ...{ seed: 1, nodes: NODES, parts, slow: 8 },
-      ...{ blockedMs: 8_192, openMs: 64 },
+      seed: 1,
+      nodes: NODES,
+      parts,
+      slow: 8,
+      blockedMs: 8_192,
+      openMs: 64,
     }).all
   );
   assert.ok(swim > 50 && lifeguard < swim / 20, `${swim}, ${lifeguard}`);

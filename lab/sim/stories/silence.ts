@@ -129,7 +129,11 @@ export class SilenceRun {
   }
 }
 
-/** A trouble that must cost no member its traffic. @returns the member that it may cost it */
+/**
+ * A trouble that must cost no member its traffic.
+ *
+ * @returns the member that it may cost it
+ */
 type Trouble = (run: SilenceRun, node: SimNode) => SimNode | undefined;
 
 export const HARMLESS_TROUBLES: Readonly<Record<string, Trouble>> = {
@@ -166,7 +170,11 @@ export const HARMLESS_TROUBLES: Readonly<Record<string, Trouble>> = {
   },
 };
 
-/** Causes a trouble at a random node. @returns the names of the healthy members that were out */
+/**
+ * Causes a trouble at a random node.
+ *
+ * @returns the names of the healthy members that were out
+ */
 export function lostTraffic(
   options: SilenceOptions,
   trouble: Trouble,

@@ -278,7 +278,11 @@ export function faultRun(options: FaultStoryOptions): SimulationOptions {
   const { settings, ...circumstances } = drawCircumstances(seed);
   const toMs = fromMs + minutes * 60_000;
   const faults = drawFaultPlan({
-    ...{ seed, nodes, fromMs, toMs, mask },
+    seed,
+    nodes,
+    fromMs,
+    toMs,
+    mask,
     ...(everyMs !== undefined && { everyMs }),
   });
   const start = startPlan(nodes, { overMs });

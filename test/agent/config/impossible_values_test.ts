@@ -300,7 +300,9 @@ async function said(config: object): Promise<readonly string[]> {
   });
   const { problems, notes } = await checkConfiguration({
     paths: [folder.at("serf.json")],
-    ...{ flags: {}, flagMistakes: [], world: { hostname: () => "host" } },
+    flags: {},
+    flagMistakes: [],
+    world: { hostname: () => "host" },
   });
   return [...problems, ...notes]
     .map((text) => text.replaceAll(folder.path, ""));

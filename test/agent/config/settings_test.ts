@@ -90,12 +90,20 @@ Deno.test("readSettings() resolves texts to values", async () => {
 Deno.test("mergeLayers() lets later layers take back what earlier ones say", () => {
   const layers: SettingsLayer[] = [
     {
-      ...{ origin: "a.json", nodeName: "a", leaveOnTerminate: true },
-      ...{ reconnectIntervalMs: 9_000, viewFlapFailures: 9, rpcAuth: "secret" },
+      origin: "a.json",
+      nodeName: "a",
+      leaveOnTerminate: true,
+      reconnectIntervalMs: 9_000,
+      viewFlapFailures: 9,
+      rpcAuth: "secret",
     },
     {
-      ...{ origin: "b.json", nodeName: "", leaveOnTerminate: false },
-      ...{ reconnectIntervalMs: 0, viewFlapFailures: 0, rpcAuth: "" },
+      origin: "b.json",
+      nodeName: "",
+      leaveOnTerminate: false,
+      reconnectIntervalMs: 0,
+      viewFlapFailures: 0,
+      rpcAuth: "",
     },
   ];
   const merged = mergeLayers(layers);
@@ -150,7 +158,8 @@ Deno.test("readSettings() refuses addresses without brackets or a host", async (
 Deno.test("readSettings() takes no pause below a second", async () => {
   for (const ms of [-5, 999, 1_000]) {
     const { retryIntervalMs, broadcastTimeoutMs } = await read({
-      ...{ retryIntervalMs: ms, broadcastTimeoutMs: ms },
+      retryIntervalMs: ms,
+      broadcastTimeoutMs: ms,
     });
     assert.deepEqual([retryIntervalMs, broadcastTimeoutMs], [1_000, 1_000]);
   }

@@ -13,7 +13,10 @@ async function resolveIn(
   flags: SettingsLayer,
 ): Promise<AgentSettings> {
   const sources = new SettingsSources({
-    ...{ paths: [folder.at("etc")], flags, flagMistakes: [], world: WORLD },
+    paths: [folder.at("etc")],
+    flags,
+    flagMistakes: [],
+    world: WORLD,
   });
   return await sources.resolve(await sources.merge());
 }

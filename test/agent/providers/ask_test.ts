@@ -161,7 +161,9 @@ Deno.test("http: takes lists, and nothing else", async () => {
 Deno.test("k8s: asks the Kubernetes API with the token of the pod", async () => {
   const pem = (name: string) => Deno.readTextFileSync(join(CERTIFICATES, name));
   using folder = tempFolder({
-    ...{ "ca.crt": pem("ca.pem"), namespace: "prod", token: "first\n" },
+    "ca.crt": pem("ca.pem"),
+    namespace: "prod",
+    token: "first\n",
   });
   const requests: string[] = [];
   let token = "first";

@@ -21,7 +21,10 @@ Deno.test("Telemetry repeats unchanged gauges", async () => {
   });
   const metrics = new Metrics();
   await using _telemetry = new Telemetry({
-    ...{ metrics, statsiteAddr: "", hostname: () => "h1", log() {} },
+    metrics,
+    statsiteAddr: "",
+    hostname: () => "h1",
+    log() {},
     statsdAddr: `127.0.0.1:${(statsd.addr as Deno.NetAddr).port}`,
     gaugesIntervalMs: 5,
   });

@@ -30,7 +30,10 @@ async function open(
   const isWaiting = () =>
     until("the query waits", () => metrics.streams.value === 1);
   return {
-    ...{ ask, isWaiting, views, url: port.url },
+    ask,
+    isWaiting,
+    views,
+    url: port.url,
     [Symbol.asyncDispose]: () => port[Symbol.asyncDispose](),
   };
 }

@@ -184,7 +184,10 @@ Deno.test("a client that half-closes after a leave still receives the result", (
 function connectionOf(conn: NarrowConn, target: FakeTarget): Connection {
   const counts = target.metrics.of(RPC_METRICS);
   return new Connection(conn as unknown as RpcConn, {
-    ...{ endpoint: { path: "/narrow" }, target, limits: RPC_LIMITS, counts },
+    endpoint: { path: "/narrow" },
+    target,
+    limits: RPC_LIMITS,
+    counts,
     slots: new ClientSlots(RPC_LIMITS),
     fit: (usualMax) => usualMax,
     lines: new ClientLines(target, counts.unloggedLines, RPC_LIMITS),

@@ -42,7 +42,11 @@ class Machine {
     );
   }
 
-  /** Lets time pass with these addresses. @returns the moves and reports of that time */
+  /**
+   * Lets time pass with these addresses.
+   *
+   * @returns the moves and reports of that time
+   */
   run(seconds: number, ...has: AddressChoice[]): string[] {
     this.#has = has;
     const isReached = (host: string) =>

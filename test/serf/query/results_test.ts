@@ -183,7 +183,11 @@ Deno.test("output beyond the limit of a query is left out and marked, and the st
   assert.deepEqual(cut.map(({ output }) => output), ["", "", "", ""]);
 });
 
-/** Reminds the second member of a query. @returns how many packets it sends for that */
+/**
+ * Reminds the second member of a query.
+ *
+ * @returns how many packets it sends for that
+ */
 function remind(
   { sim }: ResultCluster,
   { ltime, id }: QueryEvent,
@@ -212,7 +216,11 @@ function remind(
   return member.traffic.packetsOut - before;
 }
 
-/** A cluster whose second member has long results. @returns the queries that it has got */
+/**
+ * A cluster whose second member has long results.
+ *
+ * @returns the queries that it has got
+ */
 function askedOften(count: number): [ResultCluster, QueryEvent[]] {
   const cluster = new ResultCluster(3, { seed: 1 });
   const handler = prints(LONGEST);

@@ -75,7 +75,10 @@ Deno.test("readSnapshot() cuts NULs, and the torn line before them", () => {
     "clock: 7\nalive: a 1.1\0\0\0event-clock: 3\n\0\nquery-clock: 4\n\0\0",
   );
   assert.deepEqual(stateOf(snapshot), {
-    ...{ alive: [], clock: 7n, eventClock: 3n, queryClock: 4n },
+    alive: [],
+    clock: 7n,
+    eventClock: 3n,
+    queryClock: 4n,
   });
   // The second run had a line of its own, of which the end is left.
   assert.deepEqual(logOf(snapshot), [
@@ -95,7 +98,10 @@ Deno.test("readSnapshot() skips lines that are too long or not text", () => {
     PLAIN,
   );
   assert.deepEqual(stateOf(snapshot), {
-    ...{ alive: [], clock: 2n, eventClock: 0n, queryClock: 0n },
+    alive: [],
+    clock: 2n,
+    eventClock: 0n,
+    queryClock: 0n,
   });
   assert.deepEqual(logOf(snapshot), [
     `[WARN] serf: Snapshot line of ${LINE_BYTES_MAX + 17} bytes is too long`,

@@ -44,8 +44,12 @@ function ask(cluster: Cluster, from: Node, name: string): void {
     from,
     (engine, nowMs) =>
       engine.query({
-        ...{ name, payload: EMPTY_BYTES, filterNodes: [] },
-        ...{ filterTags: new Map(), requestAck: false, relayFactor: 0 },
+        name,
+        payload: EMPTY_BYTES,
+        filterNodes: [],
+        filterTags: new Map(),
+        requestAck: false,
+        relayFactor: 0,
       }, nowMs),
   );
   cluster.finish(from, operation);

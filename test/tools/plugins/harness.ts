@@ -118,7 +118,11 @@ export class PluginBench implements AsyncDisposable {
     await until("the look", () => this.status.verified === true);
   }
 
-  /** Waits until a cycle fails. @returns the reason */
+  /**
+   * Waits until a cycle fails.
+   *
+   * @returns the reason
+   */
   async failure(): Promise<string> {
     await until("a failure", () => this.status.error !== null);
     return this.status.error?.text ?? "";

@@ -86,8 +86,11 @@ export class Life {
   userEvent(ltime: bigint): void {
     this.parts.core.eventClock.witness(ltime);
     this.snapshot.record({
-      ...{ type: "user", ltime, name: "e" },
-      ...{ payload: new Uint8Array(0), coalesce: false },
+      type: "user",
+      ltime,
+      name: "e",
+      payload: new Uint8Array(0),
+      coalesce: false,
     });
     this.take();
   }
@@ -95,9 +98,16 @@ export class Life {
   query(ltime: bigint): void {
     this.parts.core.queryClock.witness(ltime);
     this.snapshot.record({
-      ...{ type: "query", ltime, id: 1, name: "q", sourceNode: "a" },
-      ...{ payload: new Uint8Array(0), sourceAddr: new Uint8Array(4) },
-      ...{ sourcePort: 7946, relayFactor: 0, deadlineMs: 0 },
+      type: "query",
+      ltime,
+      id: 1,
+      name: "q",
+      sourceNode: "a",
+      payload: new Uint8Array(0),
+      sourceAddr: new Uint8Array(4),
+      sourcePort: 7946,
+      relayFactor: 0,
+      deadlineMs: 0,
     });
     this.take();
   }
@@ -127,8 +137,17 @@ function memberAt(name: string, address: string): Member {
   const { host, port } = splitHostPort(address);
   const addr = parseIp(host) ?? new Uint8Array(4);
   return {
-    ...{ name, addr, ip: formatIp(addr), port, tags: new Map() },
-    ...{ status: "alive", protocolMin: 1, protocolMax: 5, protocolCur: 2 },
-    ...{ delegateMin: 2, delegateMax: 5, delegateCur: 5 },
+    name,
+    addr,
+    ip: formatIp(addr),
+    port,
+    tags: new Map(),
+    status: "alive",
+    protocolMin: 1,
+    protocolMax: 5,
+    protocolCur: 2,
+    delegateMin: 2,
+    delegateMax: 5,
+    delegateCur: 5,
   };
 }

@@ -22,7 +22,11 @@ export const decodePushPull = whole(serf.decodePushPull);
 export const decodeStreamBody = whole(body.decodeStreamBody);
 export const sealStream = whole(frame.sealStream);
 
-/** Adds bytes that have arrived. @returns the message when it is complete */
+/**
+ * Adds bytes that have arrived.
+ *
+ * @returns the message when it is complete
+ */
 export function push(
   reader: frame.StreamReader,
   bytes: Uint8Array,

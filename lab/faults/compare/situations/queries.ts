@@ -25,7 +25,11 @@ function withKeyring({ name }: Machine): string[] {
   return [`-keyring-file=${name}.keys`];
 }
 
-/** Replaces the key in the three steps that both programs have. @returns the new key */
+/**
+ * Replaces the key in the three steps that both programs have.
+ *
+ * @returns the new key
+ */
 async function replaceKey(
   site: Site,
   at: Machine,
