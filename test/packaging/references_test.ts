@@ -175,7 +175,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/arrival.ts QUERIES_PER_LTIME_MAX",
     "serf/query/arrival.ts QUERIES_MAX",
   ],
-  "Queries of ours": ["serf/query/running_query.ts QUERIES_MAX"],
+  "This agent's own queries": ["serf/query/running_query.ts QUERIES_MAX"],
   "Acks, and answers": ["serf/query/running_query.ts SPARE_REPLIES"],
   "Filters for tags": [
     "serf/query/filter.ts TAG_FILTERS_MAX",
