@@ -22,7 +22,7 @@ export const runChecks = request("run-checks", {
   scope: CHECK_SCOPE,
 });
 
-/** An application's report for its TTL check. It is too frequent for the record of changes. */
+/** An application's report for its TTL check. It is too frequent for the audit log. */
 export const reportCheck = request("report-check", {
   args: struct({
     name: ["Name", str],

@@ -410,12 +410,12 @@ async function loopDelay(): Promise<number> {
 function pluginsOf({ plugins }: RpcPluginsReport) {
   return plugins.map((status) => {
     const { name, in_step, held, warnings = [] } = status;
-    const trouble = worstFinding(status);
-    const failure = trouble?.level === "fail" ? trouble.text : undefined;
+    const finding = worstFinding(status);
+    const failure = finding?.level === "fail" ? finding.text : undefined;
     const error = in_step || held?.by === "cold"
       ? failure
       : status.error?.text ?? failure ?? "not yet in step";
-    const warning = trouble?.level === "warn" ? trouble.text : warnings[0];
+    const warning = finding?.level === "warn" ? finding.text : warnings[0];
     return {
       name,
       ...(error !== undefined && { error }),
