@@ -195,8 +195,7 @@ export function lastingProblemOf(
   { held, members, forgotten, lastServers }: Published,
 ): string | undefined {
   if (held?.by === "cold") {
-    return `still shows no members, and its readers keep what they have: ${held.text}. ` +
-      "`serf doctor` looks for the cause";
+    return `still shows no members, and its readers keep what they have: ${held.text}. \`serf doctor\` looks for the cause`;
   }
   if (held !== undefined && held.untilMs === undefined) {
     return `holds failures back until members return: ${held.text}`;

@@ -383,11 +383,10 @@ export class JournalDisk {
     const newest = highestNumberIn(whole.split("\n"));
     if (newest === undefined && !EMPTY_SEGMENT.test(text)) {
       this.#segmentStarts.pop();
+      const aside = await setAside(path);
       log(
         "WARN",
-        `${path} has no event that can be read. It was renamed to ${await setAside(
-          path,
-        )}, and a new file begins`,
+        `${path} has no event that can be read. It was renamed to ${aside}, and a new file begins`,
       );
     } else {
       if (end < bytes.length) await Deno.truncate(path, end);
