@@ -9,6 +9,10 @@
  * unit comes last. Times are in seconds. A sample becomes a summary without quantiles, so its mean
  * is the rate of its sum divided by the rate of its count.
  *
+ * We do not use prom-client, because it keeps the values in a registry of its own. Ours are in
+ * `Metrics`, which also feeds statsd and OpenTelemetry, so we would copy each value into a second
+ * registry only to have a few lines of text formatted.
+ *
  * Source: Prometheus, "Exposition formats" and "Metric and label naming".
  */
 
