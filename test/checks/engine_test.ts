@@ -1,4 +1,4 @@
-/** When checks run, what their results mean, and what others hear of it. */
+/** When checks run, what their results mean, and what is published. */
 
 import assert from "node:assert/strict";
 import type { Level } from "../../lib/parts/checks/report.ts";
@@ -96,7 +96,7 @@ Deno.test("a service may take its time to start", () => {
   time.replace(specOf({ name: "app", interval: "2s", start: "20s" }));
   time.until(30);
   assert.match(time.states.join(), /^0 app starting,1[23][.\d]* app passing$/);
-  // It gets no work until then.
+  // It gets no traffic until then.
   assert.equal(time.told[0], "0 check=critical:app");
   const late = new Timeline({ app: failing([0, 60]) });
   late.replace(specOf({ name: "app", interval: "2s", start: "20s" }));
@@ -142,7 +142,7 @@ Deno.test("an application that was suspended with the agent may report again", (
   assert.deepEqual(time.states.slice(1), ["1230 jobs critical"]);
 });
 
-Deno.test("others hear the worst state, for each service", () => {
+Deno.test("the worst state is published, for each service", () => {
   const time = new Timeline({
     web: failing([0, 90]),
     db: failing([0, 90]),

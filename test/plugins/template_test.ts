@@ -26,7 +26,7 @@ async function folderWith(template: string) {
   };
 }
 
-Deno.test("a template gets members, and the servers that take work", async () => {
+Deno.test("a template gets members, and the servers that get traffic", async () => {
   const { options, text } = await folderWith(
     "{% for s in servers %}{{ s.name }} {{ s.addr }}:{{ s.port }}\n{% endfor %}" +
       "{% for m in members %}{{ m.name }} {{ m.status }} {{ m.tags.dc }}\n{% endfor %}",

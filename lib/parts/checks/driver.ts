@@ -200,7 +200,10 @@ export class CheckDriver implements ServiceHealth {
     };
     // A failure is harmless: the member may be alone, or leaving.
     this.#agent.tags.tell(choice).catch((error: Error) =>
-      this.#agent.log("DEBUG", `agent: Telling of checks: ${error.message}`)
+      this.#agent.log(
+        "DEBUG",
+        `agent: Cannot publish the state of checks: ${error.message}`,
+      )
     );
   }
 

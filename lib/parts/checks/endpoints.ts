@@ -29,24 +29,24 @@ const REPORTS = { pass: "passing", warn: "warning", fail: "critical" } as const;
 
 export function addEndpoints(app: App): void {
   app.add("GET", "/v1/checks", {
-    about: "Tell how the checks of this agent are",
+    about: "List the checks of this agent with their states",
     forwards: requests.checks,
     answer: object({ checks: list(CHECK, "In the configured order") }),
   }, async (_, ask) => json({ checks: await ask() }));
 
   app.add("POST", "/v1/checks/{name}/run", {
-    about: "Run a check now, and tell its result",
+    about: "Run a check now, and return its result",
     forwards: requests.runChecks,
     answer: CHECK,
     args: ({ path }) => path,
   }, async (_, ask) => json((await found(ask))[0]));
 
   app.add("PUT", "/v1/checks/{name}", {
-    about: 'Report how an application is, for its check with "ttl"',
+    about: 'Report the health of an application, for its check with "ttl"',
     forwards: requests.reportCheck,
     body: object({
-      state: oneOf(LEVELS, "How it is"),
-      output: optional(text("Why, for people")),
+      state: oneOf(LEVELS, "Its health"),
+      output: optional(text("The reason, as free text")),
     }),
     args: ({ path, body: { state, output = "" } }) => ({
       ...path,
@@ -61,7 +61,10 @@ export function addEndpoints(app: App): void {
     app.add("PUT", consulPaths(`/agent/check/${verb}/{id}`), {
       about: `Report that an application is ${state}, as Consul does`,
       forwards: requests.reportCheck,
-      query: { ...CLIENT_QUERY, note: optional(text("Why, for people")) },
+      query: {
+        ...CLIENT_QUERY,
+        note: optional(text("The reason, as free text")),
+      },
       args: ({ path: { id = "" }, query: { note = "" } }) => ({
         name: nameOf(id),
         state,
@@ -70,13 +73,13 @@ export function addEndpoints(app: App): void {
     }, takeReport);
   }
   app.add("PUT", consulPaths("/agent/check/update/{id}"), {
-    about: "Report how an application is, as Consul does",
+    about: "Report an application's health, as Consul does",
     forwards: requests.reportCheck,
     query: CLIENT_QUERY,
     isLenient: true,
     body: object({
-      Status: oneOf(LEVELS, "How it is"),
-      Output: optional(text("Why, for people")),
+      Status: oneOf(LEVELS, "Its health"),
+      Output: optional(text("The reason, as free text")),
     }),
     args: ({ path: { id = "" }, body: { Status: state, Output = "" } }) => ({
       name: nameOf(id),
@@ -85,7 +88,7 @@ export function addEndpoints(app: App): void {
     }),
   }, takeReport);
   app.add("GET", consulPaths("/agent/checks"), {
-    about: "Tell how the checks of this agent are, as Consul does",
+    about: "List the checks of this agent, as Consul does",
     forwards: requests.checks,
     query: CLIENT_QUERY,
   }, async ({ query }, ask) => {

@@ -1,9 +1,9 @@
 /**
- * The checks of a member: whether its services are well.
+ * The health checks of a member, which find out whether its services are healthy.
  *
  *     results ──▶ state of each check ──▶ the tag `check` ──▶ other members, and their views
  *                                                                   │
- *     what the service said ◀────────── a query ◀── somebody wants to know more
+ *     the output of a check ◀────────── a query ◀── `serf why` asks for the details
  */
 
 import type { AnswersTo } from "../../control/port/answers.ts";

@@ -6,7 +6,7 @@ export const CHECK_METRICS = new MetricSet({
   configured: gauge("agent.check.configured", "Checks of this agent"),
   failing: gauge(
     "agent.check.failing",
-    "Checks that are critical now, so that this member gets no work",
+    "Checks that are critical now, so that this member gets no traffic",
   ),
   failures: counter(
     "agent.check.failures",

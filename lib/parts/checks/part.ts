@@ -1,4 +1,4 @@
-/** Checks whether the services of this member are well, and tells the others. */
+/** Checks whether the services of this member are healthy, and publishes failures as tags. */
 
 import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";

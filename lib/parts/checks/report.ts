@@ -16,19 +16,21 @@ export type Level = typeof LEVELS[number];
 export const CHECK = object({
   name: text("Its name in the configuration"),
   service: optional(text("The service that it is about, if it has several")),
-  kind: oneOf(["http", "tcp", "exec", "ttl"], "What it looks at"),
+  kind: oneOf(["http", "tcp", "exec", "ttl"], "The kind of check"),
   // `pending` means no result yet. `starting` means critical, but within the start period.
   state: oneOf(
     ["pending", "starting", ...LEVELS],
-    "What others are told, apart from pending",
+    "Its state; pending means that it has no result yet",
   ),
-  since: text("Since when"),
+  since: text("When it entered this state"),
   held_until: optional(
-    text("Until when others go by its failures, because it keeps failing"),
+    text(
+      "Until when other members still see it as failing, because it is flapping",
+    ),
   ),
   checked: optional(text("When it had its last result")),
   level: optional(oneOf(LEVELS, "The last result")),
-  output: text("What the service has said then"),
+  output: text("The output of the last result"),
 });
 
 export type CheckReport = ValueOf<typeof CHECK>;

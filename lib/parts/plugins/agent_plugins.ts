@@ -80,10 +80,10 @@ export class AgentPlugins {
    */
   trafficStatusOf(
     node: string,
-  ): readonly (readonly [plugin: string, work: TrafficStatus])[] {
+  ): readonly (readonly [plugin: string, status: TrafficStatus])[] {
     return [...this.#running].flatMap(([name, running]) => {
-      const work = running.trafficStatusOf(node);
-      return work === undefined ? [] : [[name, work] as const];
+      const status = running.trafficStatusOf(node);
+      return status === undefined ? [] : [[name, status] as const];
     });
   }
 

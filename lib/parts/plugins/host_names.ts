@@ -107,7 +107,7 @@ function ipOf({ ip, service }: ViewMember): string | undefined {
 export const NAME_OPTIONS = {
   domain: textOption("Adds names in this domain, such as web1.example.com", ""),
   shared_name: textOption(
-    "A name with the addresses of all members that take work",
+    "A name with the addresses of all members that get traffic",
     "",
   ),
 };

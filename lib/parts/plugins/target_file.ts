@@ -74,10 +74,10 @@ const queues = new Map<string, Promise<unknown>>();
  */
 export async function runExclusive<T>(
   path: string,
-  work: () => Promise<T>,
+  task: () => Promise<T>,
 ): Promise<T> {
   const earlier = queues.get(path) ?? Promise.resolve();
-  const own = earlier.then(work, work);
+  const own = earlier.then(task, task);
   queues.set(path, own);
   try {
     return await own;

@@ -72,7 +72,7 @@ export class LineSink {
     this.#options = options;
   }
 
-  /** Sends the line soon, or drops it. @param line with its newline */
+  /** Sends the line soon, or drops it. The line must end with its newline. */
   push(line: string): void {
     const bytes = utf8Bytes(line);
     const isTaken = (this.#state === "idle" || this.#isSending) &&

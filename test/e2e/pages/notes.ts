@@ -261,8 +261,13 @@ END`,
           -members=three_servers.json > expected`,
       },
     },
-    // The restart has dropped the tags, and the plug-in waits for a member that it selects.
+    // The page lists the steps for the rights in prose. The restart drops the tags, and the
+    // plug-in waits for a member that it selects.
     after: `
+      systemctl enable --now serf-root.socket
+      echo haproxy -c -f /etc/haproxy/.haproxy.cfg.serf.new >> /etc/serf/root-commands
+      usermod -aG haproxy serf
+      systemctl restart serf
       until serf tags -set role=web -set port=8080; do sleep 0.2; done
       until serf plugin status | grep '^haproxy: in step'; do sleep 0.2; done
       grep 'server .* 10.0.0.1:8080' /etc/haproxy/haproxy.cfg &&

@@ -29,7 +29,7 @@ export interface DiscoveredService {
 /** The functions of the package `dns-packet` that we use. It comes without types. */
 interface DnsCodec {
   encode(packet: Packet): Uint8Array;
-  /** @throws when the bytes are not a DNS packet */
+  /** Throws if the bytes are not a DNS packet. */
   decode(bytes: Uint8Array): Packet;
   readonly AUTHORITATIVE_ANSWER: number;
 }
