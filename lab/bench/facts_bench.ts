@@ -9,7 +9,7 @@
 
 import process from "node:process";
 import { FactKind } from "../../lib/facts/kinds.ts";
-import { FactRing } from "../../lib/facts/ring.ts";
+import { FactRing } from "../../lib/facts/fact_ring.ts";
 import { storm } from "./facts_workload.ts";
 
 const ROUNDS = 15;

@@ -40,8 +40,8 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a firewall that refuses for three seconds fails a live member",
     file: "lib/swim/crash_evidence.ts",
-    right: "const { refusals, hasLostLine } = found;",
-    wrong: "const { refusals } = found, hasLostLine = true;",
+    right: "const { refusals, hasLostWatch } = found;",
+    wrong: "const { refusals } = found, hasLostWatch = true;",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {

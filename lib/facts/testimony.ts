@@ -12,7 +12,7 @@
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { parseJson } from "../kit/schema.ts";
 import { type FactKind, FactKind as Kind, factName } from "./kinds.ts";
-import type { Fact, FactRing } from "./ring.ts";
+import type { Fact, FactRing } from "./fact_ring.ts";
 
 const STATES = ["none", "alive", "suspect", "dead", "left"] as const;
 
@@ -72,7 +72,7 @@ const KEPT_SHARE = 0.8;
  * @param asker the name of the node that asks, if the member in question is ourselves
  */
 export function testify(
-  ring: FactRing | undefined,
+  recorded: FactRing | undefined,
   member: { readonly name: string; readonly addresses: readonly string[] },
   seen: Pick<Testimony, "state" | "live" | "known">,
   nowMs: number,
@@ -82,7 +82,7 @@ export function testify(
   const back: TimedFact[] = [];
   const lost = new Set<string>();
   const tallies = new Map<FactKind, { count: number; whos: Set<string> }>();
-  for (const fact of ring?.newestFirst() ?? []) {
+  for (const fact of recorded?.newestFirst() ?? []) {
     if (nowMs - fact.lastMs > WINDOW_MS) continue;
     const isAbout = fact.who === ""
       ? member.addresses.includes(fact.other)
@@ -168,8 +168,8 @@ function encode(testimony: Testimony): Uint8Array {
 
 function encodeFact(fact: TimedFact): (number | string)[] {
   const { kind, firstAgoMs, lastAgoMs, count, other, value } = fact;
-  const row = [kind, firstAgoMs, firstAgoMs - lastAgoMs, count, value];
-  return other === "" ? row : [...row, other];
+  const fields = [kind, firstAgoMs, firstAgoMs - lastAgoMs, count, value];
+  return other === "" ? fields : [...fields, other];
 }
 
 /**
@@ -187,10 +187,11 @@ export function decodeTestimony(bytes: Uint8Array): Testimony | undefined {
   if (!Array.isArray(value) || value[0] !== 1) return undefined;
   const [, state, live, known, facts, tallies, lost, back] = value as unknown[];
   const seen = STATES[Number(state)];
-  const isWhole = seen !== undefined && isCount(live) && isCount(known) &&
-    isRows(facts) && isRows(tallies) && isRows(back) && Array.isArray(lost) &&
+  const isValid = seen !== undefined && isCount(live) && isCount(known) &&
+    isArrayOfArrays(facts) && isArrayOfArrays(tallies) &&
+    isArrayOfArrays(back) && Array.isArray(lost) &&
     lost.every((name) => typeof name === "string");
-  if (!isWhole) return undefined;
+  if (!isValid) return undefined;
   return {
     state: seen,
     live,
@@ -206,18 +207,18 @@ export function decodeTestimony(bytes: Uint8Array): Testimony | undefined {
   };
 }
 
-function decodeFact(row: readonly unknown[]): TimedFact[] {
-  const [kind, firstAgoMs, lastedMs, count, value, other = ""] = row;
-  const isWhole = isKind(kind) && isCount(firstAgoMs) && isCount(lastedMs) &&
+function decodeFact(fields: readonly unknown[]): TimedFact[] {
+  const [kind, firstAgoMs, lastedMs, count, value, other = ""] = fields;
+  const isValid = isKind(kind) && isCount(firstAgoMs) && isCount(lastedMs) &&
     isCount(count) && Number.isFinite(value) && typeof other === "string";
-  if (!isWhole) return [];
+  if (!isValid) return [];
   const lastAgoMs = Math.max(0, firstAgoMs - lastedMs);
   const times = { firstAgoMs, lastAgoMs };
   return [{ kind, ...times, count, other, value: Number(value) }];
 }
 
-function isRows(value: unknown): value is unknown[][] {
-  return Array.isArray(value) && value.every((row) => Array.isArray(row));
+function isArrayOfArrays(value: unknown): value is unknown[][] {
+  return Array.isArray(value) && value.every((fields) => Array.isArray(fields));
 }
 
 function isCount(value: unknown): value is number {

@@ -7,7 +7,7 @@ import {
   INBOUND_STREAMS_MAX,
   SILENT_STREAMS_MAX,
 } from "../swim/inbound_streams.ts";
-import { THEIRS_MAX } from "../swim/lines.ts";
+import { INBOUND_WATCHES_MAX } from "../swim/watch_connections.ts";
 import { bindSockets, type SocketPair } from "./bind.ts";
 import { monotonicMs } from "./clock.ts";
 import { CONNECTIONS } from "./connection_budget.ts";
@@ -201,7 +201,7 @@ export class NodeSockets {
 
 /** How many accepted streams to hold: all that the engine may keep, and some that are closing. */
 function inboundMax(): number {
-  return THEIRS_MAX +
+  return INBOUND_WATCHES_MAX +
     CONNECTIONS.fitGossip(SILENT_STREAMS_MAX) +
     CONNECTIONS.fitGossip(INBOUND_STREAMS_MAX) +
     CONNECTIONS.fitGossip(CLOSING_STREAMS_MAX);

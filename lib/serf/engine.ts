@@ -12,7 +12,7 @@
 
 import { copyBytes } from "../kit/bytes.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
-import type { FactRing } from "../facts/ring.ts";
+import type { FactRing } from "../facts/fact_ring.ts";
 import type { Testimony } from "../facts/testimony.ts";
 import type { Engine } from "../kit/engine.ts";
 import type { CompileExpression } from "../kit/expression.ts";
@@ -425,7 +425,7 @@ export class SerfEngine implements Engine<Output> {
         core.finish(operation, trial && { trial });
       const node = core.roster.entry(name)?.node;
       if (node === undefined) end();
-      else core.swim.trials.start(node, end);
+      else core.swim.startTrial(node, end);
       return operation;
     });
   }

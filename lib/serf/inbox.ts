@@ -162,7 +162,7 @@ export class Inbox {
     if (kind === "queryResponse" || kind === "relay") return false;
     const clock = core[CLOCKS[kind]];
     if (!core.refusesTime(clock, message.ltime, kind)) return false;
-    core.swim.exchangeWith(from);
+    core.swim.pushPullWith(from);
     return true;
   }
 

@@ -38,7 +38,7 @@ export type {
   StreamId,
   TrialResult,
 } from "../swim/output.ts";
-export type { Fact, FactRing } from "../facts/ring.ts";
+export type { Fact, FactRing } from "../facts/fact_ring.ts";
 export type {
   SeenState,
   Tally,

@@ -152,8 +152,8 @@ export class Node {
       echoes: ({ meta }) => echoes(meta),
       hasBroadcasts: () => this.core.queues.backlog.size > 0,
       hasFresh: (origin) => this.core.queues.backlog[origin] > 0,
-      hasPressing: () => this.core.queues.hasPressing,
-      silentSides: () => this.core.queues.silentSides,
+      hasFreshPriority: () => this.core.queues.hasFreshPriority,
+      unackedSides: () => this.core.queues.unackedSides,
       takeBroadcasts: (options) => this.core.queues.take(options),
       takeUrgent: (options) => this.core.queues.takeUrgent(options),
       localState: (request) => this.#pushPulls.localState(request),
@@ -193,18 +193,18 @@ export class Node {
       case "hostMessage":
         return this.#inbox.handle(event.body, event.from);
       case "remoteState":
-        return this.core.swim.chores.start(this.#mergeState(event));
+        return this.core.swim.startChore(this.#mergeState(event));
       case "pingCompleted":
         // A member that we have erased may still be probed for a while.
         if (this.core.roster.has(event.member.name)) {
           this.core.coordinates.pingCompleted(event.member.name, event);
         }
         if (this.core.userEvents.isDifferent(event.payload)) {
-          this.core.swim.exchangeWith(event.member.address);
+          this.core.swim.pushPullWith(event.member.address);
         }
         return;
       case "result":
-        return event.tell();
+        return event.callback();
       default:
         return this.core.emit(event);
     }

@@ -29,8 +29,8 @@ import {
   sizeInPacket,
   type TakeOptions,
 } from "../swim/broadcast_queue.ts";
-import { Echoes } from "../swim/echoes.ts";
-import type { Sides } from "../swim/ring.ts";
+import { ImplicitAcks } from "../swim/implicit_acks.ts";
+import type { RingSides } from "../swim/hash_ring.ts";
 import { encodeMessage } from "../wire/messages.ts";
 import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
 import type { QueryMessage } from "../wire/serf_messages.ts";
@@ -57,13 +57,13 @@ const INTENTS_SHARE = 0.25;
 export class Queues {
   readonly backlog: Readonly<Backlog> = new Backlog();
   readonly #core: SerfBase;
-  readonly #echoes = new Echoes();
+  readonly #implicitAcks = new ImplicitAcks();
   readonly #leaves: Readonly<Record<Origin, BroadcastQueue>>;
   /** Longest message that fits the share of the leaves of others, bytes. */
   readonly #sharedBytesMax: number;
   readonly #named: Readonly<Record<QueueName, BroadcastQueue>>;
   /** The queues of leaves, queries and events: all except that of join intents. */
-  readonly #pressing: readonly BroadcastQueue[];
+  readonly #priorityQueues: readonly BroadcastQueue[];
   /** Messages pushed out by newer ones since the last check. */
   readonly #dropped = { Intent: 0, Query: 0, Event: 0 };
 
@@ -82,20 +82,20 @@ export class Queues {
     const leaves = () => new BroadcastQueue(options);
     this.#leaves = { own: leaves(), others: leaves() };
     const queue = () =>
-      new BroadcastQueue({ ...options, echoes: this.#echoes });
+      new BroadcastQueue({ ...options, implicitAcks: this.#implicitAcks });
     this.#named = { Intent: queue(), Query: queue(), Event: queue() };
     const { Query, Event } = this.#named;
-    this.#pressing = [...Object.values(this.#leaves), Query, Event];
+    this.#priorityQueues = [...Object.values(this.#leaves), Query, Event];
   }
 
   /** Whether an event, a query or a leave waits for its first transmission. */
-  get hasPressing(): boolean {
-    return this.#pressing.some((queue) => queue.hasFresh);
+  get hasFreshPriority(): boolean {
+    return this.#priorityQueues.some((queue) => queue.hasFresh);
   }
 
-  /** The sides of the hash ring from which no copy of a queued message has come; see `Echoes`. */
-  get silentSides(): Sides {
-    return this.#echoes.silentSides;
+  /** The sides of the hash ring from which no copy of a queued message has come; see `ImplicitAcks`. */
+  get unackedSides(): RingSides {
+    return this.#implicitAcks.unackedSides;
   }
 
   depth(name: QueueName): number {
@@ -156,8 +156,8 @@ export class Queues {
    *
    * @param sides where that member is on the hash ring, seen from us
    */
-  heard(name: QueueName, message: Uint8Array, sides: Sides): void {
-    this.#echoes.heard(message, sides);
+  heard(name: QueueName, message: Uint8Array, sides: RingSides): void {
+    this.#implicitAcks.heard(message, sides);
     this.#named[name].heard(message);
   }
 

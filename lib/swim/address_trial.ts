@@ -114,6 +114,6 @@ export class AddressTrial {
       this.#core.acks.forget(seqNo);
     }
     const isReached = this.#candidates.map(({ isReached }) => isReached);
-    this.#core.emit({ kind: "result", tell: () => this.#onEnd(isReached) });
+    this.#core.emit({ kind: "result", callback: () => this.#onEnd(isReached) });
   }
 }

@@ -14,7 +14,7 @@
  * queued it with a token learns so from `drainFinished`.
  *
  * A copy that comes back from another member counts as a transmission, because the message is
- * on its way without us. `echoes.ts` may end it early. Source: counter-based rumor spreading
+ * on its way without us. `implicit_acks.ts` may end it early. Source: counter-based rumor spreading
  * (Demers et al. 1987, section 1.4).
  *
  * Source of the rest: memberlist `queue.go` (TransmitLimitedQueue).
@@ -22,7 +22,7 @@
 
 import { SortedList } from "../kit/sorted_list.ts";
 import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
-import type { Echoes } from "./echoes.ts";
+import type { ImplicitAcks } from "./implicit_acks.ts";
 
 /**
  * How many times a broadcast is gossiped before it is dropped.
@@ -57,8 +57,8 @@ export interface TakeOptions {
   readonly copies: number;
   /** Cluster size including ourselves, for the transmission limit. */
   readonly members: number;
-  /** Whether it goes to the members in our care that do not echo, see `ring.ts`. */
-  readonly isForOthers?: boolean;
+  /** Whether it goes to the members in our care that do not echo, see `hash_ring.ts`. */
+  readonly reachesLegacyPeers?: boolean;
 }
 
 /** Room that messages take in a packet, bytes. */
@@ -80,12 +80,12 @@ interface Entry<Token> {
   readonly order: number;
   readonly ltime: bigint;
   readonly expiresMs: number;
-  /** How often it was sent; before the first time, see `TIERS`. */
-  tier: number;
+  /** How often it was sent; before the first time, see `TRANSMIT_RANGES`. */
+  transmits: number;
 }
 
 /** The first and the last tier of each selection. Those never sent are in the first two. */
-const TIERS = {
+const TRANSMIT_RANGES = {
   own: { first: -1, last: -1 },
   others: { first: 0, last: 0 },
   sent: { first: 1, last: Infinity },
@@ -111,7 +111,7 @@ export interface BroadcastQueueOptions {
   /** Broadcasts under this name are our own. */
   readonly ownName?: string;
   /** Knows which messages need not be sent any more. */
-  readonly echoes?: Echoes;
+  readonly implicitAcks?: ImplicitAcks;
   /** Counts what waits here. */
   readonly backlog?: Backlog;
 }
@@ -122,8 +122,9 @@ function compareTimes(a: Entry<unknown>, b: Entry<unknown>): number {
 }
 
 /** Whether `b` is the better one to send than `a`. */
-function isWorse(a: Entry<unknown>, b: Entry<unknown>): boolean {
-  const worse = b.tier - a.tier || a.length - b.length || compareTimes(b, a) ||
+function hasLowerPriority(a: Entry<unknown>, b: Entry<unknown>): boolean {
+  const worse = b.transmits - a.transmits || a.length - b.length ||
+    compareTimes(b, a) ||
     a.order - b.order;
   return worse < 0;
 }
@@ -141,7 +142,7 @@ export class BroadcastQueue<Token = () => void> {
   readonly #options: BroadcastQueueOptions;
   readonly #backlog: Backlog;
   /** The best entry comes last. */
-  readonly #sorted = new SortedList<Entry<Token>>(isWorse);
+  readonly #sorted = new SortedList<Entry<Token>>(hasLowerPriority);
   readonly #byKey = new Map<string | Uint8Array, Entry<Token>>();
   #size = 0;
   #nextOrder = 0;
@@ -162,7 +163,7 @@ export class BroadcastQueue<Token = () => void> {
 
   /** Whether a message was never sent. */
   get hasFresh(): boolean {
-    return this.#size > 0 && (this.#sorted.last as Entry<Token>).tier <= 0;
+    return this.#size > 0 && (this.#sorted.last as Entry<Token>).transmits <= 0;
   }
 
   /** Queues a message that replaces the one waiting under the same name. */
@@ -185,7 +186,7 @@ export class BroadcastQueue<Token = () => void> {
     options: QueueOptions<Token> = {},
   ): void {
     if (this.#byKey.has(bytes)) return;
-    this.#options.echoes?.begin(bytes);
+    this.#options.implicitAcks?.begin(bytes);
     this.#queue(bytes, bytes, origin, options);
   }
 
@@ -193,32 +194,34 @@ export class BroadcastQueue<Token = () => void> {
   heard(bytes: Uint8Array): void {
     const entry = this.#byKey.get(bytes);
     // One that was never sent is sent first: an echo may come from a single member.
-    if (entry === undefined || entry.tier <= 0) return;
+    if (entry === undefined || entry.transmits <= 0) return;
     this.#transmitted(this.#remove(entry), 1);
   }
 
   /** Takes messages for one packet and counts its transmissions. */
   take(options: TakeOptions): Uint8Array[] {
     if (this.#size === 0) return [];
-    const { which, roomBytes, copies, members, isForOthers = false } = options;
-    const { retransmitMult, extraTransmits = 0, echoes } = this.#options;
+    const { which, roomBytes, copies, members, reachesLegacyPeers = false } =
+      options;
+    const { retransmitMult, extraTransmits = 0, implicitAcks } = this.#options;
     this.#limit = retransmitLimit(members, retransmitMult) + extraTransmits;
     const taken: Entry<Token>[] = [];
     let freeBytes = roomBytes - COMPOUND_PART_BYTES;
-    let tier: number = TIERS[which].first;
+    let transmits: number = TRANSMIT_RANGES[which].first;
     // Finds the best entry of this tier that fits, or else the best one of a later tier.
     const mayFollow = (entry: Entry<Token>) =>
-      entry.tier > tier || (entry.tier === tier && entry.length <= freeBytes);
+      entry.transmits > transmits ||
+      (entry.transmits === transmits && entry.length <= freeBytes);
     for (let entry; (entry = this.#sorted.findLast(mayFollow));) {
-      tier = entry.tier;
-      if (tier > TIERS[which].last) break;
+      transmits = entry.transmits;
+      if (transmits > TRANSMIT_RANGES[which].last) break;
       if (entry.length > freeBytes) continue;
       freeBytes -= entry.length + COMPOUND_PART_BYTES;
       taken.push(this.#remove(entry));
     }
     // Put back only now, so that no message is taken twice.
     for (const entry of taken) {
-      echoes?.sent(entry.bytes, isForOthers);
+      implicitAcks?.sent(entry.bytes, reachesLegacyPeers);
       this.#transmitted(entry, copies);
     }
     return taken.sort(compareTimes).map(({ bytes }) => bytes);
@@ -257,8 +260,17 @@ export class BroadcastQueue<Token = () => void> {
     const { messageBytesMax = Infinity, depthMax } = this.#options;
     const { length } = bytes;
     const order = this.#nextOrder++;
-    const tier = TIERS[origin].first;
-    const entry = { key, bytes, length, token, order, ltime, expiresMs, tier };
+    const transmits = TRANSMIT_RANGES[origin].first;
+    const entry = {
+      key,
+      bytes,
+      length,
+      token,
+      order,
+      ltime,
+      expiresMs,
+      transmits,
+    };
     if (length > messageBytesMax) return this.#finish(entry);
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresMs);
     this.#byKey.set(key, entry);
@@ -268,9 +280,9 @@ export class BroadcastQueue<Token = () => void> {
 
   /** Counts transmissions of an entry that was removed, and puts it back if any are left. */
   #transmitted(entry: Entry<Token>, copies: number): void {
-    entry.tier = Math.max(entry.tier, 0) + copies;
-    const isKnown = this.#options.echoes?.isKnown(entry.bytes) ?? false;
-    if (entry.tier < this.#limit && !isKnown) this.#insert(entry);
+    entry.transmits = Math.max(entry.transmits, 0) + copies;
+    const isAcked = this.#options.implicitAcks?.isAcked(entry.bytes) ?? false;
+    if (entry.transmits < this.#limit && !isAcked) this.#insert(entry);
     else this.#finish(entry);
   }
 
@@ -285,17 +297,17 @@ export class BroadcastQueue<Token = () => void> {
     return entry;
   }
 
-  #count({ tier }: Entry<Token>, change: 1 | -1): void {
+  #count({ transmits }: Entry<Token>, change: 1 | -1): void {
     this.#size += change;
     this.#backlog.size += change;
-    if (tier < 0) this.#backlog.own += change;
-    else if (tier === 0) this.#backlog.others += change;
+    if (transmits < 0) this.#backlog.own += change;
+    else if (transmits === 0) this.#backlog.others += change;
   }
 
   /** Forgets an entry that was removed. */
   #finish({ key, bytes, token }: Entry<Token>): void {
     this.#byKey.delete(key);
-    this.#options.echoes?.end(bytes);
+    this.#options.implicitAcks?.end(bytes);
     if (token !== undefined) (this.#finished ??= []).push(token);
   }
 }

@@ -21,7 +21,7 @@ import {
 import { problemOf } from "./acceptance.ts";
 import { ClaimReport } from "./claim_report.ts";
 import type { SwimCore } from "./core.ts";
-import { doubtDeparture, isFromThePast } from "./earlier_lives.ts";
+import { promptIfDeparted, refusesPrunedMember } from "./restarted_members.ts";
 import {
   type Descriptor,
   INCARNATION_MAX,
@@ -105,7 +105,7 @@ export class Claims {
     core.incarnation = nextIncarnation(
       isNewer(claimed, core.incarnation) ? claimed : core.incarnation,
     );
-    const self = core.members.change(core.self);
+    const self = core.members.writable(core.self);
     self.incarnation = core.incarnation;
     core.awareness.apply(1);
     core.metrics.refuted.add();
@@ -170,7 +170,7 @@ export class Claims {
     // Most alive messages repeat what we know and end here.
     if (
       isAddressKnown && !isSelf && !isNewer(incarnation, member.incarnation)
-    ) return doubtDeparture(core, member);
+    ) return promptIfDeparted(core, member);
     if (isSelf && isOlder(incarnation, core.incarnation)) return;
     const problem = problemOf(node) ?? core.host.refuseMember(node) ??
       core.host.refuseCluster([node]);
@@ -194,17 +194,17 @@ export class Claims {
     const { node, incarnation } = claim;
     // No member announces incarnation 0.
     if (incarnation === 0) return;
-    if (isFromThePast(core, claim)) return;
+    if (refusesPrunedMember(core, claim)) return;
     const { membersMax } = core.config;
     if (core.members.size >= membersMax) {
       const problem = `the member table is full (${membersMax})`;
       return this.#report.ignored(node.name, problem);
     }
-    const row = new Member(core.describe(node));
-    this.#report.alive(row, incarnation);
-    row.state = "alive";
-    row.incarnation = incarnation;
-    const member = core.addMember(row);
+    const record = new Member(core.describe(node));
+    this.#report.alive(record, incarnation);
+    record.state = "alive";
+    record.incarnation = incarnation;
+    const member = core.addMember(record);
     if (spread) this.#broadcastAlive(member, claim);
     core.emit({ kind: "memberJoin", member });
   }
@@ -241,7 +241,7 @@ export class Claims {
     onSpread?: () => void,
   ): void {
     const core = this.#core;
-    const member = core.members.change(known);
+    const member = core.members.writable(known);
     this.#report.alive(member, claim.incarnation);
     this.#endSuspicion(member);
     const wasLive = member.isLive;
@@ -263,8 +263,14 @@ export class Claims {
   ): void {
     const { node } = member;
     // If the claim had no port, pass on the one that we filled in.
-    const told = node.port === claim.node.port ? claim : { ...claim, node };
-    this.#core.broadcasts.queueNamed(member.name, encodeOnce(told), onSpread);
+    const forwarded = node.port === claim.node.port
+      ? claim
+      : { ...claim, node };
+    this.#core.broadcasts.queueNamed(
+      member.name,
+      encodeOnce(forwarded),
+      onSpread,
+    );
   }
 
   /** Reuses our descriptor if the claim says the same. */
@@ -334,7 +340,7 @@ export class Claims {
 
   #becomeSuspect(known: KnownMember, claim: Suspect): void {
     const core = this.#core;
-    const member = core.members.change(known);
+    const member = core.members.writable(known);
     const { profile } = core.config;
     this.#report.accused(claim, true);
     // A suspicion of an older incarnation has been refuted.
@@ -392,7 +398,7 @@ export class Claims {
     if (suspicion.deathMs <= nowMs) {
       return this.#becomeDead(core.claim("dead", member));
     }
-    const isAsked = suspicion.asksAgain(nowMs);
+    const isAsked = suspicion.takeLastChance(nowMs);
     const isOver = this.#planStep(suspicion) <= nowMs;
     if (isAsked) this.#askToRefute(member);
     else if (isOver) {
@@ -448,7 +454,7 @@ export class Claims {
     const core = this.#core;
     const known = core.members.get(claim.node);
     if (known === undefined) return;
-    const member = core.members.change(known);
+    const member = core.members.writable(known);
     this.#report.dead(claim);
     this.#endSuspicion(member);
     if (core.isSelf(member.name)) {

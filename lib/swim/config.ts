@@ -153,7 +153,7 @@ export interface SwimConfig {
   readonly inboundStreamsMax?: number;
   /** Limits on what peers can make us send. */
   readonly limits: SwimLimits;
-  /** How many facts to keep for `serf why`, see `facts/ring.ts`; 0 for none. */
+  /** How many facts to keep for `serf why`, see `facts/fact_ring.ts`; 0 for none. */
   readonly factsMax: number;
 }
 
@@ -256,7 +256,7 @@ export function swimConfig(
 }
 
 /** Whether a node sends news ahead of the rounds of gossip, see `gossip.ts`. */
-export function sendsNews({ profile, limits }: SwimConfig): boolean {
+export function pushesEagerly({ profile, limits }: SwimConfig): boolean {
   const { gossipIntervalMs, gossipNodes } = profile;
   return gossipIntervalMs > 0 && gossipNodes >= 1 &&
     limits.news.burst >= gossipNodes;

@@ -4,7 +4,7 @@
  */
 
 import { FactKind } from "../facts/kinds.ts";
-import { FactRing } from "../facts/ring.ts";
+import { FactRing } from "../facts/fact_ring.ts";
 import { Chores } from "../kit/chores.ts";
 import { EngineCore, type Moment } from "../kit/engine_core.ts";
 import { type Counter, Metrics } from "../kit/metrics.ts";
@@ -33,7 +33,8 @@ import {
   sizeInPacket,
   type TakeOptions,
 } from "./broadcast_queue.ts";
-import { sendsNews, type SwimConfig, vsnOf } from "./config.ts";
+import { pushesEagerly, type SwimConfig, vsnOf } from "./config.ts";
+import type { ReadonlyHashRing } from "./hash_ring.ts";
 import type { SwimHost } from "./host.ts";
 import {
   Descriptor,
@@ -65,7 +66,7 @@ export interface EngineSeeds {
    *
    * @internal
    */
-  shareRow?(row: Member): KnownMember;
+  shareRow?(record: Member): KnownMember;
   /**
    * Members that are alive from the start, ourselves included, in the order of the ring. The
    * engine changes the map, but no row that is frozen, so nodes may share these.
@@ -92,6 +93,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** Peers that do not use our primary key. */
   readonly otherKeys: OtherKeys;
   readonly members: Membership;
+  /** The live members in the order of a hash of their names. */
+  readonly hashRing: ReadonlyHashRing;
   readonly broadcasts: BroadcastQueue;
   /** The announcement of our leave; sent before `broadcasts`. */
   readonly departures: BroadcastQueue;
@@ -107,7 +110,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** After a leave, we no longer refute claims about us. */
   isLeaving = false;
 
-  readonly #seeds: EngineSeeds;
+  readonly #dependencies: EngineSeeds;
   readonly #backlog = new Backlog();
   readonly #packetsSent: Counter;
   readonly #udpSent: Counter;
@@ -115,7 +118,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   constructor(
     config: SwimConfig,
     host: SwimHost,
-    seeds: EngineSeeds,
+    dependencies: EngineSeeds,
     moment: Moment,
     metrics = new Metrics(),
   ) {
@@ -123,11 +126,11 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     super("memberlist", config.logLevel, ours, moment);
     this.config = config;
     this.host = host;
-    this.random = seeds.random;
-    this.#seeds = seeds;
+    this.random = dependencies.random;
+    this.#dependencies = dependencies;
     this.#packetsSent = ours.packetsSent;
     this.#udpSent = ours.udpSent;
-    const nextNonce = () => seeds.nextNonce();
+    const nextNonce = () => dependencies.nextNonce();
     const { clusterMark } = host;
     this.codecConfig = {
       keyring: undefined,
@@ -138,11 +141,12 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     this.codec = new PacketCodec(this.codecConfig);
     this.otherKeys = new OtherKeys(this.codecConfig);
     this.members = new Membership(
-      seeds.random,
+      dependencies.random,
       config.name,
       ({ node }) => host.echoes(node),
-      seeds.formed,
+      dependencies.formed,
     );
+    this.hashRing = this.members.hashRing;
     this.awareness = new Awareness(
       config.profile.awarenessMaxMultiplier,
       this.metrics.healthScore,
@@ -189,15 +193,15 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** Copies a description whose bytes may be views into a packet. */
   describe(node: NodeDescriptor): Descriptor {
     const port = this.portOf(node.port);
-    const { internNode } = this.#seeds;
+    const { internNode } = this.#dependencies;
     return internNode === undefined
       ? new Descriptor(node, port)
       : internNode(node, port);
   }
 
   /** Adds a member that has just appeared. @returns its row, which others may share */
-  addMember(row: Member): KnownMember {
-    const shared = this.#seeds.shareRow?.(row) ?? row;
+  addMember(record: Member): KnownMember {
+    const shared = this.#dependencies.shareRow?.(record) ?? record;
     this.members.add(shared);
     return shared;
   }
@@ -238,7 +242,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     const bytes = encodeMessage(message);
     const broadcasts = this.takeBroadcasts({
       // News must reach our neighbours on the ring first, see `gossip.ts`.
-      which: this.sendsNews ? "sent" : "any",
+      which: this.pushesEagerly ? "sent" : "any",
       roomBytes: this.codec.piggybackRoomBytes(
         bytes.length,
         this.config.packetBytesMax,
@@ -323,8 +327,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return silenceEvidence && crashEvidence && streamPings && !this.isLeaving;
   }
 
-  get sendsNews(): boolean {
-    return sendsNews(this.config);
+  get pushesEagerly(): boolean {
+    return pushesEagerly(this.config);
   }
 
   get hasBroadcasts(): boolean {
@@ -350,14 +354,16 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
       roomBytes -= sizeInPacket(taken);
       return taken;
     };
-    const departure = fill((rest) => this.departures.take(rest));
-    const hasHosts = host.hasBroadcasts();
-    const urgent = hasHosts ? fill((rest) => host.takeUrgent(rest)) : [];
-    const own = fill((rest) => this.broadcasts.take(rest));
-    const hosts = hasHosts && roomBytes > COMPOUND_PART_BYTES
-      ? fill((rest) => host.takeBroadcasts(rest))
+    const departure = fill((remaining) => this.departures.take(remaining));
+    const hostHasBroadcasts = host.hasBroadcasts();
+    const urgent = hostHasBroadcasts
+      ? fill((remaining) => host.takeUrgent(remaining))
       : [];
-    return [...urgent, ...departure, ...own, ...hosts];
+    const own = fill((remaining) => this.broadcasts.take(remaining));
+    const fromHost = hostHasBroadcasts && roomBytes > COMPOUND_PART_BYTES
+      ? fill((remaining) => host.takeBroadcasts(remaining))
+      : [];
+    return [...urgent, ...departure, ...own, ...fromHost];
   }
 
   /** Longest message that can be gossiped at all. */

@@ -7,7 +7,7 @@
  *
  * A firewall refuses connections too, and it refuses every witness alike, so more witnesses
  * prove nothing. The independent evidence is the line, an idle watch connection between
- * neighbours (`lines.ts`): a firewall that rejects packets leaves it open, and a crash closes it.
+ * neighbours (`watch_connections.ts`): a firewall that rejects packets leaves it open, and a crash closes it.
  *
  *     our line to the member has closed, a dial is refused,
  *         |              or another member suspects a neighbour
@@ -59,12 +59,12 @@ const WAIT_SHARE = 1 / 8;
 /** Neighbours that verify a suspicion, on each side of the suspect. */
 const VERIFIERS_PER_SIDE = 3;
 /** After a line has closed, the system may take this long to close the port, ms. */
-const PORT_MS = 20;
+const PORT_CLOSE_MS = 20;
 /**
  * It may take longer, and connections are accepted that nobody answers. So many do not end an
  * inquiry that a line has begun.
  */
-const SILENCES_OF_LINE = 2;
+const SILENCES_AFTER_CLOSE = 2;
 /** Maximum number of inquiries at a time; suspicions decide about other members. */
 const INQUIRIES_MAX = 256;
 /** Maximum number of suspects whose verifications are counted. */
@@ -77,10 +77,10 @@ const DIAL_FACTS = {
 } as const;
 
 /** What begins an inquiry: a refused dial, the accusation of another member, a closed line. */
-type Occasion = "refusal" | "accusation" | "line";
+type Trigger = "refusal" | "accusation" | "watchClosed";
 
 /** What an inquiry needs to know about lines. */
-export interface Watch {
+export interface WatchStatus {
   /** Whether we hold a line to the member. */
   isOpenTo(member: KnownMember): boolean;
   /** The members that should hold a line to it. */
@@ -94,9 +94,9 @@ interface Case {
   readonly name: string;
   /** At the start; a newer one is a sign of life. */
   readonly incarnation: number;
-  readonly occasion: Occasion;
+  readonly trigger: Trigger;
   /** Whether our last line to the member has closed, before the inquiry or during it. */
-  hasLostLine: boolean;
+  hasLostWatch: boolean;
   hasAccused: boolean;
   refusals: number;
   /** Dials that were neither answered nor refused. */
@@ -110,7 +110,7 @@ export class CrashEvidence {
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #inquiries: Inquiries;
-  readonly #watch: Watch;
+  readonly #watches: WatchStatus;
   readonly #cases = new Map<KnownMember, Case>();
   /** For inquiries that a stranger may have caused. */
   readonly #budget: RateBudget;
@@ -119,9 +119,9 @@ export class CrashEvidence {
     core: SwimCore,
     claims: Claims,
     inquiries: Inquiries,
-    watch: Watch,
+    watches: WatchStatus,
   ) {
-    this.#watch = watch;
+    this.#watches = watches;
     this.#core = core;
     this.#claims = claims;
     this.#inquiries = inquiries;
@@ -143,26 +143,26 @@ export class CrashEvidence {
     const suspect = members.get(name);
     if (self === undefined || suspect === undefined) return;
     if (suspect.state !== "suspect" || this.#cases.has(suspect)) return;
-    if (!this.#neighboursOf(suspect).includes(self)) return;
+    if (!this.#verifiersOf(suspect).includes(self)) return;
     if (!this.#budget.take(suspect.address, nowMs)) return;
     this.#open(suspect, "accusation")?.inquiry.dial();
   }
 
-  /** The line to a member has closed, see `lines.ts`: its process may have ended. */
-  lineClosed(name: string): void {
+  /** The line to a member has closed, see `watch_connections.ts`: its process may have ended. */
+  watchClosed(name: string): void {
     const core = this.#core;
     const member = core.members.get(name);
     if (!member?.isLive || this.#isWatched(member)) return;
     const running = this.#cases.get(member);
     if (running !== undefined) {
-      running.hasLostLine = true;
+      running.hasLostWatch = true;
       return;
     }
     if (!this.#budget.take(member.address, core.nowMs)) return;
-    const inquiry = this.#open(member, "line")?.inquiry;
+    const inquiry = this.#open(member, "watchClosed")?.inquiry;
     if (inquiry === undefined) return;
     core.sendPing(member, inquiry.ping);
-    inquiry.timer.set(core.nowMs + PORT_MS);
+    inquiry.timer.set(core.nowMs + PORT_CLOSE_MS);
   }
 
   /** A dial to a member has ended. @param dialer the case whose inquiry has dialed, if any */
@@ -181,28 +181,28 @@ export class CrashEvidence {
     switch (outcome) {
       case "connected":
         // The port may close a moment after the line, so only an ack counts then.
-        if (!found?.hasLostLine) return this.#inquiries.answered(member);
-        if (found !== dialer || this.#isUnclear(found)) return;
+        if (!found?.hasLostWatch) return this.#inquiries.answered(member);
+        if (found !== dialer || this.#countSilence(found)) return;
         found.inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
         return;
       case "refused":
         return this.#refused(member, found);
       case "failed":
         if (found === undefined || found !== dialer) return;
-        if (!this.#isUnclear(found)) found.inquiry.dial();
+        if (!this.#countSilence(found)) found.inquiry.dial();
     }
   }
 
   /** Counts a dial without a result. @returns whether the inquiry has ended because of it */
-  #isUnclear(found: Case): boolean {
-    const { hasLostLine, refusals } = found;
-    const most = refusals + (hasLostLine ? SILENCES_OF_LINE : 0);
-    if (++found.silences <= most) return false;
+  #countSilence(found: Case): boolean {
+    const { hasLostWatch, refusals } = found;
+    const tolerated = refusals + (hasLostWatch ? SILENCES_AFTER_CLOSE : 0);
+    if (++found.silences <= tolerated) return false;
     found.inquiry.end("unclear");
     return true;
   }
 
-  #open(known: KnownMember, occasion: Occasion): Case | undefined {
+  #open(known: KnownMember, trigger: Trigger): Case | undefined {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
     if (!isWanted || this.#cases.size >= INQUIRIES_MAX) return undefined;
@@ -218,15 +218,15 @@ export class CrashEvidence {
       member,
       name: member.name,
       incarnation,
-      occasion,
-      hasLostLine: occasion === "line",
+      trigger,
+      hasLostWatch: trigger === "watchClosed",
       hasAccused: false,
       refusals: 0,
       silences: 0,
       firstMs: 0,
       latestMs: Number.NEGATIVE_INFINITY,
     };
-    if (occasion === "accusation") core.metrics.verifications.add();
+    if (trigger === "accusation") core.metrics.verifications.add();
     this.#cases.set(member, found);
     return found;
   }
@@ -247,17 +247,17 @@ export class CrashEvidence {
     }
     if (found.refusals++ === 0) found.firstMs = nowMs;
     found.latestMs = nowMs;
-    const { refusals, hasLostLine } = found;
-    const mayAccuse = hasLostLine || member.state === "suspect";
+    const { refusals, hasLostWatch } = found;
+    const mayAccuse = hasLostWatch || member.state === "suspect";
     if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(found);
-    if (hasLostLine && REFUSALS_TO_ASK.includes(refusals)) {
+    if (hasLostWatch && REFUSALS_TO_ASK.includes(refusals)) {
       this.#askWatchers(inquiry);
     }
     if (refusals >= REFUSALS_TO_DECLARE && found.hasAccused) {
-      if (hasLostLine && this.#isConfirmed(found)) {
+      if (hasLostWatch && this.#isConfirmed(found)) {
         return this.#declareDead(found);
       }
-      this.#askNeighbour(found);
+      this.#askVerifier(found);
     }
     const sinceMs = nowMs - found.firstMs;
     if (sinceMs > INQUIRY_MS_MAX) return inquiry.end("unclear");
@@ -268,13 +268,13 @@ export class CrashEvidence {
 
   /** Whether an open line shows that the process has not ended, whoever refuses our dials. */
   #isWatched(member: KnownMember): boolean {
-    return this.#watch.isOpenTo(member);
+    return this.#watches.isOpenTo(member);
   }
 
   /** A neighbour whose line is open answers with an ack, which ends the inquiry. */
   #askWatchers({ member, seqNo }: Inquiry): void {
     const core = this.#core;
-    for (const { name, address } of this.#watch.watchersOf(member)) {
+    for (const { name, address } of this.#watches.watchersOf(member)) {
       if (core.isSelf(name)) continue;
       core.sendAlone(address, {
         kind: "indirectPing",
@@ -298,14 +298,14 @@ export class CrashEvidence {
   }
 
   /** The members that verify a suspicion of this one. */
-  #neighboursOf(member: KnownMember): KnownMember[] {
-    return this.#core.members.ring.neighbours(member, VERIFIERS_PER_SIDE);
+  #verifiersOf(member: KnownMember): KnownMember[] {
+    return this.#core.hashRing.nearestAlive(member, VERIFIERS_PER_SIDE);
   }
 
   /** Perhaps we missed the death. A neighbour with evidence answers our accusation with it. */
-  #askNeighbour(found: Case): void {
+  #askVerifier(found: Case): void {
     const core = this.#core;
-    const others = this.#neighboursOf(found.member)
+    const others = this.#verifiersOf(found.member)
       .filter(({ name }) => !core.isSelf(name));
     const other = others[found.refusals % others.length];
     if (other === undefined) return;
@@ -329,7 +329,7 @@ export class CrashEvidence {
       CONFIRMATIONS_MAX,
       Math.max(1, Math.min(others, config.profile.suspicionMult - 2)),
     );
-    const accusers = member.suspicion?.accusersBeside(config.name);
+    const accusers = member.suspicion?.accusersOtherThan(config.name);
     return (accusers ?? 0) >= wanted;
   }
 
@@ -343,10 +343,10 @@ export class CrashEvidence {
     this.#claims.dead(core.claim("dead", found));
   }
 
-  #ended({ member, occasion, refusals }: Case, how: InquiryEnd): void {
+  #ended({ member, trigger, refusals }: Case, how: InquiryEnd): void {
     const { metrics } = this.#core;
     this.#cases.delete(member);
-    if (occasion !== "accusation") return;
+    if (trigger !== "accusation") return;
     if (how === "answered") metrics.verificationsAnswered.add();
     else if (refusals >= REFUSALS_TO_ACCUSE) {
       metrics.verificationsConfirmed.add();

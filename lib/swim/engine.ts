@@ -6,9 +6,9 @@
  */
 
 import { FactKind } from "../facts/kinds.ts";
-import type { FactRing } from "../facts/ring.ts";
+import type { FactRing } from "../facts/fact_ring.ts";
 import { assert, unreachable } from "../kit/assert.ts";
-import type { Chores } from "../kit/chores.ts";
+import type { Chore } from "../kit/chores.ts";
 import type { Engine } from "../kit/engine.ts";
 import type { Moment } from "../kit/engine_core.ts";
 import type { Counter, Metrics } from "../kit/metrics.ts";
@@ -19,6 +19,7 @@ import {
   decodeMessage,
   type Message,
   MessageType,
+  type NodeDescriptor,
   type Suspect,
 } from "../wire/messages.ts";
 import { Memo } from "../wire/message_codec.ts";
@@ -29,7 +30,7 @@ import { ClusterGuard } from "./cluster_guard.ts";
 import type { SwimConfig } from "./config.ts";
 import { type EngineSeeds, SwimCore } from "./core.ts";
 import { CrashEvidence } from "./crash_evidence.ts";
-import { Exchanges, type JoinListener } from "./exchanges.ts";
+import { type JoinListener, PushPullStreams } from "./push_pull_streams.ts";
 import { Gossiper } from "./gossip.ts";
 import type { SwimHost } from "./host.ts";
 import { Inquiries } from "./inquiry.ts";
@@ -37,18 +38,18 @@ import type { JoinTarget } from "./join.ts";
 import type { SwimMember } from "./member.ts";
 import type { SwimMetrics } from "./metrics.ts";
 import type { DialFailure, StreamId, SwimOutput } from "./output.ts";
-import { Lines } from "./lines.ts";
+import { WatchConnections } from "./watch_connections.ts";
 import { Prober } from "./probe.ts";
-import { Receipts } from "./receipt.ts";
+import { type ReceiptListener, Receipts } from "./receipt.ts";
 import { Relays } from "./relays.ts";
 import type { HostReply, NamedAddress } from "./replies.ts";
-import type { Sides } from "./ring.ts";
+import type { RingSides } from "./hash_ring.ts";
 import { SilenceEvidence } from "./silence_evidence.ts";
 import { Streams } from "./streams.ts";
-import { Trials } from "./trial.ts";
+import { type TrialListener, Trials } from "./trial.ts";
 
 export type { EngineSeeds } from "./core.ts";
-export type { JoinListener } from "./exchanges.ts";
+export type { JoinListener } from "./push_pull_streams.ts";
 export type { JoinTarget } from "./join.ts";
 
 /** Recently decoded claims, which arrive many times. All engines of a process share them. */
@@ -89,7 +90,7 @@ export interface SwimView {
   readonly metrics: SwimMetrics;
   /** Number of queued broadcasts of the SWIM layer. */
   readonly queueDepth: number;
-  /** Whether a stream stays open as a line between neighbours, see `lines.ts`. */
+  /** Whether a stream stays open as a line between neighbours, see `watch_connections.ts`. */
   isLine(id: StreamId): boolean;
   /** Whether the machine of a live member is silent; false unless reachability is watched. */
   isUnreachable(name: string): boolean;
@@ -111,18 +112,14 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   readonly #gossiper: Gossiper;
   readonly #prober: Prober;
   readonly #relays: Relays;
-  readonly #evidence: CrashEvidence;
+  readonly #crashes: CrashEvidence;
   readonly #silence: SilenceEvidence;
   readonly #inquiries: Inquiries;
   readonly #streams: Streams;
-  readonly #exchanges: Exchanges;
-  readonly #lines: Lines;
-  /** Makes sure that others get a message of the layer above. */
-  readonly receipts: Receipts;
-  /** Finds out which ways to a node work. */
-  readonly trials: Trials;
-  /** Does long work in pieces, also that of the layer above. */
-  readonly chores: Chores;
+  readonly #pushPulls: PushPullStreams;
+  readonly #watches: WatchConnections;
+  readonly #receipts: Receipts;
+  readonly #trials: Trials;
   readonly facts: FactRing | undefined;
   readonly metrics: SwimMetrics;
   readonly #packetsReceived: Counter;
@@ -132,29 +129,28 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   constructor(
     config: SwimConfig,
     host: SwimHost,
-    seeds: EngineSeeds,
+    dependencies: EngineSeeds,
     moment: Moment,
     metrics?: Metrics,
   ) {
-    const core = new SwimCore(config, host, seeds, moment, metrics);
+    const core = new SwimCore(config, host, dependencies, moment, metrics);
     const claims = new Claims(core);
     const streams = new Streams(core, {
       onDial: (member, outcome) => {
         this.#silence.dialEnded(member, outcome);
-        this.#evidence.dialEnded(member, outcome);
+        this.#crashes.dialEnded(member, outcome);
       },
-      onHold: (stream, ping) => this.#lines.accept(stream, ping),
+      onKeepOpen: (stream, ping) => this.#watches.accept(stream, ping),
       acceptsUnmarked: (message) => this.#guard.acceptsUnmarked(message),
       onState: (stream, state, from) =>
-        this.#exchanges.answer(stream, state, from),
+        this.#pushPulls.answer(stream, state, from),
     });
     const inquiries = new Inquiries(core, streams);
-    const evidence = new CrashEvidence(core, claims, inquiries, {
-      isOpenTo: (member) => this.#lines.isOpenTo(member),
-      watchersOf: (member) => this.#lines.watchersOf(member),
+    const crashes = new CrashEvidence(core, claims, inquiries, {
+      isOpenTo: (member) => this.#watches.isOpenTo(member),
+      watchersOf: (member) => this.#watches.watchersOf(member),
     });
     this.#core = core;
-    this.chores = core.chores;
     this.facts = core.facts;
     this.metrics = core.metrics;
     this.#packetsReceived = core.metrics.packetsReceived;
@@ -163,15 +159,15 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#guard = new ClusterGuard(core);
     this.#gossiper = new Gossiper(core);
     this.#streams = streams;
-    this.#exchanges = new Exchanges(core, claims, streams);
-    this.trials = new Trials(core, streams);
-    this.#evidence = evidence;
-    this.#lines = new Lines(core, streams, evidence);
+    this.#pushPulls = new PushPullStreams(core, claims, streams);
+    this.#trials = new Trials(core, streams);
+    this.#crashes = crashes;
+    this.#watches = new WatchConnections(core, streams, crashes);
     this.#inquiries = inquiries;
-    this.#silence = new SilenceEvidence(core, inquiries, this.#lines);
+    this.#silence = new SilenceEvidence(core, inquiries, this.#watches);
     this.#prober = new Prober(core, claims, streams, inquiries, this.#silence);
     this.#relays = new Relays(core);
-    this.receipts = new Receipts(core);
+    this.#receipts = new Receipts(core);
   }
 
   // --- Life -----------------------------------------------------------------
@@ -181,13 +177,13 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#isRunning = true;
     this.#claims.announce();
     this.#prober.start();
-    this.#exchanges.plan();
+    this.#pushPulls.plan();
   }
 
   /** Stops without telling the cluster. Later inputs are ignored. */
   shutdown(): void {
     this.#isRunning = false;
-    this.#lines.close();
+    this.#watches.close();
     this.#streams.closeAll();
     this.#core.deadlines.close();
   }
@@ -216,7 +212,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       core.noteUnreadable(error, from);
       this.#refuse(error, from);
     }
-    this.#settle();
+    this.#afterInput();
   }
 
   /** A peer has connected to us. @returns the number of the new stream */
@@ -229,14 +225,14 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   handleStreamData(id: StreamId, bytes: Uint8Array): void {
     if (!this.#isRunning) return;
     this.#streams.received(id, bytes);
-    this.#settle();
+    this.#afterInput();
   }
 
   /** The peer has finished sending, or the connection broke. */
   handleStreamClosed(id: StreamId): void {
     if (!this.#isRunning) return;
     this.#streams.closed(id);
-    this.#settle();
+    this.#afterInput();
   }
 
   handleDialed(id: StreamId): void {
@@ -247,14 +243,14 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   handleDialFailed(id: StreamId, failure: DialFailure): void {
     if (!this.#isRunning) return;
     this.#streams.dialFailed(id, failure);
-    this.#settle();
+    this.#afterInput();
   }
 
   handleTimeout(): void {
     this.#noteDelay();
     this.#detectPause();
     this.#core.handleDue();
-    this.#settle();
+    this.#afterInput();
   }
 
   nextDeadlineMs(): number | undefined {
@@ -269,7 +265,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Exchanges state with each address, several at a time. */
   join(targets: readonly JoinTarget[], onEnd: JoinListener = () => {}): void {
-    this.#exchanges.join(targets, onEnd);
+    this.#pushPulls.join(targets, onEnd);
   }
 
   /**
@@ -282,7 +278,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const end = this.#expectSpread("leave", timeoutMs, onSpread);
     if (isFirst) this.#claims.leave(end);
     if (!isFirst || !this.#hasOthers()) end();
-    this.#settle();
+    this.#afterInput();
   }
 
   /**
@@ -315,8 +311,8 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   comeBack(): void {
     this.#core.isLeaving = false;
     this.#claims.announce();
-    this.#exchanges.pushPulls.hasMoved();
-    this.#settle();
+    this.#pushPulls.noteMoved();
+    this.#afterInput();
   }
 
   /** Announces the current meta of the host. After `leave`, it would declare us alive again. */
@@ -325,25 +321,49 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const end = this.#expectSpread("update", timeoutMs, onSpread);
     this.#claims.announce(end);
     if (!this.#hasOthers()) end();
-    this.#settle();
+    this.#afterInput();
   }
 
   /**
    * Exchanges state with the member at that address, if there is one, at a limited rate. Call
    * it if a peer sent what is only possible if we have missed a lot.
    */
-  exchangeWith(address: string): void {
-    if (this.#isRunning) this.#exchanges.startWith(address);
+  pushPullWith(address: string): void {
+    if (this.#isRunning) this.#pushPulls.startWith(address);
   }
 
   /** Exchanges state with a random member now, beside the periodic exchanges. */
-  exchangeState(): void {
-    if (this.#isRunning) this.#exchanges.start();
+  startPushPull(): void {
+    if (this.#isRunning) this.#pushPulls.start();
   }
 
   /** Sends a message of the layer above to an address, once, without an ack. */
   sendUserMessage(address: string, body: Uint8Array): void {
     this.#core.sendAlone(address, { kind: "user", body });
+  }
+
+  /** Repeats a message of the layer above until a few members have acked it; see `receipt.ts`. */
+  sendUntilAcked(message: Uint8Array, onAck: ReceiptListener): void {
+    this.#receipts.start(message, onAck);
+  }
+
+  stopSendingUntilAcked(): void {
+    this.#receipts.giveUp();
+  }
+
+  /** Tests whether short packets, long packets and streams reach a node; see `trial.ts`. */
+  startTrial(node: NodeDescriptor, onEnd: TrialListener): void {
+    this.#trials.start(node, onEnd);
+  }
+
+  /** Runs an incremental task of the layer above, in the same queue as the engine's own. */
+  startChore(chore: Chore): void {
+    this.#core.chores.start(chore);
+  }
+
+  /** Calls the function when the chores that were started so far have finished. */
+  afterChores(callback: () => void): void {
+    this.#core.chores.follow(callback);
   }
 
   /** Whether we may send what a peer asked for. @param to the final receiver, as it says */
@@ -373,9 +393,9 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /** On which sides of the ring our neighbour with that address stands. */
-  sidesOf(address: string): Sides {
+  sidesOf(address: string): RingSides {
     const { self, members } = this.#core;
-    return self === undefined ? 0 : members.ring.sidesOf(address, self);
+    return self === undefined ? 0 : members.hashRing.sidesOf(address, self);
   }
 
   members(): readonly SwimMember[] {
@@ -432,7 +452,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   isLine(id: StreamId): boolean {
-    return this.#streams.isHeld(id);
+    return this.#streams.isKeptOpen(id);
   }
 
   stalledInquiries(): string[] {
@@ -467,16 +487,16 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       return;
     }
     if (this.#isFarAhead(message)) {
-      return this.#exchanges.startWith(from);
+      return this.#pushPulls.startWith(from);
     }
     switch (message.kind) {
       case "ping":
         if (this.#prober.ping(message, from)) {
-          this.#exchanges.heardFrom(message.sourceNode, from);
+          this.#pushPulls.heardFrom(message.sourceNode, from);
         }
         return;
       case "indirectPing":
-        if (message.watched) return this.#lines.answer(message, from);
+        if (message.watched) return this.#watches.answer(message, from);
         if (message.dial && this.#silence.testify(message, from)) return;
         return this.#relays.ping(message, from);
       case "ack":
@@ -487,7 +507,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       case "suspect":
         this.#noteAccuser(message, from);
         if (this.#claims.suspect(message, from)) {
-          this.#evidence.verify(message.node);
+          this.#crashes.verify(message.node);
         }
         return;
       case "alive":
@@ -507,7 +527,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   /** Whoever accuses us knows us, perhaps from an earlier life. */
   #noteAccuser(claim: Suspect | Dead, from: string): void {
     if (!this.#core.isSelf(claim.node)) return;
-    this.#exchanges.heardFrom(claim.from, from);
+    this.#pushPulls.heardFrom(claim.from, from);
   }
 
   /** Refuses a claim with an impossible incarnation. @returns whether it was refused */
@@ -519,11 +539,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /** Finishes operations whose broadcasts were sent, and starts gossip if needed. */
-  #settle(): void {
+  #afterInput(): void {
     for (const end of this.#core.departures.drainFinished()) end();
     for (const end of this.#core.broadcasts.drainFinished()) end();
     this.#gossiper.wake();
-    this.#lines.wake();
+    this.#watches.wake();
     this.#silence.marks.dropGone();
   }
 
@@ -566,7 +586,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const end = (error?: string) => {
       if (timer.isClosed) return;
       timer.close();
-      core.emit({ kind: "result", tell: () => onEnd(error) });
+      core.emit({ kind: "result", callback: () => onEnd(error) });
     };
     const timer = core.deadlines.add(
       core.nowMs + timeoutMs,

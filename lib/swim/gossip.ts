@@ -35,51 +35,53 @@ import type { Timer } from "../kit/deadlines.ts";
 import { retransmitLimit, type TakeOptions } from "./broadcast_queue.ts";
 import type { SwimCore } from "./core.ts";
 import type { KnownMember } from "./member.ts";
-import { BETWEEN, BOTH_SIDES } from "./ring.ts";
+import { BOTH_SIDES, LEGACY_PEERS } from "./hash_ring.ts";
 
 /** Most members that get our own news directly. */
-const OWN_NEWS_TARGETS_MAX = 32;
+const OWN_TARGETS_MAX = 32;
 /** Shortest time between two packets of news, ms, so that news is collected. */
-const NEWS_PAUSE_MS = 3;
+const EAGER_PAUSE_MS = 3;
 /** Share of the budget that news about other members leaves for the rest. */
-const PRESSING_SHARE = 0.5;
+const PRIORITY_SHARE = 0.5;
 
 export class Gossiper {
   readonly #core: SwimCore;
-  readonly #newsRate: BudgetRate;
+  readonly #eagerRate: BudgetRate;
   readonly #budget: Budget;
-  readonly #round: Timer;
-  readonly #news: Timer;
+  readonly #roundTimer: Timer;
+  readonly #eagerTimer: Timer;
   #lastRoundMs = Number.NEGATIVE_INFINITY;
   /** No news is sent before this time, */
-  #newsFromMs = Number.NEGATIVE_INFINITY;
+  #eagerFromMs = Number.NEGATIVE_INFINITY;
   /** and if it is only about other members, none before this one. */
   #claimsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(core: SwimCore) {
     this.#core = core;
-    this.#newsRate = core.config.limits.news;
-    this.#budget = new Budget(this.#newsRate);
+    this.#eagerRate = core.config.limits.news;
+    this.#budget = new Budget(this.#eagerRate);
     const { deadlines } = core;
-    this.#round = deadlines.add(Infinity, () => this.#sendRound());
-    this.#news = deadlines.add(Infinity, () => this.#spreadNews());
+    this.#roundTimer = deadlines.add(Infinity, () => this.#sendRound());
+    this.#eagerTimer = deadlines.add(Infinity, () => this.#pushFresh());
   }
 
   /** Schedules the next round and the next news if there is something to send. */
   wake(): void {
     const core = this.#core;
     if (core.members.size < 2) return;
-    if (!core.hasBroadcasts) return this.#round.clear();
+    if (!core.hasBroadcasts) return this.#roundTimer.clear();
     const { gossipIntervalMs, gossipNodes } = core.config.profile;
     if (gossipIntervalMs <= 0 || gossipNodes < 1) return;
-    if (!this.#round.isSet) {
+    if (!this.#roundTimer.isSet) {
       // After a pause, the first round comes as soon as it would on average without one.
       const firstMs = core.nowMs + gossipIntervalMs / 2;
       const atMs = Math.max(firstMs, this.#lastRoundMs + gossipIntervalMs);
-      this.#round.set(atMs);
+      this.#roundTimer.set(atMs);
     }
-    if (!core.sendsNews) return;
-    if (core.hasFresh("own") || core.hasFresh("others")) this.#planNews();
+    if (!core.pushesEagerly) return;
+    if (core.hasFresh("own") || core.hasFresh("others")) {
+      this.#scheduleEagerPush();
+    }
   }
 
   /** Whether there is any member that we would gossip to. */
@@ -91,18 +93,18 @@ export class Gossiper {
       );
   }
 
-  #planNews(): void {
+  #scheduleEagerPush(): void {
     const fromMs = this.#isOnlyClaims
-      ? Math.max(this.#newsFromMs, this.#claimsFromMs)
-      : this.#newsFromMs;
+      ? Math.max(this.#eagerFromMs, this.#claimsFromMs)
+      : this.#eagerFromMs;
     const atMs = Math.max(this.#core.nowMs, fromMs);
-    if (atMs < this.#news.atMs) this.#news.set(atMs);
+    if (atMs < this.#eagerTimer.atMs) this.#eagerTimer.set(atMs);
   }
 
   /** Whether all news that waits is about other members. */
   get #isOnlyClaims(): boolean {
     const core = this.#core;
-    return !core.hasFresh("own") && !core.host.hasPressing();
+    return !core.hasFresh("own") && !core.host.hasFreshPriority();
   }
 
   /** One round. The engine calls `wake` again if broadcasts are left. */
@@ -111,61 +113,62 @@ export class Gossiper {
     const { gossipNodes } = core.config.profile;
     this.#lastRoundMs = core.nowMs;
     // News that waits for the budget goes out now, and must not miss the ring.
-    const silentSides = core.host.silentSides();
-    const sides = core.hasFresh("others") ? BOTH_SIDES : silentSides;
-    const isForOthers = core.hasFresh("others") || core.hasFresh("own") ||
-      (silentSides & BETWEEN) > 0;
-    const others = isForOthers ? this.#pickOthers() : [];
-    const targets = this.#pickTargets(gossipNodes, others, sides);
-    this.#send(targets, "any", others.length > 0);
+    const unackedSides = core.host.unackedSides();
+    const sides = core.hasFresh("others") ? BOTH_SIDES : unackedSides;
+    const reachesLegacyPeers = core.hasFresh("others") ||
+      core.hasFresh("own") ||
+      (unackedSides & LEGACY_PEERS) > 0;
+    const legacyPeers = reachesLegacyPeers ? this.#pickLegacyPeers() : [];
+    const targets = this.#pickTargets(gossipNodes, legacyPeers, sides);
+    this.#send(targets, "any", legacyPeers.length > 0);
   }
 
   /** Sends what was never sent, as far as the budget goes. */
-  #spreadNews(): void {
+  #pushFresh(): void {
     const core = this.#core;
     const { gossipNodes } = core.config.profile;
-    this.#newsFromMs = core.nowMs + NEWS_PAUSE_MS;
+    this.#eagerFromMs = core.nowMs + EAGER_PAUSE_MS;
     if (core.hasFresh("own")) {
       // The other half is for the news that we pass on.
       const share = Math.floor(this.#budget.available(core.nowMs) / 2);
-      const count = Math.min(share, OWN_NEWS_TARGETS_MAX);
-      this.#sendNews(Math.max(count, gossipNodes), "own");
+      const count = Math.min(share, OWN_TARGETS_MAX);
+      this.#pushWithinBudget(Math.max(count, gossipNodes), "own");
     }
     // Without older broadcasts: our neighbours have those, and each copy counts.
     if (core.hasFresh("others")) {
       // Where the origin cannot reach all members directly, more depends on us.
-      const isLarge = core.members.liveCount > 1 + OWN_NEWS_TARGETS_MAX;
-      this.#sendNews(gossipNodes + Number(isLarge), "others");
+      const isLarge = core.members.liveCount > 1 + OWN_TARGETS_MAX;
+      this.#pushWithinBudget(gossipNodes + Number(isLarge), "others");
     }
   }
 
-  #sendNews(count: number, which: TakeOptions["which"]): void {
+  #pushWithinBudget(count: number, which: TakeOptions["which"]): void {
     const { nowMs } = this.#core;
-    const others = this.#pickOthers();
-    const targets = this.#pickTargets(count, others);
+    const legacyPeers = this.#pickLegacyPeers();
+    const targets = this.#pickTargets(count, legacyPeers);
     const { length } = targets;
-    const { burst, perSecond } = this.#newsRate;
-    const kept = this.#isOnlyClaims ? PRESSING_SHARE * burst : 0;
-    if (length > 0 && this.#budget.has(length + kept, nowMs)) {
+    const { burst, perSecond } = this.#eagerRate;
+    const reserved = this.#isOnlyClaims ? PRIORITY_SHARE * burst : 0;
+    if (length > 0 && this.#budget.has(length + reserved, nowMs)) {
       this.#budget.take(length, nowMs);
-      return this.#send(targets, which, others.length > 0);
+      return this.#send(targets, which, legacyPeers.length > 0);
     }
     const laterMs = nowMs + 1_000 * count / perSecond;
-    if (kept > 0) this.#claimsFromMs = laterMs;
-    else this.#newsFromMs = laterMs;
+    if (reserved > 0) this.#claimsFromMs = laterMs;
+    else this.#eagerFromMs = laterMs;
   }
 
   /** Our neighbours on the ring, the others in our care, and random members up to the count. */
   #pickTargets(
     count: number,
-    others: readonly KnownMember[],
+    legacyPeers: readonly KnownMember[],
     sides = BOTH_SIDES,
   ): KnownMember[] {
     const { self, members } = this.#core;
     const neighbours = self === undefined
       ? []
-      : members.ring.beside(self, sides).slice(0, count);
-    const chosen = [...neighbours, ...others];
+      : members.hashRing.neighbours(self, sides).slice(0, count);
+    const chosen = [...neighbours, ...legacyPeers];
     const random = this.#pickRandom(count)
       .filter((member) => !chosen.includes(member));
     return [...chosen, ...random.slice(0, Math.max(0, count - chosen.length))];
@@ -176,11 +179,11 @@ export class Gossiper {
    * to us: some releases of ours do not say that they echo, and count on the members next to
    * them.
    */
-  #pickOthers(): KnownMember[] {
-    const { self, members, random, config, sendsNews } = this.#core;
-    if (self === undefined || !sendsNews) return [];
+  #pickLegacyPeers(): KnownMember[] {
+    const { self, members, random, config, pushesEagerly } = this.#core;
+    if (self === undefined || !pushesEagerly) return [];
     const count = retransmitLimit(members.size, config.profile.retransmitMult);
-    return members.ring.between(self, { count, random });
+    return members.hashRing.legacyPeers(self, { count, random });
   }
 
   #pickRandom(count: number): KnownMember[] {
@@ -197,7 +200,7 @@ export class Gossiper {
   #send(
     targets: readonly KnownMember[],
     which: TakeOptions["which"],
-    isForOthers: boolean,
+    reachesLegacyPeers: boolean,
   ): void {
     const core = this.#core;
     if (targets.length === 0) return;
@@ -208,7 +211,7 @@ export class Gossiper {
       // The dead do not pass anything on.
       copies: Math.max(1, live.length),
       members: core.members.size,
-      isForOthers,
+      reachesLegacyPeers,
     });
     if (parts.length === 0) return;
     // The engine's clock stands still meanwhile; only the count is meaningful.

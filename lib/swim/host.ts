@@ -5,7 +5,7 @@
 
 import type { NodeDescriptor, NodeState } from "../wire/messages.ts";
 import type { Origin, TakeOptions } from "./broadcast_queue.ts";
-import type { Sides } from "./ring.ts";
+import type { RingSides } from "./hash_ring.ts";
 
 export interface SwimHost {
   /** Our opaque bytes (Serf: encoded tags); at most 512. */
@@ -17,14 +17,14 @@ export interface SwimHost {
   /** Whether a message of that origin was never sent. */
   hasFresh(origin: Origin): boolean;
 
-  /** Whether a member passes news on to its neighbours on the ring at once, see `ring.ts`. */
+  /** Whether a member passes news on to its neighbours on the ring at once, see `hash_ring.ts`. */
   echoes(node: NodeDescriptor): boolean;
 
-  /** Where members stand that may lack a message which they were sent, see `ring.ts`. */
-  silentSides(): Sides;
+  /** Where members stand that may lack a message which they were sent, see `hash_ring.ts`. */
+  unackedSides(): RingSides;
 
   /** Whether an event, a query or a leave was never sent: these do not wait behind claims. */
-  hasPressing(): boolean;
+  hasFreshPriority(): boolean;
 
   /** User messages to gossip, type byte included, each already counted as transmitted. */
   takeBroadcasts(options: TakeOptions): Uint8Array[];

@@ -50,7 +50,7 @@ export class Inquiries {
 
   /** Sends nothing yet. The caller must dial or set the timer. */
   open(known: KnownMember, rules: InquiryRules): Inquiry {
-    const member = this.#core.members.change(known);
+    const member = this.#core.members.writable(known);
     const running = this.#running.get(member) ?? new Set();
     const inquiry = new Inquiry(this.#core, this.#streams, member, {
       ...rules,

@@ -18,11 +18,11 @@
 
 import type { Ping } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
-import type { Errand, Stream } from "./stream.ts";
+import type { OutboundRequest, Stream } from "./stream.ts";
 
 /** What a search needs of `Streams`. */
 interface SearchStreams {
-  open(errand: Errand, deadlineMs: number): void;
+  open(outbound: OutboundRequest, deadlineMs: number): void;
   write(stream: Stream, message: Ping): void;
   end(stream: Stream): void;
 }
@@ -37,9 +37,13 @@ const KEYS_TRIED_MAX = 8;
 export function startKeySearch(
   core: SwimCore,
   streams: SearchStreams,
-  { stream, errand, why }: { stream: Stream; errand: Errand; why: string },
+  { stream, outbound, why }: {
+    stream: Stream;
+    outbound: OutboundRequest;
+    why: string;
+  },
 ): void {
-  const { target } = errand;
+  const { target } = outbound;
   const deadlineMs = stream.timer.atMs;
   const { keyring } = core.codecConfig;
   const refused = stream.key ?? keyring?.primary;
@@ -50,20 +54,20 @@ export function startKeySearch(
   const tryNext = (): void => {
     const key = untried.shift();
     if (key === undefined || core.nowMs >= deadlineMs) {
-      return errand.failed(stream, why);
+      return outbound.failed(stream, why);
     }
     streams.open({
       target,
       key,
       isLastTry: true,
       onDial: () => {},
-      begin: (trial) =>
-        streams.write(trial, core.pingTo("", core.acks.nextSeqNo())),
-      answered: (trial, { kind }) => {
-        streams.end(trial);
+      begin: (pingStream) =>
+        streams.write(pingStream, core.pingTo("", core.acks.nextSeqNo())),
+      answered: (pingStream, { kind }) => {
+        streams.end(pingStream);
         if (kind !== "ack") return tryNext();
-        core.otherKeys.heard(target.address, trial.reader.otherKey);
-        streams.open({ ...errand, isLastTry: true }, deadlineMs);
+        core.otherKeys.heard(target.address, pingStream.reader.otherKey);
+        streams.open({ ...outbound, isLastTry: true }, deadlineMs);
       },
       failed: tryNext,
     }, deadlineMs);

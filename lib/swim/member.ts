@@ -54,8 +54,8 @@ export class Descriptor implements NodeDescriptor {
   readonly vsn: Uint8Array;
   readonly ip: string;
   readonly address: string;
-  /** Place of the name on the ring of members, see `ring.ts`. */
-  readonly ringKey: number;
+  /** Place of the name on the ring of members, see `hash_ring.ts`. */
+  readonly nameHash: number;
 
   /** Copies the bytes, which may be views into a packet. */
   constructor(node: NodeDescriptor, port = node.port) {
@@ -66,7 +66,7 @@ export class Descriptor implements NodeDescriptor {
     this.vsn = versions.get(node.vsn);
     this.ip = formatIp(this.addr);
     this.address = formatEndpoint(this.ip, this.port);
-    this.ringKey = hashOfText(this.name);
+    this.nameHash = hashOfText(this.name);
   }
 
   /** A copy that should not be kept for long. */
@@ -96,7 +96,7 @@ export class Descriptor implements NodeDescriptor {
  */
 export class MemberPool {
   readonly #byName = new Map<string, Descriptor>();
-  readonly #rows = new Map<string, KnownMember>();
+  readonly #records = new Map<string, KnownMember>();
 
   intern(node: NodeDescriptor, port = node.port): Descriptor {
     const known = this.#byName.get(node.name);
@@ -107,13 +107,13 @@ export class MemberPool {
   }
 
   /** A frozen row that says the same as that of a member which has just appeared. */
-  share(row: Member): KnownMember {
-    const known = this.#rows.get(row.name);
-    const isSame = known?.node === row.node &&
-      known.incarnation === row.incarnation;
+  share(record: Member): KnownMember {
+    const known = this.#records.get(record.name);
+    const isSame = known?.node === record.node &&
+      known.incarnation === record.incarnation;
     if (isSame) return known;
-    this.#rows.set(row.name, Object.freeze(row));
-    return row;
+    this.#records.set(record.name, Object.freeze(record));
+    return record;
   }
 }
 

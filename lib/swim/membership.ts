@@ -8,14 +8,14 @@ import { putNewest } from "../kit/newest.ts";
 import type { Random } from "../kit/random.ts";
 import type { NodeStateName } from "../wire/messages.ts";
 import { type Descriptor, type KnownMember, Member } from "./member.ts";
-import { Ring } from "./ring.ts";
+import { HashRing, type ReadonlyHashRing } from "./hash_ring.ts";
 
 export class Membership {
   readonly #byName: Map<string, KnownMember>;
   /** In probe order. */
   readonly #order: KnownMember[] = [];
   /** The live members, ourselves included. */
-  readonly ring: Ring;
+  readonly #hashRing: HashRing;
   /** Those that `forget` has removed. */
   readonly forgotten = new Forgotten();
   /** Grows whenever a member is added, or says something new of itself. */
@@ -35,14 +35,18 @@ export class Membership {
   ) {
     this.#random = random;
     this.#ownName = ownName;
-    this.ring = new Ring(echoes);
+    this.#hashRing = new HashRing(echoes);
     this.#byName = byName;
     this.#self = byName.get(ownName);
     for (const member of byName.values()) {
       this.#order.push(member);
-      this.ring.add(member);
+      this.#hashRing.add(member);
     }
     random.shuffle(this.#order);
+  }
+
+  get hashRing(): ReadonlyHashRing {
+    return this.#hashRing;
   }
 
   /** Number of all members, including ourselves, dead and left ones. */
@@ -52,7 +56,7 @@ export class Membership {
 
   /** Number of alive and suspect members, including ourselves. */
   get liveCount(): number {
-    return this.ring.size;
+    return this.#hashRing.size;
   }
 
   get suspectCount(): number {
@@ -81,16 +85,16 @@ export class Membership {
     const displaced = this.#order[index];
     if (displaced !== undefined) this.#order.push(displaced);
     this.#order[index] = member;
-    if (member.isLive) this.ring.add(member);
+    if (member.isLive) this.#hashRing.add(member);
   }
 
   /** The row of a member, to be changed; of a frozen one, a copy takes its place. */
-  change(member: KnownMember): Member {
+  writable(member: KnownMember): Member {
     if (!Object.isFrozen(member)) return member as Member;
     const own = Object.assign(new Member(member.node), member);
     this.#put(own);
     this.#order[this.#order.indexOf(member)] = own;
-    this.ring.replace(member, own);
+    this.#hashRing.replace(member, own);
     return own;
   }
 
@@ -106,12 +110,12 @@ export class Membership {
       member.node = node;
       return;
     }
-    const hasEchoed = this.ring.echoes(member);
+    const hasEchoed = this.#hashRing.echoes(member);
     member.node = node;
     // Its meta says whether it echoes, and so whose neighbour it is.
-    if (this.ring.echoes(member) === hasEchoed) return;
-    this.ring.delete(member);
-    this.ring.add(member);
+    if (this.#hashRing.echoes(member) === hasEchoed) return;
+    this.#hashRing.delete(member);
+    this.#hashRing.add(member);
   }
 
   /** The only way to change a member's state. */
@@ -122,8 +126,8 @@ export class Membership {
     member.state = state;
     member.stateChangedMs = nowMs;
     if (member.isLive === wasLive) return;
-    if (wasLive) this.ring.delete(member);
-    else this.ring.add(member);
+    if (wasLive) this.#hashRing.delete(member);
+    else this.#hashRing.add(member);
   }
 
   /**
@@ -146,7 +150,7 @@ export class Membership {
   forget(beforeMs: number): void {
     const nextProbe = this.#nextProbe;
     let kept = 0;
-    for (const [place, member] of this.#order.entries()) {
+    for (const [index, member] of this.#order.entries()) {
       if (member.isLive || member.stateChangedMs >= beforeMs) {
         this.#order[kept++] = member;
         continue;
@@ -154,7 +158,7 @@ export class Membership {
       this.#byName.delete(member.name);
       if (member === this.#self) this.#self = undefined;
       this.forgotten.add(member);
-      if (place < nextProbe) this.#nextProbe--;
+      if (index < nextProbe) this.#nextProbe--;
     }
     this.#order.length = kept;
   }
@@ -185,17 +189,17 @@ export class Membership {
 /** Most members remembered that are no longer in the table; beyond this, the oldest is dropped. */
 const FORGOTTEN_MAX = 8_192;
 /** How often we ask; a claim that was not answered returns with the next exchange. */
-const QUESTIONS = { perSecond: 32, burst: 64 };
+const PROMPTS = { perSecond: 32, burst: 64 };
 
 /**
  * The last incarnations of dead members that are no longer in the table, so that we can tell
- * one that returns of its earlier life, see `earlier_lives.ts`. A claim about a name that was
+ * one that returns of its earlier life, see `restarted_members.ts`. A claim about a name that was
  * removed on request may be years old, from a part of the cluster that was cut off. And others
  * may remember the departure of a member that returns through us.
  */
 class Forgotten {
   readonly #incarnations = new Map<string, number>();
-  readonly #questions = new Budget(QUESTIONS);
+  readonly #prompts = new Budget(PROMPTS);
 
   add({ name, incarnation }: KnownMember): void {
     putNewest(this.#incarnations, name, incarnation, FORGOTTEN_MAX);
@@ -211,7 +215,7 @@ class Forgotten {
     if (this.#incarnations.size > 0) this.#incarnations.delete(name);
   }
 
-  mayAsk(nowMs: number): boolean {
-    return this.#questions.take(1, nowMs);
+  mayPrompt(nowMs: number): boolean {
+    return this.#prompts.take(1, nowMs);
   }
 }

@@ -90,7 +90,7 @@ export type SwimEvent =
     readonly payload: Uint8Array;
   }
   /** A request has a result: calls the function that came with it. */
-  | { readonly kind: "result"; tell(): void };
+  | { readonly kind: "result"; callback(): void };
 
 /** Outputs that the driver performs. */
 export type DriverOutput =

@@ -23,7 +23,7 @@ import { ipOfEndpoint } from "../kit/source.ts";
 import type { Ack, Nack, Ping } from "../wire/messages.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
-import { askDeadMember } from "./earlier_lives.ts";
+import { promptDeadMember } from "./restarted_members.ts";
 import type { Inquiries } from "./inquiry.ts";
 import type { KnownMember } from "./member.ts";
 import { ProbeReport } from "./probe_report.ts";
@@ -68,7 +68,7 @@ export class Prober {
   readonly #report: ProbeReport;
   #running: Running | undefined;
   /** Numbers of the latest rounds that are over. */
-  readonly #past: number[] = [];
+  readonly #pastSeqNos: number[] = [];
   /**
    * Whether the member that we have pinged last has answered us directly. False while our
    * announced address is wrong, because answers go there.
@@ -116,13 +116,13 @@ export class Prober {
     const { nowMs } = core;
     const { probeIntervalMs } = core.config.profile;
     this.#lastTickMs = nowMs;
-    askDeadMember(core);
+    promptDeadMember(core);
     const next = this.#nextTarget();
     if (next === undefined) {
       this.isAnswered = false;
       return this.#planTick();
     }
-    const target = core.members.change(next);
+    const target = core.members.writable(next);
     const round = new ProbeRound(target, nowMs);
     const seqNo = core.acks.expect((ack) => this.#answered(running, ack));
     const roundMs = core.awareness.scaleMs(probeIntervalMs);
@@ -149,11 +149,12 @@ export class Prober {
       members.forget(nowMs - config.profile.gossipToTheDeadMs);
       this.#forgetTick = this.#ticks + members.liveCount - 1;
     }
-    const isCalm = this.#core.looksForSilence && members.suspectCount === 0;
-    const every = isCalm ? RING_EVERY_FOR_SILENCE : RING_EVERY;
+    const isRingPreferred = this.#core.looksForSilence &&
+      members.suspectCount === 0;
+    const every = isRingPreferred ? RING_EVERY_FOR_SILENCE : RING_EVERY;
     const isRingTurn = config.crashEvidence && this.#ticks % every === 0;
     return isRingTurn && self !== undefined
-      ? members.ring.after(self)
+      ? members.hashRing.successor(self)
       : members.nextToProbe();
   }
 
@@ -234,8 +235,8 @@ export class Prober {
     timer.close();
     if (indirectSeqNo !== undefined) acks.forget(indirectSeqNo);
     const keptCount = facts === undefined ? 0 : PAST_ROUNDS;
-    if (this.#past.push(ping.seqNo) > keptCount) {
-      acks.forget(this.#past.shift() as number);
+    if (this.#pastSeqNos.push(ping.seqNo) > keptCount) {
+      acks.forget(this.#pastSeqNos.shift() as number);
     }
     this.#report.ended(round, outcome);
     this.#planTick();

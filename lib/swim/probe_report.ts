@@ -25,7 +25,7 @@ export class ProbeReport {
     const { awareness, config, facts, metrics, nowMs } = this.#core;
     const tookMs = nowMs - sentMs;
     metrics.probeNode.record(tookMs);
-    awareness.apply(outcome.kind === "silent" ? outcome.ownTrouble : -1);
+    awareness.apply(outcome.kind === "silent" ? outcome.awarenessDelta : -1);
     switch (outcome.kind) {
       case "answered":
         if (outcome.isLate) {

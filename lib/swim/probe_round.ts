@@ -31,7 +31,7 @@ export type ProbeOutcome =
     /** Members that did not reach the target either. */
     readonly nacks: number;
     /** How much worse our own health looks. */
-    readonly ownTrouble: number;
+    readonly awarenessDelta: number;
   };
 
 export class ProbeRound {
@@ -66,9 +66,9 @@ export class ProbeRound {
   get outcomeWithoutAck(): ProbeOutcome {
     if (this.#isStreamAnswered) return { kind: "answeredByStream" };
     const nacks = this.#nackedBy?.size ?? 0;
-    const ownTrouble = this.#expectedNacks > 0
+    const awarenessDelta = this.#expectedNacks > 0
       ? Math.max(this.#expectedNacks - nacks, 0)
       : 1;
-    return { kind: "silent", nacks, ownTrouble };
+    return { kind: "silent", nacks, awarenessDelta };
   }
 }

@@ -1,6 +1,6 @@
 /**
  * The full exchange of state: how often it happens, with whom, and how to merge the peer's
- * state. `exchanges.ts` carries it out.
+ * state. `push_pull_streams.ts` carries it out.
  *
  * Push/pull repairs what gossip missed. Besides the periodic exchanges, there is one when a node
  * joins, when a member says something that is only possible if we have missed a lot, and in
@@ -31,7 +31,7 @@ import { isUtf8 } from "../wire/text.ts";
 import { stateProblem } from "./acceptance.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
-import { askMember } from "./earlier_lives.ts";
+import { promptRefutation } from "./restarted_members.ts";
 import type { KnownMember } from "./member.ts";
 
 /** Above this cluster size, the interval grows. */
@@ -46,11 +46,11 @@ const FIRST_CONTACT_SPREAD = 32;
  * Exchanges because a member said something impossible. One heals a split cluster, the second
  * is a spare. This at most doubles the number of exchanges.
  */
-const DOUBTS: BudgetRate = { perSecond: 1 / 60, burst: 2 };
+const RESYNCS: BudgetRate = { perSecond: 1 / 60, burst: 2 };
 /** Searches for a member by its address; each scans the whole table. */
 const SEARCHES: BudgetRate = { perSecond: 20, burst: 40 };
 /** Members that we tell of another group; with more, they tell each other. */
-const TOLD_MAX = 3;
+const INTRODUCED_MAX = 3;
 /** Anyone can claim to know a group. While a whole cluster starts, one exchange finds many. */
 const INTRODUCTIONS: BudgetRate = { perSecond: 0.2, burst: 6 };
 /** Anyone can write to us under a new name. One exchange brings the whole cluster. */
@@ -71,27 +71,27 @@ export function pushPullIntervalMs(
   return intervalMs * (doublings + 1);
 }
 
-export class PushPulls {
+export class PushPullRules {
   readonly #core: SwimCore;
   readonly #claims: Claims;
-  readonly #exchange: (partner?: KnownMember) => void;
-  readonly #doubts = new Budget(DOUBTS);
+  readonly #startPushPull: (partner?: KnownMember) => void;
+  readonly #resyncs = new Budget(RESYNCS);
   readonly #searches = new Budget(SEARCHES);
   readonly #introductions = new Budget(INTRODUCTIONS);
   readonly #strangers = new Budget(STRANGERS);
   /** The next exchange because we have moved, and when these end. */
-  #moved: Timer | undefined;
+  #movedTimer: Timer | undefined;
   #movedUntilMs = 0;
 
   /** @param exchange exchanges state with a member, a random one unless given */
   constructor(
     core: SwimCore,
     claims: Claims,
-    exchange: (partner?: KnownMember) => void,
+    startPushPull: (partner?: KnownMember) => void,
   ) {
     this.#core = core;
     this.#claims = claims;
-    this.#exchange = exchange;
+    this.#startPushPull = startPushPull;
   }
 
   // --- Whom to ask ----------------------------------------------------------
@@ -102,14 +102,14 @@ export class PushPulls {
   }
 
   /** The live member at an address that has said something doubtful, within the budget. */
-  doubtfulPartner(address: string): KnownMember | undefined {
+  resyncPartner(address: string): KnownMember | undefined {
     const { members, config, nowMs } = this.#core;
-    if (!this.#doubts.has(1, nowMs)) return undefined;
+    if (!this.#resyncs.has(1, nowMs)) return undefined;
     if (!this.#searches.take(1, nowMs)) return undefined;
     const partner = members.all().find((member) =>
       member.address === address && member.isLive && member.name !== config.name
     );
-    if (partner !== undefined) this.#doubts.take(1, nowMs);
+    if (partner !== undefined) this.#resyncs.take(1, nowMs);
     return partner;
   }
 
@@ -167,7 +167,7 @@ export class PushPulls {
    * A state that only says who we are. The answer shows whether the peer belongs to our cluster,
    * before it learns our members. All ignore the departure of an unknown or older member.
    */
-  glance(): PushPull {
+  handshake(): PushPull {
     const node = this.#core.describeSelf();
     return {
       kind: "pushPull",
@@ -263,7 +263,7 @@ export class PushPulls {
         // News by gossip does not lead here, or all members would ask it.
         const isBack = known > 0 && incarnation <= known &&
           core.members.get(name) !== undefined;
-        if (isBack) askMember(core, node, known);
+        if (isBack) promptRefutation(core, node, known);
         return;
       }
       case "left": {
@@ -272,7 +272,7 @@ export class PushPulls {
         claims.dead({ kind: "dead", ...claim });
         // That may have been an earlier life of a member that has just joined us.
         const isGone = wasLive && core.members.get(name)?.state === "left";
-        if (isGone) askMember(core, node, incarnation);
+        if (isGone) promptRefutation(core, node, incarnation);
         return;
       }
       case "dead":
@@ -299,9 +299,9 @@ export class PushPulls {
       isLive && name !== config.name && !known.has(name)
     );
     if (group.length > learned) return;
-    for (const member of group.slice(0, TOLD_MAX)) {
+    for (const member of group.slice(0, INTRODUCED_MAX)) {
       if (!this.#introductions.take(1, nowMs)) continue;
-      deadlines.add(nowMs, () => this.#exchange(member));
+      deadlines.add(nowMs, () => this.#startPushPull(member));
     }
   }
 
@@ -309,25 +309,25 @@ export class PushPulls {
   #heardOfSelf({ node, state }: NodeState): void {
     const core = this.#core;
     const { self } = core;
-    const isOver = state === "suspect" || state === "dead";
-    if (!isOver || self === undefined) return;
+    const isAccused = state === "suspect" || state === "dead";
+    if (!isAccused || self === undefined) return;
     if (self.node.isAt(node.addr, core.portOf(node.port))) return;
-    this.hasMoved();
+    this.noteMoved();
   }
 
   /** We are at an address that others may not believe yet. */
-  hasMoved(): void {
+  noteMoved(): void {
     this.#movedUntilMs = this.#core.nowMs + MOVED_DURATION_MS;
-    if (this.#moved === undefined) this.#planMoved();
+    if (this.#movedTimer === undefined) this.#planMoved();
   }
 
   #planMoved(): void {
     const { nowMs } = this.#core;
     const atMs = nowMs + MOVED_INTERVAL_MS;
-    this.#moved = this.#core.deadlines.add(atMs, () => {
-      this.#moved = undefined;
+    this.#movedTimer = this.#core.deadlines.add(atMs, () => {
+      this.#movedTimer = undefined;
       if (this.#core.nowMs < this.#movedUntilMs) this.#planMoved();
-      this.#exchange();
+      this.#startPushPull();
     });
   }
 }

@@ -95,8 +95,8 @@ export class Receipts {
     const others = members.liveCount - (self?.isLive ? 1 : 0);
     const isEnough = heardBy.size >= Math.min(PINGS_AT_ONCE, others);
     if (isEnough) this.giveUp();
-    const tell = () => onAck(isEnough);
-    this.#core.emit({ kind: "result", tell });
+    const callback = () => onAck(isEnough);
+    this.#core.emit({ kind: "result", callback });
   }
 
   giveUp(): void {

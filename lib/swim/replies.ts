@@ -29,7 +29,7 @@ import type { SwimMetrics } from "./metrics.ts";
 const DESTINATIONS_MAX = 32;
 
 /** Requests that are only answered a few times per packet. */
-type Asked = Record<"ping" | "indirectPing" | "staleClaim", number>;
+type RequestCounts = Record<"ping" | "indirectPing" | "staleClaim", number>;
 
 /**
  * The budgets for queries between members. Changes of keys and rollouts have their own, so that
@@ -104,7 +104,7 @@ export class Replies {
   readonly #toMembers: Readonly<Record<HostReply, RateBudget>>;
   readonly #toStrangers: Readonly<Record<HostReply, RateBudget>>;
   /** What the current packet has asked for so far. */
-  #asked: Asked | undefined;
+  #requestCounts: RequestCounts | undefined;
 
   constructor(node: ReplyingNode) {
     const { limits } = node.config;
@@ -136,7 +136,7 @@ export class Replies {
 
   /** Resets the limits per packet. */
   beginPacket(): void {
-    this.#asked = undefined;
+    this.#requestCounts = undefined;
   }
 
   /** Counts a ping. @returns whether to answer it */
@@ -178,9 +178,9 @@ export class Replies {
     return false;
   }
 
-  #admit(request: keyof Asked): boolean {
-    this.#asked ??= { ping: 0, indirectPing: 0, staleClaim: 0 };
-    return ++this.#asked[request] <= this.#limits.repliesPerPacket;
+  #admit(request: keyof RequestCounts): boolean {
+    this.#requestCounts ??= { ping: 0, indirectPing: 0, staleClaim: 0 };
+    return ++this.#requestCounts[request] <= this.#limits.repliesPerPacket;
   }
 
   #refuse(text: string): void {

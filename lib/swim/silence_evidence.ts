@@ -212,7 +212,7 @@ export class SilenceEvidence {
     }
     if (this.#hasReaders) this.marks.add(member);
     // Machines go silent together, and this one was to probe the next on the ring.
-    const next = members.ring.after(member);
+    const next = members.hashRing.successor(member);
     const found = next && this.#find(next);
     if (found !== undefined) this.#ping(found);
   }

@@ -18,7 +18,7 @@ export type DialListener = (
 ) => void;
 
 /** What we open a stream for. */
-export interface Errand {
+export interface OutboundRequest {
   readonly target: JoinTarget;
   /** Hears how the dial ended, in place of those who look for crashed members. */
   readonly onDial?: DialListener | undefined;
@@ -35,12 +35,12 @@ export interface Errand {
 }
 
 /** @param isReleased whether the peer has said that it closes the stream */
-export type HoldListener = (isReleased: boolean) => void;
+export type KeptOpenListener = (hasSaidGoodbye: boolean) => void;
 
 /** Either we have opened it for an errand, or a peer has. */
 export type Opener =
-  | { readonly errand: Errand; readonly inbound?: undefined }
-  | { readonly errand?: undefined; readonly inbound: InboundStream };
+  | { readonly outbound: OutboundRequest; readonly inbound?: undefined }
+  | { readonly outbound?: undefined; readonly inbound: InboundStream };
 
 export type Stream = Opener & {
   readonly id: StreamId;
@@ -54,5 +54,5 @@ export type Stream = Opener & {
   isComplete: boolean;
   receivedBytes: number;
   /** Hears how the stream ends, if both sides keep it open. */
-  onRelease: HoldListener | undefined;
+  onKeptOpenEnd: KeptOpenListener | undefined;
 };

@@ -5,8 +5,8 @@
  *     of others  opened ──bytes──▶ a whole request ──▶ our answer ──▶ closed
  *
  * A stream carries one request and at most one answer, and has a deadline. Only lines between
- * neighbours stay open for longer, see `lines.ts`. Whoever opens a stream says with an `Errand`
- * what is to happen on it. Most are exchanges of state, see `exchanges.ts`.
+ * neighbours stay open for longer, see `watch_connections.ts`. Whoever opens a stream says with an `OutboundRequest`
+ * what is to happen on it. Most are exchanges of state, see `push_pull_streams.ts`.
  *
  * Source: memberlist `net.go` (handleConn).
  */
@@ -43,9 +43,9 @@ import type { DialFailure, StreamId } from "./output.ts";
 import type {
   DialListener,
   DialOutcome,
-  Errand,
-  HoldListener,
+  KeptOpenListener,
   Opener,
+  OutboundRequest,
   Stream,
 } from "./stream.ts";
 
@@ -55,7 +55,7 @@ const SHORT_BYTES = 8_192;
 export interface StreamsHost {
   readonly onDial: DialListener;
   /** A peer wants to keep the stream open. @returns whether we hold it, too */
-  onHold(stream: Stream, ping: Ping): boolean;
+  onKeepOpen(stream: Stream, ping: Ping): boolean;
   /** Whether we believe a message whose sender has not named its cluster. */
   acceptsUnmarked(message: UserMessage): boolean;
   /** A peer tells us its state, and wants ours. Ends the stream. */
@@ -76,9 +76,9 @@ export class Streams {
   }
 
   /** Opens a stream. It ends at the deadline, unless the errand moves that. */
-  open(errand: Errand, deadlineMs: number): void {
-    const stream = this.#add({ errand }, deadlineMs);
-    const { address: to } = errand.target;
+  open(outbound: OutboundRequest, deadlineMs: number): void {
+    const stream = this.#add({ outbound }, deadlineMs);
+    const { address: to } = outbound.target;
     this.#core.emit({ kind: "dial", streamId: stream.id, to });
   }
 
@@ -86,7 +86,7 @@ export class Streams {
     target: KnownMember,
     ping: Ping,
     endMs: number,
-    hear: {
+    listeners: {
       readonly onDial?: DialListener;
       onAnswer?(): void;
       /** The peer has ended the stream before its deadline, without an ack. */
@@ -95,40 +95,40 @@ export class Streams {
   ): void {
     this.open({
       target,
-      onDial: hear.onDial,
+      onDial: listeners.onDial,
       begin: (stream) => this.write(stream, ping),
       answered: (stream, message) => {
         const isAck = message.kind === "ack" && message.seqNo === ping.seqNo;
-        if (isAck) hear.onAnswer?.();
-        else hear.onClosed?.();
+        if (isAck) listeners.onAnswer?.();
+        else listeners.onClosed?.();
         this.end(stream);
       },
       failed: ({ isDialed }, why) => {
         // A dead member's machine refuses the dial; only later errors are worth a line.
         const text = `Failed fallback TCP ping: ${why}`;
         if (isDialed) this.#core.log("ERR", text);
-        if (isDialed && this.#core.nowMs < endMs) hear.onClosed?.();
+        if (isDialed && this.#core.nowMs < endMs) listeners.onClosed?.();
       },
     }, endMs);
   }
 
   /** Keeps a stream open without a deadline after its message, until either side ends it. */
-  hold(stream: Stream, onRelease: HoldListener): void {
+  keepOpen(stream: Stream, onKeptOpenEnd: KeptOpenListener): void {
     this.#inbound.delete(stream.id);
     stream.timer.clear();
     stream.reader.restart();
     stream.isComplete = false;
-    stream.onRelease = onRelease;
+    stream.onKeptOpenEnd = onKeptOpenEnd;
   }
 
   /** Ends such a stream, and tells the peer, which would take it for a crash. */
-  release(stream: Stream): void {
+  endWithGoodbye(stream: Stream): void {
     this.write(stream, { kind: "released" });
     this.end(stream);
   }
 
-  isHeld(id: StreamId): boolean {
-    return this.#streams.get(id)?.onRelease !== undefined;
+  isKeptOpen(id: StreamId): boolean {
+    return this.#streams.get(id)?.onKeptOpenEnd !== undefined;
   }
 
   isOpen({ id }: Stream): boolean {
@@ -150,22 +150,23 @@ export class Streams {
 
   dialed(id: StreamId): void {
     const stream = this.#streams.get(id);
-    if (stream?.errand === undefined || stream.isDialed) return;
+    if (stream?.outbound === undefined || stream.isDialed) return;
     stream.isDialed = true;
-    this.#tellOfDial(stream.errand, "connected");
-    stream.errand.begin(stream);
+    this.#reportDial(stream.outbound, "connected");
+    stream.outbound.begin(stream);
   }
 
   dialFailed(id: StreamId, failure: DialFailure): void {
     const stream = this.#streams.get(id);
-    if (stream?.errand === undefined) return;
+    if (stream?.outbound === undefined) return;
     const outcome = failure.isRefused ? "refused" : "failed";
-    this.#tellOfDial(stream.errand, outcome);
+    this.#reportDial(stream.outbound, outcome);
     this.fail(stream, failure.why);
   }
 
-  #tellOfDial(
-    { target: { name = "", address }, onDial = this.#host.onDial }: Errand,
+  #reportDial(
+    { target: { name = "", address }, onDial = this.#host.onDial }:
+      OutboundRequest,
     outcome: DialOutcome,
   ): void {
     const known = this.#core.members.get(name);
@@ -206,36 +207,42 @@ export class Streams {
     if (message.kind === "pushPull") {
       this.#core.metrics.sizeRemote.record(stream.receivedBytes);
     }
-    const { errand, inbound } = stream;
-    if (stream.onRelease !== undefined) {
-      this.#released(stream, message.kind === "released");
-    } else if (errand !== undefined) {
-      this.#answerArrived(stream, errand, message);
+    const { outbound, inbound } = stream;
+    if (stream.onKeptOpenEnd !== undefined) {
+      this.#keptOpenEnded(stream, message.kind === "released");
+    } else if (outbound !== undefined) {
+      this.#answerArrived(stream, outbound, message);
     } else this.#requestArrived(stream, inbound.from, message);
   }
 
   /** A peer that lacks our key refuses with its own, so we can ask again with that one. */
-  #answerArrived(stream: Stream, errand: Errand, message: StreamMessage): void {
-    if (message.kind === "error" && !errand.isLastTry) {
+  #answerArrived(
+    stream: Stream,
+    outbound: OutboundRequest,
+    message: StreamMessage,
+  ): void {
+    if (message.kind === "error" && !outbound.isLastTry) {
       const { otherKeys } = this.#core;
-      const { address } = errand.target;
+      const { address } = outbound.target;
       otherKeys.heard(address, stream.reader.otherKey);
       if (otherKeys.of(address) !== stream.key) {
         const deadlineMs = stream.timer.atMs;
         this.end(stream);
-        return this.open({ ...errand, isLastTry: true }, deadlineMs);
+        return this.open({ ...outbound, isLastTry: true }, deadlineMs);
       }
     }
-    errand.answered(stream, message);
+    outbound.answered(stream, message);
   }
 
   /** The peer sends nothing more. */
   closed(id: StreamId): void {
     const stream = this.#streams.get(id);
     if (stream === undefined || stream.isComplete) return;
-    if (stream.onRelease !== undefined) return this.#released(stream, false);
-    if (stream.errand !== undefined) {
-      const { name = "", address } = stream.errand.target;
+    if (stream.onKeptOpenEnd !== undefined) {
+      return this.#keptOpenEnded(stream, false);
+    }
+    if (stream.outbound !== undefined) {
+      const { name = "", address } = stream.outbound.target;
       const other = name === "" ? address : "";
       this.#core.facts?.add(FactKind.broken, this.#core.nowMs, name, other);
       this.fail(stream, "EOF");
@@ -251,33 +258,35 @@ export class Streams {
   }
 
   /** A stream that was kept open is over. */
-  #released(stream: Stream, isReleased: boolean): void {
+  #keptOpenEnded(stream: Stream, hasSaidGoodbye: boolean): void {
     this.end(stream);
-    stream.onRelease?.(isReleased);
+    stream.onKeptOpenEnd?.(hasSaidGoodbye);
   }
 
   #timedOut(stream: Stream): void {
-    const { errand, inbound, isDialed } = stream;
-    if (errand === undefined) {
+    const { outbound, inbound, isDialed } = stream;
+    if (outbound === undefined) {
       return this.#giveUpInbound(inbound, "failed to receive: i/o timeout");
     }
-    if (!isDialed) this.#tellOfDial(errand, "failed");
+    if (!isDialed) this.#reportDial(outbound, "failed");
     const step = isDialed ? "read" : "dial";
-    this.fail(stream, `${step} tcp ${errand.target.address}: i/o timeout`);
+    this.fail(stream, `${step} tcp ${outbound.target.address}: i/o timeout`);
   }
 
   /** Handles bytes that do not decode. The sender is told only if an outer layer failed. */
   #unreadable(stream: Stream, error: WireError): void {
     const core = this.#core;
-    const { errand, inbound } = stream;
+    const { outbound, inbound } = stream;
     if (isKeyMismatch(error)) core.metrics.decryptFailed.add();
-    if (stream.onRelease !== undefined) return this.#released(stream, false);
-    if (errand !== undefined) {
-      const { name, address } = errand.target;
+    if (stream.onKeptOpenEnd !== undefined) {
+      return this.#keptOpenEnded(stream, false);
+    }
+    if (outbound !== undefined) {
+      const { name, address } = outbound.target;
       core.noteUnreadable(error, address, name);
       const why = error.detail;
-      return error.code === "badKey" && !errand.isLastTry
-        ? startKeySearch(core, this, { stream, errand, why })
+      return error.code === "badKey" && !outbound.isLastTry
+        ? startKeySearch(core, this, { stream, outbound, why })
         : this.fail(stream, why);
     }
     const { from } = inbound;
@@ -304,7 +313,7 @@ export class Streams {
         } else if (node === "" || core.isSelf(node)) {
           const payload = new Uint8Array(0);
           const held = message.hold === true &&
-            this.#host.onHold(stream, message);
+            this.#host.onKeepOpen(stream, message);
           const ack = { kind: "ack", seqNo, payload } as const;
           this.write(stream, held ? { ...ack, held } : ack);
           if (held) return;
@@ -337,10 +346,10 @@ export class Streams {
   /** Extends the deadline of an unfinished request by its progress, and makes room for it. */
   #partArrived(stream: Stream, bytes: number): void {
     const { inbound, timer } = stream;
-    if (stream.onRelease !== undefined) {
+    if (stream.onKeptOpenEnd !== undefined) {
       // No deadline ends it, and there is nothing long to say.
       const isLong = stream.receivedBytes > SHORT_BYTES;
-      return isLong ? this.#released(stream, false) : undefined;
+      return isLong ? this.#keptOpenEnded(stream, false) : undefined;
     }
     if (inbound === undefined) return;
     const { config } = this.#core;
@@ -384,7 +393,8 @@ export class Streams {
   /** Writes a state of many members in pieces. */
   *writeState(stream: Stream, state: PushPull): Chore {
     const { members, metrics } = this.#core;
-    const latest = (row: NodeState) => members.get(row.node.name) ?? row;
+    const latest = (record: NodeState) =>
+      members.get(record.node.name) ?? record;
     const body = yield* encodePushPull(state, latest);
     metrics.sizeLocal.set(body.length);
     if (!this.isOpen(stream)) return;
@@ -394,12 +404,12 @@ export class Streams {
   }
 
   #seal(stream: Stream, body: Uint8Array): Chore<Uint8Array> {
-    const { errand, reader } = stream;
+    const { outbound, reader } = stream;
     const { codecConfig, otherKeys } = this.#core;
-    if (errand === undefined) {
+    if (outbound === undefined) {
       return sealStream(body, codecConfig, "accepting", reader.otherKey);
     }
-    stream.key = errand.key ?? otherKeys.of(errand.target.address);
+    stream.key = outbound.key ?? otherKeys.of(outbound.target.address);
     return sealStream(body, codecConfig, "dialing", stream.key);
   }
 
@@ -411,7 +421,7 @@ export class Streams {
 
   #add(opener: Opener, deadlineMs: number): Stream {
     const { codecConfig, deadlines } = this.#core;
-    const role = opener.errand === undefined ? "accepting" : "dialing";
+    const role = opener.outbound === undefined ? "accepting" : "dialing";
     const stream: Stream = {
       ...opener,
       id: ++this.#lastId,
@@ -421,7 +431,7 @@ export class Streams {
       key: undefined,
       isComplete: false,
       receivedBytes: 0,
-      onRelease: undefined,
+      onKeptOpenEnd: undefined,
     };
     this.#streams.set(stream.id, stream);
     return stream;
@@ -430,7 +440,7 @@ export class Streams {
   /** Ends a stream of ours without an answer. */
   fail(stream: Stream, why: string): void {
     this.end(stream);
-    stream.errand?.failed(stream, why);
+    stream.outbound?.failed(stream, why);
   }
 
   /** @param how `isAbrupt` if written bytes may be lost */

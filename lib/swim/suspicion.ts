@@ -51,7 +51,7 @@ export function remainingSuspicionMs(
  * How often a doubtful suspect is asked before we call it dead, one probe timeout apart. With
  * 20 % packet loss, 5 tries miss the answer once in 160 cases.
  */
-const LAST_ASKS = 5;
+const LAST_CHANCES = 5;
 /** Accusers remembered even if no more confirmations are needed. */
 const ACCUSERS_KEPT = 4;
 
@@ -92,18 +92,18 @@ export class Suspicion {
   }
 
   /** Number of accusers other than the given one, counted up to a small limit. */
-  accusersBeside(name: string): number {
+  accusersOtherThan(name: string): number {
     return this.#accusers.size - (this.#accusers.has(name) ? 1 : 0);
   }
 
   /** Whether fewer members than expected have confirmed it. */
-  get #isDoubtful(): boolean {
+  get #lacksConfirmations(): boolean {
     return this.expected === 0 || this.confirmations < this.expected;
   }
 
   /** Whether to ask it once more: too few others accuse it, and it was asked too seldom. */
-  asksAgain(nowMs: number): boolean {
-    if (!this.#isDoubtful || this.#asks >= LAST_ASKS) return false;
+  takeLastChance(nowMs: number): boolean {
+    if (!this.#lacksConfirmations || this.#asks >= LAST_CHANCES) return false;
     this.#asks++;
     this.#lastAskMs = nowMs;
     return true;
@@ -113,11 +113,11 @@ export class Suspicion {
   nextStepMs(probeTimeoutMs: number, nowMs: number): number {
     if (this.deathMs < Infinity) return this.deathMs;
     const deadlineMs = this.deadlineMs(nowMs);
-    if (!this.#isDoubtful) return Math.max(deadlineMs, nowMs);
+    if (!this.#lacksConfirmations) return Math.max(deadlineMs, nowMs);
     const earliestMs = this.#asks === 0
       ? nowMs
       : this.#lastAskMs + probeTimeoutMs;
-    const asksLeft = LAST_ASKS - this.#asks;
+    const asksLeft = LAST_CHANCES - this.#asks;
     return Math.max(deadlineMs - asksLeft * probeTimeoutMs, earliestMs);
   }
 

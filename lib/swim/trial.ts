@@ -80,7 +80,7 @@ export class Trials {
   start(node: NodeDescriptor, onEnd: TrialListener): void {
     const core = this.#core;
     if (this.#trials.size >= TRIALS_MAX) {
-      return core.emit({ kind: "result", tell: () => onEnd() });
+      return core.emit({ kind: "result", callback: () => onEnd() });
     }
     const startedMs = core.nowMs;
     const expect = (answer: "shortMs" | "longMs") =>
@@ -175,11 +175,11 @@ export class Trials {
   #sendLong({ member: { address, name }, seqNos }: Trial): void {
     const core = this.#core;
     const ping = core.pingTo(name, seqNos.long);
-    const room = core.codec.piggybackRoomBytes(
+    const paddingBytes = core.codec.piggybackRoomBytes(
       encodeMessage(ping).length,
       core.config.packetBytesMax - HEADER_BYTES,
     );
-    const padding = core.random.fill(new Uint8Array(Math.max(room, 0)));
+    const padding = core.random.fill(new Uint8Array(Math.max(paddingBytes, 0)));
     core.sendAlone(address, { ...ping, padding });
   }
 
@@ -219,7 +219,7 @@ export class Trials {
       pings: { sent: trial.sent, answered: trial.answered, lost: trial.lost },
       isTurnedAway: stream === "connected" && trial.closings >= CLOSINGS,
     };
-    core.emit({ kind: "result", tell: () => onEnd(result) });
+    core.emit({ kind: "result", callback: () => onEnd(result) });
   }
 }
 

@@ -63,7 +63,7 @@ export class UnreachableMarks {
   /** The latest mark of each member that has none now. */
   readonly #ended = new Map<string, { count: number; atMs: number }>();
   readonly #timer: Timer;
-  /** `Ring.changes` when we last dropped the members that are gone. */
+  /** `HashRing.changes` when we last dropped the members that are gone. */
   #ringVersion = 0;
   /** The number of live members at that time. */
   #liveCount = 0;
@@ -83,7 +83,7 @@ export class UnreachableMarks {
 
   /** Drops the marks of members that have failed or left. Call it after each input. */
   dropGone(): void {
-    const { changes } = this.#core.members.ring;
+    const { changes } = this.#core.hashRing;
     if (changes === this.#ringVersion) return;
     this.#ringVersion = changes;
     for (const mark of this.#marks.values()) {

@@ -70,7 +70,7 @@ export const PING = message("ping", {
 }, {
   /** Only makes the ping longer. */
   padding: ["Padding", bytes],
-  /** Over a stream: asks to keep it open as a watch connection, see `swim/lines.ts`. */
+  /** Over a stream: asks to keep it open as a watch connection, see `swim/watch_connections.ts`. */
   hold: ["Hold", bool],
   /** Over a stream: the mark of a named cluster, see `cluster_mark.ts`. */
   clusterMark: ["Cluster", u32],

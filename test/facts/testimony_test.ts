@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { FactKind } from "../../lib/facts/kinds.ts";
-import { FactRing } from "../../lib/facts/ring.ts";
+import { FactRing } from "../../lib/facts/fact_ring.ts";
 import {
   decodeTestimony,
   encodeTestimony,

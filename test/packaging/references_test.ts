@@ -136,7 +136,9 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "swim/inbound_streams.ts INBOUND_STREAMS_MAX",
     "swim/inbound_streams.ts SILENT_STREAMS_MAX",
   ],
-  "Idle streams of neighbours": ["swim/lines.ts THEIRS_MAX"],
+  "Idle streams of neighbours": [
+    "swim/watch_connections.ts INBOUND_WATCHES_MAX",
+  ],
   "Bytes of all unfinished": ["swim/inbound_streams.ts INBOUND_BYTES_MAX"],
   "Addresses of one provider": [
     "parts/discovery/providers/address_list.ts ADDRESSES_MAX",

@@ -24,14 +24,14 @@ class Bench extends Parts {
       SwimEngine,
       | "sendUserMessage"
       | "mayReply"
-      | "exchangeWith"
+      | "pushPullWith"
       | "sidesOf"
       | "hasGossipTargets"
     > = {
       hasGossipTargets: others.length > 0,
       sidesOf: () => 0,
       mayReply: (kind) => !this.refusedReplies.has(kind),
-      exchangeWith: (address) => this.doubted.push(address),
+      pushPullWith: (address) => this.doubted.push(address),
       sendUserMessage: (address, body) => this.sent.push([address, body]),
     };
     const { core, queries, intents } = this;

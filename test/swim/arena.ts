@@ -92,7 +92,7 @@ export class Node implements SwimHost {
   hasFresh(): boolean {
     return this.hasBroadcasts();
   }
-  silentSides(): number {
+  unackedSides(): number {
     return 0;
   }
   isPruned(): boolean {
@@ -101,7 +101,7 @@ export class Node implements SwimHost {
   refuseCluster(): string | undefined {
     return undefined;
   }
-  hasPressing(): boolean {
+  hasFreshPriority(): boolean {
     return this.hasBroadcasts();
   }
   takeUrgent(): Uint8Array[] {
@@ -271,7 +271,7 @@ export class Arena {
         this.#close(node, output.streamId);
         break;
       case "result":
-        output.tell();
+        output.callback();
         break;
       default:
         node.events.push(output);

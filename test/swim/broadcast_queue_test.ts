@@ -10,8 +10,12 @@ import {
   retransmitLimit,
   type TakeOptions,
 } from "../../lib/swim/broadcast_queue.ts";
-import { Echoes } from "../../lib/swim/echoes.ts";
-import { BETWEEN, BOTH_SIDES, type Sides } from "../../lib/swim/ring.ts";
+import { ImplicitAcks } from "../../lib/swim/implicit_acks.ts";
+import {
+  BOTH_SIDES,
+  LEGACY_PEERS,
+  type RingSides,
+} from "../../lib/swim/hash_ring.ts";
 import { COMPOUND_PART_BYTES } from "../../lib/wire/compound.ts";
 import { vectorsOf } from "./vectors.ts";
 
@@ -169,22 +173,22 @@ Deno.test("heard() counts a copy as a transmission, once a message was sent", ()
 
 /** A queue of messages that come back, and how copies of them arrive. */
 function echoedQueue() {
-  const echoes = new Echoes();
+  const implicitAcks = new ImplicitAcks();
   const queue = new BroadcastQueue<number>({
     retransmitMult: 4,
     depthMax: 9,
-    echoes,
+    implicitAcks,
   });
-  const hear = (message: Uint8Array, sides: Sides) => {
-    echoes.heard(message, sides);
+  const hear = (message: Uint8Array, sides: RingSides) => {
+    implicitAcks.heard(message, sides);
     queue.heard(message);
   };
-  const silent = () => echoes.silentSides;
-  return { queue, echoes, hear, silent };
+  const silent = () => implicitAcks.unackedSides;
+  return { queue, implicitAcks, hear, silent };
 }
 
 Deno.test("copies from both neighbours finish a message, once it was sent", () => {
-  const { queue, echoes, hear, silent } = echoedQueue();
+  const { queue, implicitAcks, hear, silent } = echoedQueue();
   const [early, late, own] = [1, 2, 3].map((mark) => Uint8Array.of(mark)) as [
     Uint8Array,
     Uint8Array,
@@ -207,20 +211,20 @@ Deno.test("copies from both neighbours finish a message, once it was sent", () =
   hear(late, 1);
   assert.deepEqual(queue.drainFinished(), [3, 2]);
   assert.equal(queue.size, 0);
-  assert.equal(echoes.isKnown(late), false, "nothing is kept of it");
+  assert.equal(implicitAcks.isAcked(late), false, "nothing is kept of it");
 });
 
 Deno.test("members that do not echo get a message twice before copies finish it", () => {
   const { queue, hear, silent } = echoedQueue();
   const message = Uint8Array.of(1);
   // Eight transmissions in a cluster of twenty.
-  const forOthers = { ...room(100, 20), isForOthers: true };
+  const forOthers = { ...room(100, 20), reachesLegacyPeers: true };
   queue.queue(message, "others", { token: 1 });
   queue.take(forOthers);
   hear(message, BOTH_SIDES);
   // A ping takes it along to some member.
   queue.take(room(100, 20));
-  assert.equal(silent(), BETWEEN);
+  assert.equal(silent(), LEGACY_PEERS);
   assert.deepEqual(queue.take(forOthers), [message]);
   assert.deepEqual(queue.drainFinished(), [1]);
 });

@@ -8,7 +8,7 @@ import {
   MessageType,
 } from "../../lib/wire/messages.ts";
 import { Claims } from "../../lib/swim/claims.ts";
-import { PushPulls } from "../../lib/swim/push_pull.ts";
+import { PushPullRules } from "../../lib/swim/push_pull.ts";
 import { suspicionTimeoutMs } from "../../lib/swim/suspicion.ts";
 import { aliveOf, Arena, coreOf, feed, type Node } from "./arena.ts";
 
@@ -192,7 +192,7 @@ Deno.test("an exchange that we began is believed, whatever its incarnations", ()
     states: [state],
     userState: new Uint8Array(0),
   } as const;
-  const pushPulls = new PushPulls(core, claims, () => {});
+  const pushPulls = new PushPullRules(core, claims, () => {});
   core.chores.start(pushPulls.merge(exchange));
   assert.equal(core.members.get("b"), undefined);
   core.chores.start(pushPulls.merge(exchange, { isSingleJoin: false }));

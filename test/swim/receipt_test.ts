@@ -8,7 +8,7 @@ const MESSAGE = encodeMessage({ kind: "user", body: BODY });
 /** @returns for each member that acknowledges, whether that is enough */
 function seek(arena: Arena, node: Node): boolean[] {
   const receipts: boolean[] = [];
-  node.engine.receipts.start(MESSAGE, (isEnough) => receipts.push(isEnough));
+  node.engine.sendUntilAcked(MESSAGE, (isEnough) => receipts.push(isEnough));
   arena.perform(node);
   return receipts;
 }
@@ -56,7 +56,7 @@ Deno.test("Receipts.start() repeats until giveUp()", () => {
   assert.deepEqual(receipts, []);
   // At once, and then once in each gossip interval.
   assert.equal(count(b, "hostMessage"), 5);
-  a.engine.receipts.giveUp();
+  a.engine.stopSendingUntilAcked();
   arena.advance(1_000);
   assert.equal(count(b, "hostMessage") + count(c, "hostMessage"), 10);
 });

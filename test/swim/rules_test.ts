@@ -72,8 +72,8 @@ Deno.test("pushPullIntervalMs() equals memberlist's table", () => {
 });
 
 Deno.test("Suspicion counts each accuser once and no more than expected", () => {
-  const row = new Deadlines().add(Infinity, () => {});
-  const suspicion = new Suspicion(2, 1_000, 6_000, 0, "a", row);
+  const timer = new Deadlines().add(Infinity, () => {});
+  const suspicion = new Suspicion(2, 1_000, 6_000, 0, "a", timer);
   assert.equal(suspicion.deadlineMs(0), 6_000);
   assert.equal(
     suspicion.confirm("a"),

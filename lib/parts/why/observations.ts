@@ -28,7 +28,7 @@ import { nodeNameProblem } from "../../serf/member/node_name.ts";
 import { notesIn, wallMsIn } from "../../serf/query/why_query.ts";
 import { trafficText } from "../../views/traffic_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
-import type { Fact, FactRing } from "../../facts/ring.ts";
+import type { Fact, FactRing } from "../../facts/fact_ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
 import { worstFinding } from "../plugins/findings.ts";
 import type { MemberSurveys } from "./ask_members.ts";

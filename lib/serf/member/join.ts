@@ -99,7 +99,7 @@ export class Joins {
   /** @param onEnd called when the join has ended and the states that it brought are merged */
   #join(targets: readonly JoinTarget[], onEnd: JoinListener): void {
     const { swim } = this.#core;
-    swim.join(targets, (outcome) => swim.chores.follow(() => onEnd(outcome)));
+    swim.join(targets, (outcome) => swim.afterChores(() => onEnd(outcome)));
   }
 
   /**

@@ -214,7 +214,7 @@ export class Departures {
 
   #propagated({ operation }: Leave): void {
     this.#leave = undefined;
-    this.#core.swim.receipts.giveUp();
+    this.#core.swim.stopSendingUntilAcked();
     const comeBack = this.#comeBack;
     if (comeBack !== undefined) {
       this.#comeBack = undefined;
@@ -233,6 +233,6 @@ export class Departures {
   }
 
   #seekReceipt(intent: Uint8Array): void {
-    this.#core.swim.receipts.start(intent, (isEnough) => this.#acked(isEnough));
+    this.#core.swim.sendUntilAcked(intent, (isEnough) => this.#acked(isEnough));
   }
 }

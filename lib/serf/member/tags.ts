@@ -5,7 +5,7 @@
  * Source: serf `serf.go` (SetTags).
  */
 
-import { META_BYTES_MAX, sendsNews } from "../../swim/config.ts";
+import { META_BYTES_MAX, pushesEagerly } from "../../swim/config.ts";
 import type { OperationId } from "../../swim/output.ts";
 import {
   announceMarks,
@@ -56,7 +56,7 @@ export class OwnTags {
     const { clusterName, protocolVersion, swim } = this.#core.config;
     let meta = metaOf(tags, protocolVersion);
     if (clusterName !== "") meta = announceMarks(meta, META_BYTES_MAX);
-    return sendsNews(swim) ? markEcho(meta, META_BYTES_MAX) : meta;
+    return pushesEagerly(swim) ? markEcho(meta, META_BYTES_MAX) : meta;
   }
 }
 

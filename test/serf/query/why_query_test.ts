@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { FactRing } from "../../../lib/facts/ring.ts";
+import { FactRing } from "../../../lib/facts/fact_ring.ts";
 import { FactKind } from "../../../lib/facts/kinds.ts";
 import { decodeTestimony } from "../../../lib/facts/testimony.ts";
 import { EMPTY_BYTES, utf8Bytes } from "../../../lib/kit/bytes.ts";

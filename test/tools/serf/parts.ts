@@ -110,7 +110,7 @@ export class Parts {
       ...(config.swim.keyring && { keyring: config.swim.keyring }),
       member: () => undefined,
       members: () => [],
-      exchangeState: () => {},
+      startPushPull: () => {},
       mayReply: (kind) => !this.refusedReplies.has(kind),
       sendUserMessage: (to, body) => this.answersSent.push({ to, body }),
     };

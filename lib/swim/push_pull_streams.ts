@@ -16,7 +16,7 @@ import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
 import { Join, type JoinTarget, LEAD_MS } from "./join.ts";
 import type { JoinOutcome } from "./output.ts";
-import { pushPullIntervalMs, PushPulls } from "./push_pull.ts";
+import { pushPullIntervalMs, PushPullRules } from "./push_pull.ts";
 import type { Stream } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
@@ -29,23 +29,23 @@ interface JoinPart {
   readonly onEnd: JoinListener;
 }
 
-interface Exchange {
+interface Attempt {
   readonly target: JoinTarget;
   readonly startedMs: number;
   readonly join: JoinPart | undefined;
-  /** Whether we first look whose cluster it is; see `PushPulls.glance`. */
-  readonly isGlance: boolean;
+  /** Whether we first look whose cluster it is; see `PushPullRules.glance`. */
+  readonly isHandshake: boolean;
 }
 
-export class Exchanges {
+export class PushPullStreams {
   readonly #core: SwimCore;
   readonly #streams: Streams;
-  readonly pushPulls: PushPulls;
+  readonly #rules: PushPullRules;
 
   constructor(core: SwimCore, claims: Claims, streams: Streams) {
     this.#core = core;
     this.#streams = streams;
-    this.pushPulls = new PushPulls(
+    this.#rules = new PushPullRules(
       core,
       claims,
       (partner) => this.start(partner),
@@ -72,22 +72,27 @@ export class Exchanges {
   }
 
   /** Exchanges state with one member, a random one unless given. */
-  start(partner = this.pushPulls.pickPartner()): void {
+  start(partner = this.#rules.pickPartner()): void {
     if (partner === undefined) return;
     const { name, address } = partner;
     this.#dial({ name, address });
   }
 
-  /** See `SwimEngine.exchangeWith`. */
+  /** See `SwimEngine.pushPullWith`. */
   startWith(address: string): void {
-    const partner = this.pushPulls.doubtfulPartner(address);
+    const partner = this.#rules.resyncPartner(address);
     if (partner !== undefined) this.start(partner);
   }
 
   /** Exchanges state with a member that knows us, if we do not know it. */
   heardFrom(name: string, address: string): void {
-    if (!this.pushPulls.isStranger(name, address)) return;
+    if (!this.#rules.isStranger(name, address)) return;
     this.#dial({ name, address }, undefined, this.#isNamedCluster);
+  }
+
+  /** We have a new address; see `PushPullRules.noteMoved`. */
+  noteMoved(): void {
+    this.#rules.noteMoved();
   }
 
   join(targets: readonly JoinTarget[], onEnd: JoinListener): void {
@@ -105,7 +110,7 @@ export class Exchanges {
     }
     if (!join.isFinished) return;
     const { outcome } = join;
-    this.#core.emit({ kind: "result", tell: () => onEnd(outcome) });
+    this.#core.emit({ kind: "result", callback: () => onEnd(outcome) });
   }
 
   // --- One exchange ---------------------------------------------------------
@@ -113,27 +118,27 @@ export class Exchanges {
   #dial(
     target: JoinTarget,
     join?: JoinPart,
-    isGlance = join !== undefined &&
+    isHandshake = join !== undefined &&
       (this.#isNamedCluster || target.refusePeer !== undefined),
   ): void {
     const { config, nowMs } = this.#core;
     const { name = "", address } = target;
     const text = `Initiating push/pull sync with: ${name} ${address}`;
     this.#core.log("DEBUG", text);
-    const exchange: Exchange = { target, startedMs: nowMs, join, isGlance };
+    const attempt: Attempt = { target, startedMs: nowMs, join, isHandshake };
     this.#streams.open({
       target,
-      begin: (stream) => this.#begin(stream, exchange),
-      answered: (stream, message) => this.#answered(stream, exchange, message),
-      failed: (_stream, why) => this.#failed(exchange, why),
+      begin: (stream) => this.#begin(stream, attempt),
+      answered: (stream, message) => this.#answered(stream, attempt, message),
+      failed: (_stream, why) => this.#failed(attempt, why),
     }, nowMs + config.profile.streamTimeoutMs);
   }
 
-  #begin(stream: Stream, exchange: Exchange): void {
+  #begin(stream: Stream, attempt: Attempt): void {
     const { deadlines, metrics, nowMs } = this.#core;
     metrics.tcpConnect.add();
-    const { join } = exchange;
-    const send = () => this.#send(stream, exchange);
+    const { join } = attempt;
+    const send = () => this.#send(stream, attempt);
     if (join === undefined) send();
     else if (!join.of.connected(join.index, send)) {
       // The first exchange no longer holds up the others.
@@ -141,74 +146,74 @@ export class Exchanges {
     }
   }
 
-  #send(stream: Stream, { isGlance, join, target }: Exchange): void {
+  #send(stream: Stream, { isHandshake, join, target }: Attempt): void {
     if (!this.#streams.isOpen(stream)) return;
     if (target.isWanted?.() === false) {
       return this.#streams.fail(stream, "the address was withdrawn");
     }
     const { chores, config, nowMs } = this.#core;
     stream.timer.set(nowMs + config.profile.streamTimeoutMs);
-    if (isGlance) this.#streams.write(stream, this.pushPulls.glance());
+    if (isHandshake) this.#streams.write(stream, this.#rules.handshake());
     else chores.start(this.#sendState(stream, join !== undefined));
   }
 
   *#sendState(stream: Stream, isJoin: boolean, request?: PushPull): Chore {
-    const state = this.pushPulls.state(isJoin, request);
+    const state = this.#rules.state(isJoin, request);
     yield* this.#streams.writeState(stream, state);
   }
 
-  #answered(stream: Stream, exchange: Exchange, message: StreamMessage): void {
-    const { target, join, isGlance } = exchange;
+  #answered(stream: Stream, attempt: Attempt, message: StreamMessage): void {
+    const { target, join, isHandshake } = attempt;
     const streams = this.#streams;
     if (message.kind === "error") {
       streams.fail(stream, `remote error: ${message.text}`);
     } else if (message.kind !== "pushPull") {
       const why = `received invalid message ${message.kind}, expected pushPull`;
       streams.fail(stream, why);
-    } else if (isGlance) {
+    } else if (isHandshake) {
       const asked = { ...message, join: true };
-      const problem = this.pushPulls.clusterProblem(asked);
+      const problem = this.#rules.clusterProblem(asked);
       if (problem !== undefined) {
         streams.refuse("ERR", `Refused to join: ${problem}`);
         return streams.fail(stream, problem);
       }
-      const doubt = target.refusePeer?.(message.states);
-      if (doubt !== undefined) {
-        streams.refuse("WARN", `Not joining: ${doubt}`);
-        return streams.fail(stream, doubt);
+      const objection = target.refusePeer?.(message.states);
+      if (objection !== undefined) {
+        streams.refuse("WARN", `Not joining: ${objection}`);
+        return streams.fail(stream, objection);
       }
       streams.end(stream);
       this.#dial(target, join, false);
     } else {
       // The glance has checked a join.
       const problem = join === undefined
-        ? this.pushPulls.clusterProblem(message)
+        ? this.#rules.clusterProblem(message)
         : undefined;
       if (problem !== undefined) return streams.fail(stream, problem);
       streams.end(stream);
-      this.#core.chores.start(this.#merge(exchange, message));
+      this.#core.chores.start(this.#merge(attempt, message));
     }
   }
 
-  *#merge(exchange: Exchange, reply: PushPull): Chore {
-    const isSingleJoin = exchange.join?.of.targets.length === 1;
-    const problem = yield* this.pushPulls.merge(reply, { isSingleJoin });
-    if (problem === undefined) this.#ended(exchange);
-    else this.#failed(exchange, problem);
+  *#merge(attempt: Attempt, reply: PushPull): Chore {
+    const isSingleJoin = attempt.join?.of.targets.length === 1;
+    const problem = yield* this.#rules.merge(reply, { isSingleJoin });
+    if (problem === undefined) this.#ended(attempt);
+    else this.#failed(attempt, problem);
   }
 
-  #failed(exchange: Exchange, why: string): void {
+  #failed(attempt: Attempt, why: string): void {
     const core = this.#core;
-    const { target: { name, address }, join } = exchange;
+    const { target: { name, address }, join } = attempt;
     core.metrics.pushPullFailed.add();
     if (join === undefined) {
       core.log("ERR", `Push/Pull with ${name ?? address} failed: ${why}`);
     } else core.log("DEBUG", `failed to join ${address}: ${why}`);
-    this.#ended(exchange, why);
+    this.#ended(attempt, why);
   }
 
   /** If the exchange belongs to a join, that goes on. */
-  #ended({ join, startedMs }: Exchange, why?: string): void {
+  #ended({ join, startedMs }: Attempt, why?: string): void {
     this.#core.metrics.pushPullNode.record(this.#core.nowMs - startedMs);
     if (join === undefined) return;
     join.of.ended(join.index, why);
@@ -219,7 +224,7 @@ export class Exchanges {
 
   /** Answers a peer with our state, and merges its own. */
   answer(stream: Stream, state: PushPull, from: string): void {
-    const problem = this.pushPulls.clusterProblem(state);
+    const problem = this.#rules.clusterProblem(state);
     if (problem === undefined) {
       const chore = this.#answerAndMerge(stream, state, from);
       return this.#core.chores.start(chore);
@@ -235,7 +240,7 @@ export class Exchanges {
     // The peer gets our state as it was before the merge.
     yield* this.#sendState(stream, state.join, state);
     this.#streams.end(stream);
-    const problem = yield* this.pushPulls.merge(state);
+    const problem = yield* this.#rules.merge(state);
     if (problem === undefined) return;
     const text = `Failed push/pull merge: ${problem} from=${from}`;
     this.#streams.refuse("ERR", text);

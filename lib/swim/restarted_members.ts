@@ -19,15 +19,15 @@ import type { SwimCore } from "./core.ts";
 import { isNewer, type KnownMember } from "./member.ts";
 
 /** For so long after a departure, ms, older news of it arrives. No process starts sooner. */
-const UNDER_WAY_MS = 100;
+const IN_FLIGHT_MS = 100;
 
 /** Tells a member of an incarnation that others know. */
-export function askMember(
+export function promptRefutation(
   core: SwimCore,
   node: NodeDescriptor,
   incarnation: number,
 ): void {
-  if (!core.members.forgotten.mayAsk(core.nowMs)) return;
+  if (!core.members.forgotten.mayPrompt(core.nowMs)) return;
   const address = formatEndpoint(formatIp(node.addr), core.portOf(node.port));
   const { name } = node;
   core.sendAlone(address, core.claim("suspect", { name, incarnation }));
@@ -37,31 +37,31 @@ export function askMember(
  * Asks one of the dead members whether it lives again. Call it once per probe interval: all
  * together then ask each of them about once in that time.
  */
-export function askDeadMember(core: SwimCore): void {
+export function promptDeadMember(core: SwimCore): void {
   const { members, random } = core;
   const { liveCount } = members;
-  const goneCount = members.size - liveCount;
-  if (goneCount === 0 || !random.chance(goneCount / liveCount)) return;
+  const departedCount = members.size - liveCount;
+  if (departedCount === 0 || !random.chance(departedCount / liveCount)) return;
   const [member] = members.pick(1, ({ state }) => state === "dead");
   if (member === undefined) return;
-  askMember(core, member.node, member.incarnation);
+  promptRefutation(core, member.node, member.incarnation);
 }
 
 /** Others say with an old incarnation that a member is alive. Asks it if it was gone. */
-export function doubtDeparture(core: SwimCore, member: KnownMember): void {
-  const isUnderWay = core.nowMs - member.stateChangedMs < UNDER_WAY_MS;
-  if (member.isLive || isUnderWay) return;
-  askMember(core, member.node, member.incarnation);
+export function promptIfDeparted(core: SwimCore, member: KnownMember): void {
+  const isInFlight = core.nowMs - member.stateChangedMs < IN_FLIGHT_MS;
+  if (member.isLive || isInFlight) return;
+  promptRefutation(core, member.node, member.incarnation);
 }
 
 /** Whether a claim is older than the removal of its member on request. If so, asks it. */
-export function isFromThePast(
+export function refusesPrunedMember(
   core: SwimCore,
   { node, incarnation }: Alive,
 ): boolean {
   const { host, members: { forgotten } } = core;
   const known = forgotten.incarnationOf(node.name);
   if (isNewer(incarnation, known) || !host.isPruned(node.name)) return false;
-  askMember(core, node, known);
+  promptRefutation(core, node, known);
   return true;
 }

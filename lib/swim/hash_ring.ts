@@ -22,26 +22,29 @@ import type { KnownMember } from "./member.ts";
  * Where others stand, seen from a member: the sum of 1 for the neighbour after it, 2 for the
  * one before it, and 4 for the members between that do not echo.
  */
-export type Sides = number;
-export const BOTH_SIDES: Sides = 3;
-export const BETWEEN: Sides = 4;
+export type RingSides = number;
+export const BOTH_SIDES: RingSides = 3;
+export const LEGACY_PEERS: RingSides = 4;
 
 /** Where a member stands among its neighbours. */
-interface Place {
+interface Neighbourhood {
   readonly member: KnownMember;
   /** The neighbours; `undefined` when there is no other member that echoes. */
-  readonly after: KnownMember | undefined;
-  readonly before: KnownMember | undefined;
+  readonly successor: KnownMember | undefined;
+  readonly predecessor: KnownMember | undefined;
   /** How many members stand between it and them. */
-  readonly reach: readonly [after: number, before: number];
+  readonly legacyCounts: readonly [ahead: number, behind: number];
 }
 
-export class Ring {
-  readonly #all = new Circle();
+/** The hash ring without the methods that change it. Only `Membership` calls those. */
+export type ReadonlyHashRing = Omit<HashRing, "add" | "delete" | "replace">;
+
+export class HashRing {
+  readonly #all = new SortedCircle();
   /** Those that echo: the same circle as long as all members do. */
   #echoing = this.#all;
-  /** The last answer of `#placeOf`, until the ring changes there: a node mostly asks about itself. */
-  #known: Place | undefined;
+  /** The last answer of `#neighbourhoodOf`, until the ring changes there: a node mostly asks about itself. */
+  #cached: Neighbourhood | undefined;
   readonly echoes: (member: KnownMember) => boolean;
   /** How often a member was added or deleted. */
   changes = 0;
@@ -55,7 +58,7 @@ export class Ring {
   }
 
   add(member: KnownMember): void {
-    this.#changesAt(member);
+    this.#noteChange(member);
     const echoes = this.echoes(member);
     if (!echoes && this.#echoing === this.#all) {
       this.#echoing = this.#all.copy();
@@ -65,30 +68,30 @@ export class Ring {
   }
 
   delete(member: KnownMember): void {
-    this.#changesAt(member);
+    this.#noteChange(member);
     this.#all.delete(member);
     if (this.#echoing !== this.#all) this.#echoing.delete(member);
   }
 
   /** The last answer holds if the member stands elsewhere. One that has left is near to all. */
-  #changesAt(member: KnownMember): void {
+  #noteChange(member: KnownMember): void {
     this.changes++;
-    const { member: asked, after, before } = this.#known ?? {};
-    const isElsewhere = asked?.isLive && before && after &&
-      !isWithin(before, member, after);
-    if (!isElsewhere) this.#known = undefined;
+    const { member: centre, successor, predecessor } = this.#cached ?? {};
+    const isElsewhere = centre?.isLive && predecessor && successor &&
+      !isWithin(predecessor, member, successor);
+    if (!isElsewhere) this.#cached = undefined;
   }
 
   /** Puts another row of the same member in its place. */
-  replace(member: KnownMember, row: KnownMember): void {
-    this.#known = undefined;
-    this.#all.replace(member, row);
-    this.#echoing.replace(member, row);
+  replace(member: KnownMember, replacement: KnownMember): void {
+    this.#cached = undefined;
+    this.#all.replace(member, replacement);
+    this.#echoing.replace(member, replacement);
   }
 
   /** The member that follows; `undefined` when there is no other. */
-  after(member: KnownMember): KnownMember | undefined {
-    return this.#all.beside(member, 1);
+  successor(member: KnownMember): KnownMember | undefined {
+    return this.#all.adjacent(member, 1);
   }
 
   /**
@@ -96,7 +99,7 @@ export class Ring {
    *
    * @param direction -1 for the members before it
    */
-  following(
+  nextEchoing(
     member: KnownMember,
     count: number,
     direction: 1 | -1 = 1,
@@ -104,7 +107,7 @@ export class Ring {
     const found = new Set<KnownMember>();
     let next: KnownMember | undefined = member;
     while (found.size < count) {
-      next = this.#echoing.beside(next, direction);
+      next = this.#echoing.adjacent(next, direction);
       if (next === undefined || next === member || found.has(next)) break;
       found.add(next);
     }
@@ -112,11 +115,13 @@ export class Ring {
   }
 
   /** The neighbours on both sides: two, or fewer when there are no more. */
-  beside(member: KnownMember, sides = BOTH_SIDES): KnownMember[] {
-    const place = this.#placeOf(member);
-    const found = sides & 1 && place.after ? [place.after] : [];
-    const before = sides & 2 ? place.before : undefined;
-    if (before !== undefined && before !== found[0]) found.push(before);
+  neighbours(member: KnownMember, sides = BOTH_SIDES): KnownMember[] {
+    const around = this.#neighbourhoodOf(member);
+    const found = sides & 1 && around.successor ? [around.successor] : [];
+    const predecessor = sides & 2 ? around.predecessor : undefined;
+    if (predecessor !== undefined && predecessor !== found[0]) {
+      found.push(predecessor);
+    }
     return found;
   }
 
@@ -126,66 +131,68 @@ export class Ring {
    *
    * @param most if there are more, the ones next to the member and so many random others
    */
-  between(
+  legacyPeers(
     member: KnownMember,
-    most?: { readonly count: number; readonly random: Random },
+    sample?: { readonly count: number; readonly random: Random },
   ): KnownMember[] {
-    const [after, before] = this.#placeOf(member).reach;
-    if (after <= 0 && before <= 0) return [];
-    const total = after + before;
-    const count = most === undefined ? total : Math.min(total, most.count + 2);
-    const nearest = count === total ? Math.max(after, before) : 1;
+    const [ahead, behind] = this.#neighbourhoodOf(member).legacyCounts;
+    if (ahead <= 0 && behind <= 0) return [];
+    const total = ahead + behind;
+    const count = sample === undefined
+      ? total
+      : Math.min(total, sample.count + 2);
+    const nearest = count === total ? Math.max(ahead, behind) : 1;
     /** Steps from the member, forwards or backwards. */
-    const places = new Set<number>();
+    const offsets = new Set<number>();
     for (let steps = 1; steps <= nearest; steps++) {
-      if (steps <= after) places.add(steps);
-      if (steps <= before) places.add(-steps);
+      if (steps <= ahead) offsets.add(steps);
+      if (steps <= behind) offsets.add(-steps);
     }
-    while (most !== undefined && places.size < count) {
-      const i = most.random.below(total);
-      places.add(i < after ? i + 1 : after - i - 1);
+    while (sample !== undefined && offsets.size < count) {
+      const i = sample.random.below(total);
+      offsets.add(i < ahead ? i + 1 : ahead - i - 1);
     }
-    return [...places].map((steps) => this.#all.near(member, steps));
+    return [...offsets].map((steps) => this.#all.atOffset(member, steps));
   }
 
-  #placeOf(member: KnownMember): Place {
-    if (this.#known?.member === member) return this.#known;
-    const after = this.#echoing.beside(member, 1);
-    const before = this.#echoing.beside(member, -1);
-    const reach = this.#reachOf(member, after, before);
-    return this.#known = { member, after, before, reach };
+  #neighbourhoodOf(member: KnownMember): Neighbourhood {
+    if (this.#cached?.member === member) return this.#cached;
+    const successor = this.#echoing.adjacent(member, 1);
+    const predecessor = this.#echoing.adjacent(member, -1);
+    const legacyCounts = this.#countLegacyPeers(member, successor, predecessor);
+    return this.#cached = { member, successor, predecessor, legacyCounts };
   }
 
-  #reachOf(
+  #countLegacyPeers(
     member: KnownMember,
-    after: KnownMember | undefined,
-    before: KnownMember | undefined,
+    successor: KnownMember | undefined,
+    predecessor: KnownMember | undefined,
   ): [number, number] {
-    if (after === undefined) {
+    if (successor === undefined) {
       // It looks after all others, half of them on each side.
       const half = (this.size - Number(this.#all.has(member))) / 2;
       return [Math.ceil(half), Math.floor(half)];
     }
     return [
-      this.#all.steps(member, after) - 1,
-      this.#all.steps(before ?? after, member) - 1,
+      this.#all.steps(member, successor) - 1,
+      this.#all.steps(predecessor ?? successor, member) - 1,
     ];
   }
 
   /** On which sides a neighbour with that address stands: on both if there are only two. */
-  sidesOf(address: string, member: KnownMember): Sides {
-    const { after, before } = this.#placeOf(member);
-    return Number(after?.address === address) +
-      2 * Number(before?.address === address);
+  sidesOf(address: string, member: KnownMember): RingSides {
+    const { successor, predecessor } = this.#neighbourhoodOf(member);
+    return Number(successor?.address === address) +
+      2 * Number(predecessor?.address === address);
   }
 
   /** The nearest members of one, on both sides, except those that are suspected themselves. */
-  neighbours(member: KnownMember, perSide: number): KnownMember[] {
+  nearestAlive(member: KnownMember, perSide: number): KnownMember[] {
     const near = new Set<KnownMember>();
     for (const direction of [1, -1]) {
       const wanted = near.size + perSide;
       for (let steps = 1; steps < this.size && near.size < wanted; steps++) {
-        const other = this.#all.near(member, direction * steps);
+        const other = this.#all.atOffset(member, direction * steps);
         if (other.state === "alive") near.add(other);
       }
     }
@@ -197,7 +204,7 @@ export class Ring {
 const INSERTED_MAX = 64;
 
 /** Members in the order of the ring. */
-class Circle {
+class SortedCircle {
   readonly #members: KnownMember[];
   /** How many at the end are not in their places yet. */
   #unsorted: number;
@@ -211,8 +218,8 @@ class Circle {
     return this.#members.length;
   }
 
-  copy(): Circle {
-    return new Circle(this.#members);
+  copy(): SortedCircle {
+    return new SortedCircle(this.#members);
   }
 
   add(member: KnownMember): void {
@@ -221,55 +228,55 @@ class Circle {
   }
 
   delete(member: KnownMember): void {
-    const place = this.#placeOf(member);
-    if (this.#members[place] === member) this.#members.splice(place, 1);
+    const index = this.#indexOf(member);
+    if (this.#members[index] === member) this.#members.splice(index, 1);
   }
 
-  replace(member: KnownMember, row: KnownMember): void {
-    const place = this.#placeOf(member);
-    if (this.#members[place] === member) this.#members[place] = row;
+  replace(member: KnownMember, replacement: KnownMember): void {
+    const index = this.#indexOf(member);
+    if (this.#members[index] === member) this.#members[index] = replacement;
   }
 
   has(member: KnownMember): boolean {
-    const place = this.#placeOf(member);
-    return this.#members[place] === member;
+    const index = this.#indexOf(member);
+    return this.#members[index] === member;
   }
 
   /** The nearest other one after a member (1) or before it (-1), which may be no part of it. */
-  beside(member: KnownMember, direction: 1 | -1): KnownMember | undefined {
-    const other = this.near(member, direction);
+  adjacent(member: KnownMember, direction: 1 | -1): KnownMember | undefined {
+    const other = this.atOffset(member, direction);
     return other === member ? undefined : other;
   }
 
   /** The member so many steps after one, or before it. A member that has left stands in a gap. */
-  near(member: KnownMember, steps: number): KnownMember {
-    const place = this.#placeOf(member);
-    const isInGap = steps > 0 && this.#members[place] !== member;
-    return this.#at(place + steps - Number(isInGap)) as KnownMember;
+  atOffset(member: KnownMember, steps: number): KnownMember {
+    const index = this.#indexOf(member);
+    const isInGap = steps > 0 && this.#members[index] !== member;
+    return this.#at(index + steps - Number(isInGap)) as KnownMember;
   }
 
   /** How many steps lead forwards from one member to another. One of them may have left. */
   steps(from: KnownMember, to: KnownMember): number {
-    const steps = this.#placeOf(to) - this.#placeOf(from) +
+    const steps = this.#indexOf(to) - this.#indexOf(from) +
       Number(!this.has(from));
-    return order(from, to) < 0 ? steps : steps + this.#members.length;
+    return compareOnRing(from, to) < 0 ? steps : steps + this.#members.length;
   }
 
   /** The member at a place, counted around the ring. */
-  #at(place: number): KnownMember | undefined {
+  #at(index: number): KnownMember | undefined {
     const { length } = this.#members;
-    return this.#members[((place % length) + length) % length];
+    return this.#members[((index % length) + length) % length];
   }
 
   /** Where the member stands, or would stand. */
-  #placeOf(member: KnownMember): number {
+  #indexOf(member: KnownMember): number {
     if (this.#unsorted > 0) this.#sort();
     return this.#search(member);
   }
 
   #sort(): void {
     const members = this.#members;
-    if (this.#unsorted > INSERTED_MAX) members.sort(order);
+    if (this.#unsorted > INSERTED_MAX) members.sort(compareOnRing);
     else {
       for (const member of members.splice(-this.#unsorted)) {
         members.splice(this.#search(member), 0, member);
@@ -284,15 +291,16 @@ class Circle {
     let high = members.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (order(members[middle] as KnownMember, member) < 0) low = middle + 1;
-      else high = middle;
+      if (compareOnRing(members[middle] as KnownMember, member) < 0) {
+        low = middle + 1;
+      } else high = middle;
     }
     return low;
   }
 }
 
-function order(a: KnownMember, b: KnownMember): number {
-  return a.node.ringKey - b.node.ringKey || (a.name < b.name ? -1 : 1);
+function compareOnRing(a: KnownMember, b: KnownMember): number {
+  return a.node.nameHash - b.node.nameHash || (a.name < b.name ? -1 : 1);
 }
 
 /** Whether one is met on the way forwards from a member to another, both included. */
@@ -301,7 +309,9 @@ function isWithin(
   member: KnownMember,
   to: KnownMember,
 ): boolean {
-  const isBefore = order(member, from) < 0;
-  const isAfter = order(to, member) < 0;
-  return order(from, to) < 0 ? !isBefore && !isAfter : !isBefore || !isAfter;
+  const isBefore = compareOnRing(member, from) < 0;
+  const isAfter = compareOnRing(to, member) < 0;
+  return compareOnRing(from, to) < 0
+    ? !isBefore && !isAfter
+    : !isBefore || !isAfter;
 }

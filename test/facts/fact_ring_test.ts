@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FactKind } from "../../lib/facts/kinds.ts";
-import { FactRing } from "../../lib/facts/ring.ts";
+import { FactRing } from "../../lib/facts/fact_ring.ts";
 
 const whos = (ring: FactRing) => [...ring.newestFirst()].map(({ who }) => who);
 

@@ -3,7 +3,10 @@
 import assert from "node:assert/strict";
 import { PROFILES, type SwimConfig } from "../../lib/swim/config.ts";
 import { SWIM_LIMITS } from "../../lib/swim/limits.ts";
-import { REST_MS_MAX, THEIRS_MAX } from "../../lib/swim/lines.ts";
+import {
+  BACKOFF_MS_MAX,
+  INBOUND_WATCHES_MAX,
+} from "../../lib/swim/watch_connections.ts";
 import { Keyring } from "../../lib/wire/keyring.ts";
 import type { Ping } from "../../lib/wire/messages.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
@@ -125,7 +128,7 @@ Deno.test("a firewall that ends idle connections causes fewer and fewer dials, a
     return arena.dials.length - before;
   };
   dialsInAnHour();
-  assert.ok(dialsInAnHour() <= 2 * nodes.length * HOUR_MS / REST_MS_MAX);
+  assert.ok(dialsInAnHour() <= 2 * nodes.length * HOUR_MS / BACKOFF_MS_MAX);
   const suspicions = nodes.map(({ engine }) => engine.metrics.msgSuspect.value);
   assert.deepEqual(new Set(suspicions), new Set([0]));
 });
@@ -186,7 +189,7 @@ Deno.test("strangers that forge lines take up few streams, and cause few pings",
   const held = Array.from({ length: 200 }, (_, id) => id)
     .filter((id) => engine.isLine(id));
   // Two are our own.
-  assert.equal(held.length, THEIRS_MAX + 2);
+  assert.equal(held.length, INBOUND_WATCHES_MAX + 2);
   for (const end of ends) end();
 
   arena.advance(60_000);

@@ -57,8 +57,8 @@ export class FactRing {
     const columns = this.#columns ??= makeColumns(capacity);
     const { kinds, firsts, lasts, counts, values, whos, others } = columns;
     const oldest = Math.max(0, this.#added - Math.min(REPEAT_SEARCH, capacity));
-    for (let place = this.#added - 1; place >= oldest; place--) {
-      const i = place % capacity;
+    for (let position = this.#added - 1; position >= oldest; position--) {
+      const i = position % capacity;
       if (
         kinds[i] !== kind || whos[i] !== who || others[i] !== other ||
         nowMs - (firsts[i] as number) > REPEAT_MS
@@ -74,8 +74,8 @@ export class FactRing {
     lasts[i] = nowMs;
     counts[i] = 1;
     values[i] = value;
-    whos[i] = kept(who);
-    others[i] = kept(other);
+    whos[i] = boundedName(who);
+    others[i] = boundedName(other);
   }
 
   /** Like `add`, for what a stranger can cause at any rate. */
@@ -92,8 +92,8 @@ export class FactRing {
     const columns = this.#columns;
     if (columns === undefined) return;
     const oldest = this.#added - this.size;
-    for (let place = this.#added - 1; place >= oldest; place--) {
-      const i = place % this.capacity;
+    for (let position = this.#added - 1; position >= oldest; position--) {
+      const i = position % this.capacity;
       yield {
         kind: columns.kinds[i] as FactKind,
         firstMs: columns.firsts[i] as number,
@@ -119,6 +119,6 @@ function makeColumns(capacity: number) {
   };
 }
 
-function kept(name: string): string {
+function boundedName(name: string): string {
   return name.length <= NAME_LENGTH_MAX ? name : "";
 }

@@ -28,28 +28,28 @@ import { EMPTY_BYTES } from "../kit/bytes.ts";
 import type { Timer } from "../kit/deadlines.ts";
 import type { IndirectPing, Ping } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
-import type { CrashEvidence, Watch } from "./crash_evidence.ts";
+import type { CrashEvidence, WatchStatus } from "./crash_evidence.ts";
 import type { KnownMember } from "./member.ts";
 import type { DialHistory } from "./silence_evidence.ts";
 import type { Stream } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
 /** Lines that each member opens. */
-const OURS = 2;
+const OUTBOUND_WATCHES = 2;
 /** Most lines that others hold to us: two, and more while members disagree about the ring. */
-export const THEIRS_MAX = 16;
+export const INBOUND_WATCHES_MAX = 16;
 /** Time between a change of the ring and a look at our lines, ms. More changes may follow. */
-const CALM_MS = 1_000;
+const RECONCILE_DELAY_MS = 1_000;
 /**
  * Time from a goodbye on a line to the inquiry, as a share of the probe interval. It is about
  * as long as the member would wait for its next probe.
  */
-const RELEASE_SHARE = 0.75;
+const GOODBYE_WAIT_SHARE = 0.75;
 /** The first rest, ms. Each is twice as long as the last one, up to the longest. */
-const REST_MS = 10_000;
-export const REST_MS_MAX = 600_000;
+const BACKOFF_MS = 10_000;
+export const BACKOFF_MS_MAX = 600_000;
 
-interface Line {
+interface Watch {
   /** Of the member at the other end. */
   readonly address: string;
   /** `undefined` unless both sides hold the line. */
@@ -57,29 +57,29 @@ interface Line {
 }
 
 /** A line that we open, for as long as the member is our neighbour. */
-interface OurLine extends Line {
+interface OutboundWatch extends Watch {
   readonly name: string;
   /** Of the member when we last dialed it. */
   incarnation: number;
   /** Whether our last dial did not get through. */
   isUndialable: boolean;
-  restMs: number;
+  backoffMs: number;
   /** Ends the rest. It is closed when we no longer want the line. */
   readonly timer: Timer;
 }
 
-export class Lines implements Watch, DialHistory {
+export class WatchConnections implements WatchStatus, DialHistory {
   readonly #core: SwimCore;
   readonly #streams: Streams;
   readonly #evidence: CrashEvidence;
   /** By the names of the members, as are those that others have opened. */
-  readonly #ours = new Map<string, OurLine>();
-  readonly #theirs = new Map<string, Line>();
+  readonly #outbound = new Map<string, OutboundWatch>();
+  readonly #inbound = new Map<string, Watch>();
   /** Members that have just given up a line, and that we look at in a moment. */
-  readonly #released = new Set<string>();
-  /** The ring that our lines follow, or will soon; see `Ring.changes`. */
-  #ring = 0;
-  #isFollowing = false;
+  readonly #saidGoodbye = new Set<string>();
+  /** The ring that our lines follow, or will soon; see `HashRing.changes`. */
+  #ringChanges = 0;
+  #isReconcileScheduled = false;
 
   constructor(core: SwimCore, streams: Streams, evidence: CrashEvidence) {
     this.#core = core;
@@ -90,31 +90,31 @@ export class Lines implements Watch, DialHistory {
   /** Looks at our lines soon, if the ring has changed or a line may be stale. */
   wake(): void {
     const { deadlines, members, nowMs } = this.#core;
-    const ring = this.#evidence.isOn ? members.ring.changes : 0;
-    if (ring === this.#ring && !this.#hasStale()) return;
-    this.#ring = ring;
-    if (this.#isFollowing) return;
-    this.#isFollowing = true;
-    deadlines.add(nowMs + CALM_MS, () => this.#follow());
+    const ringChanges = this.#evidence.isOn ? members.hashRing.changes : 0;
+    if (ringChanges === this.#ringChanges && !this.#hasStale()) return;
+    this.#ringChanges = ringChanges;
+    if (this.#isReconcileScheduled) return;
+    this.#isReconcileScheduled = true;
+    deadlines.add(nowMs + RECONCILE_DELAY_MS, () => this.#reconcile());
   }
 
   isOpenTo({ name, address }: KnownMember): boolean {
-    return [this.#ours.get(name), this.#theirs.get(name)].some((line) =>
-      line?.stream !== undefined && line.address === address
+    return [this.#outbound.get(name), this.#inbound.get(name)].some((watch) =>
+      watch?.stream !== undefined && watch.address === address
     );
   }
 
   watchersOf(member: KnownMember): KnownMember[] {
-    const after = this.#core.members.ring.following(member, OURS);
+    const after = this.#core.hashRing.nextEchoing(member, OUTBOUND_WATCHES);
     return [...new Set([...after, ...this.dialersOf(member)])];
   }
 
   dialersOf(member: KnownMember): KnownMember[] {
-    return this.#core.members.ring.following(member, OURS, -1);
+    return this.#core.hashRing.nextEchoing(member, OUTBOUND_WATCHES, -1);
   }
 
   isUndialable({ name }: KnownMember): boolean {
-    return this.#ours.get(name)?.isUndialable ?? false;
+    return this.#outbound.get(name)?.isUndialable ?? false;
   }
 
   /** A witness asks whether we hold a line to a member. We answer only if we do. */
@@ -131,141 +131,144 @@ export class Lines implements Watch, DialHistory {
   /** A member wants to hold a line. @returns whether we hold it, too */
   accept(stream: Stream, { sourceNode: name }: Ping): boolean {
     const member = this.#core.members.get(name);
-    const theirs = this.#theirs;
-    const former = theirs.get(name)?.stream;
-    const hasRoom = former !== undefined || theirs.size < THEIRS_MAX;
-    if (!this.#evidence.isOn || !member?.isLive || !hasRoom) return false;
-    if (former !== undefined) this.#streams.release(former);
+    const inbound = this.#inbound;
+    const former = inbound.get(name)?.stream;
+    const hasCapacity = former !== undefined ||
+      inbound.size < INBOUND_WATCHES_MAX;
+    if (!this.#evidence.isOn || !member?.isLive || !hasCapacity) return false;
+    if (former !== undefined) this.#streams.endWithGoodbye(former);
     const { address } = member;
-    theirs.set(name, { address, stream });
-    this.#streams.hold(stream, (isReleased) => {
-      theirs.delete(name);
-      this.#ended(name, isReleased);
+    inbound.set(name, { address, stream });
+    this.#streams.keepOpen(stream, (hasSaidGoodbye) => {
+      inbound.delete(name);
+      this.#ended(name, hasSaidGoodbye);
     });
     return true;
   }
 
   close(): void {
-    this.#giveUpBut(this.#ours, () => false);
-    this.#giveUpBut(this.#theirs, () => false);
+    this.#closeUnwanted(this.#outbound, () => false);
+    this.#closeUnwanted(this.#inbound, () => false);
   }
 
   /** The other side, or something on the way, has ended a line. */
-  #ended(name: string, isReleased: boolean): void {
+  #ended(name: string, hasSaidGoodbye: boolean): void {
     const { config, deadlines, members, metrics, nowMs } = this.#core;
-    if (!isReleased) {
+    if (!hasSaidGoodbye) {
       metrics.linesClosed.add();
-      return this.#evidence.lineClosed(name);
+      return this.#evidence.watchClosed(name);
     }
-    if (this.#released.has(name)) return;
-    this.#released.add(name);
+    if (this.#saidGoodbye.has(name)) return;
+    this.#saidGoodbye.add(name);
     // The wait lets the news of a leave or of a new neighbour arrive, or a restart finish.
-    const waitMs = RELEASE_SHARE * config.profile.probeIntervalMs;
+    const waitMs = GOODBYE_WAIT_SHARE * config.profile.probeIntervalMs;
     deadlines.add(nowMs + waitMs, () => {
-      this.#released.delete(name);
+      this.#saidGoodbye.delete(name);
       const member = members.get(name);
       const { self } = this.#core;
       if (member === undefined || self === undefined) return;
       if (this.watchersOf(member).includes(self)) {
-        this.#evidence.lineClosed(name);
+        this.#evidence.watchClosed(name);
       }
     });
   }
 
   /** Whether a line of ours may lead to an earlier life of the member. */
-  #isStale({ name, stream, incarnation }: OurLine): boolean {
+  #isStale({ name, stream, incarnation }: OutboundWatch): boolean {
     return stream !== undefined &&
       this.#core.members.get(name)?.incarnation !== incarnation;
   }
 
   #hasStale(): boolean {
-    for (const line of this.#ours.values()) {
-      if (this.#isStale(line)) return true;
+    for (const watch of this.#outbound.values()) {
+      if (this.#isStale(watch)) return true;
     }
     return false;
   }
 
-  #follow(): void {
-    this.#isFollowing = false;
+  #reconcile(): void {
+    this.#isReconcileScheduled = false;
     const { deadlines, members, self } = this.#core;
     if (!this.#evidence.isOn || !self?.isLive) return this.close();
-    const neighbours = members.ring.following(self, OURS);
-    this.#giveUpBut(
-      this.#ours,
-      (member, line) => neighbours.includes(member) && !this.#isStale(line),
+    const neighbours = members.hashRing.nextEchoing(self, OUTBOUND_WATCHES);
+    this.#closeUnwanted(
+      this.#outbound,
+      (member, watch) => neighbours.includes(member) && !this.#isStale(watch),
     );
     // The machine of a dead member may never close its lines.
-    this.#giveUpBut(this.#theirs, (member) => member.isLive);
+    this.#closeUnwanted(this.#inbound, (member) => member.isLive);
     for (const { name, address, incarnation } of neighbours) {
-      if (this.#ours.has(name)) continue;
-      const line: OurLine = {
+      if (this.#outbound.has(name)) continue;
+      const watch: OutboundWatch = {
         name,
         address,
         stream: undefined,
         incarnation,
         isUndialable: false,
-        restMs: REST_MS,
-        timer: deadlines.add(Infinity, () => this.#dial(line)),
+        backoffMs: BACKOFF_MS,
+        timer: deadlines.add(Infinity, () => this.#dial(watch)),
       };
-      this.#ours.set(name, line);
-      this.#dial(line);
+      this.#outbound.set(name, watch);
+      this.#dial(watch);
     }
   }
 
   /** Gives up the lines to members that have moved, or that are not wanted. */
-  #giveUpBut<Kind extends Line & Partial<OurLine>>(
-    lines: Map<string, Kind>,
-    isWanted: (member: KnownMember, line: Kind) => boolean,
+  #closeUnwanted<Kind extends Watch & Partial<OutboundWatch>>(
+    watches: Map<string, Kind>,
+    isWanted: (member: KnownMember, watch: Kind) => boolean,
   ): void {
     const { members } = this.#core;
-    for (const [name, line] of lines) {
-      const { address, stream, timer } = line;
+    for (const [name, watch] of watches) {
+      const { address, stream, timer } = watch;
       const member = members.get(name);
-      if (member?.address === address && isWanted(member, line)) continue;
-      lines.delete(name);
+      if (member?.address === address && isWanted(member, watch)) continue;
+      watches.delete(name);
       timer?.close();
-      if (stream !== undefined) this.#streams.release(stream);
+      if (stream !== undefined) this.#streams.endWithGoodbye(stream);
     }
   }
 
-  #dial(line: OurLine): void {
+  #dial(watch: OutboundWatch): void {
     const { acks, config, members, nowMs } = this.#core;
-    line.incarnation = members.get(line.name)?.incarnation ?? 0;
-    const ping = this.#core.pingTo(line.name, acks.nextSeqNo());
+    watch.incarnation = members.get(watch.name)?.incarnation ?? 0;
+    const ping = this.#core.pingTo(watch.name, acks.nextSeqNo());
     this.#streams.open({
-      target: line,
+      target: watch,
       begin: (stream) => {
-        line.isUndialable = false;
+        watch.isUndialable = false;
         this.#streams.write(stream, { ...ping, hold: true });
       },
       answered: (stream, message) => {
-        const isHeld = message.kind === "ack" && message.held === true;
-        if (isHeld) return this.#hold(line, stream);
+        const isKeptOpen = message.kind === "ack" && message.held === true;
+        if (isKeptOpen) return this.#keepOpen(watch, stream);
         this.#streams.end(stream);
-        this.#rest(line);
+        this.#redialAfterBackoff(watch);
       },
       failed: ({ isDialed }) => {
-        line.isUndialable = !isDialed;
-        this.#rest(line);
+        watch.isUndialable = !isDialed;
+        this.#redialAfterBackoff(watch);
       },
     }, nowMs + config.profile.streamTimeoutMs);
   }
 
-  #hold(line: OurLine, stream: Stream): void {
-    if (line.timer.isClosed) return this.#streams.release(stream);
-    const heldMs = this.#core.nowMs;
-    line.stream = stream;
-    this.#streams.hold(stream, (isReleased) => {
-      line.stream = undefined;
-      this.#ended(line.name, isReleased);
-      if (this.#core.nowMs - heldMs > REST_MS_MAX) line.restMs = REST_MS;
-      this.#rest(line);
+  #keepOpen(watch: OutboundWatch, stream: Stream): void {
+    if (watch.timer.isClosed) return this.#streams.endWithGoodbye(stream);
+    const openedMs = this.#core.nowMs;
+    watch.stream = stream;
+    this.#streams.keepOpen(stream, (hasSaidGoodbye) => {
+      watch.stream = undefined;
+      this.#ended(watch.name, hasSaidGoodbye);
+      if (this.#core.nowMs - openedMs > BACKOFF_MS_MAX) {
+        watch.backoffMs = BACKOFF_MS;
+      }
+      this.#redialAfterBackoff(watch);
     });
   }
 
   /** Dials again after a while. The member may be too old for lines, or not know us yet. */
-  #rest(line: OurLine): void {
-    line.timer.set(this.#core.nowMs + line.restMs);
-    line.restMs = Math.min(2 * line.restMs, REST_MS_MAX);
+  #redialAfterBackoff(watch: OutboundWatch): void {
+    watch.timer.set(this.#core.nowMs + watch.backoffMs);
+    watch.backoffMs = Math.min(2 * watch.backoffMs, BACKOFF_MS_MAX);
   }
 }

@@ -1,4 +1,4 @@
-/** Lines between neighbours on real connections. `test/swim/lines_test.ts` has their rules. */
+/** Lines between neighbours on real connections. `test/swim/watch_connections_test.ts` has their rules. */
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
