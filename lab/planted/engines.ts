@@ -386,9 +386,9 @@ const SWIM: readonly Mistake[] = [
     effect: "an event reaches half of the members only after a round of gossip",
     file: "lib/swim/gossip.ts",
     right: `if (core.hasFresh("others")) {
-      // Where`,
+      // In a large`,
     wrong: `if (core.hasFresh("others") && core.members.size < 3) {
-      // Where`,
+      // In a large`,
     tests: ["test/swim/gossip_test.ts"],
   },
   {

@@ -78,9 +78,9 @@ export function distanceNs(a: Coordinate, b: Coordinate): number {
   return Math.max(-NS_MAX, Math.min(ns, NS_MAX));
 }
 
-/** The estimate without adjustments, seconds. Both need the same dimensions. */
+/** Returns the estimate without adjustments, seconds. Both coordinates need the same dimensions. */
 export function plainDistanceSeconds(a: Coordinate, b: Coordinate): number {
-  return gapBetween(a.vec, b.vec) + a.height + b.height;
+  return euclideanDistance(a.vec, b.vec) + a.height + b.height;
 }
 
 /** Converts nanoseconds to seconds, rounded like Go's `Duration.Seconds`. */
@@ -108,12 +108,12 @@ export function push(
   const { forceSeconds: force, heightMinSeconds, random } = options;
   const { error, adjustment, height } = coordinate;
   const vec = coordinate.vec.slice();
-  const gap = gapBetween(vec, other.vec);
+  const gap = euclideanDistance(vec, other.vec);
   const isApart = gap > ZERO_THRESHOLD_SECONDS;
-  const anyUnit = isApart ? undefined : randomDirection(vec.length, random);
+  const randomUnit = isApart ? undefined : randomDirection(vec.length, random);
   for (let i = 0; i < vec.length; i++) {
     const component = vec[i] as number;
-    const unit = anyUnit?.[i] ??
+    const unit = randomUnit?.[i] ??
       (component - (other.vec[i] as number)) * (1 / gap);
     vec[i] = component + unit * force;
   }
@@ -122,17 +122,17 @@ export function push(
   return { vec, error, adjustment, height: Math.max(raised, heightMinSeconds) };
 }
 
+/** Returns a random unit vector. */
 function randomDirection(dimensions: number, random: Random): number[] {
   const vec = Array.from({ length: dimensions }, () => random.fraction() - 0.5);
-  const length = gapBetween(vec, vec.map(() => 0));
+  const length = euclideanDistance(vec, vec.map(() => 0));
   const hasLength = length > ZERO_THRESHOLD_SECONDS;
   return vec.map((component, i) =>
     hasLength ? component * (1 / length) : Number(i === 0)
   );
 }
 
-/** The Euclidean distance. */
-function gapBetween(a: readonly number[], b: readonly number[]): number {
+function euclideanDistance(a: readonly number[], b: readonly number[]): number {
   assert(a.length === b.length, "vectors have the same dimensions");
   let sum = 0;
   for (let i = 0; i < a.length; i++) {

@@ -47,7 +47,7 @@ import {
  * `coordinate/config.go`.
  */
 export const VIVALDI_DEFAULTS = {
-  /** Of a position. More than 8 hardly help, and make every ack longer. */
+  /** Dimensions of a position. More than 8 hardly help, and make every ack longer. */
   dimensions: 8,
   /** Largest `error`, and its initial value. */
   errorMax: 1.5,
@@ -75,7 +75,7 @@ export type VivaldiConfig = Readonly<typeof VIVALDI_DEFAULTS>;
 
 /** Longest round trip time that is accepted, ns. */
 const RTT_NS_MAX = 10_000_000_000;
-/** Smallest divisor. */
+/** Lower bound for divisors, to avoid a division by zero. */
 const ZERO_THRESHOLD = 1e-6;
 
 /** The coordinate of one node and the measurements behind it. */
@@ -88,13 +88,21 @@ export class Vivaldi {
   /** Ring buffer of the latest mismatches, seconds; initially 0. */
   readonly #mismatches: number[];
   #nextMismatch = 0;
-  /** Our coordinate; the same object until it changes. */
-  coordinate: Coordinate;
-  /** How often we returned to the origin because a result was not finite. */
-  resets = 0;
+  #coordinate: Coordinate;
+  #resets = 0;
 
-  /** @param random chooses a direction if two nodes have the same position */
-  constructor(random: Random, config: Partial<VivaldiConfig> = {}) {
+  /**
+   * Creates the state of one node.
+   *
+   * @param random chooses a direction if two nodes have the same position
+   * @param initial the first coordinate; by default the origin
+   * @throws {RangeError} if the number of dimensions is not positive
+   */
+  constructor(
+    random: Random,
+    config: Partial<VivaldiConfig> = {},
+    initial?: Coordinate,
+  ) {
     this.#random = random;
     this.#config = { ...VIVALDI_DEFAULTS, ...config };
     const { dimensions, errorMax, heightMinSeconds } = this.#config;
@@ -105,10 +113,21 @@ export class Vivaldi {
       adjustment: 0,
       height: heightMinSeconds,
     };
-    this.coordinate = this.#origin;
+    this.#coordinate = initial ?? this.#origin;
     this.#mismatches = new Array<number>(this.#config.adjustmentWindow).fill(0);
   }
 
+  /** Our coordinate; the same object until it changes. */
+  get coordinate(): Coordinate {
+    return this.#coordinate;
+  }
+
+  /** How often we returned to the origin because a result was not finite. */
+  get resets(): number {
+    return this.#resets;
+  }
+
+  /** Drops the round trip times of a peer that is gone. */
   forget(peer: string): void {
     this.#latencies.delete(peer);
   }
@@ -127,23 +146,26 @@ export class Vivaldi {
     if (!isValid(remote)) throw new CoordinateError("coordinate is invalid");
     if (!(rttNs >= 0 && rttNs <= RTT_NS_MAX)) {
       throw new CoordinateError(
-        "round trip time not in valid range, duration " +
-          `${durationText(rttNs)} is not a positive value less than 10s `,
+        `round trip time not in valid range, duration ${
+          durationText(rttNs)
+        } is not a positive value less than 10s `,
       );
     }
     const rttSeconds = this.#filterLatency(peer, secondsOf(rttNs));
     let next = this.#applySpring(remote, rttSeconds);
     next = this.#applyAdjustment(next, remote, rttSeconds);
     next = this.#applyGravity(next);
-    if (isValid(next)) this.coordinate = next;
+    if (isValid(next)) this.#coordinate = next;
     else {
-      this.coordinate = this.#origin;
-      this.resets++;
+      this.#coordinate = this.#origin;
+      this.#resets++;
     }
-    return this.coordinate;
+    return this.#coordinate;
   }
 
-  /** Remembers a time and returns the median; of two times, the longer one. */
+  /**
+   * Records a round trip time and returns the peer's median. With two samples, that is the longer.
+   */
   #filterLatency(peer: string, rttSeconds: number): number {
     let samples = this.#latencies.get(peer);
     if (samples === undefined) this.#latencies.set(peer, samples = []);
@@ -155,7 +177,7 @@ export class Vivaldi {
 
   #applySpring(remote: Coordinate, rttSeconds: number): Coordinate {
     const { errorMax, errorGain, moveGain } = this.#config;
-    const ours = this.coordinate;
+    const ours = this.#coordinate;
     const distance = secondsOf(distanceNs(ours, remote));
     const rtt = Math.max(rttSeconds, ZERO_THRESHOLD);
     const relativeError = Math.abs(distance - rtt) / rtt;

@@ -1,26 +1,28 @@
 /**
- * What this node saw lately of itself and of other members, for `serf why`.
+ * A ring buffer of this node's recent observations about itself and other members, for `serf why`.
  *
- * The engine adds facts; nothing is sent. The newest `capacity` facts are kept. A fact
- * that repeats one of the last few is counted there, so a member that fails every ping,
- * or a stranger that floods us, fills only a few places.
+ * The engine adds facts; adding one sends nothing. The buffer keeps the newest `capacity` facts. A
+ * fact that repeats one of the last few only increases that fact's count, so a member that misses
+ * every ping, or a stranger that floods us, takes only a few slots.
  *
- * With 2,048 facts it takes about 90 kB, and nothing before the first fact.
+ * Each field has its own array. With 2,048 facts these take about 90 kB, and they are only
+ * allocated for the first fact.
  */
 
 import { Budget, type BudgetRate } from "../kit/budget.ts";
 import type { FactKind } from "./kinds.ts";
 
-/** One kind of event, seen once or several times in a row. */
+/** One observation, which may have been repeated several times within a few seconds. */
 export interface Fact {
   readonly kind: FactKind;
   /** When it was first and last seen, on the clock of the engine. */
   readonly firstMs: number;
   readonly lastMs: number;
   readonly count: number;
+  /** The member that the fact is about. `FactKind` explains `other` and `value` for each kind. */
   readonly who: string;
   readonly other: string;
-  /** The largest. */
+  /** The largest value among the repetitions. */
   readonly value: number;
 }
 
@@ -28,10 +30,12 @@ export interface Fact {
 const REPEAT_MS = 10_000;
 /** How many of the latest facts are searched for the one that is repeated. */
 const REPEAT_SEARCH = 16;
-/** Longer names are not kept. No member has one (`swim/config.ts`). */
+/** A longer name is stored as an empty string. No member has such a name (`swim/config.ts`). */
 const NAME_LENGTH_MAX = 512;
 
-/** Facts that anybody can cause with forged packets. */
+/**
+ * Limits the facts that anyone can cause with forged packets, so that they do not displace others.
+ */
 const FORGEABLE: BudgetRate = { perSecond: 1, burst: 32 };
 
 /** The latest facts of one node. */
@@ -52,6 +56,7 @@ export class FactRing {
     return Math.min(this.#added, this.capacity);
   }
 
+  /** Records a fact, or counts it as a repetition of a recent one with the same kind and names. */
   add(kind: FactKind, nowMs: number, who: string, other = "", value = 0): void {
     const { capacity } = this;
     const columns = this.#columns ??= makeColumns(capacity);
@@ -78,7 +83,7 @@ export class FactRing {
     others[i] = boundedName(other);
   }
 
-  /** Like `add`, for what a stranger can cause at any rate. */
+  /** Like `add`, but rate-limited, for facts that a stranger can cause. */
   addForgeable(
     kind: FactKind,
     nowMs: number,

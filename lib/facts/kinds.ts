@@ -1,30 +1,30 @@
 /**
- * The kinds of facts that a node notes about the members, and what their fields mean.
+ * The kinds of facts that a node records about members for `serf why`, and what their fields mean.
  *
- * A fact says what this node saw, never what it concludes; `lib/parts/why` concludes. What
- * happens all the time, such as an answered ping, is no fact.
+ * A fact is an observation, never a conclusion; `lib/parts/why` draws the conclusions. Routine
+ * events, such as an answered ping, are not recorded.
  */
 
 /**
  * `who` is the member that the fact is about, ourselves included. `other` and `value`
  * are given where a kind has them; otherwise they are empty and 0.
  *
- * The numbers are on the wire (`testimony.ts`). New kinds come last.
+ * The numbers are sent to other members (`testimony.ts`), so add new kinds only at the end.
  */
 export const FactKind = {
-  /** We have started. `value`: 1 if we remember an earlier life, else 0. */
+  /** This node has started. `value`: 1 if it has state from a previous run, else 0. */
   started: 0,
-  /** Our work was overdue: the process or the clock stood still for `value` ms. */
+  /** Our timers fired `value` ms late, because the process was paused or overloaded. */
   late: 1,
   /** A ping was not answered within `value` ms. */
   unanswered: 2,
   /** The answer came after `value` ms, much later than usual. */
   answeredLate: 3,
-  /** Only pings through other members were answered, after `value` ms. */
+  /** Only an indirect ping was answered, after `value` ms. */
   answeredAround: 4,
   /** Only a ping over a stream was answered. */
   answeredByStream: 5,
-  /** Neither we nor others got an answer. `value`: the members that said so. */
+  /** A probe got no ack at all. `value`: how many members sent a nack. */
   silent: 6,
   /** The machine of the member refused a connection. */
   refused: 7,
@@ -34,9 +34,9 @@ export const FactKind = {
   undialable: 9,
   /** A connection broke. */
   broken: 10,
-  /** The member was accused of being dead by `other`. `value`: its incarnation. */
+  /** `other` suspected the member. */
   accused: 11,
-  /** The member proved that it lives. About ourselves: `other` had accused us. */
+  /** The member refuted a suspicion. If the member is this node, `other` is the accuser. */
   refuted: 12,
   /** The member was called dead by `other`. */
   failed: 13,
@@ -52,11 +52,11 @@ export const FactKind = {
   keyDiffers: 18,
   /** `other` has changed our keys. `value`: 0 installed, 1 used, 2 removed one. */
   keysChanged: 19,
-  /** An operator here forced the member out. `value`: 1 if it was to be forgotten. */
+  /** An operator forced the member to leave through this node. `value`: 1 if it was pruned. */
   forced: 20,
   /**
-   * The member reached us while it did not answer us. `other`: the IP address from which it did,
-   * if it announces another one.
+   * The member pinged us while it did not answer our pings. `other`: the source IP address, if that
+   * is not the address that the member announces.
    */
   heard: 21,
   /** The same answer arrived twice. */
@@ -69,9 +69,9 @@ export const FactKind = {
   unreachable: 25,
 } as const;
 
-/** What happened, as people and programs see it. */
+/** The name of a kind of fact, as it appears in output. */
 export type FactName = keyof typeof FactKind;
-/** The same as a number. */
+/** The number of a kind of fact, as it is stored and sent. */
 export type FactKind = typeof FactKind[FactName];
 
 const NAMES = Object.keys(FactKind) as FactName[];

@@ -1,12 +1,13 @@
 /**
- * What one node says about a member, in answer to the internal query `_serf_why`.
+ * A testimony is what one node (the witness) has observed about a member. It is the answer to the
+ * internal query `_serf_why`.
  *
- * It consists of the facts about that member and of a summary of all others: who else
- * was lost, and how often answers failed in general. So the asker can tell a sick member
- * from a sick network. Times are ages, because clocks differ.
+ * It consists of the facts about that member, and a summary of the facts about all others: which
+ * other members were lost, and how often answers failed in general. So the asker can distinguish an
+ * unhealthy member from an unhealthy network. Times are sent as ages, because clocks differ.
  *
- * As JSON it has to fit into one answer of a query, 1,024 bytes by default. The oldest
- * facts are left out until it does; the tallies still count them.
+ * Encoded as JSON, it must fit into one query response, which is 1,024 bytes by default. The oldest
+ * facts are left out until it fits; the tallies are never shortened.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -34,42 +35,44 @@ export interface TimedFact {
 export interface Tally {
   readonly kind: FactKind;
   readonly count: number;
-  /** Of how many different members, the one in question excluded. */
+  /** How many different members these facts were about, not counting the member in question. */
   readonly members: number;
 }
 
 /** What a node saw of one member in the last minutes. */
 export interface Testimony {
   readonly state: SeenState;
-  /** Members that the witness knows, alive ones and all, itself included. */
+  /** How many live members the witness knows, and how many in all. Both include the witness. */
   readonly live: number;
   readonly known: number;
-  /** About the member in question, newest first. */
+  /** The facts about the member in question, newest first. */
   readonly facts: readonly TimedFact[];
-  /** About all other members. */
+  /** The counts of the facts about all other members. */
   readonly tallies: readonly Tally[];
-  /** Other members that the witness has lost or doubted, the latest first. */
+  /** Other members that failed or did not answer a probe of the witness, the latest first. */
   readonly lost: readonly string[];
-  /** About the asker, newest first; only from the member in question itself. */
+  /** The facts about the asker, newest first. Only the member in question itself sends them. */
   readonly back: readonly TimedFact[];
 }
 
-/** Older facts no longer explain the present. */
+/** Facts older than this are left out, ms, because they no longer explain the present. */
 export const WINDOW_MS = 10 * 60_000;
-/** Older ones say nothing about how the network is now. */
+/**
+ * Only facts younger than this are tallied, ms, so that tallies describe the network as it is now.
+ */
 const TALLIED_MS = 60_000;
-/** Facts in one testimony, and names in `lost`. */
+/** Most entries in `facts`, `lost` and `back` of one testimony. */
 const FACTS_MAX = 64;
 const LOST_MAX = 12;
 const BACK_MAX = 16;
-/** What remains of both after each attempt that was too long. */
+/** The share of `facts`, `lost` and `back` that is kept each time the encoding is too long. */
 const KEPT_SHARE = 0.8;
 
 /**
- * What the ring of a node says about a member.
+ * Builds this node's testimony about a member from its recorded facts.
  *
- * @param member with the addresses, `ip:port` or `ip`, that belong to no other
- * @param asker the name of the node that asks, if the member in question is ourselves
+ * @param member its name, and the addresses (`ip:port` or `ip`) that belong to no other member
+ * @param asker the name of the asking node if the member in question is this node, else empty
  */
 export function testify(
   recorded: FactRing | undefined,
@@ -152,6 +155,7 @@ function newest<T>(items: readonly T[]): readonly T[] {
   return items.slice(0, Math.floor(items.length * KEPT_SHARE));
 }
 
+/** Encodes a testimony as a JSON array, whose first element is the version of the format. */
 function encode(testimony: Testimony): Uint8Array {
   const { state, live, known, facts, tallies, lost, back } = testimony;
   return utf8Bytes(JSON.stringify([
@@ -173,9 +177,9 @@ function encodeFact(fact: TimedFact): (number | string)[] {
 }
 
 /**
- * Decodes the answer of another member, which may be anything.
+ * Decodes the answer of another member, which is not trusted.
  *
- * @returns `undefined` if it is no testimony. Facts of unknown kinds are left out.
+ * @returns `undefined` if it is not a valid testimony; facts of unknown kinds are left out
  */
 export function decodeTestimony(bytes: Uint8Array): Testimony | undefined {
   let value: unknown;
@@ -213,8 +217,7 @@ function decodeFact(fields: readonly unknown[]): TimedFact[] {
     isCount(count) && Number.isFinite(value) && typeof other === "string";
   if (!isValid) return [];
   const lastAgoMs = Math.max(0, firstAgoMs - lastedMs);
-  const times = { firstAgoMs, lastAgoMs };
-  return [{ kind, ...times, count, other, value: Number(value) }];
+  return [{ kind, firstAgoMs, lastAgoMs, count, other, value: Number(value) }];
 }
 
 function isArrayOfArrays(value: unknown): value is unknown[][] {

@@ -1,5 +1,5 @@
 /**
- * What we accept from others: descriptions of members, and states of peers.
+ * Validates what peers send us: the description of one member, and the full state in a push/pull.
  *
  * Source: memberlist `state.go` (aliveNode), `memberlist.go` (verifyProtocol).
  */
@@ -10,10 +10,10 @@ import { isUtf8 } from "../wire/text.ts";
 import { META_BYTES_MAX, NAME_LENGTH_MAX } from "./config.ts";
 import type { SwimCore } from "./core.ts";
 
-/** Protocol versions in an alive message. */
+/** Length of the version field: minimum, maximum and current, for SWIM and for the layer above. */
 const VSN_BYTES = 6;
 
-/** What is wrong with a descriptor, `undefined` when nothing is. */
+/** Returns why the description of a node is invalid, or `undefined` if it is valid. */
 export function problemOf(node: NodeDescriptor): string | undefined {
   const { vsn } = node;
   if (node.name.length > NAME_LENGTH_MAX) {
@@ -33,14 +33,13 @@ export function problemOf(node: NodeDescriptor): string | undefined {
   const min = vsn[0] as number;
   const max = vsn[1] as number;
   if (min === 0 || max === 0 || min > max) {
-    return `protocol version(s) are wrong: ${min} <= ${
-      vsn[2]
-    } <= ${max} should be >0`;
+    const current = vsn[2];
+    return `protocol version(s) are wrong: ${min} <= ${current} <= ${max} should be >0`;
   }
   return undefined;
 }
 
-/** Why we must not merge the state of a peer. */
+/** Returns why the state of a peer must not be merged, or `undefined` if it may be. */
 export function stateProblem(
   core: SwimCore,
   remote: PushPull,
@@ -85,7 +84,7 @@ function protocolProblem(
   return undefined;
 }
 
-/** The versions that all live members understand. */
+/** Returns the range of versions that all alive members understand. */
 function commonRange(
   groups: readonly (readonly NodeState[])[],
   offset: number,

@@ -1,8 +1,9 @@
 /**
- * Who waits for which ack.
+ * The table of ack handlers, by the sequence number of the ping.
  *
- * Each ping has a number, and its ack repeats it. The sender forgets the number when the answer
- * no longer matters. An ack does not remove it, because several pings may share a number.
+ * An ack repeats the sequence number of its ping. The sender of the ping calls `forget` when the
+ * answer no longer matters. An ack does not remove its handler, because several pings may share one
+ * number.
  *
  * Source: memberlist `state.go` (nextSeqNo, setAckHandler, invokeAckHandler).
  */
@@ -11,27 +12,30 @@ import { putNewest } from "../kit/newest.ts";
 import type { Ack } from "../wire/messages.ts";
 
 /**
- * Numbers awaited at a time. Enough for 1,024 relayed pings, 256 trials of two pings, 256
- * inquiries into crashes and 304 into silence, 512 unreachable members, our own probes, and 17 s of a leave that looks for a receipt.
+ * Most handlers at a time. This covers 1,024 relayed pings, 256 trials with two numbers each, 256
+ * inquiries into crashes and 304 into silence, 512 unreachable members, our own probes, and 17 s of
+ * a leave that waits for acks.
  */
 const AWAITED_MAX = 3_072;
 
 type AckListener = (ack: Ack) => void;
 
 export class Acks {
-  /** By number, oldest first. */
+  /** The handlers by sequence number, oldest first. */
   readonly #listeners = new Map<number, AckListener>();
   #lastSeqNo = 0;
 
-  /** A number for a ping whose ack does not matter. */
+  /** Returns a new sequence number without a handler, for a ping whose ack does not matter. */
   nextSeqNo(): number {
     this.#lastSeqNo = (this.#lastSeqNo + 1) >>> 0;
     return this.#lastSeqNo;
   }
 
   /**
-   * Waits for acks. If too many are awaited, the oldest number is forgotten, as if its member
-   * did not answer. @returns the number for the ping
+   * Registers a handler for a new sequence number. If the table is full, the oldest handler is
+   * dropped, which looks to its owner like a lost ack.
+   *
+   * @returns the sequence number to put into the ping
    */
   expect(onAck: AckListener): number {
     const seqNo = this.nextSeqNo();

@@ -1,15 +1,20 @@
 /**
- * Finds out at which addresses of our machine members reach us.
+ * Tests at which addresses of our machine other members can reach us. A node runs this test before
+ * it announces a new address.
  *
  *     our ping ──▶ its ack ──▶ an indirect ping for each address ──▶ the member pings us there
  *                                                                    and passes on our ack
  *
- * The first ping names the member, so a stranger that has taken its address is asked nothing.
- * Our messages state no source address. Their answers then go to where they came from, which
- * works while our announced address does not. An answer to a plain ping would prove less: it
- * also arrives through NAT, or at another address of the machine.
+ * The members that we ask are the helpers, and our addresses are the candidates. The first ping
+ * contains the helper's name, so an unrelated node that now has its address ignores the ping, and
+ * gets no further requests.
  *
- * HashiCorp's agents take part as they do for any indirect ping. No member changes its records.
+ * Our messages contain no source address. Helpers then answer to the sender of the packet, which
+ * works even while our announced address does not. A plain ping would not be enough of a test,
+ * because its ack also arrives through NAT, or at another address of the machine.
+ *
+ * HashiCorp's agents can be helpers, because they see an ordinary indirect ping. The test changes
+ * no member's table.
  */
 
 import { EMPTY_BYTES } from "../kit/bytes.ts";
@@ -17,18 +22,20 @@ import type { Timer } from "../kit/deadlines.ts";
 import type { SwimCore } from "./core.ts";
 import type { NamedAddress } from "./replies.ts";
 
-/** How often each message is sent, once in each probe timeout. */
+/** How often each message is sent. The tries are one probe timeout apart. */
 const TRIES = 3;
 const NO_SOURCE = { sourceAddr: EMPTY_BYTES, sourcePort: 0, sourceNode: "" };
 
 /** @param isReached for each address, whether a member has reached us there */
 export type AddressTrialListener = (isReached: readonly boolean[]) => void;
 
+/** A member that we ask to ping us. */
 interface Helper extends NamedAddress {
   readonly seqNo: number;
   hasAnswered: boolean;
 }
 
+/** An address of our machine that is being tested. */
 interface Candidate {
   readonly addr: Uint8Array;
   readonly seqNo: number;
@@ -44,9 +51,10 @@ export class AddressTrial {
   #tries = 0;
 
   /**
-   * Starts the trial. It ends when the first address is reached, or after three probe timeouts.
+   * Starts the trial. It ends when a helper reaches the preferred address, or after three probe
+   * timeouts.
    *
-   * @param addrs 4 or 16 bytes each, the best one first
+   * @param addrs the candidates, 4 or 16 bytes each, with the preferred address first
    */
   constructor(
     core: SwimCore,
@@ -71,7 +79,10 @@ export class AddressTrial {
   }
 
   #try(): void {
-    if (this.#tries++ === TRIES) return this.#end();
+    if (this.#tries++ === TRIES) {
+      this.#end();
+      return;
+    }
     const core = this.#core;
     for (const helper of this.#helpers) {
       const { name: node, address, seqNo } = helper;

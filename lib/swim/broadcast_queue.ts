@@ -1,23 +1,24 @@
 /**
- * Messages waiting to be gossiped, each a limited number of times.
+ * The queue of messages to gossip. Each message is sent a limited number of times.
  *
- * A packet takes the least-sent messages; among equals the longest (they are the hardest to
- * fit), then the newest. Of those never sent, our own go first. A named broadcast replaces the
- * one queued under the same name.
+ * A packet takes the least-sent messages first. Among equals it takes the longest, which is the
+ * hardest to fit, and then the newest. A message is *fresh* until its first transmission, and our
+ * own fresh messages go before those that we forward. A named broadcast replaces the queued
+ * broadcast of the same name.
  *
- * Messages with a Lamport time leave in the order of these times, the newest first. HashiCorp's
- * agents handle a packet from its end, so they get them as they were sent.
+ * Within a packet, messages with a Lamport time are sorted newest first. HashiCorp's agents handle
+ * a packet from its end, so they get the messages in the original order.
  *
- * Beyond `depthMax`, the most-sent, shortest, oldest broadcast is dropped. A broadcast may also
- * expire, because it would otherwise wait for as long as there is no member to send it to. A
- * broadcast that was sent often enough, replaced, dropped or has expired is *finished*; whoever
- * queued it with a token learns so from `drainFinished`.
+ * When the queue exceeds `depthMax`, the most-sent, shortest, oldest broadcast is dropped. A
+ * broadcast may also expire, because it would otherwise wait for as long as there is no member to
+ * send it to. A broadcast is *finished* when it was sent often enough, replaced or dropped, or has
+ * expired. `drainFinished` then returns the token with which it was queued.
  *
- * A copy that comes back from another member counts as a transmission, because the message is
- * on its way without us. `implicit_acks.ts` may end it early. Source: counter-based rumor spreading
- * (Demers et al. 1987, section 1.4).
+ * A copy that comes back from another member counts as a transmission, because it shows that the
+ * message spreads without us. Copies from both neighbours can finish a message early, see
+ * `implicit_acks.ts`. Source: counter-based rumor spreading (Demers et al. 1987, section 1.4).
  *
- * Source of the rest: memberlist `queue.go` (TransmitLimitedQueue).
+ * Source of everything else: memberlist `queue.go` (TransmitLimitedQueue).
  */
 
 import { SortedList } from "../kit/sorted_list.ts";
@@ -44,24 +45,26 @@ export function retransmitLimit(
   return Math.ceil(Math.log10(members + 1)) * retransmitMult;
 }
 
-/** Whose message it is: one that starts with us, or one that we pass on. */
+/** Whether this node created a message ("own") or forwards it ("others"). */
 export type Origin = "own" | "others";
 
-/** A packet to be filled with broadcasts. */
+/** Describes the packet that `take` fills with broadcasts. */
 export interface TakeOptions {
-  /** Which broadcasts: any, those sent before, or those of one origin that were never sent. */
+  /**
+   * Which broadcasts qualify: all, those that were sent before, or the fresh ones of one origin.
+   */
   readonly which: "any" | "sent" | Origin;
-  /** How much the messages may take, with what each costs in a packet, bytes. */
+  /** Free space in the packet, bytes. Each message also needs its entry in the compound header. */
   readonly roomBytes: number;
   /** How many members get the packet; each counts as a transmission. */
   readonly copies: number;
   /** Cluster size including ourselves, for the transmission limit. */
   readonly members: number;
-  /** Whether it goes to the members in our care that do not echo, see `hash_ring.ts`. */
+  /** Whether the packet also goes to our legacy peers, see `hash_ring.ts`. */
   readonly reachesLegacyPeers?: boolean;
 }
 
-/** Room that messages take in a packet, bytes. */
+/** Returns the space that messages take in a compound packet, bytes. */
 export function sizeInPacket(messages: readonly Uint8Array[]): number {
   return messages.reduce(
     (sum, { length }) => sum + length + COMPOUND_PART_BYTES,
@@ -70,21 +73,21 @@ export function sizeInPacket(messages: readonly Uint8Array[]): number {
 }
 
 interface Entry<Token> {
-  /** Its name, or else its bytes. */
+  /** The name of a named broadcast, or else its array, which is compared by identity. */
   readonly key: string | Uint8Array;
   readonly bytes: Uint8Array;
-  /** Of `bytes`; kept here because the order is by it. */
+  /** The length of `bytes`, cached for sorting. */
   readonly length: number;
   readonly token: Token | undefined;
-  /** Rises with every broadcast queued; never reset, so no two are alike. */
+  /** A counter that rises with each queued broadcast. It breaks ties in the sort order. */
   readonly order: number;
   readonly ltime: bigint;
   readonly expiresMs: number;
-  /** How often it was sent; before the first time, see `TRANSMIT_RANGES`. */
+  /** How often the message was sent. Our own fresh messages have -1, so that they go first. */
   transmits: number;
 }
 
-/** The first and the last tier of each selection. Those never sent are in the first two. */
+/** The values of `Entry.transmits` that each value of `TakeOptions.which` selects. */
 const TRANSMIT_RANGES = {
   own: { first: -1, last: -1 },
   others: { first: 0, last: 0 },
@@ -92,10 +95,13 @@ const TRANSMIT_RANGES = {
   any: { first: -1, last: Infinity },
 } as const;
 
-/** What waits in some queues together. A node asks after each input, and has seven queues. */
+/**
+ * Counts the waiting messages of several queues together. A node has seven queues and checks for
+ * work after each input, so it reads these totals instead. Only `BroadcastQueue` writes them.
+ */
 export class Backlog {
   size = 0;
-  /** Those that were never sent, by origin. */
+  /** The numbers of fresh messages, by origin. */
   own = 0;
   others = 0;
 }
@@ -110,18 +116,18 @@ export interface BroadcastQueueOptions {
   readonly messageBytesMax?: number;
   /** Broadcasts under this name are our own. */
   readonly ownName?: string;
-  /** Knows which messages need not be sent any more. */
+  /** Finishes a message early when both neighbours have shown that they have it. */
   readonly implicitAcks?: ImplicitAcks;
-  /** Counts what waits here. */
+  /** The totals to which this queue adds its messages. */
   readonly backlog?: Backlog;
 }
 
-/** Negative if the Lamport time of `a` is higher. */
+/** Sorts entries by Lamport time, the highest first. */
 function compareTimes(a: Entry<unknown>, b: Entry<unknown>): number {
   return a.ltime === b.ltime ? 0 : a.ltime > b.ltime ? -1 : 1;
 }
 
-/** Whether `b` is the better one to send than `a`. */
+/** Whether `a` is sent after `b`. */
 function hasLowerPriority(a: Entry<unknown>, b: Entry<unknown>): boolean {
   const worse = b.transmits - a.transmits || a.length - b.length ||
     compareTimes(b, a) ||
@@ -141,12 +147,12 @@ export interface QueueOptions<Token = () => void> {
 export class BroadcastQueue<Token = () => void> {
   readonly #options: BroadcastQueueOptions;
   readonly #backlog: Backlog;
-  /** The best entry comes last. */
+  /** Sorted by priority; the entry to send next comes last. */
   readonly #sorted = new SortedList<Entry<Token>>(hasLowerPriority);
   readonly #byKey = new Map<string | Uint8Array, Entry<Token>>();
   #size = 0;
   #nextOrder = 0;
-  /** Transmissions of each message, as of the last packet. */
+  /** The transmission limit, as computed for the latest packet. */
   #limit = 0;
   #finished: Token[] | undefined;
   /** No broadcast expires before this instant, ms. */
@@ -161,7 +167,7 @@ export class BroadcastQueue<Token = () => void> {
     return this.#size;
   }
 
-  /** Whether a message was never sent. */
+  /** Whether any message waits for its first transmission. */
   get hasFresh(): boolean {
     return this.#size > 0 && (this.#sorted.last as Entry<Token>).transmits <= 0;
   }
@@ -173,13 +179,21 @@ export class BroadcastQueue<Token = () => void> {
     this.#queue(name, bytes, origin, { token });
   }
 
-  /** Takes back a broadcast, if it still waits. @param key its name, or the very array queued */
+  /**
+   * Finishes a broadcast if it is still queued.
+   *
+   * @param key its name, or the same array object that was queued
+   */
   withdraw(key: string | Uint8Array): void {
     const entry = this.#byKey.get(key);
     if (entry !== undefined) this.#finish(this.#remove(entry));
   }
 
-  /** Queues a message that stands for itself, unless this very array waits. @param bytes kept */
+  /**
+   * Queues an unnamed message. Does nothing if the same array object is already queued.
+   *
+   * @param bytes the message; the queue keeps this array, so it must not change
+   */
   queue(
     bytes: Uint8Array,
     origin: Origin,
@@ -190,10 +204,14 @@ export class BroadcastQueue<Token = () => void> {
     this.#queue(bytes, bytes, origin, options);
   }
 
-  /** A copy of a message came from another member. @param bytes the very array that was queued */
+  /**
+   * Counts a copy that came from another member as one transmission.
+   *
+   * @param bytes the same array object that was queued
+   */
   heard(bytes: Uint8Array): void {
     const entry = this.#byKey.get(bytes);
-    // One that was never sent is sent first: an echo may come from a single member.
+    // A fresh message must still be forwarded once, because our neighbours rely on it.
     if (entry === undefined || entry.transmits <= 0) return;
     this.#transmitted(this.#remove(entry), 1);
   }
@@ -208,7 +226,7 @@ export class BroadcastQueue<Token = () => void> {
     const taken: Entry<Token>[] = [];
     let freeBytes = roomBytes - COMPOUND_PART_BYTES;
     let transmits: number = TRANSMIT_RANGES[which].first;
-    // Finds the best entry of this tier that fits, or else the best one of a later tier.
+    // Matches entries with the current transmit count that fit, and all with a higher count.
     const mayFollow = (entry: Entry<Token>) =>
       entry.transmits > transmits ||
       (entry.transmits === transmits && entry.length <= freeBytes);
@@ -219,7 +237,7 @@ export class BroadcastQueue<Token = () => void> {
       freeBytes -= entry.length + COMPOUND_PART_BYTES;
       taken.push(this.#remove(entry));
     }
-    // Put back only now, so that no message is taken twice.
+    // The entries are queued again only now, so that the loop above takes no message twice.
     for (const entry of taken) {
       implicitAcks?.sent(entry.bytes, reachesLegacyPeers);
       this.#transmitted(entry, copies);
@@ -227,7 +245,7 @@ export class BroadcastQueue<Token = () => void> {
     return taken.sort(compareTimes).map(({ bytes }) => bytes);
   }
 
-  /** Drops the broadcasts that have expired. Costs one comparison while none can have. */
+  /** Drops the broadcasts that have expired. This is cheap until the earliest expiry is due. */
   expire(nowMs: number): void {
     if (nowMs < this.#nextExpiryMs) return;
     this.#nextExpiryMs = Infinity;
@@ -244,7 +262,7 @@ export class BroadcastQueue<Token = () => void> {
     }
   }
 
-  /** Tokens of the broadcasts finished since the last call. */
+  /** Returns the tokens of the broadcasts that have finished since the last call. */
   drainFinished(): readonly Token[] {
     const finished = this.#finished ?? [];
     this.#finished = undefined;
@@ -271,14 +289,17 @@ export class BroadcastQueue<Token = () => void> {
       expiresMs,
       transmits,
     };
-    if (length > messageBytesMax) return this.#finish(entry);
+    if (length > messageBytesMax) {
+      this.#finish(entry);
+      return;
+    }
     this.#nextExpiryMs = Math.min(this.#nextExpiryMs, expiresMs);
     this.#byKey.set(key, entry);
     this.#insert(entry);
     this.prune(depthMax);
   }
 
-  /** Counts transmissions of an entry that was removed, and puts it back if any are left. */
+  /** Counts transmissions of a removed entry, and either queues it again or finishes it. */
   #transmitted(entry: Entry<Token>, copies: number): void {
     entry.transmits = Math.max(entry.transmits, 0) + copies;
     const isAcked = this.#options.implicitAcks?.isAcked(entry.bytes) ?? false;

@@ -1,4 +1,7 @@
-/** Tells what claims have changed: to metrics, facts and the log. */
+/**
+ * Records the effects of membership claims in metrics, in the facts for `serf why`, and in the log.
+ * `claims.ts` makes the decisions; nothing here changes the member table.
+ */
 
 import { FactKind } from "../facts/kinds.ts";
 import type { Alive, Dead, Suspect } from "../wire/messages.ts";
@@ -17,56 +20,71 @@ export class ClaimReport {
     this.#core = core;
   }
 
+  /** Reports an alive message that we refuse. */
   ignored(name: string, problem: string): void {
     const shown = name.slice(0, NAME_LENGTH_MAX).toWellFormed();
-    const text = `ignoring alive message for '${shown}': ${problem}`;
-    this.#core.refuse("WARN", text);
+    this.#core.refuse(
+      "WARN",
+      `ignoring alive message for '${shown}': ${problem}`,
+    );
   }
 
+  /** Reports a claim whose incarnation is implausibly far above the known one. */
   tooFarAhead(
     { name, incarnation }: { name: string; incarnation: number },
     known: number,
   ): void {
     this.#core.metrics.incarnationsRefused.add();
-    const text =
-      `ignoring incarnation ${incarnation} of '${name}', which is too far ahead (known: ${known})`;
-    this.#core.refuse("WARN", text);
+    this.#core.refuse(
+      "WARN",
+      `ignoring incarnation ${incarnation} of '${name}', which is too far ahead (known: ${known})`,
+    );
   }
 
-  /** Others say of us what is not true. */
+  /** Reports a false claim about this node, which we are about to refute. */
   contradicted({ address }: KnownMember, claim: Alive | Suspect | Dead): void {
     const { facts, metrics, nowMs } = this.#core;
     if (claim.kind === "alive") {
-      const text =
-        `Refuting an alive message for '${claim.node.name}' (${address})`;
-      this.#core.logLimited("WARN", text);
+      this.#core.logLimited(
+        "WARN",
+        `Refuting an alive message for '${claim.node.name}' (${address})`,
+      );
       metrics.msgAlive.add();
     } else {
-      const text = `Refuting a ${claim.kind} message (from: ${claim.from})`;
-      this.#core.logLimited("WARN", text);
+      this.#core.logLimited(
+        "WARN",
+        `Refuting a ${claim.kind} message (from: ${claim.from})`,
+      );
       facts?.add(FactKind.refuted, nowMs, claim.node, claim.from);
     }
   }
 
-  /** A dead member, or one that has left, has another address now. */
+  /** Reports that a dead or left member has come back at another address. */
   moved({ name, address }: KnownMember, toAddress: string): void {
-    const text =
-      `Updating address for left or failed node ${name} from ${address} to ${toAddress}`;
-    this.#core.log("INFO", text);
+    this.#core.log(
+      "INFO",
+      `Updating address for left or failed node ${name} from ${address} to ${toAddress}`,
+    );
     this.#core.facts?.add(FactKind.moved, this.#core.nowMs, name, toAddress);
   }
 
+  /** Reports that a node at another address claims the name of a member. */
   conflict({ name, address, state }: KnownMember, otherAddress: string): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.conflicts.add();
     facts?.addForgeable(FactKind.claimed, nowMs, name, otherAddress);
-    const old = `Old state: ${STATE_NUMBERS[state]}`;
-    const text =
-      `Conflicting address for ${name}. Mine: ${address} Theirs: ${otherAddress} ${old}`;
-    this.#core.refuse("ERR", text);
+    const stateNumber = STATE_NUMBERS[state];
+    this.#core.refuse(
+      "ERR",
+      `Conflicting address for ${name}. Mine: ${address} Theirs: ${otherAddress} Old state: ${stateNumber}`,
+    );
   }
 
-  /** @param member as it was before the claim */
+  /**
+   * Reports an accepted alive message.
+   *
+   * @param member the member in its state before the claim
+   */
   alive({ name, state, isLive }: KnownMember, incarnation: number): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.msgAlive.add();
@@ -78,22 +96,29 @@ export class ClaimReport {
     }
   }
 
-  /** @param isFirst whether this began the suspicion, rather than confirmed it */
+  /**
+   * Reports an accepted suspect message.
+   *
+   * @param isFirst whether it began the suspicion, rather than confirmed it
+   */
   accused({ node, from }: Suspect, isFirst: boolean): void {
     const { facts, metrics, nowMs } = this.#core;
     (isFirst ? metrics.msgSuspect : metrics.suspicionConfirmed).add();
     facts?.add(FactKind.accused, nowMs, node, from);
   }
 
+  /** Reports that a suspicion has timed out without a refutation. */
   expired(name: string, { expected, confirmations }: Suspicion): void {
     const { metrics } = this.#core;
     metrics.suspicionExpired.add();
     if (confirmations < expected) metrics.degradedTimeout.add();
-    const text =
-      `Marking ${name} as failed, suspect timeout reached (${confirmations} peer confirmations)`;
-    this.#core.log("INFO", text);
+    this.#core.log(
+      "INFO",
+      `Marking ${name} as failed, suspect timeout reached (${confirmations} peer confirmations)`,
+    );
   }
 
+  /** Reports an accepted dead message. If the member itself sent it, the member has left. */
   dead({ node, from }: Dead): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.msgDead.add();

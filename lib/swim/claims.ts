@@ -1,20 +1,24 @@
 /**
- * Applies claims about members: alive, suspect and dead. Refutes them when they are about
- * ourselves.
+ * Applies claims, which are the three messages that update membership: alive, suspect and dead.
+ * Refutes false claims about this node.
  *
  * `precedence` in `member.ts` decides whether a claim counts. This file then changes the member
- * table, passes the claim on, starts or ends a suspicion, and tells the layer above. Claims
- * come from packets, push/pulls, our own probes, expired suspicions and evidence of a crash.
+ * table, gossips the claim, starts or ends a suspicion, and notifies the layer above. Claims come
+ * from packets, push/pulls, our own probes, expired suspicions and evidence of a crash.
  *
  * Source: memberlist `state.go` (aliveNode, suspectNode, deadNode, refute).
  */
 
 import { equalBytes } from "../kit/bytes.ts";
 import { isPacked, SharedBuffer } from "../kit/small_bytes.ts";
+import { Memo } from "../wire/message_codec.ts";
 import {
   type Alive,
   type Dead,
+  decodeMessage,
   encodeMessage,
+  type Message,
+  MessageType,
   type NodeDescriptor,
   type Suspect,
 } from "../wire/messages.ts";
@@ -30,15 +34,14 @@ import {
   isOlder,
   type KnownMember,
   Member,
-  nextIncarnation,
   precedence,
 } from "./member.ts";
 import { Suspicion, suspicionTimeoutMs } from "./suspicion.ts";
 
 /**
- * How long we must have suspected a member before we believe others who call it dead, as a
- * share of the probe timeout. Slow members do so wrongly, and that news would overtake the
- * refutation.
+ * How long we must have suspected a member before we accept another member's dead message, as a
+ * share of the probe timeout. A slow member may declare a healthy one dead, and its message could
+ * otherwise arrive before the refutation.
  */
 const REFUTATION_SHARE = 0.5;
 /** From `farIncarnation` on, an incarnation may exceed the known one by this much. */
@@ -46,7 +49,29 @@ const FAR_WINDOW = 1_024;
 
 type Claim = Alive | Suspect | Dead;
 
-/** Encodings of the claims that we pass on, shared by the engines of a process as those are. */
+/** Caches decoded claims, because gossip repeats them. All engines of a process share the cache. */
+const decodedClaims = new Memo(decodeMessage, {
+  slots: 1_024,
+  // Enough for the longest meta and a normal name.
+  bytesMax: 768,
+});
+
+/**
+ * Decodes one message of a packet. Claims come from the cache if they were decoded recently.
+ *
+ * @throws {WireError} if the bytes are not a valid message
+ */
+export function decodePart(part: Uint8Array): Message {
+  const type = part[0];
+  const isClaim = type === MessageType.alive || type === MessageType.suspect ||
+    type === MessageType.dead;
+  return isClaim ? decodedClaims.get(part) : decodeMessage(part);
+}
+
+/**
+ * Caches the encoding of each claim that we gossip. The engines of one process share their decoded
+ * claims, so they share this cache too.
+ */
 const encodings = new WeakMap<Claim, Uint8Array>();
 const encoded = new SharedBuffer(8_192);
 
@@ -70,10 +95,14 @@ export class Claims {
 
   // --- Ourselves ------------------------------------------------------------
 
-  /** Announces our next incarnation. @param onSpread called once that was gossiped */
+  /**
+   * Gossips that we are alive, with our next incarnation and our current address and meta.
+   *
+   * @param onSpread called when the broadcast has finished
+   */
   announce(onSpread?: () => void): void {
     const core = this.#core;
-    core.incarnation = nextIncarnation(core.incarnation);
+    core.raiseIncarnation();
     const node = core.describeSelf();
     const claim: Alive = { kind: "alive", incarnation: core.incarnation, node };
     const self = core.self ?? new Member(node);
@@ -81,7 +110,7 @@ export class Claims {
     this.#becomeAlive(self, claim, node, onSpread);
   }
 
-  /** Announces that we leave. Set `core.isLeaving` first. */
+  /** Gossips that we leave. Call `SwimCore.beginLeave` first. */
   leave(onSpread: () => void): void {
     const core = this.#core;
     const { config: { name }, incarnation } = core;
@@ -89,12 +118,12 @@ export class Claims {
   }
 
   /**
-   * Announces a newer incarnation than the claim names. Having to refute is a sign that we are
-   * slow (Lifeguard).
+   * Refutes a claim about this node by announcing a higher incarnation. Having to refute suggests
+   * that we are slow, so it raises our health score (Lifeguard).
    *
-   * Only a forged accusation names the last incarnation out of nowhere. Members of the original
-   * that believe it call us dead until they have forgotten us. The others know ours, so we keep
-   * that.
+   * A claim with the highest possible incarnation is forged, unless ours is close to it, and we do
+   * not follow it. HashiCorp's agents that believed it keep us dead until they forget us, whatever
+   * we say. All other members still know our real incarnation.
    */
   #refute(claim: Claim): void {
     const core = this.#core;
@@ -102,7 +131,7 @@ export class Claims {
     this.#report.contradicted(core.self, claim);
     const claimed = claim.incarnation;
     if (claimed === INCARNATION_MAX && !isNearEnd(core.incarnation)) return;
-    core.incarnation = nextIncarnation(
+    core.raiseIncarnation(
       isNewer(claimed, core.incarnation) ? claimed : core.incarnation,
     );
     const self = core.members.writable(core.self);
@@ -119,8 +148,9 @@ export class Claims {
   }
 
   /**
-   * Refuses an incarnation that is too high to be true. The reply to a push/pull of ours is
-   * exempt: HashiCorp's members accept any incarnation and count on from it.
+   * Returns whether an incarnation is too high to be true, and logs it if so. Callers skip this
+   * check for the reply to our own push/pull, because HashiCorp's agents accept any incarnation and
+   * continue from it, and we must be able to catch up with them.
    */
   refusesIncarnation(name: string, incarnation: number): boolean {
     const core = this.#core;
@@ -135,9 +165,10 @@ export class Claims {
   }
 
   /**
-   * Somebody passes on an outdated accusation. We send the newer news directly in two cases: we
-   * have refuted it ourselves, or the suspect has crashed by our own evidence, and nobody else
-   * will confirm the suspicion now. Any other death may be false and must not be helped on.
+   * Corrects a peer that gossips an outdated accusation, by sending it the newer state directly. We
+   * do so in two cases: the accusation is about us and we have refuted it, or we have our own
+   * evidence that the suspect has crashed, so that no other member would confirm the peer's
+   * suspicion any more. Any other death may be false, so we do not help to spread it.
    */
   #answerStaleClaim(
     { kind }: Suspect | Dead,
@@ -157,7 +188,11 @@ export class Claims {
 
   // --- Alive ----------------------------------------------------------------
 
-  /** @param spread whether to gossip it on; not needed if the whole cluster knows */
+  /**
+   * Applies an alive message.
+   *
+   * @param spread whether to gossip a new member; not needed if the whole cluster knows it
+   */
   alive(claim: Alive, spread = true): void {
     const core = this.#core;
     const { node, incarnation } = claim;
@@ -170,12 +205,16 @@ export class Claims {
     // Most alive messages repeat what we know and end here.
     if (
       isAddressKnown && !isSelf && !isNewer(incarnation, member.incarnation)
-    ) return promptIfDeparted(core, member);
+    ) {
+      promptIfDeparted(core, member);
+      return;
+    }
     if (isSelf && isOlder(incarnation, core.incarnation)) return;
     const problem = problemOf(node) ?? core.host.refuseMember(node) ??
       core.host.refuseCluster([node]);
     if (problem !== undefined) {
-      return this.#report.ignored(node.name, problem);
+      this.#report.ignored(node.name, problem);
+      return;
     }
 
     if (member === undefined) {
@@ -198,7 +237,8 @@ export class Claims {
     const { membersMax } = core.config;
     if (core.members.size >= membersMax) {
       const problem = `the member table is full (${membersMax})`;
-      return this.#report.ignored(node.name, problem);
+      this.#report.ignored(node.name, problem);
+      return;
     }
     const record = new Member(core.describe(node));
     this.#report.alive(record, incarnation);
@@ -209,7 +249,10 @@ export class Claims {
     core.emit({ kind: "memberJoin", member });
   }
 
-  /** A known name at another address either takes over a free name or conflicts. */
+  /**
+   * Handles a known name at another address. This is a conflict, unless the member has left or has
+   * been dead for `deadNodeReclaimMs`.
+   */
   #aliveElsewhere(member: KnownMember, claim: Alive): void {
     const core = this.#core;
     const { deadNodeReclaimMs } = core.config;
@@ -226,6 +269,7 @@ export class Claims {
     }
   }
 
+  /** Refutes an alive message about this node unless it matches what we have announced. */
   #aliveAboutSelf(self: KnownMember, claim: Alive): void {
     const { node, incarnation } = claim;
     const isTrue = incarnation === this.#core.incarnation &&
@@ -262,7 +306,7 @@ export class Claims {
     onSpread?: () => void,
   ): void {
     const { node } = member;
-    // If the claim had no port, pass on the one that we filled in.
+    // If the claim had no port, gossip the default port that we filled in.
     const forwarded = node.port === claim.node.port
       ? claim
       : { ...claim, node };
@@ -273,7 +317,7 @@ export class Claims {
     );
   }
 
-  /** Reuses our descriptor if the claim says the same. */
+  /** Returns the member's stored descriptor if the claim matches it, to avoid a copy. */
   #describe(member: KnownMember, node: NodeDescriptor): Descriptor {
     const core = this.#core;
     return member.node.isSame(node, core.portOf(node.port))
@@ -287,9 +331,9 @@ export class Claims {
    * Suspects a member because of what we have seen ourselves. If that begins a suspicion, we
    * repeat it to the member once per probe timeout until the suspicion ends.
    *
-   * Gossip is not enough. If we are the one who is cut off, its transmissions are used up
-   * unheard, and the member never refutes. Confirmations of a later, short outage would then
-   * end the old suspicion at once.
+   * Gossip is not enough. If this node is cut off, it uses up its transmissions while no member
+   * hears them, so the suspect never refutes. Confirmations from a later, short outage would then
+   * make the old suspicion expire at once.
    */
   accuse(accused: Pick<KnownMember, "name" | "incarnation">): void {
     const core = this.#core;
@@ -307,13 +351,15 @@ export class Claims {
     });
   }
 
-  /** Nobody awaits the ack. The ping tells the member that we suspect it. */
+  /** Pings a suspect. `sendPing` adds the suspect message; the ack does not matter. */
   #askToRefute(member: KnownMember): void {
     const core = this.#core;
     core.sendPing(member, core.pingTo(member.name, core.acks.nextSeqNo()));
   }
 
   /**
+   * Applies a suspect message.
+   *
    * @param from source address of the packet, if the claim came in one
    * @returns whether this began the suspicion of another member
    */
@@ -368,7 +414,11 @@ export class Claims {
     this.#planStep(member.suspicion);
   }
 
-  /** @returns when we look at the suspicion again */
+  /**
+   * Sets the timer of a suspicion to its next step.
+   *
+   * @returns the instant of that step, ms
+   */
   #planStep(suspicion: Suspicion): number {
     const { config, nowMs } = this.#core;
     const { probeTimeoutMs } = config.profile;
@@ -386,9 +436,9 @@ export class Claims {
   }
 
   /**
-   * A suspicion is about to expire, or has expired. If too few others have accused the member,
-   * we may have missed its refutation, and ask it a few times. With all confirmations we do
-   * not: after a real failure, every member would ask.
+   * Runs when a suspicion is about to expire, or has expired. If too few members have confirmed it,
+   * we may only have missed the refutation, so we first ping the suspect a few times. A fully
+   * confirmed suspicion gets no pings, because after a real failure every member would send them.
    */
   #suspicionDue(member: Member): void {
     const core = this.#core;
@@ -396,7 +446,8 @@ export class Claims {
     const { suspicion } = member;
     if (suspicion === undefined || member.state !== "suspect") return;
     if (suspicion.deathMs <= nowMs) {
-      return this.#becomeDead(core.claim("dead", member));
+      this.#becomeDead(core.claim("dead", member));
+      return;
     }
     const isAsked = suspicion.takeLastChance(nowMs);
     const isOver = this.#planStep(suspicion) <= nowMs;
@@ -415,23 +466,33 @@ export class Claims {
 
   // --- Dead -----------------------------------------------------------------
 
-  /** @param from source address of the packet, if the claim came in one */
+  /**
+   * Applies a dead message.
+   *
+   * @param from source address of the packet, if the claim came in one
+   */
   dead(claim: Dead, from?: string): void {
     const core = this.#core;
     const member = core.members.get(claim.node);
     if (member === undefined) return;
     if (precedence(member, claim) === "ignore") {
-      return this.#answerStaleClaim(claim, member, from);
+      this.#answerStaleClaim(claim, member, from);
+      return;
     }
     if (core.isSelf(claim.node) && !core.isLeaving) {
-      return this.#refute(claim);
+      this.#refute(claim);
+      return;
     }
     const isHearsay = from !== undefined && claim.from !== claim.node;
     if (isHearsay && this.#mayRefute(member, claim)) return;
     this.#becomeDead(claim);
   }
 
-  /** Suspects a member that others call dead. @returns whether it still has time to refute */
+  /**
+   * Gives a member that another member calls dead a moment to refute, by suspecting it first.
+   *
+   * @returns whether that moment is still running; the suspicion's timer then declares the death
+   */
   #mayRefute(member: KnownMember, claim: Dead): boolean {
     const { config, members, nowMs } = this.#core;
     if (
@@ -445,8 +506,7 @@ export class Claims {
     const deathMs = suspicion.startedMs +
       REFUTATION_SHARE * config.profile.probeTimeoutMs;
     if (deathMs <= nowMs) return false;
-    suspicion.deathMs = deathMs;
-    suspicion.timer.set(deathMs);
+    suspicion.acceptDeathAt(deathMs);
     return true;
   }
 
@@ -458,7 +518,7 @@ export class Claims {
     this.#report.dead(claim);
     this.#endSuspicion(member);
     if (core.isSelf(member.name)) {
-      // News of our departure must not wait behind news of others.
+      // Our own departure has a separate queue, so that it does not wait behind other claims.
       core.broadcasts.withdraw(member.name);
       core.departures.queueNamed(member.name, encodeOnce(claim), onSpread);
     } else core.broadcasts.queueNamed(member.name, encodeOnce(claim), onSpread);

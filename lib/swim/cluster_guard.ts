@@ -1,5 +1,5 @@
 /**
- * Keeps the packets of other clusters out of a named one.
+ * Protects a cluster that has a name from the packets of other clusters.
  *
  * Members go on sending to the address of a dead member for a while, and by then it may belong
  * to a member of another cluster. The source address cannot tell us this, since NAT changes the
@@ -9,9 +9,9 @@
  *     another mark    dropped
  *     no mark         accepted while we know a member that does not mark its packets
  *
- * HashiCorp's agents, our earlier releases and nodes without a name do not mark. Such a node
- * joins by an exchange of state, and the members hear of it in marked packets. Until then, we
- * answer its pings, but believe nothing that it says of others.
+ * HashiCorp's agents, our earlier releases and nodes without a cluster name do not mark their
+ * packets. Such a node joins by a push/pull, and the other members hear of it in marked packets.
+ * Until then, they answer its pings, but ignore its claims about other members.
  */
 
 import type { Message } from "../wire/messages.ts";
@@ -19,16 +19,18 @@ import type { SwimCore } from "./core.ts";
 
 export class ClusterGuard {
   readonly #core: SwimCore;
-  /** The member that we last found not to mark its packets. */
+  /** The name of the member that we last found not to mark its packets; it is checked first. */
   #unmarkedName = "";
-  /** `Membership.nodeChanges` when we last found that all members mark theirs. */
+  /**
+   * The value of `Membership.nodeChanges` when we last found that all members mark their packets.
+   */
   #allMarkedAt = -1;
 
   constructor(core: SwimCore) {
     this.#core = core;
   }
 
-  /** Whether a packet comes from another cluster, which is logged. */
+  /** Returns whether a packet has the mark of another cluster, and logs it if so. */
   refusesPacket(mark: number | undefined, from: string): boolean {
     const core = this.#core;
     if (!core.isOtherCluster(mark)) return false;
@@ -49,7 +51,7 @@ export class ClusterGuard {
       case "nack":
         return message.silent === undefined || this.#hasUnmarked();
       case "alive": {
-        // This is how a member says that it has restarted without the name, or as another program.
+        // A known member may have restarted without the cluster name, or as HashiCorp's agent.
         const { name, addr, port } = message.node;
         const known = core.members.get(name)?.node;
         return known?.isAt(addr, core.portOf(port)) || this.#hasUnmarked();
@@ -59,7 +61,7 @@ export class ClusterGuard {
     }
   }
 
-  /** Whether a member does not mark its packets. Dead ones count: they may only be cut off. */
+  /** Whether any member sends unmarked packets. Dead members count, as they may only be cut off. */
   #hasUnmarked(): boolean {
     const { config, host, members } = this.#core;
     if (members.nodeChanges === this.#allMarkedAt) return false;

@@ -22,7 +22,7 @@ export interface SwimProfile {
   readonly probeTimeoutMs: number;
   /** Number of members asked for an indirect ping. More of them avoid more false suspicions over bad links. */
   readonly indirectChecks: number;
-  /** Time between gossip rounds, ms. A lower value spreads news faster and sends more. */
+  /** Time between gossip rounds, ms. A lower value repairs losses faster and sends more packets. */
   readonly gossipIntervalMs: number;
   /** Number of members that each gossip round sends to. */
   readonly gossipNodes: number;
@@ -30,7 +30,7 @@ export interface SwimProfile {
   readonly gossipToTheDeadMs: number;
   /** Time between push/pulls with a random member, ms; longer in clusters of more than 32 nodes. */
   readonly pushPullIntervalMs: number;
-  /** Time limit for a whole exchange over a stream, ms. */
+  /** Time limit for a request and its answer over a stream, such as a push/pull, ms. */
   readonly streamTimeoutMs: number;
   /** A broadcast is sent `retransmitMult * ceil(log10(nodes + 1))` times. */
   readonly retransmitMult: number;
@@ -129,15 +129,16 @@ export interface SwimConfig {
   /** Whether to ping over a stream as well if a direct ping fails. */
   readonly streamPings: boolean;
   /**
-   * Whether a member whose machine closes its connections and refuses new ones is called failed
-   * within a second, once others confirm it. Neighbours keep a stream open for that, and answers
-   * are awaited no longer than they usually take. Off, the timing is memberlist's. Needs
-   * `streamPings`.
+   * Whether a member whose machine closes its connections and refuses new ones is declared failed
+   * within a second, once others confirm it. For this, neighbours keep watch connections open, and
+   * an ack is overdue as soon as it takes clearly longer than usual. If this is off, the timing is
+   * memberlist's. Needs `streamPings`.
    */
   readonly crashEvidence: boolean;
   /**
-   * Whether a member whose machine answers nobody counts as unreachable after about a second, so
-   * that views give it no traffic. It fails no sooner for that. Needs `crashEvidence`.
+   * Whether a member whose machine answers no other member counts as unreachable after about a
+   * second, so that views give it no traffic. This does not make it fail sooner. Needs
+   * `crashEvidence`.
    */
   readonly silenceEvidence: boolean;
   /** Lowest level of log lines that are emitted. */
@@ -147,9 +148,9 @@ export interface SwimConfig {
    * counted, so a hostile peer cannot make the table grow forever.
    */
   readonly membersMax: number;
-  /** Most streams of peers that have sent nothing yet; by default 512. */
+  /** Most inbound streams that have not sent a byte yet; by default 512. */
   readonly silentStreamsMax?: number;
-  /** Most streams of peers with an incomplete message; by default 128. */
+  /** Most inbound streams with an incomplete message; by default 128. */
   readonly inboundStreamsMax?: number;
   /** Limits on what peers can make us send. */
   readonly limits: SwimLimits;
@@ -157,7 +158,7 @@ export interface SwimConfig {
   readonly factsMax: number;
 }
 
-/** What the users of an agent can set, by the names in `SwimConfig`. */
+/** The fields of `SwimConfig` that users of an agent can set. */
 export const SWIM_SETTINGS = {
   crashEvidence: {
     kind: "boolean",
@@ -255,14 +256,14 @@ export function swimConfig(
   return config;
 }
 
-/** Whether a node sends news ahead of the rounds of gossip, see `gossip.ts`. */
+/** Whether a node sends fresh broadcasts at once, ahead of the gossip rounds; see `gossip.ts`. */
 export function pushesEagerly({ profile, limits }: SwimConfig): boolean {
   const { gossipIntervalMs, gossipNodes } = profile;
   return gossipIntervalMs > 0 && gossipNodes >= 1 &&
     limits.news.burst >= gossipNodes;
 }
 
-/** Our protocol versions, as `NodeDescriptor.vsn` has them. */
+/** Returns our protocol versions in the six bytes of `NodeDescriptor.vsn`. */
 export function vsnOf(config: SwimConfig): Uint8Array {
   const { min, max, current } = config.delegateVersion;
   const own = [PROTOCOL_MIN, PROTOCOL_MAX, config.protocolVersion];

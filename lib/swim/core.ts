@@ -1,6 +1,6 @@
 /**
- * What the mechanisms of the SWIM engine share: settings, the member table, the broadcast
- * queues, and how to send packets.
+ * The state that the mechanisms of the SWIM engine share (settings, the member table, the broadcast
+ * queues and the timers), and the functions with which they send packets.
  */
 
 import { FactKind } from "../facts/kinds.ts";
@@ -40,6 +40,7 @@ import {
   Descriptor,
   type KnownMember,
   type Member,
+  nextIncarnation,
   type SwimMember,
 } from "./member.ts";
 import { Membership } from "./membership.ts";
@@ -49,7 +50,10 @@ import type { SwimOutput } from "./output.ts";
 import { Replies } from "./replies.ts";
 import { RoundTrips } from "./round_trips.ts";
 
-/** Randomness for an engine, which is otherwise a pure function of its inputs. */
+/**
+ * The dependencies of an engine, mainly its randomness. Apart from them, an engine is a pure
+ * function of its inputs. They are not related to the seed addresses that a node joins.
+ */
 export interface EngineSeeds {
   /** Makes every random choice. */
   readonly random: Random;
@@ -62,14 +66,15 @@ export interface EngineSeeds {
    */
   internNode?(node: NodeDescriptor, port: number): Descriptor;
   /**
-   * Shares the rows of members that have just appeared, in the same way.
+   * Shares the records of new members between the engines of a process; see `MemberPool`.
    *
    * @internal
    */
   shareRow?(record: Member): KnownMember;
   /**
-   * Members that are alive from the start, ourselves included, in the order of the ring. The
-   * engine changes the map, but no row that is frozen, so nodes may share these.
+   * Lets the simulator start with a formed cluster: the members that are alive from the start, this
+   * node included, in the order of the hash ring. The engine changes the map, but never a frozen
+   * record, so engines may share the records.
    *
    * @internal
    */
@@ -77,8 +82,8 @@ export interface EngineSeeds {
 }
 
 /**
- * The first transmissions go to our neighbours on the ring. When half of the members have
- * just died, these reach few others, so they do not count.
+ * Extra transmissions for claims. The first two go to our neighbours on the hash ring. When half of
+ * the members have just died, the neighbours may be dead too, so these two do not count.
  */
 const RING_TRANSMITS = 2;
 /** First protocol version with packet checksums. */
@@ -103,17 +108,15 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   readonly replies: Replies;
   readonly acks = new Acks();
   readonly chores = new Chores(this.deadlines, this.moment);
-  /** What we saw lately; `undefined` if it is switched off. */
+  /** Recent observations, for `serf why`; `undefined` if `factsMax` is 0. */
   readonly facts: FactRing | undefined;
-  /** Our own incarnation; the first announcement has 1. */
-  incarnation = 0;
-  /** After a leave, we no longer refute claims about us. */
-  isLeaving = false;
 
   readonly #dependencies: EngineSeeds;
   readonly #backlog = new Backlog();
   readonly #packetsSent: Counter;
   readonly #udpSent: Counter;
+  #incarnation = 0;
+  #isLeaving = false;
 
   constructor(
     config: SwimConfig,
@@ -168,9 +171,33 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     this.facts = factsMax > 0 ? new FactRing(factsMax) : undefined;
   }
 
-  /** Our own row; `undefined` before the engine has started. */
+  /** Our own record in the member table; `undefined` before the engine has started. */
   get self(): KnownMember | undefined {
     return this.members.self;
+  }
+
+  /** Our own incarnation; the first announcement has 1. */
+  get incarnation(): number {
+    return this.#incarnation;
+  }
+
+  /** Moves to the incarnation that follows `after`, which is our own or a newer one. */
+  raiseIncarnation(after = this.#incarnation): void {
+    this.#incarnation = nextIncarnation(after);
+  }
+
+  /** Whether we have announced a leave. We then no longer refute that we are dead. */
+  get isLeaving(): boolean {
+    return this.#isLeaving;
+  }
+
+  beginLeave(): void {
+    this.#isLeaving = true;
+  }
+
+  /** Ends a leave that only served to change our address. */
+  endLeave(): void {
+    this.#isLeaving = false;
   }
 
   isSelf(name: string): boolean {
@@ -199,7 +226,11 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
       : internNode(node, port);
   }
 
-  /** Adds a member that has just appeared. @returns its row, which others may share */
+  /**
+   * Adds a new member to the table.
+   *
+   * @returns the record in the table, which in a simulation may be a shared, frozen one
+   */
   addMember(record: Member): KnownMember {
     const shared = this.#dependencies.shareRow?.(record) ?? record;
     this.members.add(shared);
@@ -212,7 +243,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return isUnknown ? this.config.bindPort : port;
   }
 
-  /** What we ourselves say of a member. */
+  /** Makes a suspect or dead message about a member, with this node as the accuser. */
   claim<Kind extends "suspect" | "dead">(
     kind: Kind,
     { name, incarnation }: Pick<SwimMember, "name" | "incarnation">,
@@ -241,7 +272,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   sendWithBroadcasts(to: string, message: Message): void {
     const bytes = encodeMessage(message);
     const broadcasts = this.takeBroadcasts({
-      // News must reach our neighbours on the ring first, see `gossip.ts`.
+      // Fresh broadcasts are left to the eager push, which reaches our neighbours; see `gossip.ts`.
       which: this.pushesEagerly ? "sent" : "any",
       roomBytes: this.codec.piggybackRoomBytes(
         bytes.length,
@@ -260,12 +291,14 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
    */
   sendPing(target: KnownMember, ping: Ping): void {
     if (target.state !== "suspect") {
-      return this.sendWithBroadcasts(target.address, ping);
+      this.sendWithBroadcasts(target.address, ping);
+      return;
     }
     const parts = [ping, this.claim("suspect", target)].map(encodeMessage);
     this.sendParts(target.address, parts, { crc: this.wantsCrc(target) });
   }
 
+  /** Sends a message without piggybacked broadcasts. */
   sendAlone(to: string, message: Message): void {
     this.sendParts(to, [encodeMessage(message)]);
   }
@@ -279,7 +312,10 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     for (const bytes of this.pack(parts, options)) this.sendPacket(to, bytes);
   }
 
-  /** Packs messages into packets with all layers, which may be sent to any member. */
+  /**
+   * Encodes messages as finished packets, with compression, checksum, encryption and label. The
+   * result does not depend on the receiver, so it can be sent to several members.
+   */
   pack(parts: readonly Uint8Array[], options?: LayerOptions): Uint8Array[] {
     const packets: Uint8Array[] = [];
     for (let start = 0; start < parts.length; start += COMPOUND_PARTS_MAX) {
@@ -290,7 +326,11 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return packets;
   }
 
-  /** @param bytes a packet with all layers, made just now */
+  /**
+   * Sends a finished packet. A peer that still uses another key also gets a copy in that key.
+   *
+   * @param bytes a result of `pack` from the current input, so that it has the current primary key
+   */
   sendPacket(to: string, bytes: Uint8Array): void {
     const key = this.otherKeys.of(to);
     const other = key && this.codec.resealed(bytes, key);
@@ -305,8 +345,9 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   }
 
   /**
-   * Notes input that cannot be read because the other side is set up differently. @param name
-   * of the sender, if we know whom we asked
+   * Records a fact if a peer's input cannot be read because its key or label differs from ours.
+   *
+   * @param name the name of the peer, if we know it because we dialed
    */
   noteUnreadable(error: WireError, from: string, name = ""): void {
     const { facts, nowMs } = this;
@@ -317,6 +358,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     facts.addForgeable(kind, nowMs, name, from);
   }
 
+  /** Whether a member understands packets with a checksum. */
   wantsCrc(member: SwimMember): boolean {
     return (member.node.vsn[1] ?? 0) >= CRC_VERSION;
   }
@@ -335,14 +377,16 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return this.#backlog.size > 0 || this.host.hasBroadcasts();
   }
 
+  /** Whether a broadcast of this origin, in either layer, waits for its first transmission. */
   hasFresh(origin: Origin): boolean {
     return this.#backlog[origin] > 0 || this.host.hasFresh(origin);
   }
 
   /**
-   * Takes broadcasts for one packet: what the layer above calls urgent, our departure, our
-   * other broadcasts, and those of the layer above. The departure gets its room first, but
-   * follows what is urgent: that may be the reason for it.
+   * Takes broadcasts for one packet, in this order: urgent messages of the layer above, our own
+   * departure, our other broadcasts, and the other broadcasts of the layer above. Space is reserved
+   * for the departure first. It still comes after the urgent messages, because these may include
+   * the leave intent that explains it.
    */
   takeBroadcasts(options: TakeOptions): Uint8Array[] {
     const { host } = this;
@@ -371,7 +415,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return this.gossipRoomBytes - COMPOUND_PART_BYTES;
   }
 
-  /** Room of a packet that carries nothing but broadcasts. */
+  /** Space for messages in a packet that carries only broadcasts, bytes. */
   get gossipRoomBytes(): number {
     return this.codec.gossipRoomBytes(this.config.packetBytesMax);
   }

@@ -1,36 +1,42 @@
 /**
- * Noticing a crash by evidence, long before a suspicion runs out.
+ * Detects a crashed process from evidence, long before a suspicion would time out.
  *
- * When a process dies, its machine closes its connections and refuses new ones. A paused
- * process, a dead machine and a cut cable do neither. Silence is never evidence of a death; it
- * only takes traffic away (`silence_evidence.ts`). Both ask by way of `inquiry.ts`.
+ * When a process dies and its machine keeps running, the machine closes the connections of the
+ * process and refuses new ones. A paused process, a dead machine and a cut cable do neither. So
+ * silence is never evidence of a death; it only takes traffic away (`silence_evidence.ts`). Both
+ * mechanisms send their pings and dials through `inquiry.ts`.
  *
- * A firewall refuses connections too, and it refuses every witness alike, so more witnesses
- * prove nothing. The independent evidence is the line, an idle watch connection between
- * neighbours (`watch_connections.ts`): a firewall that rejects packets leaves it open, and a crash closes it.
+ * A firewall refuses connections too, and it refuses every member alike, so more witnesses prove
+ * nothing. The independent evidence is the idle watch connection between neighbours
+ * (`watch_connections.ts`): a firewall that rejects packets leaves it open, and a crash closes it.
  *
- *     our line to the member has closed, a dial is refused,
- *         |              or another member suspects a neighbour
+ *     our watch connection to the member has closed, a dial is refused,
+ *         |              or another member suspects a member near us
  *         v
- *      inquiry --a sign of life-----------------> over: the member lives
- *      | ^   | --a line to it is still open-----> over: the suspicion decides
- *      | |   | --more dials silent than refused-> over: the suspicion decides
+ *      inquiry --a sign of life--------------------> end: the member is alive
+ *      | ^   | --a watch connection is still open--> end: the suspicion decides
+ *      | |   | --more dials silent than refused----> end: the suspicion decides
  *      | +---+ ping, wait, dial; refused again
  *      |
  *      +--second refusal--> we accuse the member
  *      +--sixth refusal, and enough others accuse it too--> dead
  *
- * Rules that prevent false deaths:
+ * These rules prevent false deaths:
  *
- * - A refusal counts only if a ping before it had time to be answered.
- * - Only a witness whose line has closed begins a suspicion or declares a death. It first asks
- *   the other neighbours whether their lines are open. A witness without a line only confirms.
- * - A member that holds no lines, such as HashiCorp's agent, is left to the suspicion.
- * - Our own evidence is not enough, because the firewall may be ours. When only two members are
- *   left, time takes the place of the others. Accusations never replace our own evidence.
- * - A member is only declared dead right after a refusal, so one that was restarted stays alive.
- * - Accusations and lines can be forged. They only make the neighbours of the suspect on the
- *   ring check it, at a limited rate.
+ * - A refusal counts only if the ping before it had time to be answered.
+ * - Only a node whose watch connection has closed begins a suspicion or declares a death. Before it
+ *   declares a death, it asks the other neighbours whether their watch connections are open. Other
+ *   nodes only confirm an existing suspicion.
+ * - A member without watch connections, such as HashiCorp's agent, is left to the suspicion.
+ * - Our own evidence is not enough, because the firewall may be on our side. If only two members
+ *   are left, a longer wait replaces the confirmations.
+ * - A member is only declared dead right after a refusal, so a member that has restarted in the
+ *   meantime stays alive.
+ * - Accusations and watch connections can be forged, so they never replace our own evidence. They
+ *   only make the members near the suspect on the hash ring check it, at a limited rate.
+ *
+ * The result reaches other members as ordinary suspect and dead messages, which every
+ * implementation understands. Without evidence, suspicions run as in Lifeguard.
  *
  * Source: our own.
  */
@@ -46,28 +52,35 @@ import type { DialOutcome } from "./stream.ts";
 /** Refusals after which we accuse the member, and after which we may declare it dead. */
 const REFUSALS_TO_ACCUSE = 2;
 const REFUSALS_TO_DECLARE = 6;
-/** Refusals after which we ask the other neighbours about their lines: twice, against loss. */
+/**
+ * After these refusals we ask the other watchers about their connections; twice, in case of loss.
+ */
 const REFUSALS_TO_ASK = [4, 5];
 /** Other accusers needed to declare a death; fewer in small clusters and some profiles. */
 const CONFIRMATIONS_MAX = 2;
-/** How long a member must refuse if no other can confirm it, ms: a firewall may restart. */
+/**
+ * How long a member must refuse connections if no third member can confirm its crash, ms. A
+ * firewall or proxy that is restarting refuses them for a second or two.
+ */
 const UNCONFIRMED_MS = 2_500;
 /** Longest inquiry, ms. Without enough accusers by then, the suspicion decides. */
 const INQUIRY_MS_MAX = 5_000;
 /** The wait between two dials is at least this share of the time since the first refusal. */
 const WAIT_SHARE = 1 / 8;
-/** Neighbours that verify a suspicion, on each side of the suspect. */
+/** How many members on each side of a suspect on the hash ring verify a suspicion of it. */
 const VERIFIERS_PER_SIDE = 3;
-/** After a line has closed, the system may take this long to close the port, ms. */
+/**
+ * Wait between a closed watch connection and our first dial, ms. The port may close a bit later.
+ */
 const PORT_CLOSE_MS = 20;
 /**
- * It may take longer, and connections are accepted that nobody answers. So many do not end an
- * inquiry that a line has begun.
+ * A dying process may close its connections well before its port, so a dial can connect and get no
+ * ack. After a watch connection has closed, an inquiry tolerates this many such dials.
  */
 const SILENCES_AFTER_CLOSE = 2;
-/** Maximum number of inquiries at a time; suspicions decide about other members. */
+/** Most inquiries at a time. Further members are left to the ordinary suspicion. */
 const INQUIRIES_MAX = 256;
-/** Maximum number of suspects whose verifications are counted. */
+/** Most members that have their own budget for inquiries. */
 const SUSPECTS_MAX = 64;
 
 const DIAL_FACTS = {
@@ -76,26 +89,28 @@ const DIAL_FACTS = {
   failed: FactKind.undialable,
 } as const;
 
-/** What begins an inquiry: a refused dial, the accusation of another member, a closed line. */
+/**
+ * What began an inquiry: a refused dial, another member's accusation, or a closed watch connection.
+ */
 type Trigger = "refusal" | "accusation" | "watchClosed";
 
-/** What an inquiry needs to know about lines. */
+/** What this file needs to know about watch connections. */
 export interface WatchStatus {
-  /** Whether we hold a line to the member. */
+  /** Whether we have an open watch connection to the member, whichever side opened it. */
   isOpenTo(member: KnownMember): boolean;
-  /** The members that should hold a line to it. */
+  /** The members that should have a watch connection to this member. */
   watchersOf(member: KnownMember): KnownMember[];
 }
 
-/** One member that may have crashed. */
+/** The evidence that one inquiry has collected about a member that may have crashed. */
 interface Case {
   readonly inquiry: Inquiry;
   readonly member: Member;
   readonly name: string;
-  /** At the start; a newer one is a sign of life. */
+  /** The member's incarnation when the inquiry began. A newer one is a sign of life. */
   readonly incarnation: number;
   readonly trigger: Trigger;
-  /** Whether our last line to the member has closed, before the inquiry or during it. */
+  /** Whether our last watch connection to the member has closed, before or during the inquiry. */
   hasLostWatch: boolean;
   hasAccused: boolean;
   refusals: number;
@@ -112,7 +127,7 @@ export class CrashEvidence {
   readonly #inquiries: Inquiries;
   readonly #watches: WatchStatus;
   readonly #cases = new Map<KnownMember, Case>();
-  /** For inquiries that a stranger may have caused. */
+  /** Limits the inquiries that forged accusations and watch connections can cause. */
   readonly #budget: RateBudget;
 
   constructor(
@@ -129,15 +144,15 @@ export class CrashEvidence {
     this.#budget = new RateBudget(verifications, SUSPECTS_MAX);
   }
 
-  /** Whether we look for crashed members. */
+  /** Whether crash detection is active on this node. */
   get isOn(): boolean {
     const { config, isLeaving } = this.#core;
     return config.crashEvidence && config.streamPings && !isLeaving;
   }
 
-  // --- What happens ---------------------------------------------------------
+  // --- Inputs ---------------------------------------------------------------
 
-  /** Another member suspects this one: checks it too, if we are one of its neighbours. */
+  /** Checks a member that another member suspects, if we are near it on the hash ring. */
   verify(name: string): void {
     const { members, nowMs, self } = this.#core;
     const suspect = members.get(name);
@@ -148,7 +163,7 @@ export class CrashEvidence {
     this.#open(suspect, "accusation")?.inquiry.dial();
   }
 
-  /** The line to a member has closed, see `watch_connections.ts`: its process may have ended. */
+  /** Begins an inquiry because a watch connection to the member has closed. */
   watchClosed(name: string): void {
     const core = this.#core;
     const member = core.members.get(name);
@@ -165,7 +180,11 @@ export class CrashEvidence {
     inquiry.timer.set(core.nowMs + PORT_CLOSE_MS);
   }
 
-  /** A dial to a member has ended. @param dialer the case whose inquiry has dialed, if any */
+  /**
+   * Handles the outcome of any dial to a member, including those of probes and push/pulls.
+   *
+   * @param dialer the case whose inquiry made the dial, if any
+   */
   dialEnded(
     member: KnownMember | undefined,
     outcome: DialOutcome,
@@ -174,26 +193,35 @@ export class CrashEvidence {
     if (member === undefined) return;
     const { facts, nowMs, roundTrips } = this.#core;
     const found = this.#cases.get(member);
-    // A stream that works is only worth noting if pings do not.
+    // A successful dial is only worth recording while the member's acks are overdue.
     if (outcome !== "connected" || member.isOverdue) {
       facts?.add(DIAL_FACTS[outcome], nowMs, member.name);
     }
     switch (outcome) {
       case "connected":
-        // The port may close a moment after the line, so only an ack counts then.
-        if (!found?.hasLostWatch) return this.#inquiries.answered(member);
+        // After a watch connection has closed, the port may linger, so only an ack proves life.
+        if (!found?.hasLostWatch) {
+          this.#inquiries.answered(member);
+          return;
+        }
         if (found !== dialer || this.#countSilence(found)) return;
         found.inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
         return;
       case "refused":
-        return this.#refused(member, found);
+        this.#refused(member, found);
+        return;
       case "failed":
         if (found === undefined || found !== dialer) return;
         if (!this.#countSilence(found)) found.inquiry.dial();
     }
   }
 
-  /** Counts a dial without a result. @returns whether the inquiry has ended because of it */
+  /**
+   * Counts a dial that was neither answered nor refused, and ends the inquiry if there are too
+   * many.
+   *
+   * @returns whether the inquiry has ended
+   */
   #countSilence(found: Case): boolean {
     const { hasLostWatch, refusals } = found;
     const tolerated = refusals + (hasLostWatch ? SILENCES_AFTER_CLOSE : 0);
@@ -202,6 +230,7 @@ export class CrashEvidence {
     return true;
   }
 
+  /** Begins an inquiry, unless it is not allowed or an open watch connection makes it needless. */
   #open(known: KnownMember, trigger: Trigger): Case | undefined {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
@@ -231,15 +260,20 @@ export class CrashEvidence {
     return found;
   }
 
+  /** Counts a refused dial, and takes the next step in the drawing at the top of this file. */
   #refused(member: KnownMember, known: Case | undefined): void {
     const found = known ?? this.#open(member, "refusal");
     if (found === undefined) return;
     const { inquiry } = found;
-    if (this.#isWatched(member)) return inquiry.end("unclear");
+    if (this.#isWatched(member)) {
+      inquiry.end("unclear");
+      return;
+    }
     const core = this.#core;
     const { nowMs } = core;
     const overdueMs = core.roundTrips.overdueMs(member);
-    // Dials at the same time count once. Our own may be too early if `overdueMs` has grown.
+    // Concurrent dials count as one refusal. The inquiry's own dial may also be too early, if
+    // `overdueMs` has grown since the last one; the timer then repeats it.
     const countsFromMs = found.latestMs + overdueMs;
     if (nowMs < countsFromMs) {
       if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);
@@ -255,23 +289,27 @@ export class CrashEvidence {
     }
     if (refusals >= REFUSALS_TO_DECLARE && found.hasAccused) {
       if (hasLostWatch && this.#isConfirmed(found)) {
-        return this.#declareDead(found);
+        this.#declareDead(found);
+        return;
       }
       this.#askVerifier(found);
     }
     const sinceMs = nowMs - found.firstMs;
-    if (sinceMs > INQUIRY_MS_MAX) return inquiry.end("unclear");
+    if (sinceMs > INQUIRY_MS_MAX) {
+      inquiry.end("unclear");
+      return;
+    }
     core.sendPing(member, inquiry.ping);
     const waitMs = Math.max(overdueMs, sinceMs * WAIT_SHARE);
     inquiry.timer.set(nowMs + waitMs);
   }
 
-  /** Whether an open line shows that the process has not ended, whoever refuses our dials. */
+  /** An open watch connection shows that the process still runs, even if dials are refused. */
   #isWatched(member: KnownMember): boolean {
     return this.#watches.isOpenTo(member);
   }
 
-  /** A neighbour whose line is open answers with an ack, which ends the inquiry. */
+  /** Asks the other watchers. If one has an open connection, its ack ends the inquiry. */
   #askWatchers({ member, seqNo }: Inquiry): void {
     const core = this.#core;
     for (const { name, address } of this.#watches.watchersOf(member)) {
@@ -302,7 +340,10 @@ export class CrashEvidence {
     return this.#core.hashRing.nearestAlive(member, VERIFIERS_PER_SIDE);
   }
 
-  /** Perhaps we missed the death. A neighbour with evidence answers our accusation with it. */
+  /**
+   * Sends our accusation to another verifier, in case we have missed the dead message. A verifier
+   * with its own evidence of the crash answers with that message.
+   */
   #askVerifier(found: Case): void {
     const core = this.#core;
     const others = this.#verifiersOf(found.member)
@@ -313,8 +354,8 @@ export class CrashEvidence {
   }
 
   /**
-   * Whether enough others accuse the member: two, or all if there are fewer. Those that seem to
-   * have crashed as well do not count.
+   * Whether enough other members accuse the member: two, or all of them if there are fewer. Members
+   * that seem to have crashed as well are not expected to confirm.
    */
   #isConfirmed({ member, firstMs, latestMs }: Case): boolean {
     const { config, members } = this.#core;
@@ -324,7 +365,7 @@ export class CrashEvidence {
       const isCrashed = found.refusals >= REFUSALS_TO_ACCUSE;
       if (isCrashed && found.member !== member) others--;
     }
-    // If everybody else seems to have crashed, we are probably cut off ourselves.
+    // At least one accuser is needed: if all others seem to have crashed, we are probably cut off.
     const wanted = Math.min(
       CONFIRMATIONS_MAX,
       Math.max(1, Math.min(others, config.profile.suspicionMult - 2)),
@@ -337,12 +378,14 @@ export class CrashEvidence {
     const core = this.#core;
     found.inquiry.end("confirmed");
     core.metrics.crashDeclared.add();
-    const text =
-      `Marking ${found.name} as failed, it does not answer and its machine refuses connections`;
-    core.log("INFO", text);
+    core.log(
+      "INFO",
+      `Marking ${found.name} as failed, it does not answer and its machine refuses connections`,
+    );
     this.#claims.dead(core.claim("dead", found));
   }
 
+  /** Forgets a case, and counts its outcome if it was the verification of an accusation. */
   #ended({ member, trigger, refusals }: Case, how: InquiryEnd): void {
     const { metrics } = this.#core;
     this.#cases.delete(member);

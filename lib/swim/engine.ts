@@ -1,8 +1,9 @@
 /**
- * The SWIM engine: membership and failure detection of one node. It routes inputs to
- * mechanisms.
+ * The SWIM engine: membership and failure detection for one node. This file only routes inputs and
+ * requests; the rules are in the other files of this folder.
  *
- * It has the contract of `lib/kit/engine.ts`, except that the layer above keeps the time.
+ * It follows the contract of `lib/kit/engine.ts`, except that its methods take no time argument:
+ * the layer above (the host, which is Serf) sets the current time in the shared `Moment`.
  */
 
 import { FactKind } from "../facts/kinds.ts";
@@ -16,21 +17,19 @@ import type { EncryptionRules } from "../wire/codec_config.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import {
   type Dead,
-  decodeMessage,
   type Message,
-  MessageType,
   type NodeDescriptor,
   type Suspect,
 } from "../wire/messages.ts";
-import { Memo } from "../wire/message_codec.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
 import { AddressTrial, type AddressTrialListener } from "./address_trial.ts";
-import { Claims } from "./claims.ts";
+import { Claims, decodePart } from "./claims.ts";
 import { ClusterGuard } from "./cluster_guard.ts";
 import type { SwimConfig } from "./config.ts";
 import { type EngineSeeds, SwimCore } from "./core.ts";
 import { CrashEvidence } from "./crash_evidence.ts";
 import { type JoinListener, PushPullStreams } from "./push_pull_streams.ts";
+import type { SwimView } from "./engine_view.ts";
 import { Gossiper } from "./gossip.ts";
 import type { SwimHost } from "./host.ts";
 import { Inquiries } from "./inquiry.ts";
@@ -49,23 +48,13 @@ import { Streams } from "./streams.ts";
 import { type TrialListener, Trials } from "./trial.ts";
 
 export type { EngineSeeds } from "./core.ts";
+export type { SwimView } from "./engine_view.ts";
 export type { JoinListener } from "./push_pull_streams.ts";
 export type { JoinTarget } from "./join.ts";
 
-/** Recently decoded claims, which arrive many times. All engines of a process share them. */
-const claims = new Memo(decodeMessage, {
-  slots: 1_024,
-  // Enough for the longest meta and a normal name.
-  bytesMax: 768,
-});
-
-function isClaim(part: Uint8Array): boolean {
-  const type = part[0];
-  return type === MessageType.alive || type === MessageType.suspect ||
-    type === MessageType.dead;
-}
-
-/** Work that is overdue by this much is noted, ms. Others notice it as a missed ping. */
+/**
+ * A timer that fires this late is recorded as a fact, ms. Peers see such a delay as a missed ack.
+ */
 const LATE_MS = 500;
 /** A timer that is overdue by this much shows that our process has stood still, ms. */
 const PAUSE_MS = 1_000;
@@ -74,36 +63,6 @@ const ADDRESS_HELPERS = 3;
 
 /** @param error why an announcement was not gossiped as often as it should be */
 type SpreadListener = (error: string | undefined) => void;
-
-/** The part of the SWIM engine that only reads. */
-export interface SwimView {
-  /** The rules in force. */
-  readonly encryptionRules: Readonly<EncryptionRules>;
-  /** Our own health score (Lifeguard); 0 is best. */
-  readonly healthScore: number;
-  /** Whether the member that we have pinged last has answered us directly. */
-  readonly isAnswered: boolean;
-  /** Our keys; `undefined` if there never were any. */
-  readonly keyring: Keyring | undefined;
-  /** Number of alive and suspect members, including ourselves. */
-  readonly liveCount: number;
-  readonly metrics: SwimMetrics;
-  /** Number of queued broadcasts of the SWIM layer. */
-  readonly queueDepth: number;
-  /** Whether a stream stays open as a line between neighbours, see `watch_connections.ts`. */
-  isLine(id: StreamId): boolean;
-  /** Whether the machine of a live member is silent; false unless reachability is watched. */
-  isUnreachable(name: string): boolean;
-  /** The names of all such members, in no particular order. */
-  unreachableNames(): string[];
-  /** Names of the members whose inquiry has neither a timer nor a dial; that is a bug. */
-  stalledInquiries(): string[];
-  /** Members that do not answer, and are dead soon unless they prove that they live. */
-  readonly suspectCount: number;
-  member(name: string): SwimMember | undefined;
-  /** All members in no particular order; dead and left ones stay for a while. */
-  members(): readonly SwimMember[];
-}
 
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
   readonly #core: SwimCore;
@@ -170,7 +129,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#receipts = new Receipts(core);
   }
 
-  // --- Life -----------------------------------------------------------------
+  // --- Life cycle------------------------------------------------------------
 
   /** Announces ourselves and starts probing, gossip and push/pull. */
   start(): void {
@@ -180,7 +139,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#pushPulls.plan();
   }
 
-  /** Stops without telling the cluster. Later inputs are ignored. */
+  /** Stops without announcing a leave. Later inputs are ignored. */
   shutdown(): void {
     this.#isRunning = false;
     this.#watches.close();
@@ -215,7 +174,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#afterInput();
   }
 
-  /** A peer has connected to us. @returns the number of the new stream */
+  /**
+   * Handles a new inbound connection.
+   *
+   * @returns the ID by which the driver refers to the stream from now on
+   */
   handleStreamOpened(from: string): StreamId {
     const id = this.#streams.opened(from);
     if (!this.#isRunning) this.#streams.closeAll();
@@ -263,18 +226,19 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   // --- Requests -------------------------------------------------------------
 
-  /** Exchanges state with each address, several at a time. */
+  /** Runs a push/pull with each address, several at a time. */
   join(targets: readonly JoinTarget[], onEnd: JoinListener = () => {}): void {
     this.#pushPulls.join(targets, onEnd);
   }
 
   /**
-   * Tells the cluster that we leave. We still answer and gossip until `shutdown`. @param
-   * timeoutMs how long the announcement may take
+   * Announces that we leave. The engine still answers pings and gossips until `shutdown`.
+   *
+   * @param timeoutMs how long the announcement may take to be gossiped
    */
   leave(timeoutMs: number, onSpread: SpreadListener = () => {}): void {
     const isFirst = !this.#core.isLeaving;
-    this.#core.isLeaving = true;
+    this.#core.beginLeave();
     const end = this.#expectSpread("leave", timeoutMs, onSpread);
     if (isFirst) this.#claims.leave(end);
     if (!isFirst || !this.#hasOthers()) end();
@@ -282,8 +246,9 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /**
-   * Our machine has another address, to which answers come from now on. Members learn of it
-   * with `comeBack`, after a leave: a live member at two addresses is a conflict for them.
+   * Changes the address that we announce, and to which acks are sent. Members learn of it when the
+   * caller leaves and then calls `comeBack`. Without the leave, they would see a live member at two
+   * addresses, which is a name conflict.
    */
   setAddress(advertiseAddr: Uint8Array): void {
     Object.assign(this.#core.config, { advertiseAddr });
@@ -309,7 +274,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Announces us again after a leave, at our new address. */
   comeBack(): void {
-    this.#core.isLeaving = false;
+    this.#core.endLeave();
     this.#claims.announce();
     this.#pushPulls.noteMoved();
     this.#afterInput();
@@ -325,14 +290,14 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /**
-   * Exchanges state with the member at that address, if there is one, at a limited rate. Call
-   * it if a peer sent what is only possible if we have missed a lot.
+   * Starts a push/pull with the live member at this address, if there is one, at a limited rate.
+   * Call this when a peer's message only makes sense if we have missed many updates.
    */
   pushPullWith(address: string): void {
     if (this.#isRunning) this.#pushPulls.startWith(address);
   }
 
-  /** Exchanges state with a random member now, beside the periodic exchanges. */
+  /** Starts a push/pull with a random member now, in addition to the periodic ones. */
   startPushPull(): void {
     if (this.#isRunning) this.#pushPulls.start();
   }
@@ -366,12 +331,16 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#core.chores.follow(callback);
   }
 
-  /** Whether we may send what a peer asked for. @param to the final receiver, as it says */
+  /**
+   * Charges a reply of the layer above to its budget, and returns whether it may be sent.
+   *
+   * @param to the final receiver, as the request names it
+   */
   mayReply(kind: HostReply, to: NamedAddress): boolean {
     return this.#core.replies.admitHostReply(kind, to);
   }
 
-  /** Tells the engine that the host has something to gossip. */
+  /** Schedules gossip. The layer above calls this after it has queued a broadcast. */
   wakeGossip(): void {
     if (this.#isRunning) this.#gossiper.wake();
   }
@@ -383,7 +352,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   // --- Views ----------------------------------------------------------------
 
-  /** Ourselves; `undefined` before `start`. */
+  /** This node's own record; `undefined` before `start`. */
   get local(): SwimMember | undefined {
     return this.#core.self;
   }
@@ -392,7 +361,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#core.members.get(name);
   }
 
-  /** On which sides of the ring our neighbour with that address stands. */
+  /** Returns on which sides of the hash ring the member at this address is our neighbour, or 0. */
   sidesOf(address: string): RingSides {
     const { self, members } = this.#core;
     return self === undefined ? 0 : members.hashRing.sidesOf(address, self);
@@ -427,7 +396,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#core.codecConfig;
   }
 
-  /** Changes them for all further packets and streams. */
+  /** Changes the encryption rules for all further packets and streams. */
   setEncryptionRules(rules: Readonly<EncryptionRules>): void {
     const { verifyIncoming, verifyOutgoing, speaksBoth = false } = rules;
     const inForce = { verifyIncoming, verifyOutgoing, speaksBoth };
@@ -467,27 +436,31 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#silence.marks.names();
   }
 
+  /** Records the current depth of the broadcast queue as a metric. */
   sampleQueue(): void {
     this.#core.metrics.queueBroadcasts.record(this.queueDepth);
   }
 
+  /** Decodes one message of a packet and routes it. */
   #handlePart(part: Uint8Array, from: string, isMarked: boolean): void {
     let message: Message;
     try {
-      message = isClaim(part) ? claims.get(part) : decodeMessage(part);
+      message = decodePart(part);
     } catch (error) {
       if (!(error instanceof WireError)) throw error;
-      return this.#refuse(error, from);
+      this.#refuse(error, from);
+      return;
     }
     if (!isMarked && !this.#guard.acceptsUnmarked(message)) {
-      // After a restart we know nobody, and the accuser may be a member all the same.
+      // After a restart our table is empty, so the accuser may still be a member of our cluster.
       if (message.kind === "suspect" || message.kind === "dead") {
         this.#noteAccuser(message, from);
       }
       return;
     }
     if (this.#isFarAhead(message)) {
-      return this.#pushPulls.startWith(from);
+      this.#pushPulls.startWith(from);
+      return;
     }
     switch (message.kind) {
       case "ping":
@@ -496,14 +469,20 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
         }
         return;
       case "indirectPing":
-        if (message.watched) return this.#watches.answer(message, from);
+        if (message.watched) {
+          this.#watches.answer(message, from);
+          return;
+        }
         if (message.dial && this.#silence.testify(message, from)) return;
-        return this.#relays.ping(message, from);
+        this.#relays.ping(message, from);
+        return;
       case "ack":
-        return this.#core.acks.arrived(message);
+        this.#core.acks.arrived(message);
+        return;
       case "nack":
         this.#silence.handleNack(message, from);
-        return this.#prober.nack(message, from);
+        this.#prober.nack(message, from);
+        return;
       case "suspect":
         this.#noteAccuser(message, from);
         if (this.#claims.suspect(message, from)) {
@@ -511,26 +490,29 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
         }
         return;
       case "alive":
-        return this.#claims.alive(message);
+        this.#claims.alive(message);
+        return;
       case "dead":
         this.#noteAccuser(message, from);
-        return this.#claims.dead(message, from);
+        this.#claims.dead(message, from);
+        return;
       case "user": {
         const { body } = message;
-        return this.#core.emit({ kind: "hostMessage", body, from });
+        this.#core.emit({ kind: "hostMessage", body, from });
+        return;
       }
       default:
         return unreachable(message);
     }
   }
 
-  /** Whoever accuses us knows us, perhaps from an earlier life. */
+  /** A node that accuses us knows us, perhaps from before our restart. We may not know it yet. */
   #noteAccuser(claim: Suspect | Dead, from: string): void {
     if (!this.#core.isSelf(claim.node)) return;
     this.#pushPulls.heardFrom(claim.from, from);
   }
 
-  /** Refuses a claim with an impossible incarnation. @returns whether it was refused */
+  /** Returns whether the message is a claim with an implausible incarnation, and logs it if so. */
   #isFarAhead(message: Message): boolean {
     if (!("incarnation" in message)) return false;
     const { node, incarnation } = message;
@@ -538,7 +520,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#claims.refusesIncarnation(name, incarnation);
   }
 
-  /** Finishes operations whose broadcasts were sent, and starts gossip if needed. */
+  /** Runs the callbacks of finished broadcasts, and schedules the work that an input has caused. */
   #afterInput(): void {
     for (const end of this.#core.departures.drainFinished()) end();
     for (const end of this.#core.broadcasts.drainFinished()) end();
@@ -547,7 +529,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#silence.marks.dropGone();
   }
 
-  /** Notes that our process or our clock stood still, or that we are overloaded. */
+  /** Records a fact if our timers are late, because the process was paused or is overloaded. */
   #noteDelay(): void {
     const { facts, config, nowMs } = this.#core;
     const overdueMs = this.#overdueMs();
@@ -576,7 +558,11 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return members.liveCount > (self?.isLive ? 1 : 0);
   }
 
-  /** @returns ends the wait for an announcement, which has been gossiped */
+  /**
+   * Calls `onEnd` once: when an announcement has been gossiped, or with an error at the timeout.
+   *
+   * @returns the function to call when the announcement has been gossiped
+   */
   #expectSpread(
     what: string,
     timeoutMs: number,

@@ -1,31 +1,34 @@
 /**
- * Sends queued broadcasts: news within milliseconds, then everything a few more times.
+ * Sends queued broadcasts: each new one within milliseconds, and then a few more times in rounds.
  *
- *     new broadcast ──> news: to many members, right away
+ *     new broadcast ──> eager push: to many members, at once
  *                         │
  *                         └──> rounds: every `gossipIntervalMs` to a few random
  *                              members, until it was sent often enough
  *
- * **News** is what this node has never sent. Our own goes directly to up to 32 members; in most
- * clusters that is everybody. News of others goes to `gossipNodes` members: our two neighbours
- * on the ring, which make the first wave complete when no packet is lost, and random ones, which
- * make it fast. Without the ring, e^-3 of the members (5 %) would have to wait for a round.
- * Source: RingCast (Voulgaris and van Steen 2007).
+ * **The eager push** sends fresh broadcasts, which this node has never sent before. Our own go
+ * directly to up to 32 members; in most clusters that is all of them. Those that we forward go to
+ * `gossipNodes` members: our two neighbours on the hash ring, which guarantees full coverage when
+ * no packet is lost, and random members, which makes it fast. With random targets alone, e^-3 of
+ * the members (5 %) would have to wait for a round. Source: RingCast (Voulgaris and van Steen
+ * 2007).
  *
- * **Rounds** repair losses. They are memberlist's, and so is the largest number of times that a
- * message is sent; sending it as news counts. An idle node sets no timer.
+ * **Rounds** repair losses. They work as in memberlist, with the same transmission limit, towards
+ * which the eager push counts. An idle node sets no timer.
  *
- * **Echoes** end most messages before the first round: both neighbours pass news on to us, as we
- * do to them, and so show that they have it. A member that lacks it has neighbours that notice,
- * and their next round goes to it first.
+ * **Implicit acks** finish most messages of the layer above before the first round: both neighbours
+ * forward the message to us, as we do to them, and so show that they have it (`implicit_acks.ts`).
+ * If a member lacks a message, its neighbours get no copy from it, and send their next round to it
+ * first.
  *
- * **Members that do not echo**, such as HashiCorp's agents, get news from the nearest members
- * that echo, on both sides of the ring, and again with their next round. If few members echo,
- * each sends to some of the others at random, about as often as HashiCorp's agents do.
+ * **Legacy peers**, such as HashiCorp's agents, do not push eagerly (`hash_ring.ts`). Each gets
+ * fresh broadcasts from the nearest members on both sides that do, and gets them again in the next
+ * round. A node with very many legacy peers sends to a random sample of them, about as many packets
+ * as HashiCorp's agents send.
  *
- * A budget limits the packets of news. In a storm, news waits for it and travels in fewer,
- * fuller packets. News about other members leaves half of the budget, so that events, queries
- * and leaves do not wait while a crowd joins.
+ * A budget (`SwimLimits.news`) limits the packets of the eager push. Under heavy load, broadcasts
+ * wait for it and travel in fewer, fuller packets. Updates about other members may use only half of
+ * the budget, so that events, queries and leaves do not wait while many nodes join.
  *
  * Source of the rounds: memberlist `state.go` (gossip).
  */
@@ -37,11 +40,13 @@ import type { SwimCore } from "./core.ts";
 import type { KnownMember } from "./member.ts";
 import { BOTH_SIDES, LEGACY_PEERS } from "./hash_ring.ts";
 
-/** Most members that get our own news directly. */
+/** Most members that get our own fresh broadcasts directly. */
 const OWN_TARGETS_MAX = 32;
-/** Shortest time between two packets of news, ms, so that news is collected. */
+/** Shortest time between two eager pushes, ms, so that a burst of broadcasts shares a packet. */
 const EAGER_PAUSE_MS = 3;
-/** Share of the budget that news about other members leaves for the rest. */
+/**
+ * Share of the budget that is reserved for our own broadcasts, and for events, queries and leaves.
+ */
 const PRIORITY_SHARE = 0.5;
 
 export class Gossiper {
@@ -51,9 +56,9 @@ export class Gossiper {
   readonly #roundTimer: Timer;
   readonly #eagerTimer: Timer;
   #lastRoundMs = Number.NEGATIVE_INFINITY;
-  /** No news is sent before this time, */
+  /** The earliest instant of the next eager push, ms. */
   #eagerFromMs = Number.NEGATIVE_INFINITY;
-  /** and if it is only about other members, none before this one. */
+  /** A further limit for an eager push that has only updates about other members, ms. */
   #claimsFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(core: SwimCore) {
@@ -65,15 +70,18 @@ export class Gossiper {
     this.#eagerTimer = deadlines.add(Infinity, () => this.#pushFresh());
   }
 
-  /** Schedules the next round and the next news if there is something to send. */
+  /** Schedules the next round and the next eager push if there is something to send. */
   wake(): void {
     const core = this.#core;
     if (core.members.size < 2) return;
-    if (!core.hasBroadcasts) return this.#roundTimer.clear();
+    if (!core.hasBroadcasts) {
+      this.#roundTimer.clear();
+      return;
+    }
     const { gossipIntervalMs, gossipNodes } = core.config.profile;
     if (gossipIntervalMs <= 0 || gossipNodes < 1) return;
     if (!this.#roundTimer.isSet) {
-      // After a pause, the first round comes as soon as it would on average without one.
+      // After an idle time, wait half an interval, which is the average wait for a periodic round.
       const firstMs = core.nowMs + gossipIntervalMs / 2;
       const atMs = Math.max(firstMs, this.#lastRoundMs + gossipIntervalMs);
       this.#roundTimer.set(atMs);
@@ -101,18 +109,21 @@ export class Gossiper {
     if (atMs < this.#eagerTimer.atMs) this.#eagerTimer.set(atMs);
   }
 
-  /** Whether all news that waits is about other members. */
+  /** Whether all fresh broadcasts are updates about other members, which have a lower priority. */
   get #isOnlyClaims(): boolean {
     const core = this.#core;
     return !core.hasFresh("own") && !core.host.hasFreshPriority();
   }
 
-  /** One round. The engine calls `wake` again if broadcasts are left. */
+  /**
+   * Sends one round. The engine then calls `wake`, which schedules another if broadcasts remain.
+   */
   #sendRound(): void {
     const core = this.#core;
     const { gossipNodes } = core.config.profile;
     this.#lastRoundMs = core.nowMs;
-    // News that waits for the budget goes out now, and must not miss the ring.
+    // A round also carries fresh broadcasts that were waiting for the budget. Our neighbours and
+    // legacy peers rely on getting those from us.
     const unackedSides = core.host.unackedSides();
     const sides = core.hasFresh("others") ? BOTH_SIDES : unackedSides;
     const reachesLegacyPeers = core.hasFresh("others") ||
@@ -123,25 +134,27 @@ export class Gossiper {
     this.#send(targets, "any", legacyPeers.length > 0);
   }
 
-  /** Sends what was never sent, as far as the budget goes. */
+  /** The eager push: sends fresh broadcasts, as far as the budget allows. */
   #pushFresh(): void {
     const core = this.#core;
     const { gossipNodes } = core.config.profile;
     this.#eagerFromMs = core.nowMs + EAGER_PAUSE_MS;
     if (core.hasFresh("own")) {
-      // The other half is for the news that we pass on.
+      // The other half of the budget stays for the broadcasts that we forward.
       const share = Math.floor(this.#budget.available(core.nowMs) / 2);
       const count = Math.min(share, OWN_TARGETS_MAX);
       this.#pushWithinBudget(Math.max(count, gossipNodes), "own");
     }
-    // Without older broadcasts: our neighbours have those, and each copy counts.
+    // Only fresh broadcasts go into this packet. Our neighbours already have the older ones, and
+    // sending them again would use up their transmissions.
     if (core.hasFresh("others")) {
-      // Where the origin cannot reach all members directly, more depends on us.
+      // In a large cluster the origin cannot reach all members directly, so we add one target.
       const isLarge = core.members.liveCount > 1 + OWN_TARGETS_MAX;
       this.#pushWithinBudget(gossipNodes + Number(isLarge), "others");
     }
   }
 
+  /** Pushes to about `count` members, or postpones the push if the budget does not cover them. */
   #pushWithinBudget(count: number, which: TakeOptions["which"]): void {
     const { nowMs } = this.#core;
     const legacyPeers = this.#pickLegacyPeers();
@@ -151,14 +164,17 @@ export class Gossiper {
     const reserved = this.#isOnlyClaims ? PRIORITY_SHARE * burst : 0;
     if (length > 0 && this.#budget.has(length + reserved, nowMs)) {
       this.#budget.take(length, nowMs);
-      return this.#send(targets, which, legacyPeers.length > 0);
+      this.#send(targets, which, legacyPeers.length > 0);
+      return;
     }
     const laterMs = nowMs + 1_000 * count / perSecond;
     if (reserved > 0) this.#claimsFromMs = laterMs;
     else this.#eagerFromMs = laterMs;
   }
 
-  /** Our neighbours on the ring, the others in our care, and random members up to the count. */
+  /**
+   * Returns our neighbours on the given sides, the legacy peers, and random members up to `count`.
+   */
   #pickTargets(
     count: number,
     legacyPeers: readonly KnownMember[],
@@ -175,9 +191,9 @@ export class Gossiper {
   }
 
   /**
-   * The members in our care that do not echo. Of very many, random ones, and always those next
-   * to us: some releases of ours do not say that they echo, and count on the members next to
-   * them.
+   * Returns our legacy peers, or a random sample if there are very many. The two members right next
+   * to us on the hash ring are always included: some of our earlier releases push eagerly without
+   * announcing it, and rely on the members next to them.
    */
   #pickLegacyPeers(): KnownMember[] {
     const { self, members, random, config, pushesEagerly } = this.#core;
@@ -208,7 +224,7 @@ export class Gossiper {
     const parts = core.takeBroadcasts({
       which,
       roomBytes: core.gossipRoomBytes,
-      // The dead do not pass anything on.
+      // Dead members forward nothing, so packets to them do not count as transmissions.
       copies: Math.max(1, live.length),
       members: core.members.size,
       reachesLegacyPeers,

@@ -1,38 +1,40 @@
 /**
- * The live members in a circle, in the order of a hash of their names.
+ * The hash ring: all live members in a circle, ordered by a hash of their names.
  *
- * Every member can compute it, so members agree without a message on who stands next to whom.
- * The hash keeps neighbours apart that are numbered one after the other, and often share a
- * machine.
+ * Every member computes the same order, so members agree on their neighbours without any message.
+ * The hash separates members with consecutive names, which often share a rack or a machine. Gossip,
+ * probes, watch connections and the verification of suspicions all use the ring.
  *
- * A member *echoes* if it passes news on to its neighbours on the ring at once. The others,
- * such as HashiCorp's agents, stand on the ring too, but are no neighbours: these are the
- * nearest members that echo, and those between are in the care of both.
+ * A member *echoes* if it forwards each new broadcast to its neighbours at once, and announces that
+ * in its meta. Members that do not, such as HashiCorp's agents, are on the ring too, but are never
+ * neighbours. A member's *neighbours* are the nearest echoing members in each direction. The
+ * members between it and its neighbours are its *legacy peers*, to which it must send broadcasts
+ * itself.
  *
- *     n1 ── h4 ── h2 ── n3 ── n7 ── h5 ── n1     n3 has the neighbours n1 and n7,
- *           \___________/                        and looks after h2 and h4, as n1 does
+ *     n1 ── h4 ── h2 ── n3 ── n7 ── h5 ── n1     n3 has the neighbours n1 and n7.
+ *           \______/                             h4 and h2 are legacy peers of n1 and of n3.
  *
- * Two members with different views may disagree about neighbours for a moment.
+ * Two members whose tables differ may disagree about their neighbours for a moment. All users of
+ * the ring must still work in that case.
  */
 
 import type { Random } from "../kit/random.ts";
 import type { KnownMember } from "./member.ts";
 
-/**
- * Where others stand, seen from a member: the sum of 1 for the neighbour after it, 2 for the
- * one before it, and 4 for the members between that do not echo.
- */
+/** A bit mask of the constants below. It selects a member's two neighbours and its legacy peers. */
 export type RingSides = number;
-export const BOTH_SIDES: RingSides = 3;
+const SUCCESSOR: RingSides = 1;
+const PREDECESSOR: RingSides = 2;
+export const BOTH_SIDES: RingSides = SUCCESSOR | PREDECESSOR;
 export const LEGACY_PEERS: RingSides = 4;
 
-/** Where a member stands among its neighbours. */
+/** The neighbours and the legacy peers of one member. */
 interface Neighbourhood {
   readonly member: KnownMember;
   /** The neighbours; `undefined` when there is no other member that echoes. */
   readonly successor: KnownMember | undefined;
   readonly predecessor: KnownMember | undefined;
-  /** How many members stand between it and them. */
+  /** How many legacy peers lie before the successor, and how many after the predecessor. */
   readonly legacyCounts: readonly [ahead: number, behind: number];
 }
 
@@ -41,16 +43,24 @@ export type ReadonlyHashRing = Omit<HashRing, "add" | "delete" | "replace">;
 
 export class HashRing {
   readonly #all = new SortedCircle();
-  /** Those that echo: the same circle as long as all members do. */
+  /**
+   * The members that echo. This is the same object as `#all` until a member that does not is added.
+   */
   #echoing = this.#all;
-  /** The last answer of `#neighbourhoodOf`, until the ring changes there: a node mostly asks about itself. */
+  /**
+   * The last result of `#neighbourhoodOf`. A node mostly asks about itself, so one entry is enough.
+   */
   #cached: Neighbourhood | undefined;
   readonly echoes: (member: KnownMember) => boolean;
-  /** How often a member was added or deleted. */
-  changes = 0;
+  #changes = 0;
 
   constructor(echoes: (member: KnownMember) => boolean = () => true) {
     this.echoes = echoes;
+  }
+
+  /** How often a member was added or deleted. Users compare it to detect a change cheaply. */
+  get changes(): number {
+    return this.#changes;
   }
 
   get size(): number {
@@ -73,29 +83,33 @@ export class HashRing {
     if (this.#echoing !== this.#all) this.#echoing.delete(member);
   }
 
-  /** The last answer holds if the member stands elsewhere. One that has left is near to all. */
+  /**
+   * Counts a change, and drops the cached neighbourhood unless the changed member lies outside the
+   * arc between the cached neighbours. The neighbourhood of a member that has left is always
+   * dropped.
+   */
   #noteChange(member: KnownMember): void {
-    this.changes++;
+    this.#changes++;
     const { member: centre, successor, predecessor } = this.#cached ?? {};
     const isElsewhere = centre?.isLive && predecessor && successor &&
       !isWithin(predecessor, member, successor);
     if (!isElsewhere) this.#cached = undefined;
   }
 
-  /** Puts another row of the same member in its place. */
+  /** Replaces a member's record by another record of the same member. */
   replace(member: KnownMember, replacement: KnownMember): void {
     this.#cached = undefined;
     this.#all.replace(member, replacement);
     this.#echoing.replace(member, replacement);
   }
 
-  /** The member that follows; `undefined` when there is no other. */
+  /** Returns the next member, whether or not it echoes; `undefined` if there is no other member. */
   successor(member: KnownMember): KnownMember | undefined {
     return this.#all.adjacent(member, 1);
   }
 
   /**
-   * The next members that echo, the nearest first. There may be fewer than `count`.
+   * Returns up to `count` echoing members that follow a member, the nearest first.
    *
    * @param direction -1 for the members before it
    */
@@ -114,11 +128,13 @@ export class HashRing {
     return [...found];
   }
 
-  /** The neighbours on both sides: two, or fewer when there are no more. */
+  /** Returns a member's neighbours on the given sides, without duplicates. */
   neighbours(member: KnownMember, sides = BOTH_SIDES): KnownMember[] {
     const around = this.#neighbourhoodOf(member);
-    const found = sides & 1 && around.successor ? [around.successor] : [];
-    const predecessor = sides & 2 ? around.predecessor : undefined;
+    const found = sides & SUCCESSOR && around.successor
+      ? [around.successor]
+      : [];
+    const predecessor = sides & PREDECESSOR ? around.predecessor : undefined;
     if (predecessor !== undefined && predecessor !== found[0]) {
       found.push(predecessor);
     }
@@ -126,10 +142,9 @@ export class HashRing {
   }
 
   /**
-   * The members between a member and its neighbours, the nearest first. None echoes. The member
-   * itself may have left.
+   * Returns a member's legacy peers, the nearest first. The member itself may have left the ring.
    *
-   * @param most if there are more, the ones next to the member and so many random others
+   * @param sample limits the result to the two adjacent members and about `count` random ones
    */
   legacyPeers(
     member: KnownMember,
@@ -142,7 +157,7 @@ export class HashRing {
       ? total
       : Math.min(total, sample.count + 2);
     const nearest = count === total ? Math.max(ahead, behind) : 1;
-    /** Steps from the member, forwards or backwards. */
+    // The offsets count from the member; negative ones go backwards.
     const offsets = new Set<number>();
     for (let steps = 1; steps <= nearest; steps++) {
       if (steps <= ahead) offsets.add(steps);
@@ -169,7 +184,7 @@ export class HashRing {
     predecessor: KnownMember | undefined,
   ): [number, number] {
     if (successor === undefined) {
-      // It looks after all others, half of them on each side.
+      // No other member echoes, so all others are legacy peers, half of them on each side.
       const half = (this.size - Number(this.#all.has(member))) / 2;
       return [Math.ceil(half), Math.floor(half)];
     }
@@ -179,14 +194,19 @@ export class HashRing {
     ];
   }
 
-  /** On which sides a neighbour with that address stands: on both if there are only two. */
+  /**
+   * Returns on which sides of `member` the member at `address` is its neighbour: 0 if it is no
+   * neighbour, and both sides if only these two members echo.
+   */
   sidesOf(address: string, member: KnownMember): RingSides {
     const { successor, predecessor } = this.#neighbourhoodOf(member);
-    return Number(successor?.address === address) +
-      2 * Number(predecessor?.address === address);
+    return (successor?.address === address ? SUCCESSOR : 0) |
+      (predecessor?.address === address ? PREDECESSOR : 0);
   }
 
-  /** The nearest members of one, on both sides, except those that are suspected themselves. */
+  /**
+   * Returns up to `perSide` members on each side of a member, echoing or not, skipping suspects.
+   */
   nearestAlive(member: KnownMember, perSide: number): KnownMember[] {
     const near = new Set<KnownMember>();
     for (const direction of [1, -1]) {
@@ -200,13 +220,17 @@ export class HashRing {
   }
 }
 
-/** Most new members that are put into their places one by one; a sort compares all members. */
+/**
+ * Up to this many new members are inserted one by one. With more, sorting all members is cheaper.
+ */
 const INSERTED_MAX = 64;
 
-/** Members in the order of the ring. */
+/**
+ * An array of members in ring order. It is sorted lazily, so adding many members at once is cheap.
+ */
 class SortedCircle {
   readonly #members: KnownMember[];
-  /** How many at the end are not in their places yet. */
+  /** How many members at the end of the array have not been sorted in yet. */
   #unsorted: number;
 
   constructor(members: readonly KnownMember[] = []) {
@@ -242,33 +266,38 @@ class SortedCircle {
     return this.#members[index] === member;
   }
 
-  /** The nearest other one after a member (1) or before it (-1), which may be no part of it. */
+  /** Returns the next (1) or the previous (-1) other member. `member` need not be in the circle. */
   adjacent(member: KnownMember, direction: 1 | -1): KnownMember | undefined {
     const other = this.atOffset(member, direction);
     return other === member ? undefined : other;
   }
 
-  /** The member so many steps after one, or before it. A member that has left stands in a gap. */
+  /**
+   * Returns the member at a positive or negative offset. If `member` is not in the circle, the
+   * offset counts from the gap where it would be.
+   */
   atOffset(member: KnownMember, steps: number): KnownMember {
     const index = this.#indexOf(member);
     const isInGap = steps > 0 && this.#members[index] !== member;
     return this.#at(index + steps - Number(isInGap)) as KnownMember;
   }
 
-  /** How many steps lead forwards from one member to another. One of them may have left. */
+  /**
+   * Returns the distance forwards from one member to another. One of them may not be in the circle.
+   */
   steps(from: KnownMember, to: KnownMember): number {
     const steps = this.#indexOf(to) - this.#indexOf(from) +
       Number(!this.has(from));
     return compareOnRing(from, to) < 0 ? steps : steps + this.#members.length;
   }
 
-  /** The member at a place, counted around the ring. */
+  /** Returns the member at an index, wrapping around in both directions. */
   #at(index: number): KnownMember | undefined {
     const { length } = this.#members;
     return this.#members[((index % length) + length) % length];
   }
 
-  /** Where the member stands, or would stand. */
+  /** Returns the index of a member, or the index at which it would be inserted. */
   #indexOf(member: KnownMember): number {
     if (this.#unsorted > 0) this.#sort();
     return this.#search(member);
@@ -303,7 +332,7 @@ function compareOnRing(a: KnownMember, b: KnownMember): number {
   return a.node.nameHash - b.node.nameHash || (a.name < b.name ? -1 : 1);
 }
 
-/** Whether one is met on the way forwards from a member to another, both included. */
+/** Whether `member` lies on the arc that leads forwards from `from` to `to`, both ends included. */
 function isWithin(
   from: KnownMember,
   member: KnownMember,

@@ -1,6 +1,7 @@
 /**
- * What the SWIM engine asks of the layer above. These are questions, not notifications: none
- * may call back into the engine. What happened is told through outputs.
+ * The interface through which the SWIM engine queries the layer above, like memberlist's
+ * `Delegate`. These methods are not notifications, and must not call back into the engine. The
+ * engine reports what has happened through its outputs (`output.ts`).
  */
 
 import type { NodeDescriptor, NodeState } from "../wire/messages.ts";
@@ -8,52 +9,57 @@ import type { Origin, TakeOptions } from "./broadcast_queue.ts";
 import type { RingSides } from "./hash_ring.ts";
 
 export interface SwimHost {
-  /** Our opaque bytes (Serf: encoded tags); at most 512. */
+  /**
+   * Returns the opaque bytes that we announce, at most 512. For Serf, these are the encoded tags.
+   */
   nodeMeta(): Uint8Array;
 
   /** Whether `takeBroadcasts` or `takeUrgent` might return something. */
   hasBroadcasts(): boolean;
 
-  /** Whether a message of that origin was never sent. */
+  /** Whether a message of this origin waits for its first transmission. */
   hasFresh(origin: Origin): boolean;
 
-  /** Whether a member passes news on to its neighbours on the ring at once, see `hash_ring.ts`. */
+  /** Whether a member announces that it forwards new broadcasts at once, see `hash_ring.ts`. */
   echoes(node: NodeDescriptor): boolean;
 
-  /** Where members stand that may lack a message which they were sent, see `hash_ring.ts`. */
+  /** The sides of the hash ring that may lack a message that we sent, see `implicit_acks.ts`. */
   unackedSides(): RingSides;
 
-  /** Whether an event, a query or a leave was never sent: these do not wait behind claims. */
+  /** Whether an event, a query or a leave waits for its first transmission. These have priority. */
   hasFreshPriority(): boolean;
 
-  /** User messages to gossip, type byte included, each already counted as transmitted. */
+  /** Takes messages for one packet, type byte included, and counts them as transmitted. */
   takeBroadcasts(options: TakeOptions): Uint8Array[];
 
-  /** The same for what must not wait behind our broadcasts. Asked first. */
+  /** Like `takeBroadcasts`, for messages that go before the SWIM layer's own broadcasts. */
   takeUrgent(options: TakeOptions): Uint8Array[];
 
   /**
    * State of the layer above for a push/pull.
    *
-   * @param request the members that the peer lists, if it has begun the exchange
+   * @param request the members that the peer lists, if the peer has started the push/pull
    */
   localState(request?: readonly NodeState[]): Uint8Array;
 
   /** Payload of an ack to a direct ping; empty for none. */
   ackPayload(): Uint8Array;
 
-  /** Why a member may not come in, `undefined` when it may. */
+  /** Returns why a node may not become a member, or `undefined` if it may. */
   refuseMember(node: NodeDescriptor): string | undefined;
 
-  /** Whether a member was removed on request, so that only news from itself may bring it back. */
+  /** Whether an operator has pruned a member, so that old gossip must not bring it back. */
   isPruned(name: string): boolean;
 
-  /** Why a peer that knows these members belongs to another cluster, if it does. */
+  /** Returns why a peer that lists these members belongs to another cluster, or `undefined`. */
   refuseCluster(nodes: readonly NodeDescriptor[]): string | undefined;
 
-  /** The mark of our cluster if it has a name, see `cluster_guard.ts`. We then look before we join. */
+  /**
+   * The mark of our cluster if it has a name, see `cluster_guard.ts`. Joins then begin with a
+   * handshake that checks the peer's cluster.
+   */
   readonly clusterMark: number | undefined;
 
-  /** Whether a member says that it adds such a mark to its packets. */
+  /** Whether a member announces that it adds a cluster mark to its packets. */
   marksPackets(node: NodeDescriptor): boolean;
 }

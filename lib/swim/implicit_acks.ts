@@ -1,27 +1,28 @@
 /**
- * Who has shown that they have a message of ours, so that we need not send it again.
+ * Tracks which neighbours have a message that we gossip, so that we can stop sending it early.
  *
- * Both neighbours on the ring pass news on to us, as we do to them (`gossip.ts`). Copies from
- * both finish a message that was sent once: each member looks after its own neighbours, so
- * nobody waits for us. Only members that do not echo still get it a second time.
+ * Our two neighbours on the hash ring forward each new broadcast to us, as we do to them
+ * (`gossip.ts`). A copy from a neighbour therefore serves as its ack. A message is finished when we
+ * have sent it once and both neighbours have acked it. Every other member has neighbours of its own
+ * that do the same for it. Legacy peers send no such copies, so they always get the message twice.
  */
 
 import { BOTH_SIDES, LEGACY_PEERS, type RingSides } from "./hash_ring.ts";
 
 interface AckState {
-  /** Where our neighbours stand that have sent us a copy. */
+  /** The sides whose neighbours have sent us a copy. */
   heardFrom: RingSides;
-  /** How many packets took it along. */
+  /** How many different packets have carried the message. */
   packets: number;
-  /** Whether members that do not echo have got it once, and will get it again. */
+  /** Whether our legacy peers got the first transmission and still need the second. */
   owesLegacyPeers: boolean;
 }
 
 export class ImplicitAcks {
-  /** By the very bytes that are gossiped. */
+  /** The key is the queued array itself, compared by identity. */
   readonly #states = new Map<Uint8Array, AckState>();
 
-  /** We begin to gossip a message. */
+  /** Starts to track a message that was just queued. */
   begin(message: Uint8Array): void {
     this.#states.set(message, {
       heardFrom: 0,
@@ -34,13 +35,21 @@ export class ImplicitAcks {
     this.#states.delete(message);
   }
 
-  /** A copy came from another member. @param sides 0 if it is none of our neighbours */
+  /**
+   * Records a copy that came from another member.
+   *
+   * @param sides the sides on which the sender is our neighbour; 0 if it is not a neighbour
+   */
   heard(message: Uint8Array, sides: RingSides): void {
     const state = this.#states.get(message);
     if (state !== undefined) state.heardFrom |= sides;
   }
 
-  /** @param isForOthers whether members that do not echo get it, too */
+  /**
+   * Records a transmission.
+   *
+   * @param reachesLegacyPeers whether the packet also goes to our legacy peers
+   */
   sent(message: Uint8Array, reachesLegacyPeers: boolean): void {
     const state = this.#states.get(message);
     if (state === undefined) return;
@@ -48,13 +57,13 @@ export class ImplicitAcks {
     if (reachesLegacyPeers) state.owesLegacyPeers = state.packets === 1;
   }
 
-  /** Whether all who depend on us have a message. */
+  /** Whether both neighbours have the message, and the legacy peers need no further copy. */
   isAcked(message: Uint8Array): boolean {
     const state = this.#states.get(message);
     return state?.heardFrom === BOTH_SIDES && !state.owesLegacyPeers;
   }
 
-  /** Where members stand that may lack a message: it was sent once, and no copy came back. */
+  /** The sides that the next gossip round should include, because they may lack a message. */
   get unackedSides(): RingSides {
     let sides = 0;
     for (const state of this.#states.values()) {

@@ -3,13 +3,14 @@
  * close if there are too many.
  *
  * Anyone can open a stream, even without a key, and send nothing or send slowly. So a full table
- * does not refuse new streams, but closes an old one. There are two tables, because silent
- * streams cost only a file descriptor:
+ * must not refuse new streams; it closes an old one instead. Streams that have sent nothing cost
+ * only a file descriptor, so they have a separate, larger table:
  *
  *     opened ──▶ silent ──first byte──▶ speaking ──▶ complete
  *
- * Three steps choose the stream to close. Each spares honest peers as far as it can recognize
- * them:
+ * Three steps choose the stream to close. A stream belongs to the class "members" if its IP address
+ * is in the member table, and to "strangers" otherwise. Each step spares honest peers as far as it
+ * can recognize them:
  *
  *     members │ strangers    the larger of the two classes
  *        └─ by source        its source with the most streams
@@ -31,8 +32,8 @@ import type { StreamId } from "./output.ts";
 /** Most streams with an incomplete message; memberlist has the same (`maxPushPullRequests`). */
 export const INBOUND_STREAMS_MAX = 128;
 /**
- * Most streams without any bytes. An attacker at the same address who opens 4,000 a second,
- * about what one process can do, leaves an honest peer 0.1 s for its first byte.
+ * Most streams that have sent nothing yet. If an attacker at the same address opens 4,000 streams a
+ * second, about what one process can do, an honest peer still has 0.1 s for its first byte.
  */
 export const SILENT_STREAMS_MAX = 512;
 /** Most bytes of all unfinished inbound streams together. */
@@ -42,7 +43,10 @@ export const INBOUND_BYTES_MAX = 128 * 1024 * 1024;
  * before it sends (`LEAD_MS`), and TCP repeats a lost packet within another second.
  */
 export const FIRST_BYTE_MS = 3_000;
-/** A slower stream is closed early. The slowest usable link carries more. */
+/**
+ * A stream that sends more slowly is closed early. This rate is about the state of ten members a
+ * second; the slowest link that a cluster could use carries several times as much.
+ */
 export const SLOWEST_BYTES_PER_SECOND = 512;
 
 /** How long the cached addresses of members are used, ms. */
@@ -53,7 +57,7 @@ export interface InboundStream {
   /** `ip:port` of the peer. */
   readonly from: string;
   readonly ip: string;
-  /** See `sourceOfIp`. */
+  /** The IPv4 address or the IPv6 network of the peer; see `sourceOfIp`. */
   readonly source: string;
   readonly openedMs: number;
   receivedBytes: number;
@@ -65,10 +69,12 @@ export interface Surplus {
   readonly why: string;
 }
 
-/** How to choose a stream: the worst one of the heaviest class and source. */
+/**
+ * How to choose the stream to close: take the class and then the source with the highest total
+ * weight, and of that source the stream with the lowest rank. The spared stream is never chosen.
+ */
 interface Rule {
   weigh(stream: InboundStream): number;
-  /** The higher, the better. */
   rank(stream: InboundStream): number;
   readonly spared?: InboundStream;
 }
@@ -79,9 +85,9 @@ export class InboundStreams {
   readonly #speakingMax: number;
   readonly #silent = new Map<StreamId, InboundStream>();
   readonly #speaking = new Map<StreamId, InboundStream>();
-  /** Total of `#speaking`. */
+  /** Bytes received by all streams in `#speaking`. */
   #bytes = 0;
-  /** A cache; see `MEMBER_IPS_AGE_MS`. */
+  /** The IP addresses of all members, and when they were collected; see `MEMBER_IPS_AGE_MS`. */
   #memberIps: ReadonlySet<string> = new Set();
   #memberIpsMs = -Infinity;
 
@@ -124,11 +130,11 @@ export class InboundStreams {
   }
 
   /**
-   * A stream to close if there are too many streams or bytes. Call this again until there is
-   * none.
+   * Returns a stream to close if there are too many streams or bytes. Close it, and call this again
+   * until it returns `undefined`.
    *
-   * @param newcomer has just been opened or received bytes; only chosen if it holds the most
-   * bytes
+   * @param newcomer the stream that was just opened or has just received bytes; it is only chosen
+   * for exceeding the limit on bytes
    */
   surplus(newcomer: InboundStream, nowMs: number): Surplus | undefined {
     const oldest = { weigh: () => 1, rank: progressMs, spared: newcomer };
@@ -147,8 +153,8 @@ export class InboundStreams {
     };
     return {
       stream: this.#choose(this.#speaking, largest, nowMs),
-      why: "failed to receive: all streams together hold more than " +
-        `${INBOUND_BYTES_MAX} bytes`,
+      why:
+        `failed to receive: all streams together hold more than ${INBOUND_BYTES_MAX} bytes`,
     };
   }
 
@@ -192,7 +198,11 @@ function progressMs(stream: InboundStream): number {
     stream.receivedBytes * 1_000 / SLOWEST_BYTES_PER_SECOND;
 }
 
-/** When to close a stream without further bytes. @param streamTimeoutMs the longest for any */
+/**
+ * Returns the instant at which a stream is closed unless it receives more bytes.
+ *
+ * @param streamTimeoutMs the longest time that any stream may take
+ */
 export function endMs(stream: InboundStream, streamTimeoutMs: number): number {
   return Math.min(
     stream.openedMs + streamTimeoutMs,

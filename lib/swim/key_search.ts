@@ -1,13 +1,13 @@
 /**
  * Looks for a key that we share with a peer whose answer we cannot decrypt.
  *
- * If both sides of a network cut change the key, each encrypts with a key that the other lacks,
- * although both still have the old one. Not even the refusal of the other side can be read. So
- * we ping the peer with one key of our ring after the other:
+ * If both sides of a network partition change the primary key, each encrypts with a key that the
+ * other lacks, although both still have the old one. We cannot even read the error that the peer
+ * returns. So we ping the peer with each key of our keyring in turn:
  *
- *     unreadable answer ──▶ ping with the next key ──ack──▶ the errand again, with that key
+ *     unreadable answer ──▶ ping with the next key ──ack──▶ repeat the request with that key
  *                              ▲            │
- *                              └─unreadable─┴──no key or no time left──▶ the errand fails
+ *                              └─unreadable─┴──no key or no time left──▶ the request fails
  *
  * The search uses pings, because they change nothing at the peer. HashiCorp's agents always
  * answer with their primary key. They would merge a state that we sent in a shared key, and
@@ -27,12 +27,14 @@ interface SearchStreams {
   end(stream: Stream): void;
 }
 
-/** Most keys that one search tries. Each costs a connection, and a ring rarely has three. */
+/**
+ * Most keys that one search tries. Each costs a connection, and a keyring rarely has three keys.
+ */
 const KEYS_TRIED_MAX = 8;
 
 /**
- * Ends a stream whose answer could not be decrypted. Its errand is repeated if a shared key is
- * found before the deadline of the stream, and fails with `why` otherwise.
+ * Ends a stream whose answer could not be decrypted, and starts the search. The request is repeated
+ * if a shared key is found before the stream's deadline, and fails with `why` otherwise.
  */
 export function startKeySearch(
   core: SwimCore,
@@ -54,7 +56,8 @@ export function startKeySearch(
   const tryNext = (): void => {
     const key = untried.shift();
     if (key === undefined || core.nowMs >= deadlineMs) {
-      return outbound.failed(stream, why);
+      outbound.failed(stream, why);
+      return;
     }
     streams.open({
       target,
@@ -65,7 +68,10 @@ export function startKeySearch(
         streams.write(pingStream, core.pingTo("", core.acks.nextSeqNo())),
       answered: (pingStream, { kind }) => {
         streams.end(pingStream);
-        if (kind !== "ack") return tryNext();
+        if (kind !== "ack") {
+          tryNext();
+          return;
+        }
         core.otherKeys.heard(target.address, pingStream.reader.otherKey);
         streams.open({ ...outbound, isLastTry: true }, deadlineMs);
       },

@@ -27,7 +27,9 @@ export interface SwimLimits {
   readonly believesMembersOnly: boolean;
   /** How many pings, indirect pings and stale accusations of one packet are answered, each. */
   readonly repliesPerPacket: number;
-  /** Acks, nacks and relayed pings with gossip and our coordinate; further ones go without. */
+  /**
+   * Acks, nacks and relayed pings that carry gossip and our coordinate. Further ones are sent bare.
+   */
   readonly fullReplies: ReplyRates;
   /** Relayed pings, by the address that asks. Beyond this they are not sent. */
   readonly relayedPings: ReplyRates;
@@ -35,26 +37,29 @@ export interface SwimLimits {
   readonly strangerPings: BudgetRate;
   /** Direct answers to members that pass on outdated accusations. */
   readonly staleClaims: ReplyRates;
-  /** Checks whether a member has crashed because another one suspects it. */
+  /** Inquiries into a possible crash that an accusation or a closed watch connection has caused. */
   readonly verifications: ReplyRates;
   /** Acks and answers to queries, by the member that asked. */
   readonly queryReplies: ReplyRates;
   /**
-   * Queries between members that are answered, by the member that asked. Others are dropped.
-   * Looks, keys and rollouts each have a budget of this size.
+   * Answers to internal queries, by the member that asked. Further queries are dropped. Read-only
+   * queries, key changes and rollouts each have a separate budget of this size.
    */
   readonly internalReplies: ReplyRates;
-  /** Copies of these sent over relays, by the member that asked. */
+  /** Copies of query replies that we send through relays, by the member that asked. */
   readonly queryCopies: ReplyRates;
   /** Copies that we relay for other members, by the member that they are for. */
   readonly forwards: ReplyRates;
-  /** Query replies, copies and forwards, each, for addresses that are not the member's. */
+  /**
+   * Query replies, copies and forwards, each, for addresses that the named member has not
+   * announced.
+   */
   readonly strangerReplies: ReplyRates;
-  /** The same as `internalReplies`, for such addresses. */
+  /** Answers to internal queries, for addresses that the named member has not announced. */
   readonly strangerInternalReplies: ReplyRates;
-  /** Packets of news ahead of the rounds of gossip. With a burst of 0, news waits for those. */
+  /** Packets of the eager push, see `gossip.ts`. With a burst of 0, broadcasts wait for a round. */
   readonly news: BudgetRate;
-  /** From here on, an incarnation is only believed if it is close to the known one. */
+  /** An incarnation at or above this value is only accepted if it is close to the known one. */
   readonly farIncarnation: number;
 }
 
@@ -101,9 +106,9 @@ export const SWIM_LIMITS: SwimLimits = {
     perDestination: { perSecond: 512, burst: 256 },
     overAll: { perSecond: 1_024, burst: 512 },
   },
-  // A member runs one vote about its name and one key change at a time, and a rollout looks
-  // at its members five times a second at most. The budget over all is for a failing check
-  // that a thousand members ask about, each once in 5 s.
+  // A member runs one vote about its name and one key change at a time, and a rollout polls its
+  // members at most five times a second. The total budget covers a failing check that a thousand
+  // members ask about, each once in 5 s.
   internalReplies: {
     perDestination: { perSecond: 8, burst: 32 },
     overAll: { perSecond: 256, burst: 512 },
@@ -133,18 +138,19 @@ export const SWIM_LIMITS: SwimLimits = {
     perDestination: { perSecond: 1, burst: 4 },
     overAll: { perSecond: 16, burst: 32 },
   },
-  // The burst covers our own news to 32 members and some that we pass on. The rate
-  // covers an event every 300 ms anywhere in the cluster. In a storm, it adds one packet
-  // to each one of the rounds, and news is as fast as in rounds alone.
+  // The burst covers our own broadcast to 32 members, and some that we forward. The rate covers an
+  // event every 300 ms anywhere in the cluster. Under heavier load, the eager push at most doubles
+  // the packets of the rounds, and broadcasts spread as fast as with rounds alone.
   news: { perSecond: 15, burst: 100 },
   // A member would need 68 years of changing its tags every second to get here.
   farIncarnation: 2 ** 31,
 };
 
 /**
- * Requests to ping and dial a member that may be silent, by that member. Each costs three dials
- * at most. A member is probed once a second, and a finder asks five witnesses. If half of a
- * cluster goes silent, each survivor is asked about 10 times a second.
+ * Limits the requests to act as a witness (`silence_evidence.ts`), by the member that may be
+ * silent. Each request costs at most three dials. A member is probed once a second, and the prober
+ * asks five witnesses. If half of a cluster goes silent, each survivor is asked about 10 times a
+ * second.
  */
 export const WITNESS_REQUESTS: ReplyRates = {
   perDestination: { perSecond: 2, burst: 4 },
@@ -152,9 +158,9 @@ export const WITNESS_REQUESTS: ReplyRates = {
 };
 
 /**
- * Notices of silence that we pass on and check, by the member that they are about. Each costs a
- * reader two pings and a dial at most. A silent member is announced every 3 s at most, and the
- * burst covers a fifth of a thousand members.
+ * Limits the notices of silence that we forward and check, by the member that they are about.
+ * Checking one costs at most two pings and a dial. A silent member is announced at most every 3 s,
+ * and the burst covers a fifth of a cluster of a thousand members.
  */
 export const SILENCE_NOTICES: ReplyRates = {
   perDestination: { perSecond: 0.5, burst: 3 },

@@ -1,5 +1,6 @@
 /**
- * A member in the SWIM layer, and which claims about it count.
+ * The SWIM layer's record of one member, and the rules for which claims (alive, suspect and dead
+ * messages) change it.
  *
  *              alive(i+1)                    alive(i+1)
  *           +-------------+        +--------------------------+
@@ -39,22 +40,25 @@ export interface SwimMember {
   readonly incarnation: number;
 }
 
-/** Members seldom get another address, so these live about equally long. */
+/**
+ * Packs the address bytes of many members into shared blocks. Addresses rarely change, so few
+ * blocks are kept alive by a single survivor.
+ */
 const addresses = new SharedBuffer(1_024);
-/** There are as many different ones as releases in a cluster. */
+/** Shares the version bytes, which are the same for all members that run one release. */
 const versions = new Memo(copyBytes, { slots: 32, bytesMax: 32 });
 
-/** A copy of a node's description, with its address as text. */
+/** An immutable copy of what a node announces about itself, with its address also as text. */
 export class Descriptor implements NodeDescriptor {
   readonly name: string;
   readonly addr: Uint8Array;
   readonly port: number;
-  /** `meta` in little memory: agents keep that of every member. */
+  /** `meta` packed into a string, which takes less memory than an array for each member. */
   readonly packedMeta: string;
   readonly vsn: Uint8Array;
   readonly ip: string;
   readonly address: string;
-  /** Place of the name on the ring of members, see `hash_ring.ts`. */
+  /** The hash of the name, which orders the members on the hash ring; see `hash_ring.ts`. */
   readonly nameHash: number;
 
   /** Copies the bytes, which may be views into a packet. */
@@ -69,7 +73,7 @@ export class Descriptor implements NodeDescriptor {
     this.nameHash = hashOfText(this.name);
   }
 
-  /** A copy that should not be kept for long. */
+  /** Unpacks the meta into a shared temporary buffer. Copy the result if you keep it. */
   get meta(): Uint8Array {
     return transient.unpack(this.packedMeta);
   }
@@ -90,14 +94,15 @@ export class Descriptor implements NodeDescriptor {
 }
 
 /**
- * Shares descriptors and rows between the engines of a process. A thousand simulated engines
- * hold a million members, but only a thousand different descriptors. The newest of each name is
- * kept.
+ * Shares descriptors and member records between the engines of a process. A thousand simulated
+ * engines hold a million records, but only a thousand different descriptors. The pool keeps the
+ * newest of each name.
  */
 export class MemberPool {
   readonly #byName = new Map<string, Descriptor>();
   readonly #records = new Map<string, KnownMember>();
 
+  /** Returns the shared descriptor that equals the given description, and creates it if needed. */
   intern(node: NodeDescriptor, port = node.port): Descriptor {
     const known = this.#byName.get(node.name);
     if (known !== undefined && known.isSame(node, port)) return known;
@@ -106,7 +111,7 @@ export class MemberPool {
     return made;
   }
 
-  /** A frozen row that says the same as that of a member which has just appeared. */
+  /** Returns a shared, frozen record that equals the record of a member that was just added. */
   share(record: Member): KnownMember {
     const known = this.#records.get(record.name);
     const isSame = known?.node === record.node &&
@@ -117,16 +122,19 @@ export class MemberPool {
   }
 }
 
-/** A row that may be changed, by `Membership.change`; its state only by `Membership`. */
+/**
+ * The writable record of a member, as returned by `Membership.writable`. Change `state` and `node`
+ * only through `Membership`, which keeps its counts and the hash ring consistent with them.
+ */
 export class Member implements SwimMember {
-  /** Tells the compiler that a `KnownMember` is none of these. */
+  /** A type brand, so that a read-only `KnownMember` cannot be passed as a writable `Member`. */
   declare protected readonly isOwn: true;
   state: NodeStateName = "dead";
   incarnation = 0;
-  /** Only matters for members that are gone. */
+  /** When the state last changed, ms. It is only used for members that are dead or have left. */
   stateChangedMs = Number.NEGATIVE_INFINITY;
   suspicion: Suspicion | undefined = undefined;
-  /** Incarnation of which we have evidence that it crashed; 0 for none. */
+  /** The incarnation for which we have our own evidence of a crash; 0 for none. */
   crashedIncarnation = 0;
   /** Latest round trip of a ping that we sent it, ms; 0 before the first. */
   rttMs = 0;
@@ -158,17 +166,17 @@ export class Member implements SwimMember {
   }
 }
 
-/** The same row for all who only read it. Simulated nodes share some, which are frozen. */
+/** The read-only view of a member's record. In a simulation it may be frozen and shared. */
 export type KnownMember = Readonly<Member>;
 
 // --- Which claims count -----------------------------------------------------
 
 /**
- * The last incarnation. It is followed by 1, because 0 means unknown. Otherwise, a member whose
- * incarnation an attacker has raised to the end could never refute or announce anything again.
+ * The highest incarnation. It wraps around to 1, because 0 means unknown. Without the wrap, a
+ * member whose incarnation an attacker has raised this far could never refute or announce again.
  */
 export const INCARNATION_MAX = 0xffff_ffff;
-/** How close to the end, and how far after it, two numbers belong together. */
+/** An incarnation up to this value counts as newer than one within this distance of the maximum. */
 const WRAP_WINDOW = 1_024;
 
 export function nextIncarnation(incarnation: number): number {
@@ -181,8 +189,9 @@ export function isNearEnd(incarnation: number): boolean {
 }
 
 /**
- * Whether a claim names a newer incarnation than ours. A very high one after a low one is newer
- * too; one from before the end is too far ahead to be believed (`Claims.refusesIncarnation`).
+ * Whether a claimed incarnation is newer than the one that we hold, allowing for the wrap-around. A
+ * very high number always counts as newer than a low one here, even if it is a late message from
+ * before the wrap; `Claims.refusesIncarnation` filters those out first.
  */
 export function isNewer(claimed: number, held: number): boolean {
   const beginsAgain = isNearEnd(held) && claimed > 0 && claimed <= WRAP_WINDOW;
@@ -194,12 +203,12 @@ export function isOlder(claimed: number, held: number): boolean {
   return claimed !== held && !isNewer(claimed, held);
 }
 
-/** What to do with a claim about a member other than ourselves. */
+/** What to do with a claim: apply it, count it as a confirmation of a suspicion, or ignore it. */
 export type Verdict = "apply" | "confirm" | "ignore";
 
 /**
- * Decides whether a claim replaces the state that we hold. The member has time to
- * refute its death before we believe it, see `claims.ts`.
+ * Decides whether a claim replaces the state that we hold. Even if a dead message applies,
+ * `claims.ts` first gives the member a moment to refute it.
  *
  * | we hold        | alive  | suspect | dead   | claim's incarnation     |
  * |----------------|--------|---------|--------|-------------------------|

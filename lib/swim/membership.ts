@@ -12,21 +12,25 @@ import { HashRing, type ReadonlyHashRing } from "./hash_ring.ts";
 
 export class Membership {
   readonly #byName: Map<string, KnownMember>;
-  /** In probe order. */
+  /** All members, in the order in which we probe them. */
   readonly #order: KnownMember[] = [];
   /** The live members, ourselves included. */
   readonly #hashRing: HashRing;
-  /** Those that `forget` has removed. */
+  /** The last incarnations of the members that `forget` has removed. */
   readonly forgotten = new Forgotten();
-  /** Grows whenever a member is added, or says something new of itself. */
-  nodeChanges = 0;
+  #nodeChanges = 0;
   #suspectCount = 0;
   readonly #random: Random;
   readonly #ownName: string;
   #nextProbe = 0;
   #self: KnownMember | undefined;
 
-  /** @param byName may have members from the start, see `EngineSeeds.formed` */
+  /**
+   * Creates the table.
+   *
+   * @param echoes whether a member forwards new broadcasts at once, see `hash_ring.ts`
+   * @param byName the initial members, which only the simulator passes; see `EngineSeeds.formed`
+   */
   constructor(
     random: Random,
     ownName: string,
@@ -49,6 +53,11 @@ export class Membership {
     return this.#hashRing;
   }
 
+  /** Grows whenever a member is added or its descriptor changes, so that users can cache results. */
+  get nodeChanges(): number {
+    return this.#nodeChanges;
+  }
+
   /** Number of all members, including ourselves, dead and left ones. */
   get size(): number {
     return this.#order.length;
@@ -63,7 +72,7 @@ export class Membership {
     return this.#suspectCount;
   }
 
-  /** Our own row, unless it is not in the table. */
+  /** This node's own record, if it is in the table. */
   get self(): KnownMember | undefined {
     return this.#self;
   }
@@ -79,7 +88,7 @@ export class Membership {
   /** Adds a member at a random position of the probe order. */
   add(member: KnownMember): void {
     this.#put(member);
-    this.nodeChanges++;
+    this.#nodeChanges++;
     this.forgotten.delete(member.name);
     const index = this.#random.below(this.#order.length + 1);
     const displaced = this.#order[index];
@@ -88,7 +97,10 @@ export class Membership {
     if (member.isLive) this.#hashRing.add(member);
   }
 
-  /** The row of a member, to be changed; of a frozen one, a copy takes its place. */
+  /**
+   * Returns the writable record of a member. A frozen record, which simulated engines share, is
+   * first replaced by a private copy, so use the result instead of the argument from then on.
+   */
   writable(member: KnownMember): Member {
     if (!Object.isFrozen(member)) return member as Member;
     const own = Object.assign(new Member(member.node), member);
@@ -103,16 +115,16 @@ export class Membership {
     if (member.name === this.#ownName) this.#self = member;
   }
 
-  /** The only way to change what a member says of itself. */
+  /** Replaces a member's descriptor. This is the only way to change it. */
   setNode(member: Member, node: Descriptor): void {
-    if (member.node !== node) this.nodeChanges++;
+    if (member.node !== node) this.#nodeChanges++;
     if (!member.isLive || member.node.packedMeta === node.packedMeta) {
       member.node = node;
       return;
     }
     const hasEchoed = this.#hashRing.echoes(member);
     member.node = node;
-    // Its meta says whether it echoes, and so whose neighbour it is.
+    // The meta says whether the member echoes, which decides whose neighbour it is.
     if (this.#hashRing.echoes(member) === hasEchoed) return;
     this.#hashRing.delete(member);
     this.#hashRing.add(member);
@@ -164,8 +176,9 @@ export class Membership {
   }
 
   /**
-   * Picks up to `count` different random other members that pass the filter. Draws them at random, so
-   * the cost does not grow with the cluster if most pass. Source: memberlist `kRandomNodes`.
+   * Picks up to `count` different members at random that pass the filter, never this node. In a
+   * large cluster it samples instead of scanning, so the cost is constant if most members pass, but
+   * it may return too few. Source: memberlist `kRandomNodes`.
    */
   pick(count: number, accept: (member: KnownMember) => boolean): KnownMember[] {
     const picked: KnownMember[] = [];
@@ -186,16 +199,19 @@ export class Membership {
   }
 }
 
-/** Most members remembered that are no longer in the table; beyond this, the oldest is dropped. */
+/** Most forgotten members whose incarnation we keep. Beyond this, the oldest is dropped. */
 const FORGOTTEN_MAX = 8_192;
-/** How often we ask; a claim that was not answered returns with the next exchange. */
+/** Limits prompts to refute. If one is skipped, a later push/pull causes another. */
 const PROMPTS = { perSecond: 32, burst: 64 };
 
 /**
- * The last incarnations of dead members that are no longer in the table, so that we can tell
- * one that returns of its earlier life, see `restarted_members.ts`. A claim about a name that was
- * removed on request may be years old, from a part of the cluster that was cut off. And others
- * may remember the departure of a member that returns through us.
+ * The last incarnation of each member that was removed from the table. If such a member returns
+ * with a lower incarnation, we send it this number, so that it refutes with a higher one; see
+ * `restarted_members.ts`.
+ *
+ * This matters in two cases. Other members may still remember the departure of a member that
+ * rejoins through us. And an alive message about a pruned member may be very old, from a part of
+ * the cluster that was cut off.
  */
 class Forgotten {
   readonly #incarnations = new Map<string, number>();
@@ -210,11 +226,12 @@ class Forgotten {
     return this.#incarnations.get(name) ?? 0;
   }
 
-  /** The member is in the table again. */
+  /** Drops the entry of a member that is in the table again. */
   delete(name: string): void {
     if (this.#incarnations.size > 0) this.#incarnations.delete(name);
   }
 
+  /** Charges one prompt to the budget, and returns whether it may be sent. */
   mayPrompt(nowMs: number): boolean {
     return this.#prompts.take(1, nowMs);
   }

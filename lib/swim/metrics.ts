@@ -54,7 +54,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   msgAlive: counter(
     "memberlist.msg.alive",
-    "Accepted news that a member is alive, without repetitions. Steady growth: members flap or keep changing their tags",
+    "Accepted messages that a member is alive, without repetitions. Steady growth: members flap or keep changing their tags",
   ),
   msgSuspect: counter(
     "memberlist.msg.suspect",
@@ -62,7 +62,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   msgDead: counter(
     "memberlist.msg.dead",
-    "Accepted news that a member has died or left, including this node",
+    "Accepted messages that a member has died or left, including this node",
   ),
   probeNode: sample(
     "memberlist.probeNode",
@@ -93,7 +93,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   queueBroadcasts: sample(
     "memberlist.queue.broadcasts",
-    "Queued news about members, sampled every 30 s",
+    "Queued updates about members, sampled every 30 s",
   ),
   sizeLocal: gauge(
     "memberlist.size.local",
@@ -203,7 +203,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   linesClosed: counter(
     "memberlist.line.closed",
-    "Idle connections between neighbours that closed without a word, as after a crash. Rising without crashes: a firewall ends idle connections",
+    "Watch connections between neighbours that closed without a goodbye, as after a crash. Rising without crashes: a firewall ends idle connections",
   ),
   verifications: counter(
     "memberlist.verification.started",
@@ -228,8 +228,8 @@ export const SWIM_METRICS = new MetricSet({
 });
 
 /**
- * The instruments that one node has for them. Written out, because tools that read the
- * types of the library do not infer any.
+ * The instruments of one node for `SWIM_METRICS`. The type is written out because tools that read
+ * the library's types do not infer it.
  */
 export interface SwimMetrics {
   readonly udpReceived: Counter;

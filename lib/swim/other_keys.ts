@@ -1,47 +1,53 @@
 /**
- * The peers that still encrypt with another key of our ring than the primary.
+ * Tracks the peers that encrypt with a key of our keyring other than the primary key.
  *
- * A member that was away while the cluster got a new key knows only the old one. It can neither
- * read what the others send nor learn the new key. So we answer each peer in the key that it
- * uses:
+ * A member that was offline while the cluster got a new key knows only the old one. It can neither
+ * read what the others send nor learn the new key, so it would stay out although all members still
+ * accept the old key. So we answer each peer in the key that it uses:
  *
- *     sleeper ── sealed with the old key ──▶ us    remembered, by address
- *     sleeper ◀── the packet, with the old key ── us
- *     sleeper ◀── the packet, with the new key ── us
+ *     peer ── encrypted with the old key ──▶ us    we remember its address and key
+ *     peer ◀── each packet with the old key ── us
+ *     peer ◀── each packet with the new key ── us
  *
- * It gets every packet twice, because two members that each have both keys could otherwise keep
- * each other at the old one. A packet with the primary key ends it, and so does the removal of
- * the old key. HashiCorp's agents do not do this, so such a member comes back through one of
- * ours. If we lack the primary key of a peer as well, `key_search.ts` finds one that we share.
+ * The peer gets every packet in both keys, because two members that have both keys could otherwise
+ * keep each other on the old one. This ends when the peer sends a packet with the primary key, or
+ * when the old key is removed. HashiCorp's agents do not do this, so such a member can only return
+ * through one of ours. If we also lack the peer's primary key, `key_search.ts` finds a shared one.
  *
- * While a running cluster turns on encryption (`speaksBoth`), plaintext counts as such a key:
- * it is what a peer uses until it has sent something encrypted.
+ * While a running cluster turns on encryption (`speaksBoth`), plaintext counts as such a key. We
+ * assume that a peer uses plaintext until it has sent something encrypted.
  */
 
 import { putNewest } from "../kit/newest.ts";
 import { type CodecConfig, PLAINTEXT } from "../wire/codec_config.ts";
 
-/** More members than are away at the same time. */
+/**
+ * Most peers that we remember. A further peer replaces the oldest, which is then sent only the
+ * primary key until its next packet arrives.
+ */
 const PEERS_MAX = 1_024;
 
 export class OtherKeys {
   readonly #config: Pick<CodecConfig, "keyring" | "speaksBoth">;
   readonly #keys = new Map<string, Uint8Array>();
-  /** Peers that have the key. Only those can add themselves, so members limit it. */
+  /**
+   * During `speaksBoth`, the addresses whose last packet was encrypted. Only a peer with the key
+   * can add an entry, so the size of the cluster limits this set.
+   */
   readonly #keyHolders = new Set<string>();
 
-  /** @param config may change */
+  /** @param config read on each call, because the keyring and the rules change at run time */
   constructor(config: Pick<CodecConfig, "keyring" | "speaksBoth">) {
     this.#config = config;
   }
 
-  /** Whether peers may send us packets twice, as we do to those with another key. */
+  /** Whether peers may send us each packet in two keys, so that duplicates are expected. */
   get canRepeat(): boolean {
     const { keyring, speaksBoth } = this.#config;
     return speaksBoth === true || (keyring?.keys().length ?? 0) > 1;
   }
 
-  /** The key for a peer at `ip:port`; `undefined` if it is the primary. */
+  /** Returns the key that the peer at `ip:port` uses, or `undefined` if it uses the primary key. */
   of(address: string): Uint8Array | undefined {
     const { keyring, speaksBoth } = this.#config;
     if (speaksBoth && !this.#keyHolders.has(address)) return PLAINTEXT;
@@ -51,9 +57,9 @@ export class OtherKeys {
   }
 
   /**
-   * Something came from a peer.
+   * Records which key a peer has just used.
    *
-   * @param key that it was encrypted with; `undefined` for the primary
+   * @param key the key that decrypted its message; `undefined` for the primary key
    */
   heard(address: string, key: Uint8Array | undefined): void {
     if (this.#config.speaksBoth) {

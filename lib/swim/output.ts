@@ -12,27 +12,28 @@ export type StreamId = number;
 
 /** Why a stream could not be dialed. */
 export interface DialFailure {
-  /** As Go words it: `dial tcp 10.0.0.1:7946: connect: connection refused`. */
+  /** The error in Go's wording: `dial tcp 10.0.0.1:7946: connect: connection refused`. */
   readonly why: string;
   /**
-   * Whether the other machine has refused the connection, as it does when no process has the
-   * port. Not set for timeouts, missing routes and the like, after which a silent member is no
-   * proof.
+   * True only for ECONNREFUSED, which the other machine sends when no process listens on the port.
+   * Timeouts and missing routes are no evidence of a crash, so they do not set this.
    */
   readonly isRefused: boolean;
 }
 
-/** Which ways to a member work. */
+/** The result of a connectivity test of one member. */
 export interface TrialResult {
-  /** Until a short ping was answered, ms; `undefined` if none was. */
+  /**
+   * Time from the start of the test to the first ack of a short ping, ms; `undefined` without one.
+   */
   readonly shortMs: number | undefined;
   /** The same for a ping that fills a packet. */
   readonly longMs: number | undefined;
   /** How far a ping over a stream got. */
   readonly stream: "answered" | "connected" | "refused" | "failed";
   /**
-   * How many short pings were sent and answered. `lost` leaves out those after the last answer,
-   * because a member that stands still may yet answer them.
+   * How many short pings were sent and answered. `lost` leaves out the pings sent after the last
+   * answer, because a paused member may still answer them.
    */
   readonly pings?: {
     readonly sent: number;
@@ -43,7 +44,7 @@ export interface TrialResult {
   readonly isTurnedAway?: boolean;
 }
 
-/** What has become of a join. */
+/** The result of a join. */
 export interface JoinOutcome {
   /** Number of addresses with a successful push/pull. */
   readonly contacted: number;
@@ -78,7 +79,7 @@ export type SwimEvent =
     readonly kind: "remoteState";
     readonly body: Uint8Array;
     readonly isJoin: boolean;
-    /** Whether we asked this peer for its state. */
+    /** Whether this state is the reply to a push/pull that we started. */
     readonly isReply: boolean;
     /** What the peer knows about members; valid until the next input. */
     readonly states: readonly NodeState[];
@@ -89,7 +90,9 @@ export type SwimEvent =
     readonly rttMs: number;
     readonly payload: Uint8Array;
   }
-  /** A request has a result: calls the function that came with it. */
+  /**
+   * A request has finished. The layer above runs the callback, outside of the engine's call stack.
+   */
   | { readonly kind: "result"; callback(): void };
 
 /** Outputs that the driver performs. */

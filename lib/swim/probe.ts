@@ -1,15 +1,16 @@
 /**
- * Failure detection: we probe one member per interval, and others probe us.
+ * Failure detection: probes one member per interval, and answers the pings of other members.
  *
- *     tick ──▶ round (`probe_round.ts`) ──▶ report, and a suspicion if nobody has answered
+ *     tick ──▶ round (`probe_round.ts`) ──▶ report, and a suspicion if no ack has come
  *      ▲                                       │
  *      └───────────────────────────────────────┘
  *
  * The round ends one probe interval after its ping, stretched by our own health score: a node
  * that often misses acks is probably slow itself and waits longer (Lifeguard).
  *
- * A stream ping that is refused may show that the target has crashed; see `crash_evidence.ts`.
- * One that gets no answer may show that its machine is gone; see `silence_evidence.ts`.
+ * When the ack is overdue, we also ping over a stream. A refused dial may show that the target has
+ * crashed (`crash_evidence.ts`), and an unanswered dial that its machine is gone
+ * (`silence_evidence.ts`).
  *
  * Source: SWIM (Das et al. 2002), section 3.1; memberlist `state.go` (probeNode), `net.go`
  * (handlePing).
@@ -36,26 +37,28 @@ const NACK_VERSION = 4;
 /** First protocol version that answers pings over a stream. */
 const STREAM_PING_VERSION = 3;
 /**
- * One round in this many goes to the member that follows us on the ring of names. With random
- * order alone, 1 % of the members of a large cluster wait longer than 4.6 intervals.
+ * One round in this many probes our successor on the hash ring. This guarantees that each member is
+ * probed at least once in that many intervals. With random order alone, 1 % of the members of a
+ * large cluster wait longer than 4.6 intervals.
  */
 const RING_EVERY = 4;
 /**
- * The same while we look for silent machines and suspect nobody: then no member waits longer than
- * two intervals. A suspicion needs the random probes, because only different members confirm it.
+ * Replaces `RING_EVERY` while silence detection is on and no member is suspect, so that each member
+ * is probed at least every two intervals. During a suspicion, random probes matter more, because
+ * its confirmations must come from different members.
  */
 const RING_EVERY_FOR_SILENCE = 2;
-/** Rounds whose late and repeated acks are noted, for `serf why`; one takes a second or more. */
+/** For how many finished rounds we still record late and duplicate acks, for `serf why`. */
 const PAST_ROUNDS = 6;
 
-/** The round that is running, and what belongs to its end. */
+/** The current round, with the timer and the sequence numbers that its end must release. */
 interface Running {
   readonly round: ProbeRound;
   readonly ping: Ping;
   readonly endMs: number;
-  /** When the ack is overdue, then when the round ends. */
+  /** Fires first when the direct ack is overdue, and then at the end of the round. */
   timer: Timer;
-  /** Of the indirect pings, once there are any. */
+  /** The sequence number of the indirect pings, once they have been sent. */
   indirectSeqNo: number | undefined;
 }
 
@@ -67,13 +70,9 @@ export class Prober {
   readonly #silence: SilenceEvidence;
   readonly #report: ProbeReport;
   #running: Running | undefined;
-  /** Numbers of the latest rounds that are over. */
+  /** The sequence numbers of the latest finished rounds; see `PAST_ROUNDS`. */
   readonly #pastSeqNos: number[] = [];
-  /**
-   * Whether the member that we have pinged last has answered us directly. False while our
-   * announced address is wrong, because answers go there.
-   */
-  isAnswered = false;
+  #isAnswered = false;
   #lastTickMs = 0;
   #ticks = 0;
   /** The tick in which long dead members are forgotten next. */
@@ -94,7 +93,15 @@ export class Prober {
     this.#report = new ProbeReport(core);
   }
 
-  /** Plans the first probe, one interval from now. */
+  /**
+   * Whether the member that we probed last has answered us directly. This is false while our
+   * announced address is wrong, because acks are sent there.
+   */
+  get isAnswered(): boolean {
+    return this.#isAnswered;
+  }
+
+  /** Schedules the first probe, one interval from now. */
   start(): void {
     this.#lastTickMs = this.#core.nowMs;
     this.#planTick();
@@ -119,8 +126,9 @@ export class Prober {
     promptDeadMember(core);
     const next = this.#nextTarget();
     if (next === undefined) {
-      this.isAnswered = false;
-      return this.#planTick();
+      this.#isAnswered = false;
+      this.#planTick();
+      return;
     }
     const target = core.members.writable(next);
     const round = new ProbeRound(target, nowMs);
@@ -140,11 +148,14 @@ export class Prober {
     core.sendPing(target, running.ping);
   }
 
-  /** The next member in random order or, in every few rounds, on the ring. */
+  /**
+   * Picks the member to probe: the next in the shuffled order or, every few rounds, our successor
+   * on the hash ring. From time to time it also removes long dead members from the table.
+   */
   #nextTarget(): KnownMember | undefined {
     const { config, members, self, nowMs } = this.#core;
     this.#ticks++;
-    // memberlist does it after each round through all members, which are as many ticks.
+    // memberlist forgets dead members after each pass through the table, which takes as many ticks.
     if (this.#ticks >= this.#forgetTick) {
       members.forget(nowMs - config.profile.gossipToTheDeadMs);
       this.#forgetTick = this.#ticks + members.liveCount - 1;
@@ -158,13 +169,13 @@ export class Prober {
       : members.nextToProbe();
   }
 
-  /** The direct ack is overdue: asks other members, and tries a stream. */
+  /** Handles an overdue ack: asks other members for indirect pings, and pings over a stream. */
   #overdue(running: Running): void {
     const core = this.#core;
     const { round, ping } = running;
     const { target } = round;
     target.isOverdue = true;
-    this.isAnswered = false;
+    this.#isAnswered = false;
     this.#report.overdue(round);
     const helpers = core.members.pick(
       core.config.profile.indirectChecks,
@@ -197,17 +208,18 @@ export class Prober {
     }
   }
 
+  /** Handles a direct ack, which may belong to a round that has already ended. */
   #answered(running: Running, { payload }: Ack): void {
     const { config, roundTrips, nowMs } = this.#core;
     const { round } = running;
     const { target } = round;
     const isOver = running !== this.#running;
     if (isOver) this.#report.late(round);
-    round.isAnswered = true;
+    round.answeredDirectly();
     if (isOver) return;
     const rttMs = nowMs - round.sentMs;
     target.isOverdue = false;
-    this.isAnswered = true;
+    this.#isAnswered = true;
     const isLate = roundTrips.isLate(rttMs);
     if (rttMs <= config.profile.probeTimeoutMs) {
       roundTrips.record(target, rttMs);
@@ -243,26 +255,35 @@ export class Prober {
     switch (outcome.kind) {
       case "answered":
       case "answeredAround":
-        return this.#inquiries.answered(target);
+        this.#inquiries.answered(target);
+        return;
       case "silent":
-        return this.#claims.accuse({ name: target.name, incarnation });
+        this.#claims.accuse({ name: target.name, incarnation });
+        return;
     }
   }
 
   // --- Answering others -----------------------------------------------------
 
-  /** Answers a ping. @returns whether it was for us, and not one too many */
+  /**
+   * Answers a ping.
+   *
+   * @returns whether it was answered; false if it names another node or exceeds the limit per
+   * packet
+   */
   ping(ping: Ping, from: string): boolean {
     const core = this.#core;
     const { node, seqNo, sourceNode } = ping;
     if (node !== "" && !core.isSelf(node)) {
-      const text = `Got ping for unexpected node '${node}' from=${from}`;
-      core.refuse("WARN", text);
+      core.refuse(
+        "WARN",
+        `Got ping for unexpected node '${node}' from=${from}`,
+      );
       return false;
     }
     if (!core.replies.admitPing(from)) return false;
     const sender = core.members.get(sourceNode);
-    // A firewall that refuses all that comes in may still let its pings out.
+    // A ping is a sign of life: a firewall that rejects inbound traffic may still let it out.
     if (sender?.address === from) this.#inquiries.answered(sender);
     if (sender?.isOverdue) this.#noteHeard(sender, from);
     const to = core.replies.replyAddress(ping, from);
@@ -274,8 +295,8 @@ export class Prober {
   }
 
   /**
-   * Notes a ping of a member that does not answer ours, and from where it came if that is
-   * elsewhere. The name may be forged, so this serves explanations only.
+   * Records a ping from a member that does not answer ours, with its source IP if that is not the
+   * announced one. The name in a ping may be forged, so only `serf why` uses this fact.
    */
   #noteHeard({ name, address }: KnownMember, from: string): void {
     const { facts, nowMs } = this.#core;

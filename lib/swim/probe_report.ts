@@ -1,4 +1,7 @@
-/** Tells what probes have found out: to our own health score, metrics, facts and the log. */
+/**
+ * Records the results of probes in our health score, in metrics, in the facts for `serf why`, and
+ * in the log. `probe.ts` makes the decisions.
+ */
 
 import { FactKind } from "../facts/kinds.ts";
 import { RecurringLine } from "../kit/recurring_line.ts";
@@ -13,7 +16,7 @@ export class ProbeReport {
     this.#core = core;
   }
 
-  /** The target has not answered in time. */
+  /** Reports that the direct ack has not come in time. */
   overdue({ target: { name }, sentMs }: ProbeRound): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.probeIndirect.add();
@@ -21,6 +24,7 @@ export class ProbeReport {
     this.#core.log("DEBUG", `Failed UDP ping: ${name} (timeout reached)`);
   }
 
+  /** Reports the outcome of a round. Any kind of answer improves our health score. */
   ended({ target: { name }, sentMs }: ProbeRound, outcome: ProbeOutcome): void {
     const { awareness, config, facts, metrics, nowMs } = this.#core;
     const tookMs = nowMs - sentMs;
@@ -39,8 +43,8 @@ export class ProbeReport {
         facts?.add(FactKind.answeredAround, nowMs, name, "", tookMs);
         break;
       case "answeredByStream": {
-        const text = `Was able to connect to ${name} over TCP but UDP probes ` +
-          "failed, network may be misconfigured";
+        const text =
+          `Was able to connect to ${name} over TCP but UDP probes failed, network may be misconfigured`;
         const warning = this.#udpWarning.next(text, nowMs);
         if (warning !== undefined) this.#core.log("WARN", warning);
         facts?.add(FactKind.answeredByStream, nowMs, name);
@@ -53,7 +57,10 @@ export class ProbeReport {
     }
   }
 
-  /** An ack after the end of its round only tells late and repeated answers from lost ones. */
+  /**
+   * Reports an ack that arrived after its round. It changes no state, but lets `serf why`
+   * distinguish late and duplicated acks from lost ones.
+   */
   late({ target: { name }, sentMs, isAnswered }: ProbeRound): void {
     const { facts, otherKeys, nowMs } = this.#core;
     if (!isAnswered) {

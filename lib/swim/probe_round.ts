@@ -9,11 +9,11 @@
  *       ├── the stream was answered ───────────────────────▶ answeredByStream
  *       └── nothing ───────────────────────────────────────▶ silent
  *
- * A nack says "I am here, but the target did not answer me". So missing nacks, not missing
- * acks, are a sign of our own trouble.
+ * A nack says "I am here, but the target did not answer me". So missing nacks, not missing acks,
+ * suggest that this node itself is unhealthy.
  *
- * The round is passive: `probe.ts` sends and keeps the time, and `probe_report.ts` tells what
- * has come out.
+ * This class only collects answers. `probe.ts` sends the pings and sets the timers, and
+ * `probe_report.ts` records the outcome.
  *
  * Source: SWIM (Das et al. 2002), section 3.1; Lifeguard (arXiv 1707.00788), section IV-A.
  */
@@ -22,23 +22,23 @@ import type { Member } from "./member.ts";
 
 /** How a round has ended. */
 export type ProbeOutcome =
-  /** `isLate`: much later than usual. */
+  /** The target answered directly. `isLate` says that it took much longer than usual. */
   | { readonly kind: "answered"; readonly isLate: boolean }
+  /** Another member relayed an ack for an indirect ping. */
   | { readonly kind: "answeredAround" }
   | { readonly kind: "answeredByStream" }
   | {
     readonly kind: "silent";
-    /** Members that did not reach the target either. */
+    /** How many members reported that they did not reach the target either. */
     readonly nacks: number;
-    /** How much worse our own health looks. */
+    /** How much to add to our own health score. */
     readonly awarenessDelta: number;
   };
 
 export class ProbeRound {
-  /** At the start of the round, named in the suspicion. */
+  /** The target's incarnation at the start of the round. A resulting suspicion names this one. */
   readonly incarnation: number;
-  /** Whether the target itself has answered, perhaps too late. */
-  isAnswered = false;
+  #isAnswered = false;
   #isStreamAnswered = false;
   #expectedNacks = 0;
   /** Absent before the first nack: most rounds have none, and late acks keep them for a while. */
@@ -48,16 +48,29 @@ export class ProbeRound {
     this.incarnation = target.incarnation;
   }
 
-  /** Another member pings the target for us. @param nacks whether it tells us of a failure */
+  /** Whether the target itself has answered, perhaps too late. */
+  get isAnswered(): boolean {
+    return this.#isAnswered;
+  }
+
+  /**
+   * Counts a member that we have asked for an indirect ping.
+   *
+   * @param nacks whether it will send a nack if the target does not answer it
+   */
   asked(nacks: boolean): void {
     if (nacks) this.#expectedNacks++;
+  }
+
+  answeredDirectly(): void {
+    this.#isAnswered = true;
   }
 
   nack(from: string): void {
     (this.#nackedBy ??= new Set()).add(from);
   }
 
-  /** This only counts at the end of the round: pings should have been answered. */
+  /** Records an ack over the stream. The round continues, because a UDP ack may still arrive. */
   answeredByStream(): void {
     this.#isStreamAnswered = true;
   }

@@ -1,24 +1,26 @@
 /**
- * The full exchange of state: how often it happens, with whom, and how to merge the peer's
- * state. `push_pull_streams.ts` carries it out.
+ * The rules of push/pull, the full exchange of state between two members: how often it happens,
+ * with whom, what we send, and how we merge the peer's state. `push_pull_streams.ts` runs it.
  *
- * Push/pull repairs what gossip missed. Besides the periodic exchanges, there is one when a node
- * joins, when a member says something that is only possible if we have missed a lot, and in
- * three more cases, in which we would otherwise wait up to a minute:
+ * Push/pull repairs what gossip has missed, and tells a joining node everything at once. Besides
+ * the periodic ones and those of a join, we start one in four cases, in which we would otherwise
+ * wait up to a minute:
  *
- * - **A member pings or accuses us that we do not know.** We have started again, and it knows us
- *   from our earlier life.
- * - **We have met another group of members.** Most of those to whom a0 gossips the members of b
- *   belong to b, so they do not pass the news on to a1. So a0 exchanges state with some of its
- *   own group, and those do the same. In a larger group, the news is new to most.
+ * - **A resync.** A member's message only makes sense if we have missed many updates.
+ * - **An unknown node pings or accuses us.** We have probably restarted, and it still knows our
+ *   previous process.
+ * - **An introduction.** Two groups have just met, because a0 has joined b0. If b is the larger
+ *   group, most of a0's gossip about b goes to members of b. They know it already and do not
+ *   forward it, so a1 may never hear it. So a0 starts push/pulls with some of its own group, and
+ *   those members do the same. The larger group needs no such help.
  *
- *       a1 ─ a0 ──join──▶ b0 ─ b1, b2, b3, b4
- *        ▲────┘ exchange of state: the group of b
+ *        a1 ─ a0 ──join──▶ b0 ─ b1, b2, b3, b4
+ *         ▲────┘ push/pull: a1 learns the members of b
  *
- * - **We are at a new address.** After a crash or a long cut, others hold our name for dead, at
- *   the old address. They refuse us until the name is free: ours after `deadNodeReclaimMs`,
- *   HashiCorp's agents after over 30 seconds. So we exchange state every 5 seconds until a
- *   minute after the last peer has answered that we are dead.
+ * - **We have a new address.** After a crash or a long partition, other members list our name as
+ *   dead at the old address. They refuse the new address until the name is free: our agents after
+ *   `deadNodeReclaimMs`, HashiCorp's after more than 30 seconds. So we start a push/pull every 5
+ *   seconds, until a minute after the last peer has listed us at the old address.
  *
  * Source: memberlist `state.go` (pushPullTrigger, mergeState), `util.go` (pushPullScale).
  */
@@ -37,31 +39,46 @@ import type { KnownMember } from "./member.ts";
 /** Above this cluster size, the interval grows. */
 const SCALE_THRESHOLD = 32;
 /**
- * Average number of members learned at our first contact that we gossip on. If we were alone and
- * joined through one member, its cluster knows them all, and a few repair what gossip missed.
- * A join at several addresses may link clusters, so we then pass everything on.
+ * How many of the members that we learn in our first join are gossiped on, on average. If we were
+ * alone and joined through one member, its cluster already knows them all, and a few random ones
+ * are enough to repair what gossip has missed. A join with several addresses may link clusters that
+ * do not know each other, so in that case we gossip all members.
  */
 const FIRST_CONTACT_SPREAD = 32;
 /**
- * Exchanges because a member said something impossible. One heals a split cluster, the second
- * is a spare. This at most doubles the number of exchanges.
+ * Limits resyncs. One is enough to heal a split cluster, and the second is a spare. This rate at
+ * most doubles the number of push/pulls.
  */
 const RESYNCS: BudgetRate = { perSecond: 1 / 60, burst: 2 };
-/** Searches for a member by its address; each scans the whole table. */
+/** Limits searches for a member by its address, because each scans the whole table. */
 const SEARCHES: BudgetRate = { perSecond: 20, burst: 40 };
-/** Members that we tell of another group; with more, they tell each other. */
+/** Most members to which we introduce another group. They introduce it to the remaining ones. */
 const INTRODUCED_MAX = 3;
-/** Anyone can claim to know a group. While a whole cluster starts, one exchange finds many. */
+/**
+ * Limits introductions, because any peer can list unknown members, and many do while a cluster
+ * starts.
+ */
 const INTRODUCTIONS: BudgetRate = { perSecond: 0.2, burst: 6 };
-/** Anyone can write to us under a new name. One exchange brings the whole cluster. */
+/**
+ * Limits push/pulls with unknown nodes, because anyone can ping us under a new name. One push/pull
+ * brings the whole cluster, and the second is a spare.
+ */
 const STRANGERS: BudgetRate = { perSecond: 0.1, burst: 2 };
-/** Members whose tags show the cluster in a periodic exchange. They come in random order. */
+/**
+ * Outside of a join, we check the cluster name of only this many of a peer's members. Peers list
+ * their members in random order, so the first ones are a fair sample.
+ */
 const SAMPLE_MAX = 64;
-/** How often, and for how long, we tell others that we have moved, ms. */
+/** How often, and for how long, we start push/pulls after our address has changed, ms. */
 const MOVED_INTERVAL_MS = 5_000;
 const MOVED_DURATION_MS = 60_000;
 
-/** Time between our push/pulls, ms. It grows with the cluster, as the exchanges do. */
+/**
+ * Returns the time between our periodic push/pulls, ms. Each doubling of the cluster above 32
+ * members adds one interval, because the states also get larger:
+ *
+ *     intervalMs * (1 + ceil(log2(members / 32)))
+ */
 export function pushPullIntervalMs(
   intervalMs: number,
   members: number,
@@ -79,11 +96,13 @@ export class PushPullRules {
   readonly #searches = new Budget(SEARCHES);
   readonly #introductions = new Budget(INTRODUCTIONS);
   readonly #strangers = new Budget(STRANGERS);
-  /** The next exchange because we have moved, and when these end. */
+  /**
+   * The timer of the next push/pull after a change of our address, and when these push/pulls end.
+   */
   #movedTimer: Timer | undefined;
   #movedUntilMs = 0;
 
-  /** @param exchange exchanges state with a member, a random one unless given */
+  /** @param startPushPull starts a push/pull with the given member, or else with a random one */
   constructor(
     core: SwimCore,
     claims: Claims,
@@ -94,14 +113,14 @@ export class PushPullRules {
     this.#startPushPull = startPushPull;
   }
 
-  // --- Whom to ask ----------------------------------------------------------
+  // --- Choosing a partner---------------------------------------------------
 
-  /** A random member to exchange state with; `undefined` if we are alone. */
+  /** Returns a random alive member for a push/pull, or `undefined` if there is none. */
   pickPartner(): KnownMember | undefined {
     return this.#core.members.pick(1, ({ state }) => state === "alive")[0];
   }
 
-  /** The live member at an address that has said something doubtful, within the budget. */
+  /** Returns the live member at this address and charges one resync, if the budget allows it. */
   resyncPartner(address: string): KnownMember | undefined {
     const { members, config, nowMs } = this.#core;
     if (!this.#resyncs.has(1, nowMs)) return undefined;
@@ -114,17 +133,19 @@ export class PushPullRules {
   }
 
   /**
-   * Whether to ask a member for its state because we do not know it.
+   * Returns whether to start a push/pull with a node because we do not know it, and charges the
+   * budget if so.
    *
-   * @param name empty if it has not said its name, as members of old versions
-   * @param address where it writes from; it may pass on what a stranger says
+   * @param name the name in its message; empty for old versions, which do not send one
+   * @param address the source of the packet; a known member there only forwards another node's
+   * message
    */
   isStranger(name: string, address: string): boolean {
     const { members, isLeaving, nowMs } = this.#core;
     if (name === "" || isLeaving || members.get(name) !== undefined) {
       return false;
     }
-    // No exchange would make a member with such a name known.
+    // We refuse members with such names, so a push/pull would not help.
     if (!isUtf8(name)) return false;
     if (!this.#strangers.has(1, nowMs)) return false;
     if (!this.#searches.take(1, nowMs)) return false;
@@ -134,12 +155,13 @@ export class PushPullRules {
     return !isKnown && this.#strangers.take(1, nowMs);
   }
 
-  // --- What to say ----------------------------------------------------------
+  // --- What we send---------------------------------------------------------
 
   /**
-   * Our state for the peer. Its rows change with the members until they are encoded.
+   * Returns our state for a peer. It refers to the live member records, so it reflects changes
+   * until it is encoded.
    *
-   * @param request the state of the peer, if it has begun the exchange
+   * @param request the state of the peer, if the peer has started the push/pull
    */
   state(isJoin: boolean, request?: PushPull): PushPull {
     const { members, host } = this.#core;
@@ -152,7 +174,7 @@ export class PushPullRules {
     };
   }
 
-  /** Counts when we send the states, which costs much more. */
+  /** Updates the gauges of members by state. The scan is cheap compared with sending the state. */
   #countStates(): void {
     const { members, metrics } = this.#core;
     const counts = { alive: 0, suspect: 0, dead: 0, left: 0 };
@@ -164,8 +186,11 @@ export class PushPullRules {
   }
 
   /**
-   * A state that only says who we are. The answer shows whether the peer belongs to our cluster,
-   * before it learns our members. All ignore the departure of an unknown or older member.
+   * Returns the state for a handshake, which reveals only who we are. The answer shows whether the
+   * peer belongs to our cluster, before the peer learns our members.
+   *
+   * We list only ourselves, as left with incarnation 0. No implementation acts on that, because all
+   * ignore the departure of an unknown member or of an older incarnation.
    */
   handshake(): PushPull {
     const node = this.#core.describeSelf();
@@ -177,11 +202,12 @@ export class PushPullRules {
     };
   }
 
-  // --- What we hear ---------------------------------------------------------
+  // --- What we receive------------------------------------------------------
 
   /**
-   * Why a named cluster must not exchange state with a peer. Not only a join can lead to another
-   * cluster: one of the two sides may have dialed the address of a member that has just died.
+   * Returns why the peer belongs to another cluster, or `undefined` if it does not or our cluster
+   * has no name. Periodic push/pulls are checked too, because either side may have dialed the
+   * address of a dead member that now belongs to another cluster.
    */
   clusterProblem({ join, states }: PushPull): string | undefined {
     const { host, members } = this.#core;
@@ -192,16 +218,16 @@ export class PushPullRules {
     const asked = join ? live : live.slice(0, SAMPLE_MAX);
     const problem = host.refuseCluster(asked.map(({ node }) => node));
     if (problem !== undefined || join) return problem;
-    // Members without a name are welcome if they join, but not by accident.
+    // Nodes without a cluster name may join on purpose, but must not be merged by accident.
     const isKnown = states.some(({ node }) => members.get(node.name));
     return isKnown ? undefined : "the peer knows no member of our cluster";
   }
 
   /**
-   * Merges the state of a peer into ours.
+   * Merges the state of a peer into ours. This is a chore, which may pause after each member.
    *
-   * @param reply if we asked this peer for its state: whether it was the only address of a join
-   * @returns why the whole exchange was refused; then nothing has changed
+   * @param reply given if we started the push/pull; says whether the peer was a join's only target
+   * @returns why the whole state was refused, in which case nothing has changed
    */
   *merge(
     remote: PushPull,
@@ -228,7 +254,7 @@ export class PushPullRules {
       if (this.#isShared(state)) shared++;
       yield isNew ? NEW_MEMBER : KNOWN_MEMBER;
     }
-    // Mostly the peer knows all members but us.
+    // Usually the peer already knows all our other members, and no introduction is needed.
     if (shared < core.members.liveCount - 1) {
       this.#introduce(remote, learned);
     }
@@ -244,7 +270,10 @@ export class PushPullRules {
     return undefined;
   }
 
-  /** We only suspect a member that the peer holds for dead. Leaves are announced by the member. */
+  /**
+   * Merges one member of a peer's state. If the peer lists it as dead, we only suspect it, so that
+   * it can refute. A leave is accepted at once, because only the member itself announces it.
+   */
   #mergeMember(
     remote: NodeState,
     { isReply, spread }: { isReply: boolean; spread: boolean },
@@ -259,8 +288,8 @@ export class PushPullRules {
       case "alive": {
         const known = core.members.forgotten.incarnationOf(name);
         claims.alive({ kind: "alive", incarnation, node }, spread);
-        // It has returned after we forgot it, but others may still know that it had gone.
-        // News by gossip does not lead here, or all members would ask it.
+        // The member has returned after we forgot it, but others may still list it as gone. We
+        // check this only in a push/pull: if gossip did it too, every member would send a prompt.
         const isBack = known > 0 && incarnation <= known &&
           core.members.get(name) !== undefined;
         if (isBack) promptRefutation(core, node, known);
@@ -270,7 +299,7 @@ export class PushPullRules {
         const wasLive = core.members.get(name)?.isLive;
         const claim = { node: name, from: name, incarnation };
         claims.dead({ kind: "dead", ...claim });
-        // That may have been an earlier life of a member that has just joined us.
+        // The leave may be that of a previous process of a member that has just rejoined.
         const isGone = wasLive && core.members.get(name)?.state === "left";
         if (isGone) promptRefutation(core, node, incarnation);
         return;
@@ -281,7 +310,7 @@ export class PushPullRules {
     }
   }
 
-  /** Whether it is another member that lives for both of us. */
+  /** Whether this is another member that both we and the peer list as live. */
   #isShared(remote: NodeState): boolean {
     const { members, config } = this.#core;
     const { name } = remote.node;
@@ -289,9 +318,13 @@ export class PushPullRules {
       members.get(name)?.isLive === true;
   }
 
-  /** Plans exchanges with members that might miss those that a peer has brought. */
+  /**
+   * Schedules push/pulls with members that the peer does not know, if they are the smaller group.
+   *
+   * @param learned how many live members were new to us in the peer's state
+   */
   #introduce({ states }: PushPull, learned: number): void {
-    // A single newcomer is news to all, and they pass it on.
+    // A single new member is new to everybody, so gossip spreads it well.
     if (learned < 2) return;
     const { members, config, deadlines, nowMs } = this.#core;
     const known = new Set(states.filter(isLive).map(({ node }) => node.name));
@@ -305,7 +338,7 @@ export class PushPullRules {
     }
   }
 
-  /** A peer that we asked tells what it knows of us. */
+  /** Checks whether a peer's reply lists us as suspect or dead at another address. */
   #heardOfSelf({ node, state }: NodeState): void {
     const core = this.#core;
     const { self } = core;
@@ -315,7 +348,7 @@ export class PushPullRules {
     this.noteMoved();
   }
 
-  /** We are at an address that others may not believe yet. */
+  /** Starts or extends the repeated push/pulls that announce our new address. */
   noteMoved(): void {
     this.#movedUntilMs = this.#core.nowMs + MOVED_DURATION_MS;
     if (this.#movedTimer === undefined) this.#planMoved();

@@ -1,11 +1,15 @@
 /**
- * Our exchanges of state with other members, and those of a join.
+ * Runs push/pulls over streams: the periodic ones, those of a join, and those that peers start.
  *
- *     dialing ──▶ connected, our state ──▶ their state, which is merged ──▶ over
- *        │           └──▶ a glance ──▶ it is our cluster ──▶ once more, with our state
- *        └──▶ the next address of the join
+ *     dialing ──▶ connected, send our state ──▶ receive their state ──▶ merge it
+ *        │           └──▶ handshake ──▶ the peer is acceptable ──▶ dial again, send our state
+ *        └──▶ failed: a join continues with its next address
  *
- * `push_pull.ts` decides when to exchange state and with whom, and merges what comes.
+ * The handshake is a push/pull in which we list only ourselves and merge nothing. It lets us check
+ * a peer before either side learns the other's members. A join begins with it if our cluster has a
+ * name, or if the caller wants to inspect the peer (`JoinTarget.refusePeer`).
+ *
+ * `push_pull.ts` has the rules: which partner to choose, what to send, and how to merge.
  *
  * Source: memberlist `state.go` (pushPullTrigger, pushPullNode), `memberlist.go` (Join).
  */
@@ -22,18 +26,19 @@ import type { Streams } from "./streams.ts";
 
 export type JoinListener = (outcome: JoinOutcome) => void;
 
-/** An exchange that belongs to a join, and the index of its target there. */
+/** The join to which a push/pull belongs, and the index of its target in that join. */
 interface JoinPart {
-  readonly of: Join;
+  readonly whole: Join;
   readonly index: number;
   readonly onEnd: JoinListener;
 }
 
+/** One push/pull that we have started. */
 interface Attempt {
   readonly target: JoinTarget;
   readonly startedMs: number;
   readonly join: JoinPart | undefined;
-  /** Whether we first look whose cluster it is; see `PushPullRules.glance`. */
+  /** Whether this is only the handshake; see `PushPullRules.handshake`. */
   readonly isHandshake: boolean;
 }
 
@@ -54,7 +59,7 @@ export class PushPullStreams {
 
   // --- When and with whom ---------------------------------------------------
 
-  /** Plans the periodic exchanges. The first one waits a random time longer. */
+  /** Schedules the periodic push/pulls. The first is delayed at random, to spread the load. */
   plan(): void {
     const { config, random } = this.#core;
     const { pushPullIntervalMs: leastMs } = config.profile;
@@ -71,20 +76,20 @@ export class PushPullStreams {
     });
   }
 
-  /** Exchanges state with one member, a random one unless given. */
+  /** Starts a push/pull with the given member, or else with a random one. */
   start(partner = this.#rules.pickPartner()): void {
     if (partner === undefined) return;
     const { name, address } = partner;
     this.#dial({ name, address });
   }
 
-  /** See `SwimEngine.pushPullWith`. */
+  /** Starts a push/pull with the live member at this address, within the budget for resyncs. */
   startWith(address: string): void {
     const partner = this.#rules.resyncPartner(address);
     if (partner !== undefined) this.start(partner);
   }
 
-  /** Exchanges state with a member that knows us, if we do not know it. */
+  /** Handles a ping or an accusation: starts a push/pull with its sender if we do not know it. */
   heardFrom(name: string, address: string): void {
     if (!this.#rules.isStranger(name, address)) return;
     this.#dial({ name, address }, undefined, this.#isNamedCluster);
@@ -103,17 +108,18 @@ export class PushPullStreams {
     return this.#core.host.clusterMark !== undefined;
   }
 
+  /** Dials as many targets of a join as it allows now, or reports its outcome if it is finished. */
   #advance(join: Join, onEnd: JoinListener): void {
     for (let index; (index = join.nextToDial()) !== undefined;) {
       const target = join.targets[index] as JoinTarget;
-      this.#dial(target, { of: join, index, onEnd });
+      this.#dial(target, { whole: join, index, onEnd });
     }
     if (!join.isFinished) return;
     const { outcome } = join;
     this.#core.emit({ kind: "result", callback: () => onEnd(outcome) });
   }
 
-  // --- One exchange ---------------------------------------------------------
+  // --- One push/pull --------------------------------------------------------
 
   #dial(
     target: JoinTarget,
@@ -123,8 +129,10 @@ export class PushPullStreams {
   ): void {
     const { config, nowMs } = this.#core;
     const { name = "", address } = target;
-    const text = `Initiating push/pull sync with: ${name} ${address}`;
-    this.#core.log("DEBUG", text);
+    this.#core.log(
+      "DEBUG",
+      `Initiating push/pull sync with: ${name} ${address}`,
+    );
     const attempt: Attempt = { target, startedMs: nowMs, join, isHandshake };
     this.#streams.open({
       target,
@@ -140,16 +148,17 @@ export class PushPullStreams {
     const { join } = attempt;
     const send = () => this.#send(stream, attempt);
     if (join === undefined) send();
-    else if (!join.of.connected(join.index, send)) {
-      // The first exchange no longer holds up the others.
-      deadlines.add(nowMs + LEAD_MS, () => join.of.open());
+    else if (!join.whole.connected(join.index, send)) {
+      // This push/pull waits for the join's first one, but for `LEAD_MS` at most.
+      deadlines.add(nowMs + LEAD_MS, () => join.whole.endWaitForLead());
     }
   }
 
   #send(stream: Stream, { isHandshake, join, target }: Attempt): void {
     if (!this.#streams.isOpen(stream)) return;
     if (target.isWanted?.() === false) {
-      return this.#streams.fail(stream, "the address was withdrawn");
+      this.#streams.fail(stream, "the address was withdrawn");
+      return;
     }
     const { chores, config, nowMs } = this.#core;
     stream.timer.set(nowMs + config.profile.streamTimeoutMs);
@@ -175,28 +184,33 @@ export class PushPullStreams {
       const problem = this.#rules.clusterProblem(asked);
       if (problem !== undefined) {
         streams.refuse("ERR", `Refused to join: ${problem}`);
-        return streams.fail(stream, problem);
+        streams.fail(stream, problem);
+        return;
       }
       const objection = target.refusePeer?.(message.states);
       if (objection !== undefined) {
         streams.refuse("WARN", `Not joining: ${objection}`);
-        return streams.fail(stream, objection);
+        streams.fail(stream, objection);
+        return;
       }
       streams.end(stream);
       this.#dial(target, join, false);
     } else {
-      // The glance has checked a join.
+      // For a join, the handshake has already checked the peer's cluster.
       const problem = join === undefined
         ? this.#rules.clusterProblem(message)
         : undefined;
-      if (problem !== undefined) return streams.fail(stream, problem);
+      if (problem !== undefined) {
+        streams.fail(stream, problem);
+        return;
+      }
       streams.end(stream);
       this.#core.chores.start(this.#merge(attempt, message));
     }
   }
 
   *#merge(attempt: Attempt, reply: PushPull): Chore {
-    const isSingleJoin = attempt.join?.of.targets.length === 1;
+    const isSingleJoin = attempt.join?.whole.targets.length === 1;
     const problem = yield* this.#rules.merge(reply, { isSingleJoin });
     if (problem === undefined) this.#ended(attempt);
     else this.#failed(attempt, problem);
@@ -212,25 +226,27 @@ export class PushPullStreams {
     this.#ended(attempt, why);
   }
 
-  /** If the exchange belongs to a join, that goes on. */
+  /** Records the duration of a push/pull, and continues its join if it belongs to one. */
   #ended({ join, startedMs }: Attempt, why?: string): void {
     this.#core.metrics.pushPullNode.record(this.#core.nowMs - startedMs);
     if (join === undefined) return;
-    join.of.ended(join.index, why);
-    this.#advance(join.of, join.onEnd);
+    join.whole.ended(join.index, why);
+    this.#advance(join.whole, join.onEnd);
   }
 
-  // --- The exchange of a peer -----------------------------------------------
+  // --- Push/pulls of peers --------------------------------------------------
 
-  /** Answers a peer with our state, and merges its own. */
+  /** Answers a peer's push/pull with our state, and then merges the peer's state. */
   answer(stream: Stream, state: PushPull, from: string): void {
     const problem = this.#rules.clusterProblem(state);
     if (problem === undefined) {
       const chore = this.#answerAndMerge(stream, state, from);
-      return this.#core.chores.start(chore);
+      this.#core.chores.start(chore);
+      return;
     }
-    const what = state.join ? "a join" : "a push/pull";
-    const text = `Refused ${what}: ${problem} from=${from}`;
+    const text = state.join
+      ? `Refused a join: ${problem} from=${from}`
+      : `Refused a push/pull: ${problem} from=${from}`;
     this.#streams.refuse("ERR", text);
     this.#streams.write(stream, { kind: "error", text: problem });
     this.#streams.end(stream);
@@ -242,7 +258,9 @@ export class PushPullStreams {
     this.#streams.end(stream);
     const problem = yield* this.#rules.merge(state);
     if (problem === undefined) return;
-    const text = `Failed push/pull merge: ${problem} from=${from}`;
-    this.#streams.refuse("ERR", text);
+    this.#streams.refuse(
+      "ERR",
+      `Failed push/pull merge: ${problem} from=${from}`,
+    );
   }
 }

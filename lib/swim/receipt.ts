@@ -1,25 +1,27 @@
 /**
- * Makes sure that others have received a message: sends it together with pings until enough
- * different members have acknowledged one.
+ * Confirms that other members have received a message, by sending it together with pings until
+ * enough different members have acked. Serf uses this for its leave intent.
  *
  *     start --ping + message to a few members--> awaiting --ack--> receipt
  *                      ^                            |    (until there are enough)
  *                      +------ gossip interval -----+--giveUp--> over
  *
- * Gossip only counts how often a message was sent. Here, ping and message share a datagram, so
- * whoever acknowledges the ping has the message. If we are leaving, the packet also says so.
+ * Gossip only counts how often a message was sent. Here, the ping and the message share a datagram,
+ * so a member that acks the ping has the message. If we are leaving, the datagram also carries our
+ * dead message.
  *
- * A member that does not answer is not suspected. It works with members of every version.
+ * A member that does not answer is not suspected. Members of every version can take part, because
+ * they only see an ordinary ping.
  */
 
 import type { Timer } from "../kit/deadlines.ts";
 import { encodeMessage } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 
-/** Number of members pinged at a time; as many acks are enough. */
+/** How many members are pinged in each attempt, and how many acks are enough. */
 const PINGS_AT_ONCE = 3;
 
-/** @param isEnough whether no others need to acknowledge the message */
+/** @param isEnough whether enough members have now acked the message */
 export type ReceiptListener = (isEnough: boolean) => void;
 
 /** One message that waits for acks. */
@@ -72,7 +74,8 @@ export class Receipts {
       const { name: node, incarnation } = self;
       parts.push(
         encodeMessage({ kind: "dead", node, from: node, incarnation }),
-        // HashiCorp's members begin with the last part if they are busy.
+        // Busy HashiCorp agents handle the last part first, so the message is repeated there. In
+        // either order, they then see it before our dead message.
         message,
       );
     }
@@ -95,10 +98,10 @@ export class Receipts {
     const others = members.liveCount - (self?.isLive ? 1 : 0);
     const isEnough = heardBy.size >= Math.min(PINGS_AT_ONCE, others);
     if (isEnough) this.giveUp();
-    const callback = () => onAck(isEnough);
-    this.#core.emit({ kind: "result", callback });
+    this.#core.emit({ kind: "result", callback: () => onAck(isEnough) });
   }
 
+  /** Stops sending the current message, if there is one. Later acks are ignored. */
   giveUp(): void {
     this.#delivery?.timer.close();
     this.#delivery = undefined;

@@ -1,5 +1,6 @@
 /**
- * Pings that we send for other members, whose own were not answered.
+ * Handles indirect pings: we ping a target on behalf of a member (the asker) whose own ping got no
+ * ack, and relay the result.
  *
  *     indirect ping ──▶ our ping ──ack──▶ ack to the asker
  *                          └──overdue──▶ nack, and still an ack if one comes soon
@@ -15,9 +16,9 @@ import type { SwimCore } from "./core.ts";
 import type { ReplyAddress } from "./replies.ts";
 
 /**
- * Share of the probe timeout after which a relay sends a nack. memberlist waits for the whole
- * timeout. The nack then arrives after the end of the asker's round, and each real failure
- * lowers the asker's health score. Source: Lifeguard (arXiv 1707.00788), section IV-A.
+ * Share of the probe timeout after which we send a nack. memberlist waits for the whole timeout.
+ * Its nack then arrives after the asker's round has ended, so each real failure makes the asker
+ * consider itself unhealthy. Source: Lifeguard (arXiv 1707.00788), section IV-A.
  */
 const NACK_SHARE = 0.8;
 /** Maximum number of pings relayed at a time; further requests are dropped. */
@@ -26,7 +27,7 @@ const RELAYS_MAX = 1_024;
 interface Relay {
   readonly asker: ReplyAddress;
   readonly askerSeqNo: number;
-  /** Of our ping. */
+  /** The sequence number of our own ping to the target. */
   readonly seqNo: number;
   /** Whether we still have to send a nack. */
   owesNack: boolean;
@@ -37,7 +38,7 @@ interface Relay {
 
 export class Relays {
   readonly #core: SwimCore;
-  /** Those that wait for an ack. */
+  /** How many relayed pings wait for an ack. */
   #count = 0;
 
   constructor(core: SwimCore) {
@@ -47,8 +48,11 @@ export class Relays {
   ping(request: IndirectPing, from: string): void {
     const core = this.#core;
     if (this.#count >= RELAYS_MAX) {
-      const text = `Too many indirect pings at once, dropping one from=${from}`;
-      return core.refuse("WARN", text);
+      core.refuse(
+        "WARN",
+        `Too many indirect pings at once, dropping one from=${from}`,
+      );
+      return;
     }
     const { node: name, target: addr, port, nack: owesNack } = request;
     const address = formatEndpoint(formatIp(addr), core.portOf(port));

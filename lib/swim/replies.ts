@@ -6,9 +6,10 @@
  * Otherwise the answer goes to where the packet came from. Every answer is charged to budgets
  * (`limits.ts`).
  *
- * An ack is always sent, because others suspect a node that does not answer, and a flood of
- * forged pings must not cause that. But beyond the budget it is no longer than the ping. A
- * stranger never gets gossip, or it could use up the copies for the members:
+ * An ack is always sent, because others suspect a node that does not answer, and a flood of forged
+ * pings must not cause that. But beyond the budget, the ack is no longer than the ping. A stranger,
+ * which is an address that the named member has not announced, never gets piggybacked gossip,
+ * because it could use up the transmissions that are meant for members:
  *
  *     to the member that sent the ping     ack, our coordinate, gossip
  *     to the member that the ping names    ack, our coordinate
@@ -25,15 +26,17 @@ import type { ReplyRates, SwimLimits } from "./limits.ts";
 import type { Membership } from "./membership.ts";
 import type { SwimMetrics } from "./metrics.ts";
 
-/** Most destinations with a budget of their own, of each kind. Beyond them, the totals hold. */
+/**
+ * Most destinations that each `RateBudget` tracks separately. The total budget still limits others.
+ */
 const DESTINATIONS_MAX = 32;
 
-/** Requests that are only answered a few times per packet. */
+/** Counts the kinds of requests of which only a few per packet are answered. */
 type RequestCounts = Record<"ping" | "indirectPing" | "staleClaim", number>;
 
 /**
- * The budgets for queries between members. Changes of keys and rollouts have their own, so that
- * queries that only look cannot use them up. Each has the rates of `internalReplies`.
+ * The budgets for internal queries. Key changes and rollouts have their own, so that read-only
+ * queries cannot use them up. Each has the rates of `internalReplies`.
  */
 export type InternalBudget =
   | "internalReplies"
@@ -47,7 +50,7 @@ export type HostReply =
   | "queryCopies"
   | "forwards";
 
-/** What a reply may also contain; each value includes the next. */
+/** What may be added to a reply: gossip and our coordinate, only our coordinate, or nothing. */
 type Extras = "gossip" | "coordinate" | "nothing";
 
 /** Where to send a reply, and what it may also contain. */
@@ -103,7 +106,7 @@ export class Replies {
   readonly #staleClaims: RateBudget;
   readonly #toMembers: Readonly<Record<HostReply, RateBudget>>;
   readonly #toStrangers: Readonly<Record<HostReply, RateBudget>>;
-  /** What the current packet has asked for so far. */
+  /** The requests in the current packet so far. */
   #requestCounts: RequestCounts | undefined;
 
   constructor(node: ReplyingNode) {
@@ -139,14 +142,18 @@ export class Replies {
     this.#requestCounts = undefined;
   }
 
-  /** Counts a ping. @returns whether to answer it */
+  /** Counts a ping, and returns whether to answer it. */
   admitPing(from: string): boolean {
     if (this.#admit("ping")) return true;
     this.#refuse(`Too many pings in one packet from=${from}`);
     return false;
   }
 
-  /** Counts an indirect ping. @param target the node to ping @returns whether to ping it */
+  /**
+   * Counts an indirect ping, and returns whether to relay it.
+   *
+   * @param target the node that we are asked to ping
+   */
   admitRelayedPing(from: string, target: NamedAddress): boolean {
     const { nowMs } = this.#node;
     if (
@@ -159,18 +166,22 @@ export class Replies {
     return false;
   }
 
-  /** Counts an outdated claim that we are suspect or dead. @returns whether to answer it */
+  /** Counts an outdated suspect or dead message, and returns whether to correct its sender. */
   admitStaleClaim(from: string): boolean {
     // The search comes last, so that the budget limits it too.
     const isAllowed = this.#admit("staleClaim") &&
       this.#staleClaims.take(from, this.#node.nowMs) &&
       (!this.#limits.believesMembersOnly || this.#isMemberAddress(from));
-    // Not logged: the sender only repeats what it has heard.
+    // This is not logged, because the sender only repeats what it has heard.
     if (!isAllowed) this.#node.metrics.repliesRefused.add();
     return isAllowed;
   }
 
-  /** Whether the layer above may send what a peer asked for. @param to as stated by the peer */
+  /**
+   * Charges a reply of the layer above to its budget, and returns whether it may be sent.
+   *
+   * @param to the receiver, as the request names it
+   */
   admitHostReply(kind: HostReply, to: NamedAddress): boolean {
     const budgets = this.#isMember(to) ? this.#toMembers : this.#toStrangers;
     if (budgets[kind].take(to.address, this.#node.nowMs)) return true;
@@ -199,7 +210,12 @@ export class Replies {
 
   // --- Where to answer, and how much ------------------------------------------
 
-  /** Decides where to send the answer to a ping. @param source the sender according to the ping */
+  /**
+   * Decides where to send the answer to a ping and what it may carry, and charges the budget.
+   *
+   * @param source the sender as the ping states it, which may be forged
+   * @param from the source address of the packet
+   */
   replyAddress(
     source: Pick<Ping, "sourceAddr" | "sourcePort" | "sourceNode">,
     from: string,

@@ -1,16 +1,17 @@
 /**
- * Tells members of their earlier lives, so that others believe that they are back.
+ * Helps a restarted member to get back into the cluster.
  *
- * A member that starts again begins with a low incarnation, which is old to those who know that
- * its earlier life has ended. Whoever notices this accuses the member itself, naming the last
- * incarnation. If it lives, it refutes with a higher one, and that counts everywhere:
+ * A restarted process begins again with a low incarnation. Members that saw its previous process
+ * die or leave consider its alive message outdated, and ignore it. A member that notices this
+ * *prompts* a refutation: it sends the restarted member a suspect message with the last known
+ * incarnation. The restarted member refutes with a higher incarnation, which all members accept:
  *
  *     alive(1) ──▶ we know that it left with incarnation 1 ──▶ suspect(1) to the member itself
  *     alive(2) from the member ──▶ it is back
  *
- * The accusation is one packet, and `membership.ts` limits their rate. Now and then, somebody
- * asks a dead member, too. It may live and know nobody, as seeds that restart together, and
- * then asks for our state.
+ * A prompt is one packet, and `membership.ts` limits their rate. Dead members are also prompted
+ * regularly. Such a member may be running again without knowing any peer, as happens when all seeds
+ * restart together. The prompt makes it start a push/pull with us.
  */
 
 import { formatEndpoint, formatIp } from "../kit/address.ts";
@@ -18,10 +19,13 @@ import type { Alive, NodeDescriptor } from "../wire/messages.ts";
 import type { SwimCore } from "./core.ts";
 import { isNewer, type KnownMember } from "./member.ts";
 
-/** For so long after a departure, ms, older news of it arrives. No process starts sooner. */
+/**
+ * Alive messages that arrive this soon after a departure were still in flight, ms. No process
+ * restarts that fast.
+ */
 const IN_FLIGHT_MS = 100;
 
-/** Tells a member of an incarnation that others know. */
+/** Sends a node a suspect message about itself, so that it refutes with a higher incarnation. */
 export function promptRefutation(
   core: SwimCore,
   node: NodeDescriptor,
@@ -34,8 +38,8 @@ export function promptRefutation(
 }
 
 /**
- * Asks one of the dead members whether it lives again. Call it once per probe interval: all
- * together then ask each of them about once in that time.
+ * Sometimes prompts a random dead member. Call this once per probe interval. The probability is
+ * chosen so that the whole cluster prompts each dead member about once per interval.
  */
 export function promptDeadMember(core: SwimCore): void {
   const { members, random } = core;
@@ -47,14 +51,17 @@ export function promptDeadMember(core: SwimCore): void {
   promptRefutation(core, member.node, member.incarnation);
 }
 
-/** Others say with an old incarnation that a member is alive. Asks it if it was gone. */
+/** Handles an outdated alive message: if the member is dead or has left, it may have restarted. */
 export function promptIfDeparted(core: SwimCore, member: KnownMember): void {
   const isInFlight = core.nowMs - member.stateChangedMs < IN_FLIGHT_MS;
   if (member.isLive || isInFlight) return;
   promptRefutation(core, member.node, member.incarnation);
 }
 
-/** Whether a claim is older than the removal of its member on request. If so, asks it. */
+/**
+ * Returns whether an alive message must be ignored because an operator has pruned the member and
+ * the message is no newer than that. If so, prompts the member, in case it really is running.
+ */
 export function refusesPrunedMember(
   core: SwimCore,
   { node, incarnation }: Alive,

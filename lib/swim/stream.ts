@@ -1,4 +1,4 @@
-/** One stream, and the errand for which we open it. `streams.ts` runs them. */
+/** The types for one TCP stream and for the request that we open it for. `streams.ts` runs them. */
 
 import type { Timer } from "../kit/deadlines.ts";
 import type { StreamMessage } from "../wire/messages.ts";
@@ -8,36 +8,42 @@ import type { JoinTarget } from "./join.ts";
 import type { KnownMember } from "./member.ts";
 import type { StreamId } from "./output.ts";
 
-/** How a dial ended. "failed" is everything that says nothing about the member. */
+/**
+ * How a dial ended. "failed" covers timeouts and all errors that are no evidence about the member.
+ */
 export type DialOutcome = "connected" | "refused" | "failed";
 
-/** @param member `undefined` if no member of this layer has the name and the address */
+/** @param member the dialed member; `undefined` if no member has both its name and its address */
 export type DialListener = (
   member: KnownMember | undefined,
   outcome: DialOutcome,
 ) => void;
 
-/** What we open a stream for. */
+/** A request for which we open a stream, with the callbacks for each stage. */
 export interface OutboundRequest {
   readonly target: JoinTarget;
-  /** Hears how the dial ended, in place of those who look for crashed members. */
+  /** Receives the outcome of the dial, which otherwise goes to crash and silence detection. */
   readonly onDial?: DialListener | undefined;
-  /** Encrypts the request; by default the key that the peer is known to use. */
+  /** The key that encrypts the request; by default the key that the peer is known to use. */
   readonly key?: Uint8Array;
-  /** Whether it is not repeated with another key if the peer lacks this one. */
+  /** If true, the request is not retried with another key when the peer lacks this one. */
   readonly isLastTry?: boolean;
-  /** The stream is connected: sends the request. */
+  /** Called when the stream is connected. It must send the request. */
   begin(stream: Stream): void;
-  /** Takes the answer, and ends the stream. */
+  /** Called with the answer. It must end the stream, or keep it open as a watch connection. */
   answered(stream: Stream, message: StreamMessage): void;
-  /** The stream has ended without one. */
+  /** Called when the stream has ended without an answer. */
   failed(stream: Stream, why: string): void;
 }
 
-/** @param isReleased whether the peer has said that it closes the stream */
+/**
+ * Called when the peer or the network ends a stream that was kept open.
+ *
+ * @param hasSaidGoodbye whether the peer announced the end, which a crashed process cannot do
+ */
 export type KeptOpenListener = (hasSaidGoodbye: boolean) => void;
 
-/** Either we have opened it for an errand, or a peer has. */
+/** A stream is either outbound, opened by us for a request, or inbound, opened by a peer. */
 export type Opener =
   | { readonly outbound: OutboundRequest; readonly inbound?: undefined }
   | { readonly outbound?: undefined; readonly inbound: InboundStream };
@@ -46,13 +52,15 @@ export type Stream = Opener & {
   readonly id: StreamId;
   readonly reader: StreamReader;
   readonly timer: Timer;
-  /** Whether the stream of an errand is connected. */
+  /** Whether an outbound stream has connected. */
   isDialed: boolean;
   /** The key of our request; `undefined` for the primary. */
   key: Uint8Array | undefined;
-  /** Whether the message of the peer has arrived; it may have ended its side already. */
+  /**
+   * Whether the peer's whole message has arrived. From then on, the end of its input is no error.
+   */
   isComplete: boolean;
   receivedBytes: number;
-  /** Hears how the stream ends, if both sides keep it open. */
+  /** Set while the stream is kept open as a watch connection. */
   onKeptOpenEnd: KeptOpenListener | undefined;
 };

@@ -1,12 +1,16 @@
 /**
- * The streams of the engine: who opened each, and how it ends.
+ * Runs the engine's TCP streams: opens them, reads and writes their messages, and ends them.
  *
- *     ours       dialing ──▶ connected, our request ──▶ the answer ──▶ closed
- *     of others  opened ──bytes──▶ a whole request ──▶ our answer ──▶ closed
+ *     outbound   dialing ──▶ connected, our request ──▶ the answer ──▶ closed
+ *     inbound    opened ──bytes──▶ a whole request ──▶ our answer ──▶ closed
  *
- * A stream carries one request and at most one answer, and has a deadline. Only lines between
- * neighbours stay open for longer, see `watch_connections.ts`. Whoever opens a stream says with an `OutboundRequest`
- * what is to happen on it. Most are exchanges of state, see `push_pull_streams.ts`.
+ * A stream carries one request and at most one answer, and ends at its deadline at the latest. Only
+ * watch connections stay open for longer, see `watch_connections.ts`. The code that opens a stream
+ * passes an `OutboundRequest` with its callbacks. Most requests are push/pulls, see
+ * `push_pull_streams.ts`.
+ *
+ * Inputs for a stream that has already ended are ignored. Drivers rely on this, because data or an
+ * error may still be on its way when the engine closes a stream.
  *
  * Source: memberlist `net.go` (handleConn).
  */
@@ -49,16 +53,23 @@ import type {
   Stream,
 } from "./stream.ts";
 
-/** Longer messages are read in pieces. A ping must not wait for others, and is short. */
+/**
+ * Messages up to this size, such as pings, are decoded at once. Longer ones are decoded in a chore.
+ */
 const SHORT_BYTES = 8_192;
 
+/** The mechanisms to which `Streams` passes what happens on streams. */
 export interface StreamsHost {
   readonly onDial: DialListener;
-  /** A peer wants to keep the stream open. @returns whether we hold it, too */
+  /**
+   * Called when a peer asks to keep its stream open as a watch connection.
+   *
+   * @returns whether we keep it open
+   */
   onKeepOpen(stream: Stream, ping: Ping): boolean;
   /** Whether we believe a message whose sender has not named its cluster. */
   acceptsUnmarked(message: UserMessage): boolean;
-  /** A peer tells us its state, and wants ours. Ends the stream. */
+  /** Called when a peer starts a push/pull. It must answer and end the stream. */
   onState(stream: Stream, state: PushPull, from: string): void;
 }
 
@@ -75,13 +86,14 @@ export class Streams {
     this.#inbound = new InboundStreams(core.members, core.config);
   }
 
-  /** Opens a stream. It ends at the deadline, unless the errand moves that. */
+  /** Opens a stream. It fails at the deadline, unless a callback sets `Stream.timer` again. */
   open(outbound: OutboundRequest, deadlineMs: number): void {
     const stream = this.#add({ outbound }, deadlineMs);
     const { address: to } = outbound.target;
     this.#core.emit({ kind: "dial", streamId: stream.id, to });
   }
 
+  /** Pings a member over a new stream, and waits for the ack until `endMs`. */
   ping(
     target: KnownMember,
     ping: Ping,
@@ -104,7 +116,7 @@ export class Streams {
         this.end(stream);
       },
       failed: ({ isDialed }, why) => {
-        // A dead member's machine refuses the dial; only later errors are worth a line.
+        // Failed dials are normal for a dead member, so only later errors are logged.
         const text = `Failed fallback TCP ping: ${why}`;
         if (isDialed) this.#core.log("ERR", text);
         if (isDialed && this.#core.nowMs < endMs) listeners.onClosed?.();
@@ -112,7 +124,7 @@ export class Streams {
     }, endMs);
   }
 
-  /** Keeps a stream open without a deadline after its message, until either side ends it. */
+  /** Keeps a stream open without a deadline, as a watch connection, until either side ends it. */
   keepOpen(stream: Stream, onKeptOpenEnd: KeptOpenListener): void {
     this.#inbound.delete(stream.id);
     stream.timer.clear();
@@ -121,7 +133,9 @@ export class Streams {
     stream.onKeptOpenEnd = onKeptOpenEnd;
   }
 
-  /** Ends such a stream, and tells the peer, which would take it for a crash. */
+  /**
+   * Ends a watch connection with a goodbye, so that the peer does not mistake the end for a crash.
+   */
   endWithGoodbye(stream: Stream): void {
     this.write(stream, { kind: "released" });
     this.end(stream);
@@ -181,7 +195,8 @@ export class Streams {
     try {
       const message = stream.reader.add(bytes);
       if (message === undefined) {
-        return this.#partArrived(stream, bytes.length);
+        this.#partArrived(stream, bytes.length);
+        return;
       }
       stream.isComplete = true;
       if (stream.receivedBytes <= SHORT_BYTES) {
@@ -215,7 +230,10 @@ export class Streams {
     } else this.#requestArrived(stream, inbound.from, message);
   }
 
-  /** A peer that lacks our key refuses with its own, so we can ask again with that one. */
+  /**
+   * Passes an answer to its request. A peer that lacks our key returns an error that is encrypted
+   * with its own key; if we have that key too, we repeat the request once with it.
+   */
   #answerArrived(
     stream: Stream,
     outbound: OutboundRequest,
@@ -228,18 +246,20 @@ export class Streams {
       if (otherKeys.of(address) !== stream.key) {
         const deadlineMs = stream.timer.atMs;
         this.end(stream);
-        return this.open({ ...outbound, isLastTry: true }, deadlineMs);
+        this.open({ ...outbound, isLastTry: true }, deadlineMs);
+        return;
       }
     }
     outbound.answered(stream, message);
   }
 
-  /** The peer sends nothing more. */
+  /** Handles the end of the peer's input, or a broken connection. */
   closed(id: StreamId): void {
     const stream = this.#streams.get(id);
     if (stream === undefined || stream.isComplete) return;
     if (stream.onKeptOpenEnd !== undefined) {
-      return this.#keptOpenEnded(stream, false);
+      this.#keptOpenEnded(stream, false);
+      return;
     }
     if (stream.outbound !== undefined) {
       const { name = "", address } = stream.outbound.target;
@@ -257,7 +277,7 @@ export class Streams {
     }
   }
 
-  /** A stream that was kept open is over. */
+  /** Ends a watch connection that the peer has closed or misused, and notifies its owner. */
   #keptOpenEnded(stream: Stream, hasSaidGoodbye: boolean): void {
     this.end(stream);
     stream.onKeptOpenEnd?.(hasSaidGoodbye);
@@ -266,31 +286,39 @@ export class Streams {
   #timedOut(stream: Stream): void {
     const { outbound, inbound, isDialed } = stream;
     if (outbound === undefined) {
-      return this.#giveUpInbound(inbound, "failed to receive: i/o timeout");
+      this.#giveUpInbound(inbound, "failed to receive: i/o timeout");
+      return;
     }
     if (!isDialed) this.#reportDial(outbound, "failed");
     const step = isDialed ? "read" : "dial";
     this.fail(stream, `${step} tcp ${outbound.target.address}: i/o timeout`);
   }
 
-  /** Handles bytes that do not decode. The sender is told only if an outer layer failed. */
+  /**
+   * Handles bytes that do not decode. An inbound peer gets an error message only for a
+   * `StreamError`, which is a failure in an outer layer such as encryption.
+   */
   #unreadable(stream: Stream, error: WireError): void {
     const core = this.#core;
     const { outbound, inbound } = stream;
     if (isKeyMismatch(error)) core.metrics.decryptFailed.add();
     if (stream.onKeptOpenEnd !== undefined) {
-      return this.#keptOpenEnded(stream, false);
+      this.#keptOpenEnded(stream, false);
+      return;
     }
     if (outbound !== undefined) {
       const { name, address } = outbound.target;
       core.noteUnreadable(error, address, name);
       const why = error.detail;
-      return error.code === "badKey" && !outbound.isLastTry
-        ? startKeySearch(core, this, { stream, outbound, why })
-        : this.fail(stream, why);
+      if (error.code === "badKey" && !outbound.isLastTry) {
+        startKeySearch(core, this, { stream, outbound, why });
+      } else {
+        this.fail(stream, why);
+      }
+      return;
     }
     const { from } = inbound;
-    // Its port says nothing about the member that it belongs to.
+    // The source port of a connection is arbitrary, so only the IP address is recorded.
     const host = from.slice(0, from.lastIndexOf(":"));
     core.noteUnreadable(error, host);
     this.refuse("ERR", `${error.detail} from=${from}`);
@@ -300,7 +328,7 @@ export class Streams {
     this.end(stream);
   }
 
-  // --- Requests of peers ----------------------------------------------------
+  // --- Inbound requests - ----------------------------------------------------
 
   #requestArrived(stream: Stream, from: string, message: StreamMessage): void {
     const core = this.#core;
@@ -318,13 +346,16 @@ export class Streams {
           this.write(stream, held ? { ...ack, held } : ack);
           if (held) return;
         } else {
-          const what = `Got ping for unexpected node ${node}`;
-          this.refuse("WARN", `${what} from=${from}`);
+          this.refuse(
+            "WARN",
+            `Got ping for unexpected node ${node} from=${from}`,
+          );
         }
         break;
       }
       case "pushPull":
-        return this.#host.onState(stream, message, from);
+        this.#host.onState(stream, message, from);
+        return;
       case "user": {
         const { body } = message;
         if (body.length > 0 && this.#host.acceptsUnmarked(message)) {
@@ -336,20 +367,23 @@ export class Streams {
       case "released":
       case "error": {
         const type = MessageType[kind];
-        const text = `Received invalid msgType (${type}) from=${from}`;
-        this.refuse("ERR", text);
+        this.refuse("ERR", `Received invalid msgType (${type}) from=${from}`);
       }
     }
     this.end(stream);
   }
 
-  /** Extends the deadline of an unfinished request by its progress, and makes room for it. */
+  /**
+   * Handles an incomplete message. An inbound stream gets a later deadline for its progress, and
+   * other inbound streams are closed if the limits require it.
+   */
   #partArrived(stream: Stream, bytes: number): void {
     const { inbound, timer } = stream;
     if (stream.onKeptOpenEnd !== undefined) {
-      // No deadline ends it, and there is nothing long to say.
+      // A watch connection has no deadline and only carries a short goodbye, so limit its bytes.
       const isLong = stream.receivedBytes > SHORT_BYTES;
-      return isLong ? this.#keptOpenEnded(stream, false) : undefined;
+      if (isLong) this.#keptOpenEnded(stream, false);
+      return;
     }
     if (inbound === undefined) return;
     const { config } = this.#core;
@@ -365,7 +399,7 @@ export class Streams {
     }
   }
 
-  /** Ends the stream of a peer without an answer. */
+  /** Aborts an inbound stream without an answer. */
   #giveUpInbound({ id, from }: InboundStream, why: string): void {
     this.refuse("ERR", `${why} from=${from}`);
     const stream = this.#streams.get(id);
@@ -381,7 +415,7 @@ export class Streams {
   // --- Writing and ending ---------------------------------------------------
 
   write(stream: Stream, message: StreamMessage): void {
-    // A namesake in another cluster must not answer for the member whose address it has now.
+    // The mark stops a node of another cluster, with the same name and address, from answering.
     const { clusterMark } = this.#core.host;
     const isMarked = message.kind === "ping" && clusterMark !== undefined;
     const body = encodeStreamMessage(
@@ -390,7 +424,7 @@ export class Streams {
     this.#writeBytes(stream, atOnce(this.#seal(stream, body)));
   }
 
-  /** Writes a state of many members in pieces. */
+  /** Encodes and writes a push/pull state. This is a chore, because the state may be large. */
   *writeState(stream: Stream, state: PushPull): Chore {
     const { members, metrics } = this.#core;
     const latest = (record: NodeState) =>
@@ -437,13 +471,17 @@ export class Streams {
     return stream;
   }
 
-  /** Ends a stream of ours without an answer. */
+  /** Ends a stream, and reports the failure to its request if the stream is outbound. */
   fail(stream: Stream, why: string): void {
     this.end(stream);
     stream.outbound?.failed(stream, why);
   }
 
-  /** @param how `isAbrupt` if written bytes may be lost */
+  /**
+   * Closes a stream. Does nothing if it has already ended.
+   *
+   * @param how `isAbrupt` closes it without waiting for written bytes to be sent
+   */
   end(stream: Stream, how: { readonly isAbrupt?: true } = {}): void {
     const { id, inbound, timer } = stream;
     if (!this.#streams.delete(id)) return;

@@ -6,8 +6,9 @@
  * accuser cannot get a healthy member declared dead quickly, while a real failure,
  * seen by many, is settled fast.
  *
- * Confirmations count the time since the start, so a suspicion must not wait unheard: the
- * member that began it repeats it to the suspect (`Claims.accuse`).
+ * The timeout always counts from the start of the suspicion. So if the suspect never heard of an
+ * old suspicion, late confirmations could end it at once. To prevent that, the member that began a
+ * suspicion repeats it to the suspect (`Claims.accuse`).
  *
  * Source: Lifeguard (arXiv 1707.00788), section IV-B, local health aware
  * suspicion and dogpile; memberlist `suspicion.go` and `util.go`.
@@ -48,26 +49,24 @@ export function remainingSuspicionMs(
 }
 
 /**
- * How often a doubtful suspect is asked before we call it dead, one probe timeout apart. With
- * 20 % packet loss, 5 tries miss the answer once in 160 cases.
+ * How often we ping a suspect that lacks confirmations before we declare it dead, one probe timeout
+ * apart. With 20 % packet loss, 5 tries all fail once in 160 cases.
  */
 const LAST_CHANCES = 5;
-/** Accusers remembered even if no more confirmations are needed. */
+/** How many accusers we remember even if the timeout needs fewer; crash detection counts them. */
 const ACCUSERS_KEPT = 4;
 
 export class Suspicion {
   readonly #accusers: Set<string>;
-  /** Independent accusers after the first one. */
-  confirmations = 0;
-  /** How often we asked the member to refute, and when we last did. */
+  #confirmations = 0;
+  /** How many of the `LAST_CHANCES` pings we have sent, and when we sent the last one. */
   #asks = 0;
   #lastAskMs: number;
-  /** When we believe others that the member is dead; infinite if none says so. */
-  deathMs = Infinity;
+  #deathMs = Infinity;
 
   /**
-   * @param expected confirmations that shorten it to `minMs`; with 0 it starts there
-   * @param timer when to look at it again; the caller sets and closes it
+   * @param expected how many confirmations shorten the timeout to `minMs`; with 0 it starts there
+   * @param timer fires at the next step; the caller sets and closes it
    */
   constructor(
     readonly expected: number,
@@ -81,14 +80,34 @@ export class Suspicion {
     this.#lastAskMs = startedMs;
   }
 
-  /** Counts an accuser. @returns whether it was new and still needed; only then pass it on */
+  /** How many independent accusers have followed the first one, up to `expected`. */
+  get confirmations(): number {
+    return this.#confirmations;
+  }
+
+  /** When we accept another member's dead message, ms; infinite if none has arrived. */
+  get deathMs(): number {
+    return this.#deathMs;
+  }
+
+  /**
+   * Counts an accuser.
+   *
+   * @returns whether the accuser was new and shortened the timeout; only then is its claim gossiped
+   */
   confirm(accuser: string): boolean {
     if (this.#accusers.has(accuser)) return false;
-    const isNeeded = this.confirmations < this.expected;
+    const isNeeded = this.#confirmations < this.expected;
     if (!isNeeded && this.#accusers.size >= ACCUSERS_KEPT) return false;
     this.#accusers.add(accuser);
-    if (isNeeded) this.confirmations++;
+    if (isNeeded) this.#confirmations++;
     return isNeeded;
+  }
+
+  /** Ends the suspicion at the given instant, because another member has declared the death. */
+  acceptDeathAt(deathMs: number): void {
+    this.#deathMs = deathMs;
+    this.timer.set(deathMs);
   }
 
   /** Number of accusers other than the given one, counted up to a small limit. */
@@ -98,10 +117,10 @@ export class Suspicion {
 
   /** Whether fewer members than expected have confirmed it. */
   get #lacksConfirmations(): boolean {
-    return this.expected === 0 || this.confirmations < this.expected;
+    return this.expected === 0 || this.#confirmations < this.expected;
   }
 
-  /** Whether to ask it once more: too few others accuse it, and it was asked too seldom. */
+  /** Returns whether to ping the suspect once more before its death, and counts the ping if so. */
   takeLastChance(nowMs: number): boolean {
     if (!this.#lacksConfirmations || this.#asks >= LAST_CHANCES) return false;
     this.#asks++;
@@ -109,9 +128,9 @@ export class Suspicion {
     return true;
   }
 
-  /** When to ask the member again or, after the last time, call it dead. */
+  /** Returns when to send the next of the last pings or, if none is left, to declare the death. */
   nextStepMs(probeTimeoutMs: number, nowMs: number): number {
-    if (this.deathMs < Infinity) return this.deathMs;
+    if (this.#deathMs < Infinity) return this.#deathMs;
     const deadlineMs = this.deadlineMs(nowMs);
     if (!this.#lacksConfirmations) return Math.max(deadlineMs, nowMs);
     const earliestMs = this.#asks === 0
@@ -124,7 +143,7 @@ export class Suspicion {
   /** The instant at which we call the member dead unless it has refuted. */
   deadlineMs(nowMs: number): number {
     if (this.expected < 1) return this.startedMs + this.minMs;
-    if (this.confirmations === 0) return this.startedMs + this.maxMs;
+    if (this.#confirmations === 0) return this.startedMs + this.maxMs;
     const remainingMs = remainingSuspicionMs(this, nowMs - this.startedMs);
     return nowMs + Math.max(remainingMs, 0);
   }

@@ -1,17 +1,18 @@
 /**
- * Tries all ways to a member, for an operator who wants to know which of them work.
+ * A trial is a connectivity test of one member, for `serf why` and `serf doctor`. It finds out
+ * whether short packets, full-size packets and streams reach the member.
  *
  *     start --ping, long ping, ping over a stream--> waiting --all answered--> result
  *                 ^                                    |  |
  *                 +-- what failed, up to eight times --+  +-- time is over --> result
  *
- * The long ping fills a packet. Some networks lose such packets while short ones pass, and then
- * gossip does not arrive although every probe is answered. No answer counts for or against the
- * member.
+ * The long ping fills a packet. Some networks drop such packets while short ones pass, and then
+ * gossip does not arrive although every probe is answered. A trial only reports its result; it
+ * never causes or ends a suspicion.
  *
- * One answer does not show that a link is good. So each answer to a short ping is followed by
- * another ping, until there are enough to count how many are lost. They go one after the other,
- * because a burst to many members would overflow our own socket.
+ * One ack does not show that a link is good. So each ack of a short ping triggers another ping,
+ * until there are enough samples to estimate the loss. The pings are sent one after the other,
+ * because a burst to many members would overflow our own socket with acks.
  */
 
 import type { Timer } from "../kit/deadlines.ts";
@@ -22,25 +23,28 @@ import type { TrialResult } from "./output.ts";
 import type { DialOutcome } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
-/** How often unanswered pings are sent, each time after a share of the whole. */
+/** The time of a trial is divided into this many tries. Each repeats the unanswered pings. */
 const TRIES = 8;
 /** Time for a trial, as a multiple of the probe timeout. */
 const TIMEOUTS = 3;
-/** Short pings to a member that answers all of them in time, and to any other. */
+/**
+ * How many short pings we send if all are answered within the first try, and how many otherwise.
+ */
 const SAMPLES = 20;
 const SAMPLES_MAX = 60;
-/** Pings are counted during these tries only, so that the last ones have time to be answered. */
+/** Samples are only sent during this many tries, so that the last ones have time to be answered. */
 const SAMPLING_TRIES = 5;
 /**
- * After so many tries without an answer, only one short ping goes out in each. More would exceed
- * `fullReplies`, and the member would answer where the ping came from, not at our announced address.
+ * After this many tries without an ack, each try sends only one short ping. More would exceed the
+ * member's `fullReplies` budget. It would then answer to the source of the packet instead of our
+ * announced address, which would hide a wrong announced address.
  */
 const EAGER_TRIES = 3;
-/** Connections that must end without an answer before that is more than chance. */
+/** How many connections must be closed without an ack before we report that we are turned away. */
 const CLOSINGS = 3;
-/** Room for headers of layers that are not ours, bytes. */
+/** Space that the long ping leaves for the IPv4 and UDP headers, bytes. */
 const HEADER_BYTES = 28;
-/** Trials at a time; further ones end without an answer. */
+/** Most trials at a time. Further ones end at once, without a result. */
 const TRIALS_MAX = 256;
 
 /** @param result missing if there were too many trials */
@@ -51,10 +55,10 @@ interface Trial {
   readonly member: Member;
   readonly seqNos: { readonly short: number; readonly long: number };
   tries: number;
-  /** Short pings, and their answers. */
+  /** How many short pings were sent, and how many were answered. */
   sent: number;
   answered: number;
-  /** When the latest of these answers came, and how many earlier pings still lacked one. */
+  /** When the latest ack of a short ping came, and how many pings were unanswered at that time. */
   answeredMs: number;
   lost: number;
   /** Connections that the other side ended without answering the ping. */
@@ -62,7 +66,7 @@ interface Trial {
   shortMs: number | undefined;
   longMs: number | undefined;
   stream: TrialResult["stream"] | undefined;
-  /** The next try. */
+  /** Fires at the next try. It is closed when the trial has ended. */
   readonly timer: Timer;
 }
 
@@ -76,11 +80,16 @@ export class Trials {
     this.#streams = streams;
   }
 
-  /** @param node may have been dead for so long that it is no member of this layer */
+  /**
+   * Starts a trial.
+   *
+   * @param node need not be in the member table, which forgets dead members sooner than Serf does
+   */
   start(node: NodeDescriptor, onEnd: TrialListener): void {
     const core = this.#core;
     if (this.#trials.size >= TRIALS_MAX) {
-      return core.emit({ kind: "result", callback: () => onEnd() });
+      core.emit({ kind: "result", callback: () => onEnd() });
+      return;
     }
     const startedMs = core.nowMs;
     const expect = (answer: "shortMs" | "longMs") =>
@@ -112,14 +121,17 @@ export class Trials {
     return TIMEOUTS * this.#core.config.profile.probeTimeoutMs;
   }
 
-  /** Sends again what was not answered, or gives up. */
+  /** Repeats the pings and the dial that got no answer, or ends the trial after the last try. */
   #try(trial: Trial): void {
     const core = this.#core;
-    if (trial.tries++ === TRIES) return this.#finish(trial);
+    if (trial.tries++ === TRIES) {
+      this.#finish(trial);
+      return;
+    }
     this.#sendPings(trial);
     const stepMs = this.#timeMs / TRIES;
-    // A dial also fails if this process stood still until its time was over, and one packet
-    // that is late holds it up.
+    // Dial again after a failure, which a pause of our own process can cause, and in every second
+    // try while a dial is pending, because one late packet can delay a dial for long.
     const isHeldUp = trial.stream === undefined && trial.tries % 2 === 0;
     if (trial.tries === 1 || trial.stream === "failed" || isHeldUp) {
       trial.stream = undefined;
@@ -135,7 +147,7 @@ export class Trials {
     // While answers arrive, each of them sends the next ping.
     const isDue = wantsSample(trial) && quietMs > this.#timeMs / TRIES / 2;
     if (shortMs === undefined || isDue) this.#sendShort(trial);
-    // A second one, so that loss is seldom mistaken for delay.
+    // A second ping makes it less likely that loss is mistaken for delay.
     if (tries > 1 && !isGivenUp && isDue) this.#sendShort(trial);
     if (longMs === undefined && !isGivenUp) this.#sendLong(trial);
   }
@@ -156,7 +168,7 @@ export class Trials {
     const { member: { address, name }, seqNos, shortMs } = trial;
     const ping = this.#core.pingTo(name, seqNos.short);
     trial.sent++;
-    // Without our name, the member does not spend its gossip on so many answers to us.
+    // Later pings omit our name, so that the member does not use up its gossip on the acks.
     this.#core.sendAlone(
       address,
       shortMs === undefined ? ping : { ...ping, sourceNode: "" },
@@ -171,7 +183,10 @@ export class Trials {
     if (wantsSample(trial)) this.#sendShort(trial);
   }
 
-  /** A field that no member knows makes the ping longer; random bytes do not compress. */
+  /**
+   * Sends a ping that is padded to a full packet. Receivers skip the unknown field, and its bytes
+   * are random so that compression does not shrink them.
+   */
   #sendLong({ member: { address, name }, seqNos }: Trial): void {
     const core = this.#core;
     const ping = core.pingTo(name, seqNos.long);
@@ -198,7 +213,7 @@ export class Trials {
 
   #finishIfComplete(trial: Trial): void {
     const { shortMs, longMs, stream } = trial;
-    // Its streams may outlast it.
+    // A stream may still report after the trial has ended.
     if (trial.timer.isClosed) return;
     const isStreamOver = stream === "answered" || stream === "refused";
     const isCounted = shortMs !== undefined && trial.answered === trial.sent;
@@ -223,6 +238,7 @@ export class Trials {
   }
 }
 
+/** Whether to send another short ping to measure the loss. */
 function wantsSample({ tries, sent }: Trial): boolean {
   return tries <= SAMPLING_TRIES &&
     sent < (tries === 1 ? SAMPLES : SAMPLES_MAX);

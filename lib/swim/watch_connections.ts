@@ -1,25 +1,29 @@
 /**
- * Lines: idle streams between neighbours, which tell them of a crash at once.
+ * Watch connections: idle TCP streams between neighbours, whose end reveals a crash at once.
  *
- * When a process ends, its machine closes its connections. So each member opens a line to the
- * next two members on the ring that echo, and both ends watch it. About four members then learn
- * of a crash within milliseconds, while a probe of the dead member may be a second away.
+ * When a process ends, its machine closes its connections. So each member opens a watch connection
+ * to the next two members on the hash ring that echo, and both ends watch it. About four members
+ * then learn of a crash within milliseconds, while the next probe of the dead member may be a
+ * second away.
  *
- *     a new neighbour ──▶ dialing ──ack with `Held`──▶ held ──closed without a word──▶ inquiry
- *                          ▲   │                        │                                 │
- *                          │   └──any other end──┐      └──released──┐                    │
- *                          └─────────────────────┴───── a rest ◀─────┴────────────────────┘
+ *     new neighbour ──▶ dialing ──ack with `Held`──▶ open ──closed without a goodbye──▶ inquiry
+ *                        ▲   │                        │                                   │
+ *                        │   └──any other end──┐      └──goodbye──┐                       │
+ *                        └─────────────────────┴───── backoff ◀───┴───────────────────────┘
  *
- * - A closed line alone is no evidence. It begins an inquiry (`crash_evidence.ts`), and these
- *   have a budget, because lines can be forged.
- * - An open line shows that refused dials come from a firewall. So we send nothing on a line
- *   while we hold it: a firewall that rejects packets would answer with a reset.
- * - A machine that loses power closes nothing, and its lines look open even after its reboot. So
- *   we replace a line when the member announces a new incarnation, as it does when it is back.
- * - Whoever gives up a line says so first, when the ring has changed or an agent shuts down. If
- *   the member is still our neighbour a moment later, the inquiry begins then.
- * - A firewall that closes idle connections causes an inquiry and a dial each time, but with
- *   longer and longer rests.
+ * - A closed connection alone is no evidence. It only begins an inquiry (`crash_evidence.ts`).
+ *   These inquiries have a budget, because anyone can open and close a connection in a member's
+ *   name.
+ * - An open connection shows that refused dials come from a firewall. So we send nothing on it
+ *   while it is open: a firewall that rejects packets would answer with a reset.
+ * - A machine that loses power closes nothing, so its connections look open even after it has
+ *   rebooted. We therefore replace a connection when the member announces a new incarnation, which
+ *   it does after a restart.
+ * - A member that closes a connection on purpose, because the hash ring has changed or it shuts
+ *   down, first sends a goodbye (the message `released`). If it is still our neighbour a moment
+ *   later, we begin the inquiry then.
+ * - A firewall that closes idle connections causes an inquiry and a new dial each time, but the
+ *   backoff between the dials grows.
  *
  * Source: our own.
  */
@@ -34,37 +38,39 @@ import type { DialHistory } from "./silence_evidence.ts";
 import type { Stream } from "./stream.ts";
 import type { Streams } from "./streams.ts";
 
-/** Lines that each member opens. */
+/** How many watch connections each member opens. */
 const OUTBOUND_WATCHES = 2;
-/** Most lines that others hold to us: two, and more while members disagree about the ring. */
+/**
+ * Most watch connections that we accept. Two are usual, more while members disagree about the ring.
+ */
 export const INBOUND_WATCHES_MAX = 16;
-/** Time between a change of the ring and a look at our lines, ms. More changes may follow. */
+/** Wait between a change of the hash ring and updating our connections, ms, to batch changes. */
 const RECONCILE_DELAY_MS = 1_000;
 /**
- * Time from a goodbye on a line to the inquiry, as a share of the probe interval. It is about
- * as long as the member would wait for its next probe.
+ * Time from a goodbye to the inquiry, as a share of the probe interval. The member would wait about
+ * as long for its next probe.
  */
 const GOODBYE_WAIT_SHARE = 0.75;
-/** The first rest, ms. Each is twice as long as the last one, up to the longest. */
+/** The first backoff before a new dial, ms. It doubles each time, up to `BACKOFF_MS_MAX`. */
 const BACKOFF_MS = 10_000;
 export const BACKOFF_MS_MAX = 600_000;
 
 interface Watch {
-  /** Of the member at the other end. */
+  /** The announced address of the member at the other end. */
   readonly address: string;
-  /** `undefined` unless both sides hold the line. */
+  /** The open stream; `undefined` while we are dialing or backing off. */
   stream: Stream | undefined;
 }
 
-/** A line that we open, for as long as the member is our neighbour. */
+/** A watch connection that we open, and reopen for as long as the member is our neighbour. */
 interface OutboundWatch extends Watch {
   readonly name: string;
-  /** Of the member when we last dialed it. */
+  /** The member's incarnation when we last dialed it. */
   incarnation: number;
   /** Whether our last dial did not get through. */
   isUndialable: boolean;
   backoffMs: number;
-  /** Ends the rest. It is closed when we no longer want the line. */
+  /** Fires at the end of the backoff. It is closed when we no longer want the connection. */
   readonly timer: Timer;
 }
 
@@ -72,12 +78,12 @@ export class WatchConnections implements WatchStatus, DialHistory {
   readonly #core: SwimCore;
   readonly #streams: Streams;
   readonly #evidence: CrashEvidence;
-  /** By the names of the members, as are those that others have opened. */
+  /** The connections that we open, and those that others have opened, by the member's name. */
   readonly #outbound = new Map<string, OutboundWatch>();
   readonly #inbound = new Map<string, Watch>();
-  /** Members that have just given up a line, and that we look at in a moment. */
+  /** Names of the members that have just said goodbye, and whose inquiry may begin in a moment. */
   readonly #saidGoodbye = new Set<string>();
-  /** The ring that our lines follow, or will soon; see `HashRing.changes`. */
+  /** The value of `HashRing.changes` for which we last scheduled `#reconcile`. */
   #ringChanges = 0;
   #isReconcileScheduled = false;
 
@@ -87,7 +93,9 @@ export class WatchConnections implements WatchStatus, DialHistory {
     this.#evidence = evidence;
   }
 
-  /** Looks at our lines soon, if the ring has changed or a line may be stale. */
+  /**
+   * Schedules an update of our connections if the hash ring has changed or a connection is stale.
+   */
   wake(): void {
     const { deadlines, members, nowMs } = this.#core;
     const ringChanges = this.#evidence.isOn ? members.hashRing.changes : 0;
@@ -104,11 +112,13 @@ export class WatchConnections implements WatchStatus, DialHistory {
     );
   }
 
+  /** Returns the members that should have a watch connection to a member, in either direction. */
   watchersOf(member: KnownMember): KnownMember[] {
     const after = this.#core.hashRing.nextEchoing(member, OUTBOUND_WATCHES);
     return [...new Set([...after, ...this.dialersOf(member)])];
   }
 
+  /** Returns the members that should open a watch connection to a member. */
   dialersOf(member: KnownMember): KnownMember[] {
     return this.#core.hashRing.nextEchoing(member, OUTBOUND_WATCHES, -1);
   }
@@ -117,7 +127,10 @@ export class WatchConnections implements WatchStatus, DialHistory {
     return this.#outbound.get(name)?.isUndialable ?? false;
   }
 
-  /** A witness asks whether we hold a line to a member. We answer only if we do. */
+  /**
+   * Answers a member that asks whether we have an open watch connection to a third member. We send
+   * an ack if we have, and nothing otherwise.
+   */
   answer(request: IndirectPing, from: string): void {
     const { members, replies } = this.#core;
     const member = members.get(request.node);
@@ -128,7 +141,11 @@ export class WatchConnections implements WatchStatus, DialHistory {
     replies.send(to, { kind: "ack", seqNo, payload: EMPTY_BYTES });
   }
 
-  /** A member wants to hold a line. @returns whether we hold it, too */
+  /**
+   * Handles a member's request to keep an inbound stream open as a watch connection.
+   *
+   * @returns whether we keep it open
+   */
   accept(stream: Stream, { sourceNode: name }: Ping): boolean {
     const member = this.#core.members.get(name);
     const inbound = this.#inbound;
@@ -146,21 +163,23 @@ export class WatchConnections implements WatchStatus, DialHistory {
     return true;
   }
 
+  /** Closes all watch connections, each with a goodbye. */
   close(): void {
     this.#closeUnwanted(this.#outbound, () => false);
     this.#closeUnwanted(this.#inbound, () => false);
   }
 
-  /** The other side, or something on the way, has ended a line. */
+  /** Handles a connection that the peer, or a firewall on the way, has closed. */
   #ended(name: string, hasSaidGoodbye: boolean): void {
     const { config, deadlines, members, metrics, nowMs } = this.#core;
     if (!hasSaidGoodbye) {
       metrics.linesClosed.add();
-      return this.#evidence.watchClosed(name);
+      this.#evidence.watchClosed(name);
+      return;
     }
     if (this.#saidGoodbye.has(name)) return;
     this.#saidGoodbye.add(name);
-    // The wait lets the news of a leave or of a new neighbour arrive, or a restart finish.
+    // During the wait we may learn of a leave or a new neighbour, or a restart may finish.
     const waitMs = GOODBYE_WAIT_SHARE * config.profile.probeIntervalMs;
     deadlines.add(nowMs + waitMs, () => {
       this.#saidGoodbye.delete(name);
@@ -173,7 +192,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
     });
   }
 
-  /** Whether a line of ours may lead to an earlier life of the member. */
+  /** Whether an open connection may belong to a previous process of the member. */
   #isStale({ name, stream, incarnation }: OutboundWatch): boolean {
     return stream !== undefined &&
       this.#core.members.get(name)?.incarnation !== incarnation;
@@ -186,16 +205,22 @@ export class WatchConnections implements WatchStatus, DialHistory {
     return false;
   }
 
+  /**
+   * Closes the connections that the current hash ring does not call for, and opens missing ones.
+   */
   #reconcile(): void {
     this.#isReconcileScheduled = false;
     const { deadlines, members, self } = this.#core;
-    if (!this.#evidence.isOn || !self?.isLive) return this.close();
+    if (!this.#evidence.isOn || !self?.isLive) {
+      this.close();
+      return;
+    }
     const neighbours = members.hashRing.nextEchoing(self, OUTBOUND_WATCHES);
     this.#closeUnwanted(
       this.#outbound,
       (member, watch) => neighbours.includes(member) && !this.#isStale(watch),
     );
-    // The machine of a dead member may never close its lines.
+    // The machine of a dead member may never close its connections.
     this.#closeUnwanted(this.#inbound, (member) => member.isLive);
     for (const { name, address, incarnation } of neighbours) {
       if (this.#outbound.has(name)) continue;
@@ -213,7 +238,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
     }
   }
 
-  /** Gives up the lines to members that have moved, or that are not wanted. */
+  /** Closes the connections to members that have moved, are forgotten, or fail `isWanted`. */
   #closeUnwanted<Kind extends Watch & Partial<OutboundWatch>>(
     watches: Map<string, Kind>,
     isWanted: (member: KnownMember, watch: Kind) => boolean,
@@ -241,7 +266,10 @@ export class WatchConnections implements WatchStatus, DialHistory {
       },
       answered: (stream, message) => {
         const isKeptOpen = message.kind === "ack" && message.held === true;
-        if (isKeptOpen) return this.#keepOpen(watch, stream);
+        if (isKeptOpen) {
+          this.#keepOpen(watch, stream);
+          return;
+        }
         this.#streams.end(stream);
         this.#redialAfterBackoff(watch);
       },
@@ -253,7 +281,10 @@ export class WatchConnections implements WatchStatus, DialHistory {
   }
 
   #keepOpen(watch: OutboundWatch, stream: Stream): void {
-    if (watch.timer.isClosed) return this.#streams.endWithGoodbye(stream);
+    if (watch.timer.isClosed) {
+      this.#streams.endWithGoodbye(stream);
+      return;
+    }
     const openedMs = this.#core.nowMs;
     watch.stream = stream;
     this.#streams.keepOpen(stream, (hasSaidGoodbye) => {
@@ -266,7 +297,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
     });
   }
 
-  /** Dials again after a while. The member may be too old for lines, or not know us yet. */
+  /** Schedules the next dial. The member may not support watch connections, or not know us yet. */
   #redialAfterBackoff(watch: OutboundWatch): void {
     watch.timer.set(this.#core.nowMs + watch.backoffMs);
     watch.backoffMs = Math.min(2 * watch.backoffMs, BACKOFF_MS_MAX);

@@ -23,8 +23,7 @@ function remoteAt(seconds: number): Coordinate {
 
 for (const run of RECORDED_RUNS) {
   Deno.test(`Vivaldi.update() equals HashiCorp's results in ${run.name}`, () => {
-    const vivaldi = new Vivaldi(new Random(1), run.config);
-    vivaldi.coordinate = run.start;
+    const vivaldi = new Vivaldi(new Random(1), run.config, run.start);
     for (const [i, step] of run.steps.entries()) {
       const where = `${run.name} step ${i}`;
       const { remote } = step;
@@ -76,9 +75,8 @@ Deno.test("Vivaldi.forget() drops only the times of that peer", () => {
   assert.equal(vivaldi.coordinate, before);
   // Of one time the median is that time; of two it would be the longer one. The
   // error shows which it was, and nothing else of the past.
-  const fresh = start();
+  const fresh = new Vivaldi(new Random(1), {}, before);
   for (const each of [vivaldi, fresh]) {
-    each.coordinate = before;
     each.update("a", remoteAt(0.01), 2_000_000);
   }
   assert.equal(vivaldi.coordinate.error, fresh.coordinate.error);

@@ -1,4 +1,4 @@
-/** Lines between neighbours on real connections. `test/swim/watch_connections_test.ts` has their rules. */
+/** Watch connections between neighbours on real connections. `test/swim/watch_connections_test.ts` has their rules. */
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
@@ -6,8 +6,8 @@ import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
 import { until } from "../tools/until.ts";
 import { Node } from "./driver_node.ts";
 
-/** Holds a line in the name of another node, as its process does. */
-async function lineOf(name: string, to: Node): Promise<Deno.TcpConn> {
+/** Holds a watch connection in the name of another node, as its process does. */
+async function watchOf(name: string, to: Node): Promise<Deno.TcpConn> {
   const { host: hostname, port } = to.driver.bound;
   const conn = await Deno.connect({ hostname, port });
   await conn.write(encodeStreamMessage({
@@ -19,25 +19,25 @@ async function lineOf(name: string, to: Node): Promise<Deno.TcpConn> {
     sourceNode: name,
     hold: true,
   }));
-  // The ack says that the line is held.
+  // The ack says that the watch connection is held.
   assert.ok((await conn.read(new Uint8Array(512)) ?? 0) > 0);
   return conn;
 }
 
-Deno.test("a line closes without a word if its process ends, but not in a shutdown", async () => {
+Deno.test("a watch connection closes without a goodbye if its process ends, but not in a shutdown", async () => {
   using a = new Node("a");
   using b = new Node("b");
   await b.join(a.address);
   const { linesClosed } = a.driver.engine.swim.metrics;
   // Each of them has opened one.
-  await until("two lines", () => a.driver.streamCount === 2);
+  await until("two watch connections", () => a.driver.streamCount === 2);
 
-  const line = await lineOf("b", a);
+  const watch = await watchOf("b", a);
   assert.equal(linesClosed.value, 0);
-  line.close();
-  await until("the closed line", () => linesClosed.value === 1);
+  watch.close();
+  await until("the closed watch connection", () => linesClosed.value === 1);
 
   b.driver.shutdown();
-  await until("no line", () => a.driver.streamCount === 0);
+  await until("no watch connection", () => a.driver.streamCount === 0);
   assert.equal(linesClosed.value, 1);
 });

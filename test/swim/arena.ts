@@ -167,11 +167,7 @@ export class Arena {
     return nodes;
   }
 
-  /**
-   * Joins some addresses.
-   *
-   * @returns has the outcome once there is one
-   */
+  /** Joins some addresses. The returned object gets the outcome when the join has ended. */
   join(node: Node, addresses: readonly string[]): { outcome?: JoinOutcome } {
     const join: { outcome?: JoinOutcome } = {};
     const targets = addresses.map((address) => ({ address }));

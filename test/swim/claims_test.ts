@@ -172,12 +172,12 @@ Deno.test("Claims.suspect() and the last incarnation: nothing is newer", () => {
   accuse(last);
   assert.equal(core.incarnation, 1, "never 0, of which nobody is made");
   assert.equal(core.self?.incarnation, 1);
-  core.incarnation = last;
+  core.raiseIncarnation(last - 1);
   claims.announce();
   assert.equal(core.incarnation, 1);
 });
 
-Deno.test("an exchange that we began is believed, whatever its incarnations", () => {
+Deno.test("a push/pull that we began is believed, whatever its incarnations", () => {
   const { core } = coreOf("a");
   const claims = new Claims(core);
   claims.announce();

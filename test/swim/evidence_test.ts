@@ -76,7 +76,7 @@ Deno.test("a member that one other cannot reach is not called dead, though its f
   for (const { name } of [a, b]) assert.ok(!wasCalledDead(nodes, name));
 });
 
-Deno.test("firewalls that refuse everything everywhere for 2 s kill nobody", () => {
+Deno.test("firewalls that refuse everything everywhere for 2 s cause no death", () => {
   for (const count of [2, 3, 5, 12]) {
     const arena = new Arena();
     const nodes = quietCluster(arena, count);
@@ -98,8 +98,8 @@ function rejectFor3s(arena: Arena, { address }: Node): void {
   arena.advance(10_000);
 }
 
-/** Ends the lines of a member, or only those to one other member, as a firewall may. */
-function resetLines(arena: Arena, node: Node, other?: Node): void {
+/** Ends the watch connections of a member, or only those to one other member, as a firewall may. */
+function resetWatches(arena: Arena, node: Node, other?: Node): void {
   for (const [id, end] of [...node.streams]) {
     if (other !== undefined && end.node !== other) continue;
     node.streams.delete(id);
@@ -119,7 +119,7 @@ for (const count of [2, 3, 4, 12]) {
   });
 }
 
-Deno.test("a witness whose line has closed believes a neighbour whose line is open", () => {
+Deno.test("a witness whose watch connection has closed believes a neighbour whose watch connection is open", () => {
   for (const count of [4, 12]) {
     const arena = new Arena();
     const nodes = quietCluster(arena, count);
@@ -129,7 +129,7 @@ Deno.test("a witness whose line has closed believes a neighbour whose line is op
       from === victim.address || to === victim.address;
     arena.refuse = isCut;
     arena.block = (link) => link.kind === "packet" && isCut(link);
-    resetLines(arena, victim, end?.node);
+    resetWatches(arena, victim, end?.node);
     arena.advance(3_000);
     arena.refuse = arena.block = () => false;
     arena.advance(10_000);
@@ -137,15 +137,15 @@ Deno.test("a witness whose line has closed believes a neighbour whose line is op
   }
 });
 
-Deno.test("a member whose lines are all reset lives if its own pings get out", () => {
+Deno.test("a member whose watch connections are all reset lives if its own pings get out", () => {
   const arena = new Arena();
   const nodes = quietCluster(arena, 5);
-  resetLines(arena, nodes[0]);
+  resetWatches(arena, nodes[0]);
   rejectFor3s(arena, nodes[0]);
   assert.ok(!wasCalledDead(nodes, nodes[0].name));
 });
 
-Deno.test("lines from before a reboot do not hide the next crash", () => {
+Deno.test("watch connections from before a reboot do not hide the next crash", () => {
   const arena = new Arena();
   const [victim, ...others] = quietCluster(arena, 4);
   // Its machine loses power, so nothing closes.

@@ -12,7 +12,7 @@ function names(count: number): string[] {
   return Array.from({ length: count }, (_, i) => `n${i}`);
 }
 
-Deno.test("news leave at once after a quiet time, and an idle node does not gossip", () => {
+Deno.test("a broadcast leaves at once after a quiet time, and an idle node does not gossip", () => {
   const arena = new Arena();
   const [a, b] = arena.cluster(["a", "b"]) as [Node, Node];
   arena.advance(10_000);
@@ -31,14 +31,14 @@ Deno.test("news leave at once after a quiet time, and an idle node does not goss
   });
 });
 
-Deno.test("our own news reaches every member directly, also when we have just gossiped", () => {
+Deno.test("our own broadcast reaches every member directly, also when we have just gossiped", () => {
   const arena = new Arena();
   const [first, ...others] = arena.cluster(names(20)) as [Node, ...Node[]];
   for (let meta = 1; meta <= 3; meta++) {
     first.meta = Uint8Array.of(meta);
     first.engine.updateMeta(5_000);
     arena.perform(first);
-    // The pause between two packets of news, and the way.
+    // The pause between two eager pushes, plus the latency.
     arena.advance(3 + 1);
     for (const { engine, name } of others) {
       const known = engine.member(first.name)?.node.meta;
@@ -47,7 +47,7 @@ Deno.test("our own news reaches every member directly, also when we have just go
   }
 });
 
-Deno.test("news that one member is told reaches all of them before the next round", () => {
+Deno.test("a broadcast that one member receives reaches all of them before the next round", () => {
   for (const count of [3, 10, 40, 100]) {
     const arena = new Arena();
     const nodes = arena.cluster(names(count));
@@ -69,7 +69,7 @@ Deno.test("news that one member is told reaches all of them before the next roun
   }
 });
 
-/** What survivors have missed of 50 pieces of news, some time after half of 60 members died. */
+/** What survivors have missed of 50 broadcasts, some time after half of 60 members died. */
 function missedAfterDeaths(afterMs: number): number {
   const arena = new Arena();
   const nodes = arena.cluster(names(60));
@@ -89,15 +89,15 @@ function missedAfterDeaths(afterMs: number): number {
   return missed.length / others.length / newcomers.length;
 }
 
-Deno.test("news reaches almost every survivor when half of the members have just died", () => {
-  // The news of the deaths, which all members pass on at first, takes some of the room.
+Deno.test("a broadcast reaches almost every survivor when half of the members have just died", () => {
+  // The dead messages, which all members forward at first, take some of the space.
   const shares = [0, 500, 1_000, 2_000].map(missedAfterDeaths);
-  // A periodic exchange of state brings the rest. Rounds alone miss a tenth.
+  // A periodic push/pull brings the remainder. Rounds alone miss a tenth.
   const mean = shares.reduce((sum, share) => sum + share) / shares.length;
   assert.ok(mean <= 0.03, `${shares} missed`);
 });
 
-Deno.test("a node whose neighbours do not echo passes news on to those next to it", () => {
+Deno.test("a node whose neighbours do not echo forwards a broadcast to those next to it", () => {
   const arena = new Arena();
   const nodes = arena.cluster(names(30));
   arena.advance(5_000);
@@ -121,7 +121,7 @@ Deno.test("a node whose neighbours do not echo passes news on to those next to i
   assert.ok(heard.size <= 2 + 8 + 1, `${heard.size}`);
 });
 
-Deno.test("an event does not wait behind a storm of news about other members", () => {
+Deno.test("an event does not wait behind a storm of updates about other members", () => {
   const arena = new Arena();
   const [a, ...others] = arena.cluster(names(20)) as [Node, ...Node[]];
   arena.advance(5_000);
@@ -142,7 +142,7 @@ Deno.test("an event does not wait behind a storm of news about other members", (
   }
 });
 
-Deno.test("a storm of news is sent in few packets, and arrives", () => {
+Deno.test("a storm of broadcasts is sent in few packets, and arrives", () => {
   const arena = new Arena();
   const [a, ...others] = arena.cluster(names(20)) as [Node, ...Node[]];
   arena.advance(5_000);

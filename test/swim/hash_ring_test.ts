@@ -1,4 +1,4 @@
-/** Who stands next to whom, and who is in whose care. */
+/** Neighbours and legacy peers on the hash ring. */
 
 import assert from "node:assert/strict";
 import { Random } from "../../lib/kit/random.ts";
@@ -6,7 +6,7 @@ import { Descriptor, type KnownMember, Member } from "../../lib/swim/member.ts";
 import { Membership } from "../../lib/swim/membership.ts";
 import { BOTH_SIDES, HashRing } from "../../lib/swim/hash_ring.ts";
 
-/** A ring of members, in its order. Their places say which of them echo. */
+/** Makes a hash ring. The indexes of its members say which of them echo. */
 function ringOf(count: number, echoes: (index: number) => boolean) {
   const members: KnownMember[] = Array.from(
     { length: count },
@@ -23,7 +23,7 @@ function ringOf(count: number, echoes: (index: number) => boolean) {
   ).sort((a, b) => a.node.nameHash - b.node.nameHash);
   const ring = new HashRing((member) => echoes(members.indexOf(member)));
   for (const member of members) ring.add(member);
-  /** The places of members on the ring. */
+  /** The indexes of members on the ring. */
   const indexes = (some: readonly KnownMember[]) =>
     some.map((member) => members.indexOf(member)).sort((a, b) => a - b);
   return { ring, members, indexes };
@@ -38,7 +38,7 @@ Deno.test("where all members echo, neighbours stand next to each other", () => {
   }
 });
 
-Deno.test("neighbours are the nearest members that echo, and look after those between", () => {
+Deno.test("neighbours are the nearest members that echo, and those between are legacy peers", () => {
   const { ring, members, indexes } = ringOf(
     8,
     (index) => [0, 1, 4].includes(index),
@@ -81,7 +81,7 @@ Deno.test("two members that echo are neighbours on both sides, and one has none"
   ]);
 });
 
-Deno.test("a member with another meta stays in its place, and is a neighbour if it echoes now", () => {
+Deno.test("a member with another meta keeps its position, and is a neighbour if it echoes now", () => {
   const echoes = ({ node }: KnownMember) => node.meta.length > 0;
   const members = new Membership(new Random(1), "a", echoes);
   const nodeOf = (name: string, metaBytes: number) =>

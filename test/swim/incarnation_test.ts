@@ -43,7 +43,7 @@ Deno.test("a member at the last incarnation can still change its tags and refute
     b.claims.alive({ kind: "alive", incarnation, node });
   };
   const seen = () => b.core.members.get("a");
-  a.core.incarnation = INCARNATION_MAX - 1;
+  a.core.raiseIncarnation(INCARNATION_MAX - 2);
   a.claims.announce();
   tell();
   assert.equal(seen()?.incarnation, INCARNATION_MAX);

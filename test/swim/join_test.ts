@@ -43,7 +43,7 @@ Deno.test("join() soon introduces all members of two clusters to each other", ()
   }
 });
 
-Deno.test("join() of a crowd causes no further exchanges", () => {
+Deno.test("join() of a crowd causes no further push/pulls", () => {
   const arena = new Arena();
   const nodes = arena.cluster(Array.from({ length: 30 }, (_, i) => `n${i}`));
   arena.advance(100);

@@ -138,7 +138,7 @@ const SITUATIONS: readonly Situation[] = [
       probe.rtt probeNode msg.suspect msg.alive suspicion.refuted verification.started
       verification.answered`,
     (s) => {
-      // With an open line, there would be nothing to verify.
+      // With an open watch connection, there would be nothing to verify.
       s.joinedBy("b").arena.resetStreams();
       s.arena.advance(1_000);
       s.watch.restart();
@@ -159,7 +159,7 @@ const SITUATIONS: readonly Situation[] = [
     `${IN} ${MANY_OUT} msg.suspect verification.started
       verification.confirmed crash.evidence`,
     (s) => {
-      // Without a line that has closed, refusals confirm the suspicion, and no more.
+      // Without a closed watch connection, refusals confirm the suspicion, and no more.
       s.know(2).accuse("suspect", "m0", "m1").arena.advance(6_000);
     },
     // No probe and no suspicion ends before that.
@@ -318,7 +318,7 @@ const SITUATIONS: readonly Situation[] = [
     s.arena.advance(100);
   }],
   [
-    "news of the layer above",
+    "a broadcast of the layer above",
     "gossip packets.sent udp.sent=7",
     (s) => {
       const { a, arena } = s.joinedBy("b");
@@ -359,7 +359,7 @@ Deno.test("SWIM_METRICS have the right values", () => {
   assert.deepEqual([metrics.probeNode.min, metrics.probeNode.max], [2, 2]);
   // Three hops: the dial, the state there, the state back.
   assert.equal(b.engine.metrics.pushPullNode.min, 3);
-  // Without lines, the streams carried only states.
+  // Without watch connections, the streams carried only states.
   assert.equal(metrics.sizeRemote.sum, metrics.tcpReceived.value);
   const state = encodeStreamMessage({
     kind: "pushPull",

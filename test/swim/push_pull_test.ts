@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { Arena, feed, type Node } from "./arena.ts";
 
-Deno.test("an exchange with an incompatible member is refused as a whole", () => {
+Deno.test("a push/pull with an incompatible member is refused as a whole", () => {
   const arena = new Arena();
   const a = arena.add("a", { delegateVersion: { min: 2, max: 5, current: 5 } });
   const b = arena.add("b", { delegateVersion: { min: 6, max: 7, current: 6 } });
@@ -31,7 +31,11 @@ Deno.test("a member that returns is believed by those who remember its departure
   arena.advance(100);
   feed(arena, b, dead);
   assert.equal(a.stateOf("c"), "alive");
-  assert.equal(b.stateOf("c"), "alive", "the old news does not count any more");
+  assert.equal(
+    b.stateOf("c"),
+    "alive",
+    "the old claim does not count any more",
+  );
 });
 
 Deno.test("a node asks a member that it does not know for its state", () => {

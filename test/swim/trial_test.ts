@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import type { TrialResult } from "../../lib/swim/output.ts";
 import { Arena, type Node } from "./arena.ts";
 
-/** @returns has the result once there is one */
+/** Starts a trial. The returned value gets the result when the trial has ended. */
 function tryB(node: Node, arena: Arena): { result?: TrialResult | undefined } {
   const b = node.engine.member("b");
   assert(b);

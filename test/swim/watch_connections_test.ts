@@ -1,4 +1,4 @@
-/** Neighbours hold lines, which begin an inquiry when a process ends, and only then. */
+/** Neighbours hold watch connections, which begin an inquiry when a process ends, and only then. */
 
 import assert from "node:assert/strict";
 import { PROFILES, type SwimConfig } from "../../lib/swim/config.ts";
@@ -13,12 +13,12 @@ import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
 import { Arena, type Node } from "./arena.ts";
 
 const HOUR_MS = 3_600_000;
-/** Without exchanges of state, all streams are lines. */
+/** Without push/pulls, all streams are watch connections. */
 const LINES_ONLY = { profile: { ...PROFILES.lan, pushPullIntervalMs: 0 } };
 
 type Nodes = [Node, Node, ...Node[]];
 
-/** A cluster whose members hold their lines. */
+/** A cluster whose members hold their watch connections. */
 function heldCluster(
   arena: Arena,
   count: number,
@@ -30,12 +30,12 @@ function heldCluster(
   return nodes as Nodes;
 }
 
-function linesOf({ engine, streams }: Node): number {
+function watchCountOf({ engine, streams }: Node): number {
   return [...streams.keys()].filter((id) => engine.isLine(id)).length;
 }
 
-/** How many lines have closed without a word. */
-function closedLines(nodes: readonly Node[]): number {
+/** How many watch connections have closed without a goodbye. */
+function closedWatches(nodes: readonly Node[]): number {
   return nodes.reduce(
     (sum, { engine }) => sum + engine.metrics.linesClosed.value,
     0,
@@ -50,22 +50,22 @@ function wasCalledDead(nodes: readonly Node[], name: string): boolean {
   return nodes.some(({ story }) => story.includes(`memberLeave ${name}`));
 }
 
-Deno.test("a crash is known to all members after 0.6 s, and new lines replace the lost ones", () => {
+Deno.test("a crash is known to all members after 0.6 s, and new watch connections replace the lost ones", () => {
   for (const count of [3, 5, 12, 40]) {
     const arena = new Arena();
     const [victim, ...others] = heldCluster(arena, count);
-    assert.deepEqual(new Set(others.map(linesOf)), new Set([4]));
+    assert.deepEqual(new Set(others.map(watchCountOf)), new Set([4]));
     arena.crash(victim);
     const isKnown = () =>
       others.every((node) => node.stateOf(victim.name) === "dead");
     arena.runUntil(isKnown, 600);
     arena.advance(2_000);
     const left = Math.min(4, 2 * (others.length - 1));
-    assert.deepEqual(new Set(others.map(linesOf)), new Set([left]));
+    assert.deepEqual(new Set(others.map(watchCountOf)), new Set([left]));
   }
 });
 
-Deno.test("nobody sees a restart that takes less than half a second", () => {
+Deno.test("no member sees a restart that takes less than half a second", () => {
   const arena = new Arena();
   const [victim, ...others] = heldCluster(arena, 12);
   arena.crash(victim);
@@ -77,7 +77,7 @@ Deno.test("nobody sees a restart that takes less than half a second", () => {
   assert.ok(others.every((node) => node.stateOf(victim.name) === "alive"));
 });
 
-Deno.test("a port that closes after the line does not end the inquiry", () => {
+Deno.test("a port that closes after the watch connection does not end the inquiry", () => {
   const arena = new Arena();
   const [victim, ...others] = heldCluster(arena, 5);
   arena.crash(victim);
@@ -90,7 +90,7 @@ Deno.test("a port that closes after the line does not end the inquiry", () => {
   arena.runUntil(isKnown, 700);
 });
 
-Deno.test("no line closes without a word while members join, leave and shut down", () => {
+Deno.test("no watch connection closes without a goodbye while members join, leave and shut down", () => {
   const arena = new Arena();
   const sealed = { label: "blue", keyring: new Keyring([new Uint8Array(32)]) };
   const [leaver, ender, ...others] = heldCluster(arena, 8, sealed);
@@ -109,9 +109,9 @@ Deno.test("no line closes without a word while members join, leave and shut down
     arena.crash(node);
     arena.advance(5);
   }
-  assert.equal(closedLines(others), 0);
+  assert.equal(closedWatches(others), 0);
   arena.advance(10_000);
-  assert.equal(closedLines(others), 0);
+  assert.equal(closedWatches(others), 0);
   assert.ok(others.every((node) => node.stateOf(leaver.name) === "left"));
   assert.ok(others.every((node) => node.stateOf(ender.name) === "dead"));
 });
@@ -133,7 +133,7 @@ Deno.test("a firewall that ends idle connections causes fewer and fewer dials, a
   assert.deepEqual(new Set(suspicions), new Set([0]));
 });
 
-Deno.test("a member that holds no lines is asked less and less often", () => {
+Deno.test("a member that holds no watch connections is asked less and less often", () => {
   const arena = new Arena();
   const a = arena.add("a", LINES_ONLY);
   const older = arena.add("b", { ...LINES_ONLY, crashEvidence: false });
@@ -141,15 +141,15 @@ Deno.test("a member that holds no lines is asked less and less often", () => {
   arena.advance(HOUR_MS);
   const dials = arena.dials.filter(({ to }) => to === older.address).length;
   assert.ok(dials > 1 && dials <= 12, `${dials}`);
-  assert.equal(linesOf(a), 0);
+  assert.equal(watchCountOf(a), 0);
 });
 
 /**
- * A stranger asks to hold a line in the name of a member.
+ * A stranger opens a watch connection in the name of a member.
  *
- * @returns ends it
+ * @returns a function that closes it
  */
-function forgeLine(node: Node, name: string): () => void {
+function forgeWatch(node: Node, name: string): () => void {
   const { engine } = node;
   const id = engine.handleStreamOpened("10.9.9.9:50000");
   const ping: Ping = {
@@ -165,10 +165,10 @@ function forgeLine(node: Node, name: string): () => void {
   return () => engine.handleStreamClosed(id);
 }
 
-Deno.test("a line ends when it brings a long message", () => {
+Deno.test("a watch connection ends when it brings a long message", () => {
   const arena = new Arena();
   const [a, b] = heldCluster(arena, 3);
-  forgeLine(a, b.name);
+  forgeWatch(a, b.name);
   const ids = Array.from({ length: 100 }, (_, id) => id);
   const forged = Math.max(...ids.filter((id) => a.engine.isLine(id)));
   const body = new Uint8Array(1_000_000);
@@ -181,10 +181,10 @@ Deno.test("a line ends when it brings a long message", () => {
   assert.ok(!a.engine.isLine(forged));
 });
 
-Deno.test("strangers that forge lines take up few streams, and cause few pings", () => {
+Deno.test("strangers that forge watch connections take up few streams, and cause few pings", () => {
   const arena = new Arena();
   const [a, victim, ...others] = heldCluster(arena, 20);
-  const ends = others.map(({ name }) => forgeLine(a, name));
+  const ends = others.map(({ name }) => forgeWatch(a, name));
   const { engine } = a;
   const held = Array.from({ length: 200 }, (_, id) => id)
     .filter((id) => engine.isLine(id));
@@ -200,13 +200,13 @@ Deno.test("strangers that forge lines take up few streams, and cause few pings",
   };
   const seconds = 20;
   for (let i = 0; i < 10 * seconds; i++) {
-    forgeLine(a, victim.name)();
+    forgeWatch(a, victim.name)();
     arena.perform(a);
     arena.advance(100);
   }
   const { burst, perSecond } = SWIM_LIMITS.verifications.perDestination;
   const inquiries = burst + perSecond * seconds;
-  // As many probes and acks at most, and a few repetitions of news.
+  // As many probes and acks at most, and a few repeated broadcasts.
   assert.ok(packets >= burst && packets <= inquiries + 2 * seconds);
   assert.ok(!wasCalledDead([a, ...others], victim.name));
 });

@@ -1,0 +1,37 @@
+/** The part of the SWIM engine that only reads, for code outside of the engines. */
+
+import type { EncryptionRules } from "../wire/codec_config.ts";
+import type { Keyring } from "../wire/keyring.ts";
+import type { SwimMember } from "./member.ts";
+import type { SwimMetrics } from "./metrics.ts";
+import type { StreamId } from "./output.ts";
+
+/** The current state of a SWIM engine. Reading it changes nothing. */
+export interface SwimView {
+  /** Whether plaintext is currently accepted and sent. */
+  readonly encryptionRules: Readonly<EncryptionRules>;
+  /** Our own health score (Lifeguard); 0 is best. */
+  readonly healthScore: number;
+  /** Whether the member that we have pinged last has answered us directly. */
+  readonly isAnswered: boolean;
+  /** Our keys; `undefined` if there never were any. */
+  readonly keyring: Keyring | undefined;
+  /** Number of alive and suspect members, including ourselves. */
+  readonly liveCount: number;
+  readonly metrics: SwimMetrics;
+  /** Number of queued broadcasts of the SWIM layer. */
+  readonly queueDepth: number;
+  /** Whether a stream is a watch connection between neighbours, see `watch_connections.ts`. */
+  isLine(id: StreamId): boolean;
+  /** Whether the machine of a live member is silent; false unless reachability is watched. */
+  isUnreachable(name: string): boolean;
+  /** The names of all such members, in no particular order. */
+  unreachableNames(): string[];
+  /** Names of the members whose inquiry has neither a timer nor a dial; that is a bug. */
+  stalledInquiries(): string[];
+  /** Number of members that are suspect. */
+  readonly suspectCount: number;
+  member(name: string): SwimMember | undefined;
+  /** All members in no particular order; dead and left ones stay for a while. */
+  members(): readonly SwimMember[];
+}
