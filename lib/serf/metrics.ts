@@ -131,7 +131,7 @@ export const SERF_METRICS = new MetricSet({
   ),
   timesRefused: counter(
     "serf.ltime_refused",
-    "Lamport times too far ahead to be right, in messages, exchanges of state and snapshots. Any: someone attacks the clocks",
+    "Lamport times too far ahead to be right, in messages, push/pulls and snapshots. Any: someone attacks the clocks",
   ),
   responsesDropped: counter(
     "serf.query_response_dropped",

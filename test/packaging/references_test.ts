@@ -331,7 +331,7 @@ const BUDGETS: Readonly<Record<string, ReplyRates>> = {
   "Acks that carry gossip": SWIM_LIMITS.fullReplies,
   "Pings for other members": SWIM_LIMITS.relayedPings,
   "Refutations sent": SWIM_LIMITS.staleClaims,
-  "Looks at a member": SWIM_LIMITS.verifications,
+  "Checks of a member": SWIM_LIMITS.verifications,
   "Inquiries as a witness": WITNESS_REQUESTS,
   "Notices that the machine": SILENCE_NOTICES,
   "Acks and answers": SWIM_LIMITS.queryReplies,
