@@ -142,7 +142,7 @@ export function exampleCluster(): { target: HttpTarget; emitHistory(): void } {
     emitHistory() {
       const { now } = Date;
       for (const [minutes, event] of historyOf(members)) {
-        // The port notes the time of each event.
+        // The journal of the fake agent reads the clock for each event.
         Date.now = () => nowMs - minutes * MINUTE_MS;
         target.emit(event);
       }

@@ -228,7 +228,7 @@ export class FakeTarget implements RpcTarget, HttpTarget {
   readonly overdueMs: number = 0;
   readonly suspectCount: number = 0;
   memberList: Member[] = [];
-  readonly journal: Journal = new Journal({ now: Date.now });
+  readonly journal: Journal = new Journal({ now: () => Date.now() });
   statistics = new Map<string, ReadonlyMap<string, string>>();
   metricsReport: RpcMetricsReport = { startedMs: 0, intervals: [] };
   seedsReport: RpcSeedsReport = { expected: 0, alive: 1, seeds: [] };
