@@ -1,14 +1,14 @@
 /**
- * The way of an event from the node to those who wait for it.
+ * Dispatches each event of the node to those who wait for it.
  *
- *     node ──▶ a query of other members ──▶ waits ──▶ the part that answers it
- *       │                                     └──no place left, or too late──▶ dropped
- *       ├──▶ handler scripts, at once or when its large payload is here
- *       └──▶ journal ──▶ programs that follow events
+ *     node ──▶ a query that a part answers ──▶ queue ──▶ the part
+ *       │                                        └──full, or past the deadline──▶ dropped
+ *       ├──▶ handler scripts, at once or when the event's large payload has arrived
+ *       └──▶ journal ──▶ clients that follow events
  *
- * The engine answers some queries of other members by itself
- * (`lib/serf/query/member_queries.ts`). The others wait by their names, and the part reads what
- * it needs once for all that wait.
+ * The engine answers some queries of other members by itself (`lib/serf/query/member_queries.ts`).
+ * Those that a part answers wait in one queue for each name. The part prepares once for all queries
+ * in the queue, so a flood of queries does not become a flood of disk reads.
  */
 
 import { errorDetails } from "../kit/error_details.ts";
@@ -23,7 +23,7 @@ import type { AnswererSource, OpenParts } from "./open_parts.ts";
 import { SharedAddresses } from "../parts/why/shared_addresses.ts";
 import { reportError } from "../platform/mod.ts";
 
-/** Most queries of one name that wait. */
+/** The most queries of one name that may wait. Further ones are dropped. */
 export const WAITING_MAX = 64;
 
 /** What `AgentEvents` needs of its agent. */
@@ -35,11 +35,11 @@ interface EventReceivers
 export class AgentEvents {
   readonly #agent: EventReceivers;
   readonly #parts: Pick<OpenParts, "answererFor">;
-  /** Counts queries that nobody answers. */
+  /** Counts the queries that are dropped without an answer. */
   readonly #dropped: Counter;
   /** The queries that wait, by name, while an earlier one is being answered. */
   readonly #waiting = new Map<string, QueryEvent[]>();
-  /** Notices members that tell the same address. */
+  /** Detects members that advertise the same address. */
   readonly #addresses = new SharedAddresses();
   readonly #failures = new RateLimitedLog((text) =>
     this.#agent.log("ERR", `agent: ${text}`)
@@ -53,7 +53,7 @@ export class AgentEvents {
     this.#dropped = agent.metrics.of(SERF_METRICS).queriesDropped;
   }
 
-  /** @returns a function that ends the subscription */
+  /** Calls the listener with each event, until the returned function is called. */
   subscribe(listener: (event: SerfEvent) => void): () => void {
     this.#listeners.add(listener);
     return () => this.#listeners.delete(listener);
@@ -73,7 +73,7 @@ export class AgentEvents {
   handle(event: SerfEvent): void {
     const isTaken = event.type === "query" && this.#takes(event);
     if (isTaken && isQuiet(event.name)) return;
-    // Commands send many of them, and the log says what this member does then.
+    // Commands send many queries to parts, and each part logs what it does in response.
     this.#agent.log(
       isTaken ? "DEBUG" : "INFO",
       `agent: Received event: ${eventText(event)}`,
@@ -87,7 +87,11 @@ export class AgentEvents {
     for (const listener of this.#listeners) listener(event);
   }
 
-  /** @returns whether a part answers the query; handlers then don't see it */
+  /**
+   * Queues a query for the part that answers it.
+   *
+   * @returns whether there is such a part; handlers then do not see the query
+   */
   #takes(query: QueryEvent): boolean {
     const { name } = query;
     const source = this.#parts.answererFor(name);

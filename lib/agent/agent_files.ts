@@ -32,7 +32,7 @@ export interface AgentFiles {
   readonly locks: FileLocks;
   /** The user's tags, with an operator's drain from the last run. */
   readonly tags: ReadonlyMap<string, string>;
-  /** The tags that an unfinished rollout adds at the start. */
+  /** The tags that a rollout adds at the start. */
   readonly rolloutTags: ReadonlyMap<string, string>;
   readonly drain: OwnDrain;
   readonly keyRecord: RotationRecord | undefined;

@@ -1,4 +1,4 @@
-/** The node of an agent: it gossips with the settings, keys and files of the agent. */
+/** Starts the node of an agent, which gossips with the agent's settings, keys and files. */
 
 import { FactKind } from "../facts/kinds.ts";
 import { BindError } from "../net/bind.ts";
@@ -16,6 +16,7 @@ import { engineConfig } from "./config/engine_config.ts";
 import { interfaceChoices } from "./config/interface_address.ts";
 import type { OwnDescriptors } from "./own_descriptors.ts";
 
+/** What the node needs of its agent. */
 interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
   readonly log: AgentLog;
   readonly descriptors: OwnDescriptors | undefined;
@@ -24,14 +25,21 @@ interface NodeHooks extends Pick<DriverOptions, "onEvent" | "onNameLost"> {
   loopCount(): number;
 }
 
-/** @throws {AgentStartError} */
+/**
+ * Creates the node on the sockets that are already bound.
+ *
+ * @throws {AgentStartError} if it has no address to advertise, or the engine refuses a setting
+ */
 export function startNode(
   settings: AgentSettings,
   files: AgentFiles,
   { log, descriptors, freeMemory, loopCount, ...listeners }: NodeHooks,
 ): NodeDriver {
   const { exchange, keyring, locks, metrics, snapshot, sockets } = files;
-  /** See `RuntimeWatch`. */
+  /**
+   * Counts the packets that the kernel has dropped since the last call, and records a loss for
+   * `serf why`.
+   */
   const takeMissed = () => {
     const missed = descriptors?.takeDropped() ?? 0;
     const { facts } = node.engine;

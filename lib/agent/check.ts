@@ -1,15 +1,14 @@
 /**
- * Checks a configuration without starting an agent.
+ * Checks a configuration without starting an agent, for `serf agent -check`.
  *
- * It finds every mistake that a start could fail with, in the same order. A
- * file with a wrong key still counts for its other keys. A file that is not
- * JSON could say anything, so then only those mistakes are reported that no
- * file can undo.
+ * It finds every mistake that would make a start fail, in the order of a start. If a file has one
+ * wrong key, its other keys still count. A file that is not JSON might contain any setting, so in
+ * that case only the mistakes that no file could correct are reported.
  *
- * Not for: printing (`cmd/agent_check.ts`).
+ * `cmd/agent_check.ts` prints the result.
  *
- * Source: serf `command.go` (setupAgent, startAgent), `agent.go` (Create,
- * loadTagsFile, loadKeyringFile), `serf.go` (Create).
+ * Source: serf `command.go` (setupAgent, startAgent), `agent.go` (Create, loadTagsFile,
+ * loadKeyringFile), `serf.go` (Create).
  */
 
 import { folderOf } from "../net/disk/paths.ts";
@@ -56,15 +55,15 @@ import {
 } from "../net/start_error.ts";
 import { allWarnings } from "./warnings.ts";
 
-/** Most mistakes that are listed. The wrong file may have thousands. */
+/** The most mistakes that are listed. A file that is no configuration may have thousands. */
 const PROBLEMS_MAX = 40;
 
 export interface CheckReport {
   /** Errors that a start would fail with, as it would print them. */
   readonly problems: readonly string[];
-  /** Messages of a start, warnings, and settings that are ignored. */
+  /** The messages that a start would print, the warnings, and notes on ignored settings. */
   readonly notes: readonly string[];
-  /** This and the next are absent if a source could not be read. */
+  /** `merged` and `security` are absent if a file could not be read. */
   readonly merged?: MergedSettings;
   readonly security?: SecuritySummary;
   readonly layers: readonly SettingsLayer[];
@@ -86,7 +85,9 @@ export async function checkConfiguration(
   mistakes.push(...lostGuards(layers));
   const noted = { ...world, say: (message: string) => notes.push(message) };
   const found: SettingError[] = [];
-  const add = (error: SettingError) => void found.push(error);
+  const add = (error: SettingError) => {
+    found.push(error);
+  };
   const merged = mergeSettings(layers, noted, add);
   const settled = await resolveSettings(merged, noted, add);
   if (settled !== undefined) {
@@ -96,10 +97,10 @@ export async function checkConfiguration(
       add(error as ConfigError);
     }
   }
-  const lost: string[] = [];
+  const logged: string[] = [];
   const log = {
     log(level: LogLevel, text: string) {
-      if (level === "WARN") lost.push(text.replace(/^agent: /, ""));
+      if (level === "WARN") logged.push(text.replace(/^agent: /, ""));
     },
   };
   found.push(...engineProblems(merged), ...await outsideProblems(merged, log));
@@ -116,11 +117,15 @@ export async function checkConfiguration(
   const warn = (warnings: readonly string[]) =>
     warnings.map((warning) => `Warning: ${warning}`);
   if (isUnreadable) {
-    return { problems, notes: warn([...warningsOf(layers), ...lost]), layers };
+    return {
+      problems,
+      notes: warn([...warningsOf(layers), ...logged]),
+      layers,
+    };
   }
   const settings = { merged, layers };
   notes.push(
-    ...warn([...lost, ...await missingFolders(merged)]),
+    ...warn([...logged, ...await missingFolders(merged)]),
     ...warn(await allWarnings(merged, layers)),
   );
   for (const { name, key, isIgnored, effect } of SETTINGS) {
@@ -136,8 +141,9 @@ export async function checkConfiguration(
 }
 
 /**
- * Whether a mistake remains whatever the unreadable file says: another source gives the value,
- * and a missing `discover`, which that file might have, is not the reason.
+ * Whether a mistake remains, whatever the unreadable file contains. That is so if another source
+ * gives the wrong value. An mDNS interface without `discover` is not certain, because the
+ * unreadable file may set `discover`.
  */
 function isCertain(
   { setting: name }: ConfigError,
@@ -152,9 +158,9 @@ function isCertain(
 }
 
 /**
- * Files and addresses that would make a start fail, in the order of a start.
+ * Finds the files and addresses that would make a start fail, in the order of a start.
  *
- * @param log gets what a start would only log
+ * @param log gets the warnings that a start would log
  */
 export async function outsideProblems(
   merged: MergedSettings,
@@ -175,7 +181,7 @@ export async function outsideProblems(
     .catch(add);
   await starting("bind", bindText(""), async () => {
     const { bind, interfaceName } = merged;
-    // Resolving the settings reports what is wrong with the text, and with an interface.
+    // `resolveSettings` has already reported an invalid address or interface.
     const at = await resolveBindAddress(bind, DEFAULT_BIND_PORT)
       .catch(() => undefined);
     if (at !== undefined && interfaceName === "") checkBind(at);
@@ -188,7 +194,12 @@ export async function outsideProblems(
   return problems;
 }
 
-/** Asks the seeds that are files, as a start does. The other places may not answer yet. */
+/**
+ * Reads the seeds that are files, as a start does. Other providers are not asked, because they may
+ * not be running yet.
+ *
+ * @throws {AgentStartError} if no seed of `start_join` yields an address
+ */
 async function checkSeedFiles(
   { startJoin, retryJoin }: MergedSettings,
   log: Pick<AgentLog, "log">,
@@ -201,7 +212,9 @@ async function checkSeedFiles(
   const failureOf = async (seed: string): Promise<string | undefined> => {
     if (!isFile(seed)) return undefined;
     const from = `from '${shownSeed(seed)}'`;
-    const warn = (text: string) => void warnings.push(`Seeds ${from}: ${text}`);
+    const warn = (text: string) => {
+      warnings.push(`Seeds ${from}: ${text}`);
+    };
     return await askSeed(seed, { defaultPort: 0, signal, warn })
       .then(() => undefined, ({ message }) => `No seeds ${from}: ${message}`);
   };
@@ -215,7 +228,9 @@ async function checkSeedFiles(
   }
 }
 
-/** Resolving the settings reports a key that is no base64. */
+/**
+ * Decodes `encrypt_key`. An invalid key counts as none here, because `resolveSettings` reports it.
+ */
 function keyOf({ encryptKey }: MergedSettings): Uint8Array | undefined {
   try {
     return encryptKey === "" ? undefined : decodeBase64(encryptKey);
@@ -224,7 +239,7 @@ function keyOf({ encryptKey }: MergedSettings): Uint8Array | undefined {
   }
 }
 
-/** Warns of folders that a start needs. Services have theirs made when they start. */
+/** Warns of missing folders that a service manager usually creates just before the start. */
 async function missingFolders(merged: MergedSettings): Promise<string[]> {
   const sockets = SETTINGS.filter((each) => isSocket(each, merged[each.name]));
   const files: Readonly<Record<string, string>> = {

@@ -1,8 +1,8 @@
 /**
  * Prints the agent's messages that are not part of its log.
  *
- * As text, messages begin with `==>` and details with four spaces, as in the
- * original. As JSON, each message is an object like those of the log, so that
+ * As text, messages begin with `==>` and details with four spaces, as in
+ * HashiCorp's agent. As JSON, each message is an object like those of the log, so that
  * standard output has one format. A configuration file may choose the format, so
  * messages are held back until all files are read.
  */
@@ -26,7 +26,7 @@ export interface ConsoleStreams {
 export class AgentConsole {
   readonly #streams: ConsoleStreams;
   #isJson = false;
-  /** Messages from before the format is known; absent afterwards. */
+  /** The messages from before the format is known; `undefined` afterwards. */
   #heldBack: (() => void)[] | undefined = [];
 
   constructor(streams: ConsoleStreams) {
@@ -53,10 +53,12 @@ export class AgentConsole {
     ignoreErrors(() => this.#streams.err(text));
   }
 
+  /** Prints a message about progress. */
   say(message: string): void {
     this.#out("INFO", message, `==> ${message}\n`);
   }
 
+  /** Prints an error. Like HashiCorp's agent, it uses standard output. */
   complain(message: string): void {
     this.#out("ERR", message, `==> ${message}\n`);
   }
@@ -71,7 +73,7 @@ export class AgentConsole {
     this.#out("INFO", message, `    ${message}\n`);
   }
 
-  /** Prints that the agent is running, and the table of rows. */
+  /** Prints that the agent is running, and the table with its name and addresses. */
   announceStart(rows: readonly StartUpRow[]): void {
     const fields = rows.map(({ label, value }) =>
       [label.toLowerCase().replaceAll(" ", "_"), value] as const
@@ -85,7 +87,7 @@ export class AgentConsole {
     );
   }
 
-  /** Prints, as text only, that the log begins. */
+  /** Announces that the log begins. The JSON format has no such message. */
   announceLog(): void {
     this.#out(
       "INFO",
@@ -102,7 +104,7 @@ export class AgentConsole {
   ): void {
     const at = new Date();
     const show = () => {
-      // Not only for terminals: they show files of this output later.
+      // Control characters are escaped even in a file, because somebody will print it later.
       if (!this.#isJson) this.write(visibleText(text));
       else if (message !== undefined) {
         this.write(jsonLogLine(at, level, message.trim(), fields));
@@ -121,7 +123,11 @@ function ignoreErrors(write: () => void): void {
   }
 }
 
-/** In the order of the original. @param ports the rows of our own ports, which it lacks */
+/**
+ * The rows of the start-up table, in the order of HashiCorp's agent.
+ *
+ * @param ports the rows for the additional ports that parts have opened
+ */
 export function startUpRows(
   settings: AgentSettings,
   gossip: HostPort,
@@ -132,7 +138,7 @@ export function startUpRows(
   const show = ({ host, port }: HostPort) => formatEndpoint(host, port);
   const isEncrypted = settings.encryptKey !== undefined ||
     settings.keyringFile !== "";
-  // As configured, unless the system chose the port.
+  // The address is shown as configured, unless the system has chosen the port.
   const rpc = rpcAddr.endsWith(":0") ? formatRpcEndpoint(rpcAt) : rpcAddr;
   return [
     { label: "Node name", value: settings.nodeName, isQuoted: true },

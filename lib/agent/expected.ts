@@ -13,9 +13,9 @@ import { gauge, MetricSet } from "../kit/metrics.ts";
 import { monotonicMs, type Pause, pause } from "../net/clock.ts";
 import type { Agent } from "./agent.ts";
 
-/** Time between two counts, ms. */
+/** The time between two counts of the live members, ms. */
 const INTERVAL_MS = 5_000;
-/** Restarts and short failures take less, ms. */
+/** How long members must be missing before the alarm, ms. Restarts and short failures take less. */
 const ALARM_AFTER_MS = 60_000;
 
 export const EXPECTED_METRICS = new MetricSet({
@@ -25,6 +25,7 @@ export const EXPECTED_METRICS = new MetricSet({
   ),
 });
 
+/** Counts the live members until the signal aborts, and keeps the metric and the alarm current. */
 export async function watchExpected(
   agent: Pick<Agent, "aliveCount" | "log" | "metrics">,
   expect: number,

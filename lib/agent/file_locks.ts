@@ -1,16 +1,16 @@
 /**
  * Makes an agent the only writer of the files and folders that it keeps.
  *
- *     snapshot, event log, folder of bodies    if another agent has it, this one does not start
- *     tags file, keyring file                  if another agent has it, this one only reads it
+ *     exclusive: snapshot, event log, `bodies_dir`   a second agent does not start
+ *     shared: tags file, keyring file                a second agent only reads the file
  *
- * The first kind is written all the time. The second is written only after a command, and
- * several agents may start from one such file. The lock of a file also covers those that are
+ * Exclusive files are written all the time. Shared files are written only after a command, and
+ * several agents may start from the same one. The lock of a file also covers the files that are
  * named after it, such as `SNAPSHOT.drain` and `KEYRING.rotation`.
  *
- * Where no lock can be made, as on a read-only mount, the agent works without one. A lock
- * that is missing, or whose file was deleted, is taken again: the first kind within a second,
- * the second kind before the next write.
+ * Where no lock can be created, as on a read-only mount, the agent works without one. If a lock is
+ * missing or its file was deleted, the agent takes it again: an exclusive lock within a second, and
+ * a shared file's lock before the next write.
  */
 
 import { quoteText } from "../kit/quote.ts";
@@ -36,14 +36,14 @@ const POLL_INTERVAL_MS = 50;
 const RENEW_EVERY_MS = 1_000;
 const FOLDER_MODE = 0o700;
 
-/** What only one agent can use. Folders have the name of their lock. */
+/** The settings whose paths only one agent can use. `folderUse` names the lock within a folder. */
 const EXCLUSIVE = [
   { setting: "snapshotPath", folderUse: undefined },
   { setting: "eventLog", folderUse: "event-log" },
   { setting: "bodiesDir", folderUse: "bodies" },
 ] as const;
 
-/** What several agents can read, with what that means for the second one. */
+/** The settings whose files several agents can read, with the consequence for the second agent. */
 const SHARED = [
   { setting: "tagsFile", effect: "'serf tags' and 'serf drain' fail here" },
   {
@@ -60,14 +60,14 @@ type LockSettings = Pick<
 export class FileLocks implements FileClaims, AsyncDisposable {
   readonly #settings: LockSettings;
   readonly #warn: (text: string) => void;
-  /** By the paths of the locks. */
+  /** The locks that we hold, by the paths of their lock files. */
   readonly #held = new Map<string, Lock>();
-  /** Why a lock is missing, by its path. A reason that stays is logged once. */
+  /** Why a lock is missing, by its path. The same reason is logged only once. */
   readonly #problems = new Map<string, string>();
   readonly #released = new AbortController();
   #renewing: Promise<void> | undefined;
 
-  /** Takes no lock yet. */
+  /** The constructor takes no lock; `takeAll` does. */
   constructor(settings: LockSettings, warn: (text: string) => void) {
     this.#settings = settings;
     this.#warn = warn;
@@ -80,16 +80,16 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   /**
-   * Locks all that the settings name, and creates the folders among them.
+   * Locks all paths that the settings name, and creates those that are folders.
    *
-   * @throws {AgentStartError} if another agent has something that only one can use
+   * @throws {AgentStartError} if another agent holds an exclusive path
    */
   async takeAll(): Promise<void> {
     const targets = await this.#exclusivePaths();
     for (const target of targets) {
       const { setting, path, lockPath, isFolder } = target;
       if (isFolder) {
-        // Opening the folder reports why it cannot be made.
+        // If this fails, the part that opens the folder reports the reason.
         await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE })
           .catch(() => {});
       }
@@ -118,9 +118,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   }
 
   /**
-   * Locks a file before it is written, unless we have its lock. Its last owner may have ended.
+   * Makes sure that we hold a file's lock before the file is written. It tries each time, because
+   * the previous owner may have ended.
    *
-   * @returns why it must not be written, as a sentence without its period
+   * @returns why the file must not be written, as a sentence without its period; `undefined` if it
+   * may be
    */
   async claim(path: string): Promise<string | undefined> {
     const lockPath = await lockPathOfFile(path);
@@ -129,7 +131,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     return result.is === "held" ? inUseText(path, result.holder) : undefined;
   }
 
-  /** Names a running agent that has our files, in a sentence. Changes nothing. */
+  /**
+   * Looks for a running agent that holds one of our exclusive paths, without taking a lock.
+   *
+   * @returns a sentence that names the agent; `undefined` if there is none
+   */
   async findOtherOwner(): Promise<string | undefined> {
     for (const { path, lockPath } of await this.#exclusivePaths()) {
       const holder = await holderOf(lockPath);
@@ -173,7 +179,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
         const { path, lockPath, isFolder } = target;
         if (await this.#holds(lockPath)) continue;
         if (isFolder) {
-          // It may exist. If it cannot be made, taking the lock fails and is reported.
+          // The folder may still exist. If it cannot be created, the failed lock is reported.
           await Deno.mkdir(path, { mode: FOLDER_MODE }).catch(() => {});
         }
         this.#report(target, await this.#take(lockPath, 0));
@@ -181,6 +187,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     }
   }
 
+  /** Warns if a lock could not be taken, unless the last warning for it was the same. */
   #report({ path, lockPath }: ExclusivePath, result: LockResult): void {
     if (result.is === "ours") {
       this.#problems.delete(lockPath);
@@ -215,7 +222,10 @@ interface ExclusivePath {
   readonly isFolder: boolean;
 }
 
-/** Agents up to version 0.2.0, and nodes of the library, lock the snapshot itself. */
+/**
+ * Looks for a process that locks the snapshot file itself instead of a lock file, as agents up to
+ * version 0.2.0 and nodes of the library do. It waits a moment for such a process to end.
+ */
 async function legacyHolderOf(snapshot: string): Promise<string | undefined> {
   const endMs = monotonicMs() + RELEASE_WAIT_MS;
   while (await isLockedDirectly(snapshot)) {

@@ -1,4 +1,4 @@
-/** Forces many members out at once. */
+/** Removes many failed members with one request, as `serf force-leave` does with a filter. */
 
 import { monotonicMs } from "../net/clock.ts";
 import type { NodeDriver } from "../net/driver.ts";
@@ -8,8 +8,11 @@ import type { RpcForcedLeaves } from "../control/protocol.ts";
 const BATCH_SIZE = 128;
 
 /**
- * @returns by name: `forgotten`, `left`, `not gone for so long`, `unknown`, or the status of
- * a member that has not gone, also if nothing was to be changed
+ * Forces each of the members to leave that has been gone for at least `goneMs`. A dry run changes
+ * nothing.
+ *
+ * @returns the outcome for each name: `unknown`, `not gone for so long`, `forgotten` after a prune,
+ * or else the member's status afterwards. The text of an error follows in parentheses
  */
 export async function forceLeaveAll(
   engine: Pick<NodeDriver["engine"], "goneForMs" | "member">,

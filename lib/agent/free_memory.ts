@@ -1,13 +1,14 @@
 /**
- * Has the C library return its free memory to the system.
+ * Makes the C library return its free memory to the system.
  *
- * By itself it returns only what lies above all memory in use. Source: malloc_trim(3).
+ * By itself, glibc returns only the free memory at the top of its heap, so a process stays large
+ * after a burst of work. Source: malloc_trim(3).
  */
 
 import { openLibc } from "../platform/libc.ts";
 
 const SYMBOLS = {
-  // Takes a lock that other threads may hold.
+  // It runs on another thread, because it takes a lock that other threads may hold.
   malloc_trim: { parameters: ["usize"], result: "i32", nonblocking: true },
 } as const;
 
@@ -18,7 +19,7 @@ export interface MemoryFreer {
   close(): Promise<void>;
 }
 
-/** @returns `undefined` with other C libraries than glibc, or if it cannot be called */
+/** Returns `undefined` if the C library is not glibc, or cannot be called. */
 export function openMemoryFreer(): MemoryFreer | undefined {
   let libc: Deno.DynamicLibrary<typeof SYMBOLS>;
   try {

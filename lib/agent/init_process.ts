@@ -23,13 +23,13 @@ const P_ALL = 0;
 const WNOHANG = 1;
 const WEXITED = 4;
 const WNOWAIT = 0x0100_0000;
-/** Size of a siginfo_t, bytes, and where the process id is in it (64 bits). */
+/** The size of a siginfo_t and the offset of the process id in it, bytes, on 64-bit systems. */
 const SIGINFO_BYTES = 128;
 const SI_PID_OFFSET = 16;
 
-/** Pause before another look when a script of the runtime was found dead, ms. */
+/** The pause before the next attempt, while the runtime has yet to collect a dead child, ms. */
 const RETRY_MS = 50;
-/** Time for the other processes to end before we do, ms. */
+/** How long the other processes get to end before this one does, ms. */
 const END_GRACE_MS = 2_000;
 
 const SYMBOLS = {
@@ -42,7 +42,11 @@ export class InitProcess {
   readonly #info = new Uint8Array(SIGINFO_BYTES);
   #retry: ReturnType<typeof setTimeout> | undefined;
 
-  /** @returns `undefined`, after a warning, if the C library cannot be called */
+  /**
+   * Begins to reap orphans.
+   *
+   * @returns `undefined`, after a warning, if the C library cannot be called
+   */
   static start(
     log: { log(level: LogLevel, text: string): void },
   ): InitProcess | undefined {
@@ -70,7 +74,7 @@ export class InitProcess {
     try {
       Deno.kill(-1, "SIGTERM");
     } catch (error) {
-      // There are no others.
+      // There is no other process.
       if (error instanceof Deno.errors.NotFound) return;
       throw error;
     }
@@ -80,7 +84,11 @@ export class InitProcess {
     }
   }
 
-  /** Fetches the status of dead orphans. @returns whether children are left */
+  /**
+   * Collects the exit status of dead orphans.
+   *
+   * @returns whether any children are left
+   */
   #reap(): boolean {
     clearTimeout(this.#retry);
     const { waitid, waitpid } = this.#libc.symbols;

@@ -9,12 +9,12 @@
  *        ▲ └──no answer──▶ wait for the interval, or until the node has found a
  *        └───────────────── member at a seed      too many tries: the agent ends
  *
- * Beside and after this, the node itself looks for members at all seeds
- * (`serf/member/finder.ts`). After a reload it looks at the new ones, and nothing else
- * changes: a wrong seed must not end an agent that is a member.
+ * From the first join on, the node itself also keeps looking for members at all seeds
+ * (`serf/member/finder.ts`). A reload gives it the new seeds, but starts no new join, because a
+ * wrong seed must not end an agent that is already a member.
  *
- * Tries for which no provider has named an address yet do not count, so that an agent
- * does not end because of a name server that starts later.
+ * A seed may be a provider of addresses, such as a DNS name or a file. While no provider has named
+ * an address, no attempt is counted, so an agent does not give up before its name server starts.
  *
  * Source: serf `command.go` (startupJoin, retryJoin), which also has these log lines.
  */
@@ -39,11 +39,12 @@ import {
 import type { AgentConsole } from "./console.ts";
 import { watchExpected } from "./expected.ts";
 
-/** Most addresses of providers in one try. A cluster may have hundreds. */
+/** The most addresses from providers that one attempt uses. A provider may name hundreds. */
 const PROVIDED_MAX = 16;
-/** Pause while no provider has named an address, ms. */
+/** The pause between checks while no provider has named an address, ms. */
 const PROVIDER_PAUSE_MS = 1_000;
 
+/** A reload restarts the search only if one of these settings has changed. */
 const OWN_SETTINGS = [
   "expect",
   "replayOnJoin",
@@ -61,9 +62,9 @@ export class Joining {
   readonly #pause: Pause;
   #settings: JoinSettings;
   #book: SeedBook;
-  /** Ends what belongs to the present settings. */
+  /** Aborted when a reload replaces the settings, which stops the work that began with them. */
   #replaced = new AbortController();
-  /** Whether the node looks for the seeds. */
+  /** Whether the node has been given the seeds, which happens after the first join. */
   #isLookingForSeeds = false;
 
   /** @param signal aborted when the agent ends */
@@ -80,7 +81,9 @@ export class Joining {
     this.#book = this.#openBook();
   }
 
-  /** Looks for the seeds of new settings. */
+  /**
+   * Applies the settings of a reload. If they differ, the node looks for members at the new seeds.
+   */
   reload(next: JoinSettings): void {
     const changed = changedSettings(this.#settings, next);
     if (!OWN_SETTINGS.some((name) => changed.includes(name))) return;
@@ -88,10 +91,11 @@ export class Joining {
     this.#replaced = new AbortController();
     this.#settings = next;
     this.#book = this.#openBook();
-    // Also without any seed, since the old ones must go.
+    // This is needed even without new seeds, because the node must forget the old ones.
     this.#lookForSeeds();
   }
 
+  /** Begins to resolve the seeds to addresses, and to watch for missing members. */
   #openBook(): SeedBook {
     const agent = this.#agent;
     const settings = this.#settings;
@@ -123,7 +127,11 @@ export class Joining {
     });
   }
 
-  /** @returns whether the agent has joined, or need not */
+  /**
+   * Joins the seeds of `-join`, and prints the outcome.
+   *
+   * @returns false if there are such seeds and none has answered
+   */
   async atStart(console: AgentConsole): Promise<boolean> {
     const { startJoin, replayOnJoin } = this.#settings;
     if (startJoin.length === 0) return true;
@@ -154,7 +162,11 @@ export class Joining {
     }
   }
 
-  /** Joins with retries. Fulfilled when there were too many failed attempts; otherwise never. */
+  /**
+   * Gives the seeds to the node, and begins to join those of `-retry-join`.
+   *
+   * @returns a promise that resolves after too many failed attempts, and otherwise never
+   */
   keepJoining(): Promise<void> {
     this.#isLookingForSeeds = true;
     this.#lookForSeeds();
@@ -175,8 +187,10 @@ export class Joining {
   }
 
   /**
-   * @returns `joined` if an address answered or none was given, `gaveUp` after
-   * too many tries, `stopped` if the agent has ended
+   * Tries the seeds of `-retry-join` until one answers.
+   *
+   * @returns `joined` if an address has answered or none was given, `gaveUp` after too many
+   * attempts, and `stopped` if the agent has ended
    */
   async retryJoin(): Promise<"joined" | "gaveUp" | "stopped"> {
     const agent = this.#agent;
@@ -204,14 +218,14 @@ export class Joining {
         }
         const reason = (error as Error).message;
         const wait = formatDuration(retryIntervalMs);
-        const text = `Join failed: ${reason}, retrying in ${wait}`;
-        agent.log("WARN", `agent: ${text}`);
+        agent.log("WARN", `agent: Join failed: ${reason}, retrying in ${wait}`);
       }
       await this.#waitForTry();
     }
     return "stopped";
   }
 
+  /** Waits for the retry interval, or until a member at one of the seeds joins. */
   async #waitForTry(): Promise<void> {
     const found = new AbortController();
     const unsubscribe = this.#agent.subscribeEvents((event) => {
@@ -228,9 +242,9 @@ export class Joining {
     unsubscribe();
   }
 
-  /** Where the agent looks for members, and whom it finds there. */
+  /** Reports each seed, its addresses and the members at them, for `serf seeds`. */
   async report(): Promise<RpcSeedsReport> {
-    // A seed that nobody has looked up yet would seem to be in order.
+    // This waits, because a seed that has not been resolved yet would seem to have no error.
     await this.#book.complete;
     const members = new Map(
       this.#agent.members().map((
@@ -253,8 +267,8 @@ export class Joining {
 }
 
 /**
- * What a join has brought. An agent that has reached only itself has not joined, but
- * that is no error: the first agent of a cluster may have the same seeds as the others.
+ * Describes the result of a join. An agent that has reached only itself has not joined. That is not
+ * an error, because the first agent of a cluster may have the same seeds as the others.
  *
  * @param contacted how many addresses have answered
  */

@@ -1,6 +1,7 @@
 /**
- * What an agent will meet although it can start: a script that is missing, a file that it
- * could not write. `warnings.ts` brings it to the operator.
+ * Finds settings with which an agent starts, but which will probably cause problems later: a
+ * missing script, a file that it cannot write, an address with a typo. `warnings.ts` shows them to
+ * the operator.
  */
 
 import { checkReplaceable, isMadeByService } from "../net/disk/usable.ts";
@@ -14,17 +15,17 @@ import { serviceTagDoubts } from "../kit/service_tags.ts";
 import { type MergedSettings, settingOf, SETTINGS } from "./config/table.ts";
 import { handlerWarnings } from "../parts/handlers/script_problems.ts";
 
-/** The files that a command changes, with that command. */
+/** The settings whose files a command writes, each with that command. */
 const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };
 
-/** An address to listen on, which is no place to go to. */
+/** A wildcard address. A socket can listen on it, but no member can connect to it. */
 const EVERYWHERE = /^(0\.0\.0\.0|\[?::\]?)(:\d*)?$/;
 
-/** What templates and tools for secrets leave behind when they fail. */
+/** Texts that template engines and secret managers leave behind when a substitution fails. */
 const PLACEHOLDER =
   /^(<no value>|<nil>|\$\{.*\}|\$\(.*\)|\$[A-Z_]+|\{\{.*\}\}|<%.*%>|ENC\[.*\])$/s;
 
-/** The second must not be shorter than the first. */
+/** Pairs of settings that are the minimum and the maximum of a duration. */
 const RANGES = [
   ["viewWaitMinMs", "viewWaitMaxMs"],
   ["viewFlapWaitMinMs", "viewFlapWaitMaxMs"],
@@ -33,7 +34,7 @@ const PERCENTS = ["viewShrinkPercent", "viewAlonePercent"] as const;
 /** Source: RFC 1035, section 2.3.4. */
 const DNS_LABEL_BYTES_MAX = 63;
 
-/** @returns warnings, each a sentence without its period */
+/** Returns the warnings, each a sentence without its period. */
 export async function likelyProblems(
   settings: MergedSettings,
 ): Promise<readonly string[]> {
@@ -71,7 +72,9 @@ export async function likelyProblems(
   return warnings;
 }
 
-/** Values that a start accepts, as in the original, and that nobody can have meant. */
+/**
+ * Warns of values that a start accepts, as HashiCorp's agent does, but that are surely unintended.
+ */
 function valueWarnings(settings: MergedSettings): string[] {
   const keyOf = (name: keyof MergedSettings) => settingOf(name)?.key;
   const warnings: string[] = [];
@@ -111,9 +114,9 @@ function valueWarnings(settings: MergedSettings): string[] {
   return warnings;
 }
 
-/** Names the addresses to join that are probably wrong. */
+/** Warns of addresses to join that are probably wrong. */
 function seedWarnings(settings: MergedSettings): string[] {
-  // Without a usable seed, resolving the settings refuses the wrong ones.
+  // If no seed is usable, `resolveSettings` refuses the wrong ones, so they need no warning.
   const canJoin = hasUsableSeed(settings);
   return (["startJoin", "retryJoin"] as const).flatMap((name) => {
     const key = settingOf(name)?.key;
@@ -129,13 +132,13 @@ function seedWarnings(settings: MergedSettings): string[] {
   });
 }
 
-/** Names what keeps plug-ins from writing their files. */
+/** Collects the warnings of the plug-ins, and checks that they can write their files. */
 async function pluginWarnings(
   { plugins }: Pick<MergedSettings, "plugins">,
 ): Promise<string[]> {
   if (plugins.length === 0) return [];
   const { checkEntries } = await import("../parts/plugins/entry.ts");
-  // Resolving the settings reports a mistake.
+  // An invalid entry is an error, which `resolveSettings` reports.
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
   for (const { name, plugin, doubts } of entries) {
@@ -157,13 +160,16 @@ async function pluginWarnings(
   return warnings;
 }
 
-/** Why a file could not be replaced, or created. */
+/**
+ * Says why a file could not be replaced or created; `undefined` if it could. A missing folder does
+ * not count if it may be created later.
+ */
 async function writeProblem(
   path: string,
   { isPlugin = false } = {},
 ): Promise<string | undefined> {
   try {
-    // The new file of a plug-in is checked beside the old one.
+    // A plug-in validates its new file beside the old one, so it must be able to write the folder.
     await checkReplaceable(path, { needsFolder: isPlugin });
     return undefined;
   } catch (error) {

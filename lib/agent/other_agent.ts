@@ -1,5 +1,6 @@
 /**
- * Whether a process is an agent, so that no other program gets a signal that would end it.
+ * Recognizes the process of an agent. `serf reload` checks this before it sends SIGHUP, because
+ * that signal would end most other programs. These command lines count:
  *
  *     /usr/local/bin/serf agent -config-dir=/etc/serf    HashiCorp's, and ours on Linux
  *     /.../serf run FLAGS... /.../start.js agent ...     ours where `ps` shows all of it
@@ -17,7 +18,9 @@ const NAME_LENGTH_MAX = 15;
 const SCRIPT = /(?:^|\/)(?:main\.ts|start\.js)$/;
 
 /**
- * @returns what the process is instead, for people; `undefined` if it is an agent
+ * Checks that a process is an agent.
+ *
+ * @returns why it is not, as a text for the user; `undefined` if it is an agent
  */
 export function whyNotAnAgent(pid: number): string | undefined {
   if (Deno.build.os === "windows") return "Windows has no such signal";

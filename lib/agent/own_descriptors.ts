@@ -1,9 +1,9 @@
 /**
- * What the system knows about the descriptors of this process: how many are open, and what
- * has become of packets at the gossip port.
+ * Asks the kernel about this process's file descriptors: how many are open, and how many packets
+ * the gossip socket has dropped.
  *
- * Deno has no function for either, and refuses /proc without all permissions. So we ask the
- * C library, which an agent can open only at its start.
+ * Deno has no function for either, and refuses to read /proc without all permissions. So we call
+ * the C library, which an agent can load only at its start, before it drops its permissions.
  *
  * Linux only. Source: poll(2), getrlimit(2), socket(7); linux `include/uapi/linux/sock_diag.h`.
  */
@@ -26,26 +26,26 @@ const SOL_SOCKET = 1;
 const SO_TYPE = 3;
 const SO_MEMINFO = 55;
 const SOCK_DGRAM = 2;
-/** Numbers in the answer to SO_MEMINFO, and the places of two of them. */
+/** How many numbers SO_MEMINFO returns, and the indexes of the two that we use. */
 const MEMINFO_LENGTH = 9;
 const MEMINFO_RCVBUF = 1;
 const MEMINFO_DROPS = 8;
-/** Length of a sockaddr_in6, bytes, and where the port is in it and in a sockaddr_in. */
+/** The size of a sockaddr_in6, and the offset of the port in it and in a sockaddr_in, bytes. */
 const SOCKADDR_BYTES = 28;
 const PORT_OFFSET = 2;
-/** Descriptors that are looked at together. An idle agent has about thirty. */
+/** How many descriptors one call of poll(2) examines. An idle agent has about thirty. */
 const BATCH_SIZE = 512;
 /**
- * Free numbers in a row after which no other is expected to be open. The system gives out
- * the lowest free one, but many clients may have come and gone before the last.
+ * The scan stops after this many consecutive unused numbers. The kernel assigns the lowest free
+ * number, but a burst of clients that have since disconnected can leave a large gap.
  */
 const GAP_MAX = 16_384;
 
-/** How packets reach this process. */
+/** The kernel's receive buffer of the gossip socket. */
 export interface ReceiveBuffer {
-  /** Memory for packets that wait, bytes. */
+  /** Its size, bytes. */
   readonly bytes: number;
-  /** Packets that did not fit, since the start; counted with 32 bits. */
+  /** How many packets did not fit since the socket was opened. The counter wraps at 32 bits. */
   readonly dropped: number;
 }
 
@@ -53,11 +53,11 @@ export class OwnDescriptors {
   readonly #libc: Deno.DynamicLibrary<typeof SYMBOLS>;
   /** The gossip port; 0 until it is known. */
   #port = 0;
-  /** Its socket for packets; `undefined` until it is needed, -1 if it was not found. */
+  /** The descriptor of the port's UDP socket; `undefined` until needed, -1 if it was not found. */
   #udp: number | undefined;
   #dropped = 0;
 
-  /** @returns `undefined` on other systems, or if the C library cannot be called */
+  /** Returns `undefined` on other systems, or if the C library cannot be called. */
   static open(): OwnDescriptors | undefined {
     if (Deno.build.os !== "linux") return undefined;
     try {
@@ -71,7 +71,7 @@ export class OwnDescriptors {
     this.#libc = libc;
   }
 
-  /** Tells the gossip port, once it is open, and again if another agent follows. */
+  /** Sets the gossip port once it is bound, and again for each later agent of this process. */
   setPort(port: number): void {
     this.#port = port;
     this.#udp = undefined;
@@ -83,7 +83,7 @@ export class OwnDescriptors {
     return { open: this.#all().length, limit: this.#limit() };
   }
 
-  /** `undefined` if the system does not tell, such as Linux before 4.12. */
+  /** Returns `undefined` before the port is set, or if the kernel is older than Linux 4.12. */
   receiveBuffer(): ReceiveBuffer | undefined {
     if (this.#port === 0) return undefined;
     this.#udp ??= this.#all().find((fd) => this.#isUdpAt(fd, this.#port)) ?? -1;
@@ -93,7 +93,7 @@ export class OwnDescriptors {
     return { bytes, dropped };
   }
 
-  /** Packets that were dropped since the last call. */
+  /** Returns how many packets were dropped since the last call. */
   takeDropped(): number {
     const { dropped = this.#dropped } = this.receiveBuffer() ?? {};
     const since = (dropped - this.#dropped) >>> 0;
@@ -111,7 +111,7 @@ export class OwnDescriptors {
     return Number(limits[0]);
   }
 
-  /** All open descriptors. */
+  /** Lists the open descriptors. poll(2) marks each number that is not open with POLLNVAL. */
   #all(): number[] {
     const limit = this.#limit();
     const found: number[] = [];
@@ -122,7 +122,7 @@ export class OwnDescriptors {
       first += BATCH_SIZE
     ) {
       const count = Math.min(BATCH_SIZE, limit - first);
-      // Each is a descriptor, 16 bits of questions and 16 bits of answers.
+      // Each struct pollfd has the descriptor, 16 bits of `events` and 16 bits of `revents`.
       const asked = new Int32Array(2 * count);
       for (let i = 0; i < count; i++) asked[2 * i] = first + i;
       this.#libc.symbols.poll(asked, BigInt(count), 0);
@@ -142,7 +142,9 @@ export class OwnDescriptors {
       new DataView(address.buffer).getUint16(PORT_OFFSET) === port;
   }
 
-  /** The 32-bit numbers of an option; `undefined` if this is no socket, or has no such one. */
+  /**
+   * Reads a socket option as 32-bit numbers; `undefined` if `fd` is no socket, or lacks the option.
+   */
   #option(fd: number, name: number, length: number): Uint32Array | undefined {
     const value = new Uint32Array(length);
     const size = new Uint32Array([value.byteLength]);

@@ -1,11 +1,12 @@
 /**
- * The process of an agent, from its settings to its exit code.
+ * Runs the process of an agent, from its settings to its exit code.
  *
- *     settings ──▶ log, metrics, signals ──▶ agent ──▶ discovery ──▶ control port
- *                                                                        │
- *     exit code ◀── everything closed in reverse ◀── a signal or a leave ◀┘
+ *     settings ──▶ log, metrics, signals ──▶ agent ──▶ control port ──▶ other ports ──▶ join
+ *                                                                                        │
+ *     exit code ◀── everything is closed in reverse order ◀── a signal or a leave ◀──────┘
  *
- * Not for: flags and help (`cmd/agent.ts`), and the agent itself (`agent.ts`).
+ * If the cluster gives the agent's name to another member, the same process may run a new agent
+ * (`on_conflict`). Flags and help are in `cmd/agent.ts`, and the agent itself is in `agent.ts`.
  *
  * Source: serf `command.go` (Run).
  */
@@ -50,9 +51,11 @@ import { metricsText } from "../parts/telemetry/metrics_text.ts";
 import { reportError } from "../platform/mod.ts";
 import { onUncaught } from "../platform/uncaught.ts";
 
-/** If it is `true`, the runtime has an exporter, unless `deno compile` has built it. */
+/**
+ * If this variable is `true`, Deno starts an OpenTelemetry exporter, except in a compiled program.
+ */
 const OTEL_VARIABLE = "OTEL_DENO";
-/** Where the exporter is. */
+/** The global under which Deno registers that exporter. */
 const OTEL_REGISTRY = Symbol.for("opentelemetry.js.api.1");
 
 export interface ProcessOptions {
@@ -67,15 +70,15 @@ export interface ProcessOptions {
   dropPermissions(settings: AgentSettings, isInit: boolean): void;
 }
 
-/** Time before an agent tries again to get its name, ms. */
+/** How long the process waits before it tries again to get its name, ms. */
 const NAME_RETRY_MS = 30_000;
 
-/** How an agent has ended: for good, or to start again under a name. */
+/** How an agent has ended: with an exit code, or to be followed by an agent of this name. */
 type Outcome = number | { readonly nodeName: string; readonly pauseMs: number };
 
 /**
- * What belongs to the process and not to one agent. It is opened once: the first agent
- * drops the permissions that this takes.
+ * What belongs to the process rather than to one agent. Each is opened only once, because the first
+ * agent drops the permissions that opening needs.
  */
 interface ProcessResources {
   init?: InitProcess | undefined;
@@ -84,11 +87,11 @@ interface ProcessResources {
   /** The limit of open files; `Infinity` if it is not known. */
   readonly openFilesMax: number;
   memory?: MemoryFreer | undefined;
-  /** Set once an agent follows another one. */
+  /** Keeps SIGHUP from ending the process in the gap between two agents. */
   ignoredReloads?: Disposable;
 }
 
-/** @returns the exit code */
+/** Runs agents until one ends for good, and returns the exit code. */
 export async function runProcess(options: ProcessOptions): Promise<number> {
   const { sources, console } = options;
   const openFilesMax = raiseOpenFilesLimit() ?? Infinity;
@@ -126,15 +129,19 @@ function warnOfFewFiles(openFilesMax: number, log: AgentLog): void {
   );
 }
 
-/** Runs one agent. @param nodeName instead of the one in the settings */
+/**
+ * Runs one agent.
+ *
+ * @param nodeName replaces the name in the settings
+ */
 async function run(
   options: ProcessOptions,
   resources: ProcessResources,
   nodeName?: string,
 ): Promise<Outcome> {
   const { sources, console } = options;
-  // A SIGHUP from now on may be about a change that this start does not read. It waits until
-  // the agent is up.
+  // A SIGHUP from now on may announce a change that this start has not read. It is kept until the
+  // agent is up, and then causes a reload.
   using signals = new ProcessSignals(["hangup"]);
   const merged = await sources.merge();
   console.open(merged.logJson);
@@ -169,7 +176,7 @@ async function run(
   if (Deno.pid === 1) resources.init ??= InitProcess.start(log);
   console.say("Starting Serf agent...");
   const warnings = await logWarnings(merged, sources, log);
-  // Before any peer can reach us.
+  // The C library must be opened now, before any peer can reach the agent.
   resources.descriptors ??= OwnDescriptors.open();
   resources.memory ??= openMemoryFreer();
   const { descriptors, memory } = resources;
@@ -198,9 +205,9 @@ async function run(
   );
   const end = new AbortController();
   cleanup.defer(() => end.abort());
-  // Released before anything is closed, so that a further signal ends a shutdown that hangs.
+  // The signal handlers are removed first, so that a further signal ends a shutdown that hangs.
   cleanup.use(signals);
-  /** What follows this agent after the cluster has given its name to another member. */
+  /** Decides what follows after the cluster has given this agent's name to another member. */
   const afterNameLoss = (
     { onConflict }: Pick<AgentSettings, "onConflict">,
   ): Outcome => {
@@ -240,7 +247,7 @@ async function run(
   }, parts);
   process.allowReloads(reloader);
   await parts.start();
-  // Before the text that tells people, and scripts, that the agent is up.
+  // Signals must be handled before the text below tells people and scripts that the agent is up.
   signals.add(["interrupt", "terminated"]);
   console.announceLog();
   log.open();
@@ -260,7 +267,7 @@ async function run(
       try {
         await process.reload();
       } catch (error) {
-        // The reloader has printed it.
+        // The reloader has already printed a mistake in the settings.
         if (error instanceof ConfigError) return;
         log.log("ERR", `agent: Failed to reload: ${errorDetails(error)}`);
       }

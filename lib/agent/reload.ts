@@ -1,17 +1,17 @@
 /**
  * Reads the settings again while the agent runs.
  *
- * A reload applies the settings that the table marks (`isReloaded`, `reopens`), and names the
- * others that have changed, because they need a restart. If one of these decides who can use the
- * agent, the reload has failed, since somebody may rely on it. If the settings have a mistake or
- * cannot be read in time, nothing changes.
+ * A reload applies the settings that are marked `isReloaded` or `reopens`. It names the other
+ * settings that have changed, because they need a restart. If one of those decides who can use the
+ * agent, the reload counts as failed, since the operator may have meant to withdraw access. If the
+ * settings have a mistake or cannot be read in time, nothing changes.
  *
- * Reloads take turns. One that is asked for meanwhile waits, and reads the files when its turn
- * has come. All further requests until then share it, since it will see their changes, too.
+ * Only one reload runs at a time. A reload that is requested meanwhile waits, and then reads the
+ * files. Further requests share that waiting reload, since it will see their changes too.
  *
- * Source: serf `command.go` (handleReload). It applies the rest of a file with an invalid log
- * level or tags that are too long; ours does not. All but the log level, the tags, the event
- * handlers and the effect of signals is our addition, and so is the report.
+ * Source: serf `command.go` (handleReload). HashiCorp's agent reloads only the log level, the tags,
+ * the event handlers and the effect of signals, and has no report. If the log level is invalid or
+ * the tags are too long, it applies the remainder of the file; ours does not.
  */
 
 import { formatDuration } from "../kit/duration.ts";
@@ -31,7 +31,9 @@ import type { ApplySettings, OpenParts } from "./open_parts.ts";
 import { type Pause, pause } from "../net/clock.ts";
 import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 
-/** Longest wait for the files, ms. They are small and not far away. */
+/**
+ * The longest wait for the files, ms. They are small, so only a hung disk or mount takes longer.
+ */
 const READ_LIMIT_MS = 10_000;
 
 /** What a reload changes, apart from the parts of the agent. */
@@ -42,7 +44,11 @@ export interface ReloadTarget {
    * @throws {Error} for the first mistake
    */
   prepareReload(next: MergedSettings): ApplySettings | Promise<ApplySettings>;
-  /** @throws {Error} if the new tags cannot be used; the old ones stay */
+  /**
+   * Replaces the configured tags.
+   *
+   * @throws {Error} if the new tags cannot be used; the old ones stay
+   */
   setTags(tags: ReadonlyMap<string, string>): Promise<void>;
   /** Prints one message. */
   say(message: string): void;
@@ -62,11 +68,13 @@ export class Reloader {
   readonly #target: ReloadTarget;
   readonly #parts: OpenParts;
   readonly #pause: Pause;
-  /** Fulfilled when the last reload has put its settings in force, or has failed. */
+  /** Resolves when the last reload has applied its settings, or has failed. */
   #turn: Promise<void> = Promise.resolve();
   /** The reload that has not begun to read yet. */
   #waiting: Promise<RpcReloadReport> | undefined;
-  /** At most one read is in progress. It outlasts its turn only if it has passed the limit. */
+  /**
+   * Whether files are being read. A read that has timed out may go on, and blocks later reloads.
+   */
   #isReading = false;
 
   /** @param settings those that the agent was started with */
@@ -95,7 +103,11 @@ export class Reloader {
     this.#current = { ...this.#current, keyringFile, encryptKey };
   }
 
-  /** @throws {ConfigError} if the settings are wrong; then nothing has changed */
+  /**
+   * Reloads, after any reload that is running.
+   *
+   * @throws {ConfigError} if the settings have a mistake; nothing has changed then
+   */
   reload(read: ReadSettings): Promise<RpcReloadReport> {
     if (this.#waiting !== undefined) return this.#waiting;
     const { promise, resolve: endTurn } = Promise.withResolvers<void>();
@@ -107,7 +119,11 @@ export class Reloader {
     return this.#waiting;
   }
 
-  /** @param endTurn lets the next reload begin */
+  /**
+   * Reads and applies the settings, and reports what has changed.
+   *
+   * @param endTurn lets the next reload begin
+   */
   async #reloadNow(
     read: ReadSettings,
     endTurn: () => void,
@@ -141,7 +157,8 @@ export class Reloader {
     }
     const next = this.#applicableNow(given);
     const changed = await this.#apply(next, applies, complain);
-    // Other members may take seconds to confirm the tags, which have a queue of their own.
+    // The next reload need not wait for the tags. Other members may take seconds to confirm them,
+    // and changes of tags have their own queue.
     endTurn();
     try {
       await target.setTags(next.tags);
@@ -170,12 +187,13 @@ export class Reloader {
     };
   }
 
-  /** The settings, with the present values of those that need a restart. */
+  /** Returns the given settings, except that those which need a restart keep their values. */
   #applicableNow(given: MergedSettings): MergedSettings {
     const { clusterName } = this.#current;
     const tags = new Map(given.tags);
     if (given.clusterName !== clusterName) {
-      // The tag would make the other members refuse this one.
+      // The name of the cluster needs a restart. With the new name in its tag, the other members
+      // would refuse this one.
       tags.delete(CLUSTER_TAG);
       if (clusterName !== "") tags.set(CLUSTER_TAG, clusterName);
     }
@@ -184,7 +202,11 @@ export class Reloader {
     return { ...given, tags, ...Object.fromEntries(kept) };
   }
 
-  /** @returns the settings that have changed, or whose files have a new content */
+  /**
+   * Applies the prepared settings, and reopens the parts that need it.
+   *
+   * @returns the settings that have changed, or whose files have a new content
+   */
   async #apply(
     next: MergedSettings,
     applies: readonly ApplySettings[],
@@ -205,7 +227,11 @@ export class Reloader {
     ]);
   }
 
-  /** @throws {ConfigError} after the limit, or while an earlier read that passed it still runs */
+  /**
+   * Reads the settings within the time limit.
+   *
+   * @throws {ConfigError} after the limit, or while an earlier read that timed out is still running
+   */
   async #readInTime(
     read: () => Promise<MergedSettings>,
   ): Promise<MergedSettings> {
@@ -242,7 +268,7 @@ function accessUnchangedText(settings: readonly Setting[]): string {
   const text = settings.length === 1
     ? `Restart the agent: ${labels} decides who can use it, and still has its old value`
     : `Restart the agent: ${labels} decide who can use it, and still have their old values`;
-  // An agent with a key would be alone among others without one.
+  // A restart is bad advice for a first key: the agent could no longer talk to the other members.
   return settings.some(({ name }) => name === "keyringFile")
     ? `${text}. In a cluster without encryption, run \`serf keys -encrypt\` instead`
     : text;

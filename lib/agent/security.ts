@@ -32,14 +32,15 @@ import { partsOf } from "./config/parts.ts";
 import { readKeyringFile } from "../parts/keys/keyring_file.ts";
 
 export interface SecuritySummary {
-  /** Lines of two columns. */
+  /** The summary for people, as lines with two columns. */
   readonly text: readonly string[];
-  /** For programs. */
+  /** The same summary as JSON. */
   readonly document: JsonValue;
 }
 
 const COMMAND_LINE = "command line";
 
+/** The merged settings, and the files and flags that they come from. */
 export interface SettingsWithSources {
   readonly merged: MergedSettings;
   readonly layers: readonly SettingsLayer[];
@@ -103,7 +104,7 @@ export async function summarizeSecurity(
   };
 }
 
-/** @returns warnings, each a sentence without its period */
+/** Warns of ports and files that are too open. Each warning is a sentence without its period. */
 export async function securityWarnings(
   { merged, layers }: SettingsWithSources,
 ): Promise<string[]> {
@@ -143,7 +144,10 @@ export async function securityWarnings(
   return [...new Set(warnings)];
 }
 
-/** A key or a token, or the checks and plug-ins that seem to have a secret, as in a header. */
+/**
+ * Names the secrets that one source gives for a setting: a key, a token, or a check or plug-in that
+ * seems to contain a secret, for example in an HTTP header.
+ */
 function secretsOf(
   { name, key, item, isSecret }: Setting,
   layer: SettingsLayer,
@@ -157,6 +161,7 @@ function secretsOf(
     );
 }
 
+/** Describes every port that these settings open, and who may use it. */
 export async function openPortsOf(
   { merged, layers }: SettingsWithSources,
 ): Promise<readonly OpenPort[]> {
@@ -172,7 +177,7 @@ export async function openPortsOf(
   return [...ports, ...await memberPorts(merged)];
 }
 
-/** The ports for other members: for large payloads, if it is open, and for gossip. */
+/** Describes the ports for other members: the port for large payloads, if it is on, and gossip. */
 async function memberPorts(
   merged: MergedSettings,
 ): Promise<readonly OpenPort[]> {
@@ -184,10 +189,10 @@ async function memberPorts(
   try {
     const { host, port } = await resolveBindAddress(bind, DEFAULT_BIND_PORT);
     reach = reachOfHost(host);
-    // Unless it is given, it is the one after that of gossip.
+    // By default, the port for large payloads is the gossip port plus one.
     bodiesAddress = formatEndpoint(host, bodiesPort || port + 1);
   } catch {
-    // Resolving the settings reports what is wrong with it.
+    // `resolveSettings` reports an invalid address.
   }
   if (merged.interfaceName !== "") reach = "one address";
   const gossip = {
@@ -213,7 +218,7 @@ async function memberPorts(
 
 interface Encryption {
   readonly on: boolean;
-  /** A file or `command line`. */
+  /** Where the keys come from: the path of a file, or `command line`. */
   readonly keys_from: string | null;
   /** Number of keys; `null` if the file cannot be read. */
   readonly keys: number | null;
@@ -246,7 +251,7 @@ async function encryptionOf(
   };
 }
 
-/** The source whose value counts; `undefined` for a default. */
+/** Names the source whose value of a setting is in force; `undefined` for a default. */
 function originOf(
   setting: SettingName,
   layers: readonly SettingsLayer[],

@@ -6,7 +6,7 @@
  *                 RELOADING=1 READY=1
  *
  * From READY=1 on, a heartbeat, WATCHDOG=1, is sent four times in the unit's
- * `WatchdogSec`, but not while work of the engine is overdue. Without heartbeats
+ * `WatchdogSec`, but not while the node's timer is long overdue. Without heartbeats
  * systemd kills and restarts the agent.
  *
  * The C library sends the messages. Deno could do it only to sockets with a file,
@@ -37,14 +37,16 @@ const CLOCK_MONOTONIC = 1n;
 /** Bytes of a name in a sockaddr_un, a NUL at the end included. */
 const PATH_BYTES_MAX = 108;
 
-/** Heartbeats in the time that systemd allows between two. */
+/** How many heartbeats are sent within one `WatchdogSec`. */
 const BEATS_PER_LIMIT = 4;
-/** A node is stuck if its work is overdue for this part of it. */
+/** The node counts as stuck if its timer is overdue by this fraction of `WatchdogSec`. */
 const OVERDUE_FRACTION = 1 / 2;
-/** Attempts to send a state, and the pause between them, ms. */
+/** How often a state is sent while systemd is busy, and the pause between the attempts, ms. */
 const ATTEMPTS = 20;
 const RETRY_MS = 100;
-/** Most states that wait for systemd. Beyond that, an old reload is left out. */
+/**
+ * The most states that wait for systemd. Beyond that, the two states of an old reload are dropped.
+ */
 const WAITING_MAX = 8;
 
 const SYMBOLS = {
@@ -73,7 +75,12 @@ export class ServiceNotifier implements Disposable {
   #overdueMs: () => number = () => 0;
   readonly #closing = new AbortController();
 
-  /** Hides the variables from handler scripts. Warns if systemd cannot be reached. */
+  /**
+   * Connects to systemd, and removes its variables from the environment so that handler scripts do
+   * not inherit them.
+   *
+   * @returns `undefined`, after a warning, if systemd cannot be reached
+   */
   static start(
     env: (name: string) => string | undefined,
     log: { log(level: LogLevel, text: string): void },
@@ -121,7 +128,7 @@ export class ServiceNotifier implements Disposable {
     this.#beats = setInterval(beat, limitMs / BEATS_PER_LIMIT);
   }
 
-  /** The agent has ended, but another one follows. The heart beats on. */
+  /** Keeps the heartbeat going after an agent has ended, because another agent will follow. */
   awaitNext(): void {
     this.#overdueMs = () => 0;
   }
@@ -135,7 +142,11 @@ export class ServiceNotifier implements Disposable {
     this.#notify(`RELOADING=1\nMONOTONIC_USEC=${micros}`).catch(reportError);
   }
 
-  /** @param failure shown by `systemctl status` until the next reload; may be empty */
+  /**
+   * Reports the end of a reload.
+   *
+   * @param failure shown by `systemctl status` until the next reload; empty after a success
+   */
   reloaded(failure: string): void {
     this.#notify(`READY=1\nSTATUS=${failure.replaceAll("\n", " ")}`).catch(
       reportError,
@@ -162,7 +173,7 @@ export class ServiceNotifier implements Disposable {
     const waiting = this.#waiting;
     if (waiting.length === WAITING_MAX) waiting.splice(1, 2);
     waiting.push(state);
-    // The call that sends the first one also sends the others.
+    // An earlier call is still sending, and will send this state too.
     if (waiting.length > 1) return;
     for (let attempt = 1; !this.#closing.signal.aborted; attempt++) {
       const [next] = waiting;
@@ -189,7 +200,12 @@ export class ServiceNotifier implements Disposable {
   }
 }
 
-/** A sockaddr_un. @param name a path, or `@` and an abstract name */
+/**
+ * Builds a sockaddr_un.
+ *
+ * @param name a path, or `@` and an abstract name
+ * @throws {Error} if the name has another form or is too long
+ */
 export function socketAddress(name: string): Uint8Array<ArrayBuffer> {
   const isAbstract = name.startsWith("@");
   if (!isAbstract && !name.startsWith("/")) {
@@ -207,8 +223,10 @@ export function socketAddress(name: string): Uint8Array<ArrayBuffer> {
 }
 
 /**
- * @param pid our process; the variables may be meant for another
- * @returns longest time between heartbeats, ms; `undefined` if systemd wants none
+ * Reads the watchdog's interval from the variables.
+ *
+ * @param pid our process id; the variables may be meant for another process
+ * @returns the longest time between heartbeats, ms; `undefined` if systemd wants none
  */
 export function watchdogLimitMs(
   variables: ServiceVariables,

@@ -7,13 +7,13 @@
  *      │ │ │ │               └──3 s, or any further signal───────┴──▶ exit 1
  *      │ │ │ └──SIGTERM──▶ exit 1
  *      │ │ ├──went down by itself, after a leave by command──▶ exit 0
- *      │ │ │                     └──because its name is another's──▶ exit 1
+ *      │ │ │                     └──because it has lost its name──▶ exit 1
  *      │ │ └──gave up (nobody to join)──▶ exit 1
  *      └─SIGHUP──▶ reload
  *
  * Settings can make SIGTERM leave the cluster too, or SIGINT end the agent
- * without a leave. These two wait only a moment for a reload, which may change
- * what they do. A SIGHUP during a reload leads to one more reload.
+ * without a leave. Both wait briefly for a running reload, which may change those
+ * settings. A SIGHUP during a reload leads to one more reload.
  *
  * Source: serf `command.go` (handleSignals).
  */
@@ -22,9 +22,9 @@ import { monotonicMs, pause, setPeerTimeout } from "../net/clock.ts";
 import { reportError } from "../platform/mod.ts";
 import type { Agent } from "./agent.ts";
 
-/** Longest graceful leave, with the handlers that finish after it, ms. */
+/** The time limit for a graceful leave, including the handlers that finish after it, ms. */
 const GRACEFUL_LIMIT_MS = 3_000;
-/** How long the end waits for a running reload, ms. */
+/** How long SIGINT and SIGTERM wait for a running reload, ms. */
 const RELOAD_GRACE_MS = 250;
 /** Signals that may wait to be handled; further ones are dropped. */
 const SIGNALS_WAITING_MAX = 4;
@@ -42,7 +42,10 @@ const UNIX_SIGNALS: SignalTable = [
   ["SIGHUP", "hangup"],
 ];
 
-/** As in Go. Ctrl-Break and the end of the session have signals, but a reload has none. */
+/**
+ * Windows, as Go maps it: Ctrl-Break interrupts, and closing the console terminates. No signal
+ * reloads.
+ */
 const WINDOWS_SIGNALS: SignalTable = [
   ["SIGINT", "interrupt"],
   ["SIGBREAK", "interrupt"],
@@ -51,8 +54,8 @@ const WINDOWS_SIGNALS: SignalTable = [
 ];
 
 /**
- * Programs in Go ignore these, which would end this process. The most important is SIGXFSZ: a
- * file that may not grow should only make the write fail.
+ * Go programs ignore these signals, which would otherwise end this process. SIGXFSZ matters most: a
+ * file that has reached its size limit should only make the write fail.
  */
 const IGNORED_SIGNALS: readonly Deno.Signal[] = [
   "SIGALRM",
@@ -90,14 +93,16 @@ export class RepeatedInterruptFilter {
   }
 }
 
-/** This process's signals; until disposed of, they have no default effect. */
+/**
+ * Queues this process's signals. Until it is disposed of, they do not have their default effect.
+ */
 export class ProcessSignals implements Disposable {
   readonly #repeats = new RepeatedInterruptFilter();
   readonly #waiting: AgentSignal[] = [];
   readonly #listeners = new DisposableStack();
   #wake: ((signal: AgentSignal) => void) | undefined;
 
-  /** @param wanted the others keep their default effect until `add` */
+  /** @param wanted the signals to queue; the others keep their default effect until `add` */
   constructor(wanted: readonly AgentSignal[]) {
     this.add(wanted);
   }
@@ -109,7 +114,9 @@ export class ProcessSignals implements Disposable {
     }
   }
 
-  /** The next signal; it may have come before the call. For one caller. */
+  /**
+   * Returns the next signal, which may have arrived earlier. Only one caller may wait at a time.
+   */
   next(): Promise<AgentSignal> {
     const signal = this.#waiting.shift();
     if (signal !== undefined) return Promise.resolve(signal);
@@ -136,7 +143,7 @@ export function ignoreSignals(): Disposable {
   return onSignals(ignoredSignalsOf(Deno.build.os), () => {});
 }
 
-/** The same for SIGHUP, between two agents of a process: the next one reads its settings. */
+/** Ignores SIGHUP between two agents of a process. The next agent reads the settings anyway. */
 export function ignoreReloads(): Disposable {
   const names = signalTableOf(Deno.build.os)
     .filter(([, signal]) => signal === "hangup").map(([name]) => name);
@@ -144,8 +151,8 @@ export function ignoreReloads(): Disposable {
 }
 
 /**
- * Calls `listener` when a dump of the metrics is asked for, until disposed of. The original
- * uses SIGUSR1, which makes Deno open its debugger. Windows has neither signal.
+ * Calls `listener` on SIGUSR2, which asks for a dump of the metrics, until disposed of. HashiCorp's
+ * agent uses SIGUSR1, but that signal makes Deno open its debugger. Windows has neither signal.
  */
 export function onDumpSignal(listener: () => void): Disposable {
   return onSignals(Deno.build.os === "windows" ? [] : ["SIGUSR2"], listener);
@@ -166,13 +173,16 @@ function onSignals(
 export interface EndOptions {
   /** Prints one message. */
   say(message: string): void;
-  /** Whether a signal leaves the cluster; called when it comes. */
+  /**
+   * Whether the agent leaves the cluster on this signal. It is asked late, since a reload may
+   * change it.
+   */
   leavesOn(signal: "interrupt" | "terminated"): boolean;
   /** Reads the settings again. */
   reload(): Promise<void>;
-  /** Fulfilled when the agent has given up joining. */
+  /** Resolves when the agent has given up joining. */
   readonly gaveUp?: Promise<void>;
-  /** Longest graceful leave, with the handlers, ms; 3 s unless given. */
+  /** The time limit for a graceful leave and its handlers, ms; 3 s by default. */
   readonly gracefulLimitMs?: number;
 }
 
@@ -194,7 +204,7 @@ export async function awaitEnd(
 ): Promise<number> {
   const reloads = new Reloads(() => options.reload());
   const ends: Promise<number>[] = [
-    // With a failure if it lost its name, so that a supervisor restarts it.
+    // An agent that has lost its name exits with a failure, so that a supervisor restarts it.
     agent.down.then((reason) => reason === "shutdown" ? 0 : 1),
     reloads.failure,
   ];
@@ -209,7 +219,8 @@ export async function awaitEnd(
     }
     await reloads.settle(RELOAD_GRACE_MS);
     if (options.leavesOn(signal)) break;
-    // Before anything else is closed: whoever ends us may be telling others that we leave.
+    // The node stops before anything else is closed. Whoever ends this process may be announcing
+    // its leave, and a running node would refute that.
     agent.shutdown().catch(reportError);
     return 1;
   }
@@ -259,6 +270,7 @@ class Reloads {
   }
 }
 
+/** Leaves the cluster within the time limit, and returns 0 if the leave has succeeded, else 1. */
 async function leaveGracefully(
   agent: EndingAgent,
   signals: Pick<ProcessSignals, "next">,
@@ -274,7 +286,7 @@ async function leaveGracefully(
       code = 0;
       agent.handlers.finishSoon().then(end).catch(reportError);
     }).catch((error) => {
-      // Wait for the time limit: members may still hear of the leave.
+      // The agent stays up until the time limit, because members may still hear of the leave.
       if (!isOver) say(`Error: ${(error as Error).message}`);
     });
   });

@@ -1,9 +1,9 @@
 /**
- * Makes sure of an agent's ports before the agent writes its files.
+ * Secures an agent's ports before the agent writes its files.
  *
- * The sockets of gossip are bound at once. The ports for clients open only when the agent runs,
- * because they need it to answer, so they are tried here. A start that failed only then would
- * have begun a run in the event log, and written the snapshot.
+ * The gossip sockets are bound at once. The ports for clients can open only when the agent is
+ * running, so they are tested here. Otherwise a start could fail after it has recorded a run in the
+ * event log and rewritten the snapshot.
  */
 
 import { BindError, bindSockets, type SocketPair } from "../net/bind.ts";
@@ -24,10 +24,11 @@ import type { FileLocks } from "./file_locks.ts";
 const HTTP_SCHEME = /^https?:\/\//;
 
 /**
- * Binds the sockets of gossip. If there are files to protect, it also tries the other ports.
+ * Binds the gossip sockets. If the agent has files to protect, this also tests the other ports.
  *
  * @param cleanup closes the sockets if the start fails
- * @throws {SettingError} which names the agent that has our files, since it may have the port
+ * @throws {SettingError} if a port is taken. If another agent holds our files, the message names
+ * it, since it probably has the port too
  */
 export async function takePorts(
   settings: AgentSettings,
@@ -52,12 +53,12 @@ function closeSockets({ listener, udp }: SocketPair): void {
     try {
       socket.close();
     } catch {
-      // A node that could not start has closed it.
+      // A node that has failed to start has already closed the socket.
     }
   }
 }
 
-/** @throws {AgentStartError} */
+/** @throws {AgentStartError} if the address cannot be bound */
 async function bindNode(
   { bind }: Pick<AgentSettings, "bind">,
 ): Promise<SocketPair> {
@@ -70,7 +71,11 @@ async function bindNode(
   }
 }
 
-/** @throws {SettingError} as opening the first of them would */
+/**
+ * Tests the control port and the ports of the parts.
+ *
+ * @throws {SettingError} the error that opening the first unusable port would throw
+ */
 async function checkPortsFree(settings: PlainSettings): Promise<void> {
   await checkControlPortFree(settings.rpcAddr);
   for (const name of PART_NAMES.filter((name) => isOn(name, settings))) {

@@ -1,9 +1,9 @@
 /**
- * All warnings about a configuration with which an agent can start.
+ * Collects all warnings about a configuration with which an agent can start.
  *
- * The log has them at each start and reload, and `serf agent -check`, `serf reload` and
- * `serf doctor` show them. A new doubt about something that a release has accepted belongs into
- * one of the sources below, instead of a refusal.
+ * The agent logs them at each start and reload, and `serf agent -check`, `serf reload` and `serf
+ * doctor` show them. A new check of something that a release has accepted must not refuse the
+ * start, so it belongs in one of the sources below.
  */
 
 import { warningsOf } from "./config/settings.ts";
@@ -11,7 +11,7 @@ import type { MergedSettings, SettingsLayer } from "./config/table.ts";
 import { securityWarnings } from "./security.ts";
 import { likelyProblems } from "./likely_problems.ts";
 
-/** @returns a sentence for each, without its period */
+/** Returns one sentence for each warning, without its period. */
 export async function allWarnings(
   merged: MergedSettings,
   layers: readonly SettingsLayer[],

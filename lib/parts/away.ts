@@ -1,9 +1,11 @@
-/** The members that an agent expects back, although they are not failed members of its list. */
+/**
+ * Finds the members that an agent expects to come back, although it does not list them as failed.
+ */
 
 import type { SerfView } from "../serf/engine.ts";
 import { LEFT_LATELY_MS } from "../serf/limits.ts";
 
-/** Most names in the section of `serf info`. */
+/** The most names that the section of `serf info` lists. */
 const MISSING_MAX = 256;
 
 /** The section of `serf info` with the members that only the snapshot knows. */
@@ -11,7 +13,7 @@ export const MISSING_SECTION = "missing";
 
 type Roster = Pick<SerfView, "awaySince" | "member">;
 
-/** The names of the members that have left lately, and were not forced to. */
+/** Returns the members that have left recently of their own accord, as for a reboot. */
 export function leftLately(engine: Roster, nowMs: number): string[] {
   return [...engine.awaySince("left")]
     .filter(([, leftMs]) => leftMs >= nowMs - LEFT_LATELY_MS)
@@ -19,8 +21,9 @@ export function leftLately(engine: Roster, nowMs: number): string[] {
 }
 
 /**
- * The members that an agent knew before it restarted, and has not met since. A restarted agent
- * learns only of live members, so its list lacks them, and their tags are unknown.
+ * Builds that section: the members that the agent knew before it restarted, and has not met since.
+ * A restarted agent learns only of live members, so these are not in its list and their tags are
+ * unknown.
  */
 export function missingSection(
   engine: Roster,

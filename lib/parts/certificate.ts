@@ -21,7 +21,11 @@ export interface CertificateFiles {
   readonly tlsKeyFile: string;
 }
 
-/** @throws {Error} with a text for people */
+/**
+ * Reads both files, and checks that a TLS server accepts them.
+ *
+ * @throws {Error} with the reason and a remedy, for the user
+ */
 async function readCertificate(files: CertificateFiles): Promise<Certificate> {
   const { tlsCertFile, tlsKeyFile } = files;
   if (tlsCertFile === "" || tlsKeyFile === "") {
@@ -62,7 +66,11 @@ async function textOf(
   }
 }
 
-/** @throws {SettingError} if the key does not belong to the first certificate */
+/**
+ * Looks for a clearer reason after TLS has refused the files.
+ *
+ * @throws {SettingError} if the key does not belong to the first certificate
+ */
 async function checkKey(
   { cert, key }: Certificate,
   { tlsCertFile, tlsKeyFile }: CertificateFiles,
@@ -98,7 +106,7 @@ async function checkKey(
   );
 }
 
-/** `C=FR, O=Example, CN=n1.example.com` */
+/** Formats the subject on one line, such as `C=FR, O=Example, CN=n1.example.com`. */
 function nameOf({ subject }: X509Certificate): string {
   return subject.replaceAll("\n", ", ");
 }
@@ -109,7 +117,10 @@ async function certificatesIn(pem: string): Promise<X509Certificate[]> {
     .map((block) => new X509Certificate(block));
 }
 
-/** What clients will complain about, though an agent can start; see `LoadedPart`. */
+/**
+ * Warns of certificates that are expired or not yet valid. The agent starts, but clients refuse
+ * them.
+ */
 export async function certificateWarnings(
   { tlsCertFile }: CertificateFiles,
 ): Promise<string[]> {
@@ -128,11 +139,14 @@ export async function certificateWarnings(
         : [];
     });
   } catch {
+    // The readers of the part report a file that cannot be read.
     return [];
   }
 }
 
+/** The certificate of a TLS port, which a reload can replace while the port stays open. */
 export class AgentCertificate implements CertificateSource {
+  #current: Certificate;
   readonly #listeners = new Set<(next: Certificate) => void>();
 
   /** @throws {AgentStartError} if the files cannot be used */
@@ -145,19 +159,34 @@ export class AgentCertificate implements CertificateSource {
     return new AgentCertificate(certificate);
   }
 
-  private constructor(public current: Certificate) {}
+  private constructor(certificate: Certificate) {
+    this.#current = certificate;
+  }
 
-  /** Reads another one; see `OpenPart`. */
+  get current(): Certificate {
+    return this.#current;
+  }
+
+  /**
+   * Reads the files for a reload, and changes nothing yet.
+   *
+   * @returns a function that installs the certificate; see `ApplyReload` in `part.ts`
+   * @throws {Error} if the files cannot be used
+   */
   async read(files: CertificateFiles): Promise<() => readonly "tlsCertFile"[]> {
     const next = await readCertificate(files);
     return () => this.replace(next) ? ["tlsCertFile"] : [];
   }
 
-  /** New connections use it, existing ones stay. @returns whether it is another one */
+  /**
+   * Installs a certificate for new connections. Existing connections keep the old one.
+   *
+   * @returns whether it differs from the old one
+   */
   replace(next: Certificate): boolean {
     const { cert, key } = this.current;
     if (next.cert === cert && next.key === key) return false;
-    this.current = next;
+    this.#current = next;
     for (const listener of this.#listeners) listener(next);
     return true;
   }

@@ -20,8 +20,8 @@
  * 7. Close. The agent calls `OpenPart.close` once. It also does so if a later step of the start
  *    fails.
  *
- * A part declares the types of the settings and of the context that it needs, and imports neither
- * the agent nor the table of all settings. The compiler checks that the agent offers both.
+ * A part declares the types of the settings and of the context that it needs, and imports no code
+ * of the agent. The compiler checks that the agent offers both.
  */
 
 import type { HostPort } from "../kit/address.ts";
@@ -56,7 +56,7 @@ export type Stage =
   | "agent"
   /** The node starts next, and reports events at once. These parts stop before the node. */
   | "events"
-  /** The node gossips and the control port is open. These parts close first. */
+  /** The node gossips and the control port is open. */
   | "ports";
 
 /** Requests of clients, by the names of the functions that answer them. */

@@ -1,9 +1,11 @@
 /**
- * The questions that agents answer by themselves, without the handlers of their users.
+ * The queries that agents answer by themselves, without the user's handlers. Each `Question` has
+ * the name of such a query, and the encoding of its payload and its answers:
  *
  *     const { answers } = await ask(client, STEP, { stage: "plain" }, { of: names });
  *
- * `lib/serf/query/member_queries.ts` says what each costs a member, and what it changes there.
+ * `lib/serf/query/member_queries.ts` says what each query costs a member, and what it changes
+ * there.
  */
 
 import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
@@ -32,26 +34,32 @@ export interface Question<Asked, Answer> {
   /** The name of the query. */
   readonly name: string;
   encode(asked: Asked): Uint8Array;
-  /** @returns `undefined` for anything that is no answer to it */
+  /** Returns `undefined` for a payload that is not an answer to this question. */
   decode(payload: Uint8Array): Answer | undefined;
-  /** Whether members confirm that they have it. Some then do not know it: HashiCorp's. */
+  /**
+   * Whether to request acks. A member that acks but never answers lacks the feature, as HashiCorp's
+   * agents do.
+   */
   readonly acks?: boolean;
   /** Whether it is sent as a query for results, so that lost packets are asked for again. */
   readonly isReliable?: boolean;
-  /** Members that pass on a copy of each answer; none by default. */
+  /** How many other members relay a copy of each answer; none by default. */
   readonly relays?: number;
-  /** If it goes to all: only members with these tags get it, others have scripts for it. */
+  /**
+   * A tag filter for when all members are asked. Members without these tags would pass the query to
+   * the user's scripts.
+   */
   readonly tags?: Readonly<Record<string, string>>;
-  /** Longest payload if our agent adds something to it, bytes. */
+  /** The size that the payload may reach after our agent has added its proof, bytes. */
   readonly bytesMax?: number;
 }
 
-/** A question that agents answer. */
+/** A question whose name is one that agents reserve. */
 export interface AgentQuestion<Asked, Answer> extends Question<Asked, Answer> {
   readonly name: AgentQueryName;
 }
 
-/** Which version of a pushed file a member has. */
+/** Asks which version of a pushed file a member has. */
 export const PUSHED: AgentQuestion<string, PushedStatus> = {
   name: "serf-config",
   encode: utf8Bytes,
@@ -59,7 +67,7 @@ export const PUSHED: AgentQuestion<string, PushedStatus> = {
   tags: { [FILES_TAG]: "." },
 };
 
-/** Drains a member, or ends that. It answers with `DRAIN_DONE`, or why it does not. */
+/** Drains a member, or ends its drain. The answer is `DRAIN_DONE`, or the reason for a refusal. */
 export const DRAIN: AgentQuestion<boolean, string> = {
   name: "serf-drain",
   encode: (isDraining) => utf8Bytes(isDraining ? "yes" : ""),
@@ -78,7 +86,7 @@ export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
   decode: decodeDrainReport,
 };
 
-/** How far a member is on the way to encryption, or the next step. */
+/** Asks how far a member has come in turning encryption on, or tells it to take the next step. */
 export const STEP: AgentQuestion<Step, StepAnswer> = {
   name: "serf-encrypt",
   encode: encodeStep,
@@ -86,7 +94,7 @@ export const STEP: AgentQuestion<Step, StepAnswer> = {
   bytesMax: STEP_BYTES_MAX,
 };
 
-/** What a member does in a rollout. */
+/** Tells a member its next step in a rollout, or asks for its progress. */
 export const ROLLOUT: AgentQuestion<RolloutRequest, RolloutAnswer> = {
   name: "serf-rollout",
   encode: encodeMessage,
