@@ -123,8 +123,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
 };
 
 /**
- * The parts that others build on. No part may import any other one, so those can be taken
- * out of the program.
+ * The parts that other parts may import.
  */
 const SHARED_PARTS = [
   "lib/parts/handlers",
@@ -471,6 +470,19 @@ function crossesLabBoundary(importer: string, target: string): boolean {
     path.startsWith("test/") && !path.startsWith("test/tools/");
   return isSuite(target) && !isSuite(importer);
 }
+
+Deno.test("only the list of parts imports those that can be taken out", () => {
+  const files = [...sourceFiles("lib", "cmd", "build")];
+  for (const folder of ["lib/parts/dns/", "lib/parts/tls_control/"]) {
+    const importers = files.filter(({ path, code }) =>
+      !path.startsWith(folder) &&
+      importsOf(code).some(({ specifier }) =>
+        targetOf(path, specifier).startsWith(folder)
+      )
+    );
+    assert.deepEqual(importers.map(({ path }) => path), ["lib/parts/list.ts"]);
+  }
+});
 
 Deno.test("imports have no cycles", () => {
   const files = [...sourceFiles("lib", "cmd", "build")];
