@@ -19,8 +19,7 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "a reload lets everybody in while the new token waits for a restart",
   file: "lib/agent/reload.ts",
-  right:
-    "if (accessSettings.length > 0) complain(accessUnchangedText(accessSettings));",
+  right: "complain(accessUnchangedText(accessSettings));",
   wrong: "",
   tests: ["test/agent/reload_test.ts"],
 }, {
