@@ -127,7 +127,7 @@ const CASES: readonly (readonly [Record<string, unknown>, string])[] = [
   ],
   [
     { http_addr: "127.0.0.1:0", http: { allow_hosts: ["https://a.example"] } },
-    "Error starting HTTP listener: 'https://a.example' is no name",
+    "Error starting HTTP listener: 'https://a.example' is not a host name",
   ],
   [
     { dns_addr: "127.0.0.1:0", dns: { transfer: ["10.0.0.53:53"] } },
