@@ -43,7 +43,7 @@ import {
 
 /**
  * Parameters of the algorithm. All nodes of a cluster must have the same number of
- * dimensions, and should have the same values for the rest. The values are Serf's, from
+ * dimensions, and should have the same other parameters. The values are Serf's, from
  * `coordinate/config.go`.
  */
 export const VIVALDI_DEFAULTS = {

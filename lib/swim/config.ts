@@ -18,9 +18,12 @@ export interface SwimProfile {
    * answer.
    */
   readonly probeIntervalMs: number;
-  /** How long to wait for a direct ping before asking others, ms: about the 99th percentile of round trips. */
+  /**
+   * How long to wait for the ack of a direct ping before asking others, ms. It should be about the
+   * 99th percentile of round trip times.
+   */
   readonly probeTimeoutMs: number;
-  /** Number of members asked for an indirect ping. More of them avoid more false suspicions over bad links. */
+  /** How many members are asked for an indirect ping. More of them avoid more false suspicions. */
   readonly indirectChecks: number;
   /** Time between gossip rounds, ms. A lower value repairs losses faster and sends more packets. */
   readonly gossipIntervalMs: number;
@@ -84,7 +87,9 @@ const LOCAL: SwimProfile = {
   suspicionMult: 3,
 };
 
-/** Timing for one data centre (the default), for links between data centres, and for one machine. */
+/**
+ * Timing for one data centre (the default), for links between data centres, and for one machine.
+ */
 export const PROFILES: Readonly<Record<ProfileName, SwimProfile>> = {
   lan: LAN,
   wan: WAN,

@@ -237,7 +237,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return shared;
   }
 
-  /** Uses our own port for very old peers, which do not send one. Source: `ensureCanConnect` callers in `net.go`. */
+  /** Returns the port of a peer. Very old peers send no port, and are assumed to use ours. */
   portOf(port: number): number {
     const isUnknown = port === 0 || this.config.protocolVersion < 2;
     return isUnknown ? this.config.bindPort : port;
@@ -285,8 +285,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   }
 
   /**
-   * Sends a ping by packet; `Streams.ping` sends those over streams. A suspect is told of the
-   * suspicion in the same packet, so that it can refute at once. Source: Lifeguard (arXiv
+   * Sends a ping in a packet; `Streams.ping` sends pings over streams. A suspect gets a suspect
+   * message in the same packet, so that it can refute at once. Source: Lifeguard (arXiv
    * 1707.00788), section IV-C, the buddy system.
    */
   sendPing(target: KnownMember, ping: Ping): void {

@@ -129,7 +129,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     this.#receipts = new Receipts(core);
   }
 
-  // --- Life cycle------------------------------------------------------------
+  // --- Life cycle -----------------------------------------------------------
 
   /** Announces ourselves and starts probing, gossip and push/pull. */
   start(): void {

@@ -10,6 +10,9 @@ import type { NodeStateName } from "../wire/messages.ts";
 import { type Descriptor, type KnownMember, Member } from "./member.ts";
 import { HashRing, type ReadonlyHashRing } from "./hash_ring.ts";
 
+/** Limits prompts to refute. If one is skipped, a later push/pull causes another. */
+const PROMPTS = { perSecond: 32, burst: 64 };
+
 export class Membership {
   readonly #byName: Map<string, KnownMember>;
   /** All members, in the order in which we probe them. */
@@ -17,9 +20,10 @@ export class Membership {
   /** The live members, ourselves included. */
   readonly #hashRing: HashRing;
   /** The last incarnations of the members that `forget` has removed. */
-  readonly forgotten = new Forgotten();
+  readonly #forgotten = new Forgotten();
   #nodeChanges = 0;
   #suspectCount = 0;
+  readonly #prompts = new Budget(PROMPTS);
   readonly #random: Random;
   readonly #ownName: string;
   #nextProbe = 0;
@@ -53,7 +57,9 @@ export class Membership {
     return this.#hashRing;
   }
 
-  /** Grows whenever a member is added or its descriptor changes, so that users can cache results. */
+  /**
+   * Grows whenever a member is added or its descriptor changes, so that callers can cache results.
+   */
   get nodeChanges(): number {
     return this.#nodeChanges;
   }
@@ -85,11 +91,21 @@ export class Membership {
     return this.#order;
   }
 
+  /** The last incarnation of a member that `forget` has removed; 0 for any other name. */
+  forgottenIncarnation(name: string): number {
+    return this.#forgotten.incarnationOf(name);
+  }
+
+  /** Charges one prompt to refute to its budget, and returns whether it may be sent. */
+  mayPrompt(nowMs: number): boolean {
+    return this.#prompts.take(1, nowMs);
+  }
+
   /** Adds a member at a random position of the probe order. */
   add(member: KnownMember): void {
     this.#put(member);
     this.#nodeChanges++;
-    this.forgotten.delete(member.name);
+    this.#forgotten.delete(member.name);
     const index = this.#random.below(this.#order.length + 1);
     const displaced = this.#order[index];
     if (displaced !== undefined) this.#order.push(displaced);
@@ -169,7 +185,7 @@ export class Membership {
       }
       this.#byName.delete(member.name);
       if (member === this.#self) this.#self = undefined;
-      this.forgotten.add(member);
+      this.#forgotten.add(member);
       if (index < nextProbe) this.#nextProbe--;
     }
     this.#order.length = kept;
@@ -201,8 +217,6 @@ export class Membership {
 
 /** Most forgotten members whose incarnation we keep. Beyond this, the oldest is dropped. */
 const FORGOTTEN_MAX = 8_192;
-/** Limits prompts to refute. If one is skipped, a later push/pull causes another. */
-const PROMPTS = { perSecond: 32, burst: 64 };
 
 /**
  * The last incarnation of each member that was removed from the table. If such a member returns
@@ -215,7 +229,6 @@ const PROMPTS = { perSecond: 32, burst: 64 };
  */
 class Forgotten {
   readonly #incarnations = new Map<string, number>();
-  readonly #prompts = new Budget(PROMPTS);
 
   add({ name, incarnation }: KnownMember): void {
     putNewest(this.#incarnations, name, incarnation, FORGOTTEN_MAX);
@@ -229,10 +242,5 @@ class Forgotten {
   /** Drops the entry of a member that is in the table again. */
   delete(name: string): void {
     if (this.#incarnations.size > 0) this.#incarnations.delete(name);
-  }
-
-  /** Charges one prompt to the budget, and returns whether it may be sent. */
-  mayPrompt(nowMs: number): boolean {
-    return this.#prompts.take(1, nowMs);
   }
 }

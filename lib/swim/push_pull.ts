@@ -286,7 +286,7 @@ export class PushPullRules {
     if (!isReply && claims.refusesIncarnation(name, incarnation)) return;
     switch (state) {
       case "alive": {
-        const known = core.members.forgotten.incarnationOf(name);
+        const known = core.members.forgottenIncarnation(name);
         claims.alive({ kind: "alive", incarnation, node }, spread);
         // The member has returned after we forgot it, but others may still list it as gone. We
         // check this only in a push/pull: if gossip did it too, every member would send a prompt.

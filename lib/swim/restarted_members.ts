@@ -31,7 +31,7 @@ export function promptRefutation(
   node: NodeDescriptor,
   incarnation: number,
 ): void {
-  if (!core.members.forgotten.mayPrompt(core.nowMs)) return;
+  if (!core.members.mayPrompt(core.nowMs)) return;
   const address = formatEndpoint(formatIp(node.addr), core.portOf(node.port));
   const { name } = node;
   core.sendAlone(address, core.claim("suspect", { name, incarnation }));
@@ -66,8 +66,8 @@ export function refusesPrunedMember(
   core: SwimCore,
   { node, incarnation }: Alive,
 ): boolean {
-  const { host, members: { forgotten } } = core;
-  const known = forgotten.incarnationOf(node.name);
+  const { host, members } = core;
+  const known = members.forgottenIncarnation(node.name);
   if (isNewer(incarnation, known) || !host.isPruned(node.name)) return false;
   promptRefutation(core, node, known);
   return true;

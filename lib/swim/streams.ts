@@ -328,7 +328,7 @@ export class Streams {
     this.end(stream);
   }
 
-  // --- Inbound requests - ----------------------------------------------------
+  // --- Inbound requests -----------------------------------------------------
 
   #requestArrived(stream: Stream, from: string, message: StreamMessage): void {
     const core = this.#core;
