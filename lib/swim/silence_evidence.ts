@@ -15,7 +15,7 @@
  *                  ▼
  *               a notice to all members (`silence_notices.ts`)
  *                  │
- *     reader    pings and dials once more ──nothing──▶ the mark
+ *     reader    pings and dials once more ──nothing, while other members answer──▶ the mark
  *
  * Rules that keep a healthy member in its lists:
  *
@@ -30,6 +30,8 @@
  * - If a firewall drops dials, silence proves nothing. The members that open lines to the target
  *   know that. They are always asked, and answer with an ack.
  * - A notice may be forged, or cross a cut that has just healed. So each reader checks for itself.
+ * - A reader that is slow, deaf or cut off hears nothing from anybody. So it also sends control
+ *   pings to other members, and its check only counts if one of those is answered in time.
  *
  * Source: our own. Falcon (Leners et al. 2011) also asks the layers below a process.
  */
@@ -48,6 +50,9 @@ import { UnreachableMarks } from "./unreachable.ts";
 
 /** Pings and dials of a finder and of a witness, one overdue time apart. */
 const TRIES = 3;
+/** Members that a reader pings as a control, and how often it tries until one of them answers. */
+const CONTROLS = 3;
+const CONTROL_TRIES = 4;
 const WITNESSES_ASKED = 5;
 const WITNESSES_WANTED = 2;
 /** How often a finder asks witnesses if too few answer, and how many steps it waits each time. */
@@ -70,6 +75,12 @@ export interface DialHistory {
   isUndialable(member: KnownMember): boolean;
 }
 
+/** Pings to other members, which show whether a reader would hear an answer at all. */
+interface Control {
+  readonly seqNo: number;
+  isAnswered: boolean;
+}
+
 /** One member whose machine may be silent. */
 interface Case {
   readonly inquiry: Inquiry;
@@ -79,6 +90,8 @@ interface Case {
   readonly witnesses: Map<string, "asked" | "pinged" | "dialed">;
   /** For a witness: the sequence numbers that finders wait for, by address. */
   readonly askers: Map<string, number>;
+  /** For a reader: its latest control pings. */
+  control?: Control;
 }
 
 export class SilenceEvidence {
@@ -279,10 +292,34 @@ export class SilenceEvidence {
   }
 
   #stepAsReader(found: Case): void {
-    if (found.steps > 1) return found.inquiry.end("confirmed");
+    if (found.control?.isAnswered) return found.inquiry.end("confirmed");
+    if (found.steps > CONTROL_TRIES) return found.inquiry.end("unclear");
     this.#ping(found);
     found.inquiry.dial();
+    this.#pingControls(found);
     this.#wait(found);
+  }
+
+  /** Each step has a new sequence number, so that a late answer does not count. */
+  #pingControls(found: Case): void {
+    const core = this.#core;
+    this.#forgetControls(found);
+    const control: Control = {
+      seqNo: core.acks.expect(() => control.isAnswered = true),
+      isAnswered: false,
+    };
+    found.control = control;
+    const others = core.members.pick(
+      CONTROLS,
+      (other) => other.state === "alive" && !this.#isNoticed(other.name),
+    );
+    for (const { name, address } of others) {
+      core.sendAlone(address, core.pingTo(name, control.seqNo));
+    }
+  }
+
+  #forgetControls({ control }: Case): void {
+    if (control !== undefined) this.#core.acks.forget(control.seqNo);
   }
 
   // --- All three ------------------------------------------------------------
@@ -321,10 +358,11 @@ export class SilenceEvidence {
     else this.#stepAsReader(found);
   }
 
-  #ended(role: Role, { inquiry, askers }: Case, how: InquiryEnd): void {
-    const { member } = inquiry;
+  #ended(role: Role, found: Case, how: InquiryEnd): void {
+    const { member } = found.inquiry;
     this.#cases[role].delete(member);
-    for (const [to, seqNo] of askers) this.#answer(to, seqNo, how);
+    this.#forgetControls(found);
+    for (const [to, seqNo] of found.askers) this.#answer(to, seqNo, how);
     if (how !== "confirmed" || !member.isLive) return;
     if (role === "finder") this.#announce(member);
     else if (role === "reader") this.marks.add(member);

@@ -59,6 +59,19 @@ Deno.test("a mark ends by itself if only its reader cannot reach the member", ()
   assert.deepEqual(marksOf([reader]), []);
 });
 
+Deno.test("a reader that nobody answers believes no notice", () => {
+  const arena = new Arena();
+  const [reader, { address, name }] = arena.cluster(NAMES) as [Node, Node];
+  reader.engine.watchReachability();
+  arena.advance(10_000);
+  arena.block = ({ from }) => from === reader.address;
+  feed(arena, reader, noticeAbout(name, address));
+  for (let step = 0; step < 20; step++) {
+    arena.advance(100);
+    assert.deepEqual(marksOf([reader]), []);
+  }
+});
+
 Deno.test("a notice about an address that a member has given up sets no mark", () => {
   const arena = new Arena();
   const [reader, { address, name }] = arena.cluster(NAMES) as [Node, Node];

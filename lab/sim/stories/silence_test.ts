@@ -195,13 +195,13 @@ function noticeAbout({ name, address }: SimNode, noticeId: number): Uint8Array {
 Deno.test("a member that was paused passes on no notices from that time", () => {
   for (const seed of seeds(5)) {
     const [run] = runOf({ seed });
-    const [paused, slow, node] = run.pick(3) as [SimNode, SimNode, SimNode];
+    const [paused, reader, node] = run.pick(3) as [SimNode, SimNode, SimNode];
     const { cluster } = run;
     cluster.pause(paused);
     const bytes = noticeAbout(node, 1);
     run.wait(3_000);
-    // This reader's own look at the member fails, so it would believe a notice.
-    cluster.slow(slow, 1_000);
+    // This reader's own check of the member fails, so it would believe a notice.
+    cluster.block(reader, node);
     cluster.resume(paused);
     cluster.call(
       paused,
