@@ -165,8 +165,8 @@ const EVENTS: readonly Mistake[] = [
   {
     effect: "a new member runs the deploys of last week",
     file: "lib/serf/past.ts",
-    right: "return newIf(nowMs - ageMs >= phase.sinceMs);",
-    wrong: 'return "new";',
+    right: "(sentMs) => sentMs >= phase.sinceMs",
+    wrong: "() => true",
     tests: ["test/serf/past_test.ts"],
   },
   {

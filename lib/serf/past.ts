@@ -74,7 +74,13 @@ export interface Horizon {
 /** How an event has reached us. */
 export type Route =
   | { readonly via: "gossip" }
-  | { readonly via: "state"; readonly ageMs: number | undefined };
+  | {
+    readonly via: "state";
+    /** The age of the event when the state was written, if the peer says it. */
+    readonly ageMs: number | undefined;
+    /** How long the state may have waited in our socket while our process was paused. */
+    readonly waitedMs: number;
+  };
 
 /** An `undecided` event is dropped without a trace: gossip repeats it, and states carry it. */
 export type Verdict = "new" | "old" | "undecided";
@@ -93,6 +99,9 @@ export type Verdict = "new" | "old" | "undecided";
  * | any                       | has a time of the present     | yes                             |
  * | shares the beginning      | has the second Lamport time   | yes                             |
  * | any                       | any                           | once old members have found us  |
+ *
+ * If the state may have waited for us, an age gives a range of times at which the event was sent.
+ * The event is undecided unless the whole range has one verdict.
  */
 export function judge(
   horizon: Horizon,
@@ -102,16 +111,29 @@ export function judge(
 ): Verdict {
   const { phase, boundary, presentFrom } = horizon;
   const isGossip = route.via === "gossip";
-  const ageMs = isGossip ? undefined : route.ageMs;
+  const { ageMs, waitedMs = 0 } = isGossip ? {} : route;
   if (isGossip && awaitsState(horizon, nowMs)) return "undecided";
   if (ltime < boundary.ltime) {
-    return newIf(ageMs !== undefined && nowMs - ageMs > boundary.atMs);
+    if (ageMs === undefined) return "old";
+    return byAge(nowMs - ageMs, waitedMs, (sentMs) => sentMs > boundary.atMs);
   }
   if (isGossip || horizon.replays || phase.kind === "alone") return "new";
-  if (ageMs !== undefined) return newIf(nowMs - ageMs >= phase.sinceMs);
+  if (ageMs !== undefined) {
+    return byAge(nowMs - ageMs, waitedMs, (sentMs) => sentMs >= phase.sinceMs);
+  }
   if (presentFrom !== undefined && ltime >= presentFrom) return "new";
   if (horizon.sharesBeginning && ltime === FIRST_LTIME + 1n) return "new";
   return newIf(nowMs - phase.sinceMs >= horizon.foundAfterMs);
+}
+
+/** Judges an event that was sent at `latestMs`, or up to `waitedMs` earlier. */
+function byAge(
+  latestMs: number,
+  waitedMs: number,
+  isNew: (sentMs: number) => boolean,
+): Verdict {
+  if (!isNew(latestMs)) return "old";
+  return isNew(latestMs - waitedMs) ? "new" : "undecided";
 }
 
 function newIf(isNew: boolean): Verdict {
@@ -247,6 +269,7 @@ export class Past {
       if (verdict === "new") this.runs(ltime);
       return verdict === "new";
     }
+    if (verdict === "undecided") return false;
     if (verdict === "new" && !isBelowBoundary) {
       this.runs(ltime);
       return true;

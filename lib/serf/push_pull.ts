@@ -107,6 +107,7 @@ export class PushPulls {
     const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
     past.stateArrived({ eventLTime, ignoreOld, isMember });
     this.#ownEvents.stateArrived(!isReply && this.#comesToUs(states));
+    const waitedMs = core.swim.inputWaitedMs;
     for (const group of remote.events) {
       if (group === undefined) continue;
       const { ltime } = group;
@@ -114,7 +115,7 @@ export class PushPulls {
         // Checked for each event, because the previous one may have wrapped the clock.
         if (core.refusesTime(eventClock, ltime, "an event")) continue;
         const event = { ltime, name, payload, coalesce: false, previous };
-        userEvents.handle(event, { via: "state", ageMs });
+        userEvents.handle(event, { via: "state", ageMs, waitedMs });
       }
     }
     userEvents.stateMerged();

@@ -48,6 +48,7 @@ import { SWIM_METRICS, type SwimMetrics } from "./metrics.ts";
 import { OtherKeys } from "./other_keys.ts";
 import type { SwimOutput } from "./output.ts";
 import { Replies } from "./replies.ts";
+import { OwnPauses } from "./own_pauses.ts";
 import { RoundTrips } from "./round_trips.ts";
 
 /**
@@ -105,6 +106,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   readonly departures: BroadcastQueue;
   readonly awareness: Awareness;
   readonly roundTrips: RoundTrips;
+  readonly pauses = new OwnPauses();
   readonly replies: Replies;
   readonly acks = new Acks();
   readonly chores = new Chores(this.deadlines, this.moment);

@@ -56,8 +56,6 @@ export type { JoinTarget } from "./join.ts";
  * A timer that fires this late is recorded as a fact, ms. Peers see such a delay as a missed ack.
  */
 const LATE_MS = 500;
-/** A timer that is overdue by this much shows that our process has stood still, ms. */
-const PAUSE_MS = 1_000;
 /** How many members are asked to reach us at another address. */
 const ADDRESS_HELPERS = 3;
 
@@ -187,6 +185,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   handleStreamData(id: StreamId, bytes: Uint8Array): void {
     if (!this.#isRunning) return;
+    this.#detectPause();
     this.#streams.received(id, bytes);
     this.#afterInput();
   }
@@ -436,6 +435,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#silence.marks.names();
   }
 
+  /** How long the current input may have waited while our process was paused, ms; usually 0. */
+  get inputWaitedMs(): number {
+    const { pauses, nowMs } = this.#core;
+    return pauses.waitedMs(nowMs);
+  }
+
   /** Records the current depth of the broadcast queue as a metric. */
   sampleQueue(): void {
     this.#core.metrics.queueBroadcasts.record(this.queueDepth);
@@ -537,9 +542,9 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     facts?.add(FactKind.late, nowMs, config.name, "", overdueMs);
   }
 
-  /** Runs before each packet too, because packets may be read before the late timer fires. */
   #detectPause(): void {
-    if (this.#overdueMs() >= PAUSE_MS) this.#silence.handlePause();
+    const { pauses, nowMs } = this.#core;
+    if (pauses.detect(nowMs, this.#overdueMs())) this.#silence.handlePause();
   }
 
   /** How long ago the earliest timer should have fired, ms; negative if it is not due yet. */

@@ -129,7 +129,7 @@ export class SilenceEvidence {
     }
   }
 
-  /** Our process has stood still, so the notices that wait for us may be outdated. */
+  /** Our process has stood still, so the notices in our queue may be outdated. */
   handlePause(): void {
     this.#notices.dropStale();
   }

@@ -28,9 +28,6 @@ const MEMBERS_MAX = 512;
 /** Most notice numbers that we remember, in order to recognise copies. */
 const IDS_MAX = 2_048;
 
-/** After a pause, packets that come within this time may have waited in our socket, ms. */
-const BACKLOG_MS = 1_000;
-
 interface Notice {
   readonly atMs: number;
   /** The queued message, by which we can withdraw it. */
@@ -43,7 +40,6 @@ export class SilenceNotices {
   readonly #latest = new Map<string, Notice>();
   readonly #ids = new Map<number, true>();
   readonly #budget = new RateBudget(SILENCE_NOTICES);
-  #acceptsFromMs = -Infinity;
 
   constructor(core: SwimCore) {
     this.#core = core;
@@ -59,11 +55,10 @@ export class SilenceNotices {
     return this.#core.nowMs - (this.#latest.get(name)?.atMs ?? -Infinity);
   }
 
-  /** Drops the notices in our queue and in our socket. Call it after a pause of our process. */
+  /** Drops the notices in our queue. Call it after a pause of our process. */
   dropStale(): void {
-    const { broadcasts, nowMs } = this.#core;
+    const { broadcasts } = this.#core;
     for (const { bytes } of this.#latest.values()) broadcasts.withdraw(bytes);
-    this.#acceptsFromMs = nowMs + BACKLOG_MS;
   }
 
   announce(member: KnownMember): void {
@@ -82,7 +77,7 @@ export class SilenceNotices {
     const member = core.members.get(silent);
     if (!member?.isLive || core.isSelf(silent)) return undefined;
     if (member.address !== silentAt) return undefined;
-    if (core.nowMs < this.#acceptsFromMs) return undefined;
+    if (core.pauses.waitedMs(core.nowMs) > 0) return undefined;
     if (this.#ids.has(noticeId)) return undefined;
     if (!this.#budget.take(member.address, core.nowMs)) {
       core.metrics.silenceNoticesRefused.add();

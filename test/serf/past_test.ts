@@ -289,6 +289,23 @@ Deno.test("an old event stays old, even if a member that got it late reports a s
   assert.deepEqual(parts.takeEvents(), ["user: new@1="]);
 });
 
+Deno.test("an age in a state that has waited through our pause makes no old event new", () => {
+  const parts = new Parts();
+  parts.core.past.met();
+  mergeState(parts, stateWith("first", 0), true);
+  parts.nowMs = 60_000;
+  parts.inputWaitedMs = 55_000;
+  for (const name of ["old", "new"]) {
+    mergeState(parts, stateWith(name, 30_000), undefined);
+  }
+  assert.deepEqual(parts.takeEvents(), []);
+  // The next states have not waited, and decide.
+  parts.inputWaitedMs = 0;
+  mergeState(parts, stateWith("old", 85_000), undefined);
+  mergeState(parts, stateWith("new", 30_000), undefined);
+  assert.deepEqual(parts.takeEvents(), ["user: new@1="]);
+});
+
 Deno.test("right after a restart, an age does not outweigh the snapshot", () => {
   const parts = new Parts({ replaysPast: true });
   parts.core.past.restored(5n);

@@ -79,6 +79,8 @@ export class Parts {
   readonly refusedReplies = new Set<HostReply>();
   /** Members that the SWIM layer holds for alive. */
   liveCount = 1;
+  /** How long the SWIM layer says that an input may have waited, ms. */
+  inputWaitedMs = 0;
   /** Instants at which a vote about our name was lost. */
   readonly lostAtMs: number[] = [];
   readonly intents: OwnIntents;
@@ -90,6 +92,7 @@ export class Parts {
     swim: { keyring?: Keyring; name?: string } = {},
   ) {
     const liveCount = () => this.liveCount;
+    const inputWaitedMs = () => this.inputWaitedMs;
     const config = serfConfig({
       swim: {
         name: SELF,
@@ -103,6 +106,9 @@ export class Parts {
     const fake: Partial<SwimEngine> = {
       get liveCount() {
         return liveCount();
+      },
+      get inputWaitedMs() {
+        return inputWaitedMs();
       },
       hasGossipTargets: true,
       broadcastBytesMax: 1_396,

@@ -1,0 +1,34 @@
+/**
+ * Notices that our own process has stood still, by a timer that is long overdue.
+ *
+ * The system goes on receiving for a paused process. What we read right after a pause may
+ * therefore be as old as the pause, although it seems to have just arrived.
+ */
+
+/** A timer that is overdue by this much shows a pause, ms. */
+const PAUSE_MS = 1_000;
+/** How long after a pause we may still be reading what has waited in our sockets, ms. */
+const BACKLOG_MS = 1_000;
+
+export class OwnPauses {
+  #lengthMs = 0;
+  #endMs = -Infinity;
+
+  /**
+   * Call this before each input, because packets may be read before the overdue timer fires.
+   *
+   * @param overdueMs how long ago the earliest timer should have fired
+   * @returns whether that shows a pause
+   */
+  detect(nowMs: number, overdueMs: number): boolean {
+    if (overdueMs < PAUSE_MS) return false;
+    this.#lengthMs = Math.max(overdueMs, this.waitedMs(nowMs));
+    this.#endMs = nowMs;
+    return true;
+  }
+
+  /** How long the current input may have waited for us, ms; 0 except right after a pause. */
+  waitedMs(nowMs: number): number {
+    return nowMs < this.#endMs + BACKLOG_MS ? this.#lengthMs : 0;
+  }
+}
