@@ -146,7 +146,7 @@ export function trafficText(traffic: DescribedTraffic): string {
   const unused = unusedText(traffic);
   if (unused !== undefined) return `it gets no traffic: ${unused}`;
   if (!traffic.getsTraffic && traffic.obstacle === "unreachable") {
-    return "it gets no traffic: its machine answers nobody";
+    return "it gets no traffic: it is unreachable, because its machine stopped answering";
   }
   if (!traffic.getsTraffic) return "others give it no traffic";
   return traffic.held === undefined && !traffic.isLastServer

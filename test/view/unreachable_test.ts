@@ -52,7 +52,7 @@ Deno.test("an unreachable member is out at once, for every kind of reader", () =
       { getsTraffic: false, obstacle: "unreachable", lists: [] },
       "silent",
     ).text,
-    "It gets no traffic: its machine answers nobody",
+    "It gets no traffic: it is unreachable, because its machine stopped answering",
   );
   assert.deepEqual(serversOf(members, "").map(({ state }) => state), [
     "down",
