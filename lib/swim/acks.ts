@@ -16,7 +16,7 @@ import type { Ack } from "../wire/messages.ts";
  * inquiries into crashes and 560 into silence, 512 unreachable members, our own probes, and 17 s of
  * a leave that waits for acks.
  */
-const AWAITED_MAX = 3_072;
+const AWAITED_MAX = 3_328;
 
 type AckListener = (ack: Ack) => void;
 
