@@ -21,9 +21,9 @@ Deno.test("arrived() calls the listener for each ack until its number is forgott
 Deno.test("expect() forgets the oldest number when too many are awaited", () => {
   const acks = new Acks();
   const heard: number[] = [];
-  const seqNos = Array.from({ length: 3_073 }, (_, i) => {
+  const seqNos = Array.from({ length: 3_329 }, (_, i) => {
     return acks.expect(() => heard.push(i));
   });
   for (const seqNo of seqNos) arrive(acks, seqNo);
-  assert.deepEqual([heard.length, heard[0]], [3_072, 1]);
+  assert.deepEqual([heard.length, heard[0]], [3_328, 1]);
 });
