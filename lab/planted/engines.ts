@@ -186,9 +186,8 @@ const EVENTS: readonly Mistake[] = [
   {
     effect: "a node that came during a cut misses the events of the other side",
     file: "lib/serf/past.ts",
-    right:
-      "return newIf(ageMs !== undefined && nowMs - ageMs > boundary.atMs);",
-    wrong: 'return "old";',
+    right: "(sentMs) => sentMs > boundary.atMs",
+    wrong: "() => false",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
