@@ -84,7 +84,7 @@ const ANSWERS: readonly (readonly [string, string, string])[] = [
   ["ldap.role.serf", "A", "A 10.0.0.11, A 10.0.0.13, A 10.0.0.14"],
   ["ldap12.node.serf", "A", "A 10.0.0.12"],
   ["_console._tcp.serf", "SRV", "SRV 0 256 80 ldap14.node.serf"],
-  // A backup gets work only if the others are gone.
+  // A backup gets traffic only if the others are gone.
   ["cache.role.serf", "A", "A 10.0.0.8"],
   [
     "cache.role.serf",

@@ -14,7 +14,8 @@ Deno.test("NodeDriver.metrics counts packets that the system refuses to send", a
   using a = new Node("a");
   const { udpSendsFailed } = a.driver.metrics.of(NET_METRICS);
   const at = {
-    ...{ transport: "udp", hostname: "127.0.0.1" } as const,
+    transport: "udp" as const,
+    hostname: "127.0.0.1",
     port: a.driver.bound.port,
   };
   const stranger = Deno.listenDatagram({ ...at, port: 0 });

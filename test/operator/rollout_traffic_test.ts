@@ -10,7 +10,7 @@ type Tags = Readonly<Record<string, string>>;
 
 const WEB: Tags = { role: "web", port: "80" };
 const DRAINED: Tags = { ...WEB, drain: "yes" };
-const SICK: Tags = { ...WEB, check: "critical:web" };
+const UNHEALTHY: Tags = { ...WEB, check: "critical:web" };
 const DB: Tags = { role: "db" };
 
 const PLAIN: RolloutPlan = {
@@ -141,7 +141,7 @@ const CASES: Readonly<Record<string, Case>> = {
     warning: /^if the handler stops the service, /,
   },
   "without a drain, waves get smaller": {
-    tags: [WEB, WEB, SICK, SICK],
+    tags: [WEB, WEB, UNHEALTHY, UNHEALTHY],
     plan: { ...PLAIN, batch: "2" },
     waves: "n2 n3, n0, n1",
   },
@@ -157,7 +157,7 @@ const CASES: Readonly<Record<string, Case>> = {
     waves: "n0 n1, n2",
   },
   "a member whose check stays critical is not ok": {
-    tags: [WEB, SICK],
+    tags: [WEB, UNHEALTHY],
     plan: DRAINING,
     waves: "n1",
     error: "Stopped, because 1 failed",

@@ -289,7 +289,7 @@ Deno.test("a load balancer that does not follow stops a rollout", async () => {
   assert.equal(members.filter(({ runs }) => runs === 1).length, 9);
 });
 
-Deno.test("a drained member takes work again if the command is killed", async () => {
+Deno.test("a drained member gets traffic again if the command is killed", async () => {
   const cluster = new FakeCluster(1, 9, 0);
   cluster.addBalancer("b1", 1_000_000);
   const connection = cluster.connect();

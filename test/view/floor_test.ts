@@ -22,7 +22,7 @@ import {
 } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web", port: "80" };
-const SICK = { ...WEB, check: "critical:http" };
+const UNHEALTHY = { ...WEB, check: "critical:http" };
 const BY_ROLE = { tags: new Map([["role", "web"]]) };
 const DAY_MS = 86_400_000;
 
@@ -84,7 +84,7 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
     lastingProblemOf(site.all.published) ?? "",
     /^keeps "a", "b", "c", "d", which/,
   );
-  site.cluster.set("alive", "b", SICK);
+  site.cluster.set("alive", "b", UNHEALTHY);
   site.expect("a c d");
   site.cluster.set("alive", "b", WEB);
   site.expect("b");
@@ -109,7 +109,7 @@ Deno.test("neither the end of a hold nor reaping takes the last servers", () => 
 
 Deno.test("servers whose checks all fail keep their traffic after the hold", () => {
   const site = new Site();
-  site.cluster.set("alive", "a b c d", SICK);
+  site.cluster.set("alive", "a b c d", UNHEALTHY);
   site.cluster.advance(DAY_MS);
   site.expect("a b c d");
   assert.equal(shown(site.web), "a! b! c! d!");
@@ -216,7 +216,7 @@ Deno.test("the servers of the last run are the floor after a restart", () => {
   cluster.set("alive", "a", { ...WEB, drain: "yes" });
   cluster.advance(250);
   assert.equal(servers(list), "b");
-  cluster.set("alive", "b", SICK);
+  cluster.set("alive", "b", UNHEALTHY);
   cluster.advance(250);
   assert.equal(servers(list), "b");
 });
@@ -232,7 +232,13 @@ Deno.test("roles that come and go do not fill the memory", () => {
 
 Deno.test("without an operator, no sequence of changes empties a list", () => {
   const step = fc.record({
-    change: fc.constantFrom("well", "sick", "fails", "leaves", "reaped"),
+    change: fc.constantFrom(
+      "healthy",
+      "unhealthy",
+      "fails",
+      "leaves",
+      "reaped",
+    ),
     names: fc.subarray(["a", "b", "c", "d"], { minLength: 1 }),
     waitMs: fc.constantFrom(0, 100, 1_000, 31_000, 601_000, DAY_MS),
   });
@@ -244,9 +250,10 @@ Deno.test("without an operator, no sequence of changes empties a list", () => {
         for (const name of names) {
           const status = cluster.members.find((each) => each.name === name)
             ?.status;
-          if (change === "well") cluster.set("alive", name, WEB);
-          else if (change === "sick") cluster.set("alive", name, SICK);
-          else if (status === "alive" && change !== "reaped") {
+          if (change === "healthy") cluster.set("alive", name, WEB);
+          else if (change === "unhealthy") {
+            cluster.set("alive", name, UNHEALTHY);
+          } else if (status === "alive" && change !== "reaped") {
             cluster.set(change === "fails" ? "failed" : "left", name);
           } else if (status !== "alive" && change === "reaped") {
             cluster.set("forgotten", name);

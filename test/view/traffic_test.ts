@@ -47,11 +47,11 @@ function check(cases: readonly (readonly [string, string])[], port = ""): void {
   }
 }
 
-const SICK = "check=critical:web";
+const UNHEALTHY = "check=critical:web";
 
 Deno.test("trafficOf() names the first obstacle of each member", () => {
   const members = membersOf(
-    `a port=1, b left drain=yes, c drain=yes ${SICK}, d ${SICK}, e weight=0, ` +
+    `a port=1, b left drain=yes, c drain=yes ${UNHEALTHY}, d ${UNHEALTHY}, e weight=0, ` +
       "f port=1 weight=0, g port=1 check=warning:disk",
   );
   assert.deepEqual(
@@ -92,11 +92,11 @@ Deno.test("the floor keeps the members that stopped last", () => {
     ["a left @1, b", "b"],
     ["a left @1, b leaving @2, c failed @3", "a b c"],
     [`a left @0, b left @1, c left @${LAST_WAVE_MS + 1}`, "b c"],
-    [`a ${SICK} @1, b ${SICK} @2`, "a b"],
-    [`a ${SICK} @1, b left @2, c left ${SICK} @1`, "b"],
+    [`a ${UNHEALTHY} @1, b ${UNHEALTHY} @2`, "a b"],
+    [`a ${UNHEALTHY} @1, b left @2, c left ${UNHEALTHY} @1`, "b"],
     ["a left @1, b left @1 backup=yes", "a (b)"],
     ["a held, b left @1", "a b"],
-    [`a held, b ${SICK} @1`, "a"],
+    [`a held, b ${UNHEALTHY} @1`, "a"],
   ]);
 });
 
@@ -105,7 +105,7 @@ Deno.test("the floor neither overrules an operator nor adds strangers", () => {
     ["a drain=yes @1, b left drain=yes @1, c left weight=0 @1", ""],
     ["a drain=yes @2, b left @1", "b"],
     [`a drain=yes @${LAST_WAVE_MS + 1}, b left @0`, ""],
-    [`a ${SICK}, b failed`, ""],
+    [`a ${UNHEALTHY}, b failed`, ""],
   ]);
 });
 

@@ -17,7 +17,9 @@ const SET = new MetricSet({
 
 Deno.test("Telemetry repeats unchanged gauges", async () => {
   const statsd = Deno.listenDatagram({
-    ...{ transport: "udp", hostname: "127.0.0.1", port: 0 } as const,
+    transport: "udp" as const,
+    hostname: "127.0.0.1",
+    port: 0,
   });
   const metrics = new Metrics();
   await using _telemetry = new Telemetry({

@@ -44,7 +44,7 @@ Deno.test("readyChecks() say what is missing", () => {
   assert.deepEqual(missing({ isDraining: true }), ["member: Is draining"]);
   assert.deepEqual(missing({ held: heldBy("cold") }), ["seed: is cold"]);
   assert.deepEqual(missing({ held: heldBy("alone") }), ["connected: is alone"]);
-  // Many others have failed, but this agent is well.
+  // Many others have failed, but this agent is healthy.
   assert.deepEqual(missing({ held: heldBy("shrink") }), []);
 });
 

@@ -36,7 +36,7 @@ export interface Incident {
   readonly alone?: readonly Cause[];
   /** What everybody may say of everybody while it lasts. */
   readonly common?: readonly Cause[];
-  /** What may be told of the victim when it is over, besides that it is well. */
+  /** What may be told of the victim when it is over, besides that it is healthy. */
   readonly history?: readonly Cause[];
   /** Who is at fault besides the victim. */
   readonly guilty?: readonly Role[];

@@ -139,7 +139,7 @@ function rightAnswers(
     ];
   }
   if (isAboutVictim) return [...says[asker] ?? says.third, ...common, ...alone];
-  // Whoever asks a sick member about others learns of the sick one.
+  // A faulty member that is asked about others reveals only its own fault.
   const isSick = asker === "victim" && says.victim !== undefined;
   return isSick
     ? [...says.victim ?? [], ...says.third, ...common]

@@ -48,7 +48,7 @@ interface Past {
   wasLive: boolean;
   /** When it was lost, ms. */
   readonly lossesMs: number[];
-  /** Since when it is well, ms; `Infinity` if it is lost. */
+  /** Since when it is healthy, ms; `Infinity` if it is lost. */
   wellMs: number;
 }
 
