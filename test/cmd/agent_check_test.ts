@@ -44,6 +44,13 @@ Deno.test("-check shows the settings in force and their sources", async () => {
   for (const [key, row] of Object.entries(expected)) {
     assert.deepEqual(rows.get(key), row, key);
   }
+  const isDefault = [...rows.values()].map(([, source]) =>
+    source === "default"
+  );
+  assert.ok(
+    isDefault.lastIndexOf(false) < isDefault.indexOf(true),
+    "the settings that were set come before the defaults",
+  );
   assert.ok(!rows.has("role"), "it is a tag by now");
   assert.ok(!outcome.stdout.includes("s3cret"));
   assert.ok(!outcome.stdout.includes(KEY));
