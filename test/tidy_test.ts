@@ -607,7 +607,28 @@ Deno.test("there are no leftovers and no files that are too long", () => {
   assert.deepEqual(problems, []);
 });
 
+/** A documentation tag after other text on its line, where `deno doc` does not read it. */
+const INLINE_TAG = /^[ \t]*(?:\/\*)?\* +\S.* @(?:param|returns|throws)\b/m;
+/** An object literal that is spread only to keep its properties on one line. */
+const SPREAD_LITERAL = /^[ \t]*\.\.\.\{/m;
+
+Deno.test("no code is squeezed into fewer lines than the formatter would use", () => {
+  const problems: string[] = [];
+  const files = sourceFiles("lib", "cmd", "build", "demo", "lab", "test");
+  for (const { path, text, code } of files) {
+    // Programs that were written against a release never change.
+    if (/^test\/released\/\w+\//.test(path)) continue;
+    const match = INLINE_TAG.exec(text) ?? SPREAD_LITERAL.exec(code);
+    if (match !== null) problems.push(`${path}: ${match[0].trim()}`);
+  }
+  assert.deepEqual(problems, []);
+});
+
 Deno.test("the checks of this file can fail", () => {
+  assert.match("/** Opens it. @throws {Error} */", INLINE_TAG);
+  assert.doesNotMatch(" * Opens it.\n *\n * @throws {Error}", INLINE_TAG);
+  assert.match("x = {\n  ...{ a, b },\n};", SPREAD_LITERAL);
+  assert.doesNotMatch("x = {\n  ...(a && { b }),\n};", SPREAD_LITERAL);
   const file = (path: string, text: string): SourceFile => ({
     path,
     text,
