@@ -131,9 +131,9 @@ export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   const renderError = plugin.mode === "pushedFile"
     ? undefined
     : plugin.renderError;
-  const trouble = renderError ?? checked.doubts[0];
-  if (trouble === undefined) return checked;
-  throw new SyntaxError(`${checked.name}: ${trouble}`);
+  const problem = renderError ?? checked.doubts[0];
+  if (problem === undefined) return checked;
+  throw new SyntaxError(`${checked.name}: ${problem}`);
 }
 
 /**

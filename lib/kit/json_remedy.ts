@@ -5,7 +5,7 @@
  */
 
 /** Where the parser has stopped, and what it expected there. */
-export interface JsonTrouble {
+export interface JsonMistake {
   readonly text: string;
   /** Index of the character that does not fit. */
   readonly at: number;
@@ -32,9 +32,9 @@ const WORD_MARK =
  *
  * @returns the advice, as the end of a sentence
  */
-export function jsonRemedy(trouble: JsonTrouble): string {
-  const { text, at, context, opened } = trouble;
-  if (context === "") return ofEnd(trouble);
+export function jsonRemedy(mistake: JsonMistake): string {
+  const { text, at, context, opened } = mistake;
+  if (context === "") return ofEnd(mistake);
   if (text.startsWith("```", at)) {
     return "this line is from the page that the text was copied from; remove it";
   }
@@ -42,13 +42,13 @@ export function jsonRemedy(trouble: JsonTrouble): string {
   return (isInText ? undefined : ofCharacter(text.charAt(at))) ??
     (opened.length === 0 && context !== AFTER_ALL
       ? "this is no JSON, which begins with { or ["
-      : REMEDIES[context]?.(trouble)) ??
+      : REMEDIES[context]?.(mistake)) ??
     (context.endsWith("numeric literal")
       ? `this is no complete number; ${IN_QUOTES}`
       : `only true, false and null stand without quotes; ${IN_QUOTES}`);
 }
 
-function ofEnd({ text, opened }: JsonTrouble): string {
+function ofEnd({ text, opened }: JsonMistake): string {
   if (text.trim() === "") return "the file is empty";
   const start = opened.at(-1);
   if (start === undefined) return "the text ends too early";
@@ -75,7 +75,7 @@ function ofCharacter(char: string): string | undefined {
 const AFTER_ALL = "after top-level value";
 
 /** The advice for each of Go's descriptions of what the parser expected. */
-const REMEDIES: Readonly<Record<string, (trouble: JsonTrouble) => string>> = {
+const REMEDIES: Readonly<Record<string, (mistake: JsonMistake) => string>> = {
   "in string literal": ({ text, at, opened }) => {
     const char = text.charAt(at);
     if (char === "\t") return "a tab in a text is written \\t";
@@ -88,10 +88,10 @@ const REMEDIES: Readonly<Record<string, (trouble: JsonTrouble) => string>> = {
     "a backslash is written twice: C:\\\\serf\\\\keys",
   "in \\u hexadecimal character escape": () =>
     "a backslash is written twice: C:\\\\users",
-  "looking for beginning of object key string": (trouble) => {
-    const char = trouble.text.charAt(trouble.at);
+  "looking for beginning of object key string": (mistake) => {
+    const char = mistake.text.charAt(mistake.at);
     return char === "}" || char === ","
-      ? surplusComma(trouble)
+      ? surplusComma(mistake)
       : "a key stands between double quotes";
   },
   "after object key": ({ text, at, lastText }) => {
@@ -106,13 +106,13 @@ const REMEDIES: Readonly<Record<string, (trouble: JsonTrouble) => string>> = {
   "after array element": afterValue,
   [AFTER_ALL]: () =>
     "the text should end before it: there is a bracket too many, or a second text",
-  "looking for beginning of value": (trouble) => {
-    const { text, at } = trouble;
+  "looking for beginning of value": (mistake) => {
+    const { text, at } = mistake;
     const char = text.charAt(at);
     if (",]}".includes(char)) {
       return text.charAt(previous(text, at)) === ":"
         ? "the value is missing"
-        : surplusComma(trouble);
+        : surplusComma(mistake);
     }
     if (LITERAL.test(text.slice(at, at + 6))) {
       return "write true, false or null, in small letters";
@@ -121,7 +121,7 @@ const REMEDIES: Readonly<Record<string, (trouble: JsonTrouble) => string>> = {
   },
 };
 
-function afterValue({ text, at, opened, lastText }: JsonTrouble): string {
+function afterValue({ text, at, opened, lastText }: JsonMistake): string {
   const char = text.charAt(at);
   const before = text.charAt(at - 1);
   if ("]}".includes(char)) {
@@ -144,7 +144,7 @@ function afterValue({ text, at, opened, lastText }: JsonTrouble): string {
   return `a comma is missing after the value in line ${line}`;
 }
 
-function surplusComma({ text, at }: JsonTrouble): string {
+function surplusComma({ text, at }: JsonMistake): string {
   const comma = previous(text, at);
   return text.charAt(comma) === ","
     ? `a comma too many in line ${lineAt(text, comma)}`

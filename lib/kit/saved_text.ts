@@ -3,7 +3,7 @@
  *
  *     UTF-8, UTF-16 with or without a byte-order mark     the same text
  *     CRLF                                                 a line feed
- *     another encoding, such as ISO 8859-1                 a mistake with its place
+ *     another encoding, such as ISO 8859-1                 a mistake with its position
  *
  * Every file that people write comes through here: replacing invalid bytes would silently
  * give a member or a tag another name than in the file.
@@ -32,14 +32,14 @@ export class TextMistake extends SyntaxError {
   }
 
   /** `line 3, column 7: REMEDY`. */
-  get place(): string {
-    const place = `line ${this.line}, column ${this.column}`;
-    return this.remedy === "" ? place : `${place}: ${this.remedy}`;
+  get position(): string {
+    const position = `line ${this.line}, column ${this.column}`;
+    return this.remedy === "" ? position : `${position}: ${this.remedy}`;
   }
 
-  /** The message, and below it the file and the place. */
+  /** The message, and below it the file and the position. */
   textIn(path: string): string {
-    return `${this.message}\n    ${path}, ${this.place}`;
+    return `${this.message}\n    ${path}, ${this.position}`;
   }
 }
 

@@ -199,7 +199,7 @@ export interface PartAgent extends PortAgent {
     /** @throws {Error} with the text for the user */
     change(changes: TagChanges): Promise<void>;
     /** Replaces the tags that parts publish, beside those of the user. */
-    tell(choice: TagChoice): Promise<void>;
+    publish(choice: TagChoice): Promise<void>;
   };
   /** Answers a query of another member. If that is impossible, it logs the reason. */
   answer(query: QueryEvent, payload: Uint8Array): void;

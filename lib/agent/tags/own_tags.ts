@@ -212,7 +212,7 @@ export class OwnTags {
   /**
    * Replaces the tags that parts add. Resolves when a peer has received them.
    */
-  async tell(choice: TagChoice): Promise<void> {
+  async publish(choice: TagChoice): Promise<void> {
     this.#ofParts = choice;
     await this.#announce();
   }

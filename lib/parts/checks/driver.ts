@@ -199,7 +199,7 @@ export class CheckDriver implements ServiceHealth {
       return tagsOf(failures, fits);
     };
     // A failure is harmless: the member may be alone, or leaving.
-    this.#agent.tags.tell(choice).catch((error: Error) =>
+    this.#agent.tags.publish(choice).catch((error: Error) =>
       this.#agent.log(
         "DEBUG",
         `agent: Cannot publish the state of checks: ${error.message}`,

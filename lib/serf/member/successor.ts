@@ -3,7 +3,7 @@
  *
  * The member may have come back, or been replaced. But its address may also have been given to
  * a member of another cluster, and a merge is hard to undo. So we first ask for the members
- * that the peer knows, and tell it none of ours (`PushPulls.glance`). We join it
+ * that the peer knows, and tell it none of ours (`PushPulls.handshake`). We join it
  *
  * - if it has the name of the member, or knows another member of ours, or
  * - if it is alone, or only with nodes at our seeds: new seeds may have met each other first.

@@ -51,7 +51,7 @@ export class KeySaves {
   /** The keys of the file, as far as we know; absent before the first save. */
   #saved: Keys | undefined;
   /** Why the last save has failed; empty if it has not. */
-  #trouble = "";
+  #saveError = "";
 
   /** @param saveAgain repeats a save that has failed */
   constructor(core: SerfCore, saveAgain: () => void) {
@@ -89,7 +89,7 @@ export class KeySaves {
     this.#waiting.delete(saveId);
     const { keys, query } = save;
     if (error === undefined) {
-      if (this.#trouble !== "") {
+      if (this.#saveError !== "") {
         this.#core.log("INFO", "The keyring file has all keys again");
       }
       this.#saved = keys;
@@ -101,13 +101,13 @@ export class KeySaves {
         this.#retry.set(this.#core.nowMs + RETRY_MS);
       }
     }
-    this.#trouble = error ?? "";
+    this.#saveError = error ?? "";
     return query;
   }
 
   /** Whether the save that failed must be repeated now. */
   get mustRepeat(): boolean {
-    return this.#trouble !== "" && !this.isFull;
+    return this.#saveError !== "" && !this.isFull;
   }
 
   /** Which of the given keys the file contains, by index, and why the last save failed. */
@@ -115,7 +115,7 @@ export class KeySaves {
     const has = (this.#saved ?? keys).map((saved) =>
       keys.findIndex((key) => equalBytes(key, saved))
     ).filter((at) => at >= 0);
-    return { has: has.slice(0, OLD_KEYS_MAX + 1), trouble: this.#trouble };
+    return { has: has.slice(0, OLD_KEYS_MAX + 1), trouble: this.#saveError };
   }
 
   abandon(): void {

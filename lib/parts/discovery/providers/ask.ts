@@ -26,7 +26,7 @@ export async function askSeed(
     return await orAborted(ask(spec, { ...options, signal }), signal);
   } catch (error) {
     if (error instanceof TextMistake) {
-      const text = `${error.message} (${error.place})`;
+      const text = `${error.message} (${error.position})`;
       throw new SyntaxError(text, { cause: error });
     }
     if (!late.aborted) throw error;
