@@ -64,7 +64,7 @@ export interface InboundStream {
 }
 
 /** A stream to close, and the reason for the log. */
-export interface Surplus {
+export interface Eviction {
   readonly stream: InboundStream;
   readonly why: string;
 }
@@ -136,7 +136,7 @@ export class InboundStreams {
    * @param newcomer the stream that was just opened or has just received bytes; it is only chosen
    * for exceeding the limit on bytes
    */
-  surplus(newcomer: InboundStream, nowMs: number): Surplus | undefined {
+  nextEviction(newcomer: InboundStream, nowMs: number): Eviction | undefined {
     const oldest = { weigh: () => 1, rank: progressMs, spared: newcomer };
     if (this.#silent.size > this.#silentMax) {
       const stream = this.#choose(this.#silent, oldest, nowMs);
@@ -203,7 +203,10 @@ function progressMs(stream: InboundStream): number {
  *
  * @param streamTimeoutMs the longest time that any stream may take
  */
-export function endMs(stream: InboundStream, streamTimeoutMs: number): number {
+export function streamDeadlineMs(
+  stream: InboundStream,
+  streamTimeoutMs: number,
+): number {
   return Math.min(
     stream.openedMs + streamTimeoutMs,
     progressMs(stream) + FIRST_BYTE_MS,

@@ -80,20 +80,20 @@ export interface ReplyingNode {
 /** A budget per destination and a total one; both must allow a reply. */
 export class RateBudget {
   readonly #perDestination: SourceBudgets;
-  readonly #overAll: Budget;
+  readonly #totalBudget: Budget;
 
   constructor(
     { perDestination, overAll }: ReplyRates,
     sourcesMax = DESTINATIONS_MAX,
   ) {
     this.#perDestination = new SourceBudgets(perDestination, { sourcesMax });
-    this.#overAll = new Budget(overAll);
+    this.#totalBudget = new Budget(overAll);
   }
 
   /** A reply refused for its destination does not count against the total. */
   take(destination: string, nowMs: number): boolean {
     return this.#perDestination.take(destination, 1, nowMs) &&
-      this.#overAll.take(1, nowMs);
+      this.#totalBudget.take(1, nowMs);
   }
 }
 

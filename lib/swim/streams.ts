@@ -37,9 +37,9 @@ import {
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
 import type { SwimCore } from "./core.ts";
 import {
-  endMs,
   type InboundStream,
   InboundStreams,
+  streamDeadlineMs,
 } from "./inbound_streams.ts";
 import { startKeySearch } from "./key_search.ts";
 import type { KnownMember } from "./member.ts";
@@ -155,7 +155,10 @@ export class Streams {
     const core = this.#core;
     const inbound = this.#inbound.add(this.#lastId + 1, from, core.nowMs);
     const { streamTimeoutMs } = core.config.profile;
-    const { id } = this.#add({ inbound }, endMs(inbound, streamTimeoutMs));
+    const { id } = this.#add(
+      { inbound },
+      streamDeadlineMs(inbound, streamTimeoutMs),
+    );
     core.metrics.tcpAccept.add();
     core.log("DEBUG", `Stream connection from=${from}`);
     this.#limitInbound(inbound);
@@ -388,13 +391,13 @@ export class Streams {
     if (inbound === undefined) return;
     const { config } = this.#core;
     this.#inbound.received(inbound, bytes);
-    timer.set(endMs(inbound, config.profile.streamTimeoutMs));
+    timer.set(streamDeadlineMs(inbound, config.profile.streamTimeoutMs));
     this.#limitInbound(inbound);
   }
 
   #limitInbound(newcomer: InboundStream): void {
     const { nowMs } = this.#core;
-    for (let found; (found = this.#inbound.surplus(newcomer, nowMs));) {
+    for (let found; (found = this.#inbound.nextEviction(newcomer, nowMs));) {
       this.#giveUpInbound(found.stream, found.why);
     }
   }

@@ -4,7 +4,10 @@ import assert from "node:assert/strict";
 import { timelineLine } from "../../cmd/timeline.ts";
 import { packFile, unpackPage } from "../../lib/net/packed_lines.ts";
 import { JournalDisk } from "../../lib/parts/journal/disk.ts";
-import { eventOf, Journal } from "../../lib/parts/journal/journal.ts";
+import {
+  Journal,
+  parseRecordedEvent,
+} from "../../lib/parts/journal/journal.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
 import { member, userEvent } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -88,7 +91,10 @@ Deno.test("the event log gives back any event after a restart, also when it is p
       const second = await openJournal(folder.path);
       const { records, lost } = await readAll(second);
       await second.close();
-      assert.deepEqual(records.map((json) => eventOf(json)?.event), expected);
+      assert.deepEqual(
+        records.map((json) => parseRecordedEvent(json)?.event),
+        expected,
+      );
       assert.equal(lost, 0);
       assert.equal(second.newest, expected.length);
     },

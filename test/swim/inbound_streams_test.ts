@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import {
-  endMs,
+  type Eviction,
   FIRST_BYTE_MS,
   INBOUND_BYTES_MAX,
   INBOUND_STREAMS_MAX,
@@ -8,7 +8,7 @@ import {
   InboundStreams,
   SILENT_STREAMS_MAX,
   SLOWEST_BYTES_PER_SECOND,
-  type Surplus,
+  streamDeadlineMs,
 } from "../../lib/swim/inbound_streams.ts";
 
 /** A table with members at some addresses, which gives up what is too much. */
@@ -47,12 +47,13 @@ class Bench {
 
   #makeRoom(newcomer: InboundStream): InboundStream[] {
     const gone: InboundStream[] = [];
-    let surplus: Surplus | undefined;
+    let eviction: Eviction | undefined;
     while (
-      (surplus = this.#streams.surplus(newcomer, this.nowMs)) !== undefined
+      (eviction = this.#streams.nextEviction(newcomer, this.nowMs)) !==
+        undefined
     ) {
-      gone.push(surplus.stream);
-      this.end(surplus.stream);
+      gone.push(eviction.stream);
+      this.end(eviction.stream);
     }
     return gone;
   }
@@ -157,13 +158,13 @@ Deno.test("the stream with the most bytes is closed if all together hold too man
   );
 });
 
-Deno.test("endMs() is short for a silent stream and longer for one that receives bytes", () => {
+Deno.test("streamDeadlineMs() is short for a silent stream and longer for one that receives bytes", () => {
   const bench = new Bench();
   const { added } = bench.add("10.0.0.1");
-  assert.equal(endMs(added, 10_000), FIRST_BYTE_MS);
-  assert.equal(endMs(added, 1_000), 1_000);
+  assert.equal(streamDeadlineMs(added, 10_000), FIRST_BYTE_MS);
+  assert.equal(streamDeadlineMs(added, 1_000), 1_000);
   bench.receive(added, SLOWEST_BYTES_PER_SECOND);
-  assert.equal(endMs(added, 10_000), FIRST_BYTE_MS + 1_000);
+  assert.equal(streamDeadlineMs(added, 10_000), FIRST_BYTE_MS + 1_000);
   bench.receive(added, 1_000_000);
-  assert.equal(endMs(added, 10_000), 10_000);
+  assert.equal(streamDeadlineMs(added, 10_000), 10_000);
 });

@@ -30,7 +30,7 @@ type TokenLimits = Pick<
 export class TokenTurns {
   readonly #waitingPerSourceMax: number;
   readonly #perSource: SourceBudgets;
-  readonly #overAll: Budget;
+  readonly #totalBudget: Budget;
   readonly #waiting = new Map<
     object,
     { source: string; compare: () => void }
@@ -42,7 +42,7 @@ export class TokenTurns {
     this.#perSource = new SourceBudgets(limits.guessesPerSource, {
       sourcesMax: SOURCES_MAX,
     });
-    this.#overAll = new Budget(limits.guesses);
+    this.#totalBudget = new Budget(limits.guesses);
   }
 
   /** Whether a token of this source may be compared now. */
@@ -56,7 +56,7 @@ export class TokenTurns {
    */
   onWrong(source: string): void {
     this.#perSource.take(source, 1, monotonicMs());
-    this.#overAll.take(1, monotonicMs());
+    this.#totalBudget.take(1, monotonicMs());
   }
 
   /**
@@ -105,6 +105,7 @@ export class TokenTurns {
 
   #mayGuess(source: string): boolean {
     const nowMs = monotonicMs();
-    return this.#overAll.has(1, nowMs) && this.#perSource.has(source, 1, nowMs);
+    return this.#totalBudget.has(1, nowMs) &&
+      this.#perSource.has(source, 1, nowMs);
   }
 }

@@ -14,8 +14,8 @@
 
 import { pathIn } from "../../net/disk/paths.ts";
 import {
-  eventOf,
   type Journal,
+  parseRecordedEvent,
   type RecordedEvent,
 } from "../journal/journal.ts";
 import { MODE } from "../journal/runs.ts";
@@ -134,7 +134,7 @@ export class ResumedHandlers {
         for (const json of records) {
           handler = this.#handlerOf(name);
           if (handler === undefined) return;
-          const recorded = eventOf(json);
+          const recorded = parseRecordedEvent(json);
           if (recorded === undefined) continue;
           const isWanted = isEventWanted(handler.filters, recorded.event);
           if (isWanted && !await this.#handle(recorded, handler, bookmark)) {

@@ -160,10 +160,10 @@ export class Journal {
   readonly #run: string;
   /** The newest records, oldest first, without gaps in their numbers. */
   readonly #recent: RecentRecord[] = [];
-  #length = 0;
+  #recentLength = 0;
   #newest: number;
   readonly #readers = new Set<() => void>();
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #wakeTimer: ReturnType<typeof setTimeout> | undefined;
   #isClosed = false;
 
   constructor(options: JournalOptions) {
@@ -243,12 +243,12 @@ export class Journal {
     const id = `${this.#run}-${number}`;
     const record = new RecentRecord(number, id, this.now(), event, note);
     this.#recent.push(record);
-    this.#length += record.length;
+    this.#recentLength += record.length;
     while (
       this.#recent.length > RECENT_MAX ||
-      this.#length > RECENT_LENGTH_MAX && this.#recent.length > 1
+      this.#recentLength > RECENT_LENGTH_MAX && this.#recent.length > 1
     ) {
-      this.#length -= this.#recent.shift()?.length ?? 0;
+      this.#recentLength -= this.#recent.shift()?.length ?? 0;
     }
     this.#options.disk?.write(record);
     this.#wake();
@@ -296,8 +296,10 @@ export class Journal {
     const limits = { end, max, lengthMax, packedMax };
     const records = await disk.read(next, limits);
     const newest = records.at(-1);
-    const after = newest === undefined ? end : newest.number + countOf(newest);
-    const count = records.reduce((sum, each) => sum + countOf(each), 0);
+    const after = newest === undefined
+      ? end
+      : newest.number + recordCountOf(newest);
+    const count = records.reduce((sum, each) => sum + recordCountOf(each), 0);
     return { records, next: after, lost: after - next - count };
   }
 
@@ -375,7 +377,7 @@ export class Journal {
       for (const record of page.records) {
         records.push(record.json);
         left -= record.json.length;
-        wanted -= countOf(record);
+        wanted -= recordCountOf(record);
       }
       lost += page.lost;
       next = page.next;
@@ -437,17 +439,17 @@ export class Journal {
       return;
     }
     const pauseMs = 1_000 * size / WAKES_PER_SECOND;
-    this.#timer ??= setTimeout(() => this.#wakeAll(), pauseMs);
+    this.#wakeTimer ??= setTimeout(() => this.#wakeAll(), pauseMs);
   }
 
   #wakeAll(): void {
-    clearTimeout(this.#timer);
-    this.#timer = undefined;
+    clearTimeout(this.#wakeTimer);
+    this.#wakeTimer = undefined;
     for (const wake of [...this.#readers]) wake();
   }
 }
 
-function countOf({ count = 1 }: StoredRecord): number {
+function recordCountOf({ count = 1 }: StoredRecord): number {
   return count;
 }
 
@@ -550,7 +552,7 @@ export interface RecordedEvent {
  *
  * @returns `undefined` for a note, a query or a damaged record
  */
-export function eventOf(json: string): RecordedEvent | undefined {
+export function parseRecordedEvent(json: string): RecordedEvent | undefined {
   try {
     const { id, at, type, ...fields } = JSON.parse(json);
     const atMs = Date.parse(at);

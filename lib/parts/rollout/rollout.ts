@@ -117,7 +117,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   #settings: RolloutSettings;
   readonly #ledger: RolloutLedger;
   /** Fires when this member is drained and the command has been silent for too long. */
-  #timer: ReturnType<typeof setTimeout> | undefined;
+  #drainTimer: ReturnType<typeof setTimeout> | undefined;
   /** The latest deploy, which may be waiting for open requests, running, or finished. */
   #running:
     | {
@@ -216,7 +216,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     query: QueryEvent,
     request: RolloutRequest,
   ): void {
-    clearTimeout(this.#timer);
+    clearTimeout(this.#drainTimer);
     const from = quoteText(query.sourceNode);
     const name = `rollout ${rollout.id} of ${rollout.plan.name}`;
     const log = (text: string) =>
@@ -361,9 +361,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const leftMs = rollout.drainTimeLeftMs(monotonicMs());
     if (leftMs === undefined) return;
     if (leftMs > 0) {
-      this.#timer = setTimeout(() => this.#setDrainTimer(rollout), leftMs);
+      this.#drainTimer = setTimeout(() => this.#setDrainTimer(rollout), leftMs);
       // The timer must not keep a stopping agent alive.
-      Deno.unrefTimer(this.#timer);
+      Deno.unrefTimer(this.#drainTimer);
       return;
     }
     rollout.giveUp();

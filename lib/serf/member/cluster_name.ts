@@ -22,15 +22,15 @@ export function clusterProblem(
   clusterName: string,
 ): string | undefined {
   if (clusterName === "") return undefined;
-  let surplus = 0;
+  let foreignLead = 0;
   let problem: string | undefined;
   for (const node of nodes) {
     const other = nodeFacts(node).tags.get(CLUSTER_TAG);
     if (other === undefined) continue;
-    surplus += other === clusterName ? -1 : 1;
+    foreignLead += other === clusterName ? -1 : 1;
     if (other === clusterName) continue;
     problem ??=
       `${node.name} belongs to cluster '${other}', and we to '${clusterName}'`;
   }
-  return surplus > 0 ? problem : undefined;
+  return foreignLead > 0 ? problem : undefined;
 }

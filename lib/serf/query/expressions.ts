@@ -61,18 +61,18 @@ interface Compiled {
 
 export class Expressions {
   readonly #limits: SerfLimits;
-  readonly #overAll: Budget;
+  readonly #totalBudget: Budget;
   readonly #perSource: SourceBudgets;
   #compile: CompileExpression | undefined;
   /** Least recently used first. */
   readonly #compiled = new Map<string, Compiled>();
   #compiledSize = 0;
-  #seenInPacket = 0;
+  #expressionsInPacket = 0;
 
   /** @param compile absent if `provideCompiler` brings it later */
   constructor(limits: SerfLimits, compile: CompileExpression | undefined) {
     this.#limits = limits;
-    this.#overAll = new Budget(limits.filterWork);
+    this.#totalBudget = new Budget(limits.filterWork);
     this.#perSource = new SourceBudgets(limits.filterWorkPerSource, {
       sourcesMax: SOURCES_MAX,
     });
@@ -89,7 +89,7 @@ export class Expressions {
 
   /** Starts the count for `expressionsPerPacket` again. */
   beginPacket(): void {
-    this.#seenInPacket = 0;
+    this.#expressionsInPacket = 0;
   }
 
   /** Returns the test for one query, whose expressions share one limit of size. */
@@ -105,7 +105,7 @@ export class Expressions {
       if (expression.length > sizeLeft) return "tooLarge";
       if (this.#compile === undefined) return "needsCompiler";
       const isTooMany = source !== undefined &&
-        ++this.#seenInPacket > this.#limits.expressionsPerPacket;
+        ++this.#expressionsInPacket > this.#limits.expressionsPerPacket;
       if (isTooMany) return "overBudget";
       const known = this.#recall(expression);
       const size = known?.size ?? this.#measure(expression, source, nowMs);
@@ -136,10 +136,10 @@ export class Expressions {
   /** Takes work from both budgets, or from neither. */
   #spend(work: number, source: QuerySource, nowMs: number): boolean {
     const isOwn = source === undefined;
-    if (!isOwn && !this.#overAll.has(work, nowMs)) return false;
+    if (!isOwn && !this.#totalBudget.has(work, nowMs)) return false;
     const payer = isOwn ? OWN : sourceOfIp(ipOfEndpoint(source));
     if (!this.#perSource.take(payer, work, nowMs)) return false;
-    if (!isOwn) this.#overAll.take(work, nowMs);
+    if (!isOwn) this.#totalBudget.take(work, nowMs);
     return true;
   }
 

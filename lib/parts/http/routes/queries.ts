@@ -85,7 +85,9 @@ export function addQueries(app: App): void {
     types: STREAM_TYPES,
     args: ({ body }) => queryOf(body),
   }, async (call, ask) => {
-    const replies = queryRecords(await askedBy(queryOf(call.body), app.agent));
+    const replies = queryRecords(
+      await expectedResponders(queryOf(call.body), app.agent),
+    );
     let giveUp = () => {};
     await ask({ openQuery: (start) => void (giveUp = start(replies)) });
     return streamOf(call, replies, () => giveUp());
@@ -175,7 +177,7 @@ function queryOf(body: ValueOf<typeof QUERY>): RpcQuery {
  *
  * @throws {Problem} 400 if an expression is malformed or too large
  */
-async function askedBy(
+async function expectedResponders(
   { filterNodes, filterTags }: RpcQuery,
   target: HttpTarget,
 ): Promise<readonly string[]> {

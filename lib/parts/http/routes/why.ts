@@ -17,7 +17,7 @@ import {
 
 /** The rate limits, per source and in total. Each request makes the agent contact other members. */
 const SOURCE_RATE = { perSecond: 2, burst: 20 };
-const RATE = { perSecond: 10, burst: 100 };
+const TOTAL_RATE = { perSecond: 10, burst: 100 };
 const SOURCES_MAX = 256;
 
 const REPORT = object({
@@ -74,7 +74,7 @@ const REPORT = object({
 });
 
 export function addWhy(app: App): void {
-  const total = new Budget(RATE);
+  const total = new Budget(TOTAL_RATE);
   const sources = new SourceBudgets(SOURCE_RATE, { sourcesMax: SOURCES_MAX });
 
   const spend = (source: string): void => {
