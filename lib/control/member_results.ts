@@ -39,7 +39,10 @@ export interface MemberResult {
   readonly isTruncated: boolean;
   /** Why the state is not `ok`, in one line; empty if it is `ok`. */
   readonly error: string;
-  /** How long the member took, ms; `undefined` if that is not known. */
+  /**
+   * How long the member's handlers ran, ms. For a plain Serf response, it is the
+   * time until the response arrived. `undefined` if neither is known.
+   */
   readonly ms: number | undefined;
   /** Since when the member has counted as failed, ms since 1970; `undefined` if it has not. */
   readonly failedSinceMs: number | undefined;
@@ -68,7 +71,7 @@ export type MemberResultJson = {
   readonly truncated: boolean;
   /** Why the state is not `ok`, in one line; empty if it is `ok`. */
   readonly error: string;
-  /** How long the member took, ms; `null` if that is not known. */
+  /** How long the handlers ran, or a plain response took, ms; `null` if unknown. */
   readonly ms: number | null;
   /** When the member failed, in RFC 3339; absent if it has not. */
   readonly failed_since?: string;

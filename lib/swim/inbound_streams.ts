@@ -16,9 +16,9 @@
  *        └─ by source        its source with the most streams
  *             └─ by progress the stream of that source with the least progress
  *
- * - Each class is guaranteed half of a table, and may use all of it if the other does not. So
- *   members, even dead ones, get in regardless of strangers, and new nodes regardless of what
- *   happens at the address of a member.
+ * - Each class is guaranteed half of a table, and may use all of it if the other does not. So a
+ *   flood from strangers cannot lock out members, even dead ones, and a flood from the address of
+ *   a member cannot lock out new nodes.
  * - A source (an address or an IPv6 network) with few streams keeps them while another has more.
  *   There is no fixed share, so hundreds of nodes behind one address may use the whole table.
  * - Progress is the time when the stream was opened, plus the time that its bytes take at
@@ -40,7 +40,7 @@ export const SILENT_STREAMS_MAX = 512;
 export const INBOUND_BYTES_MAX = 128 * 1024 * 1024;
 /**
  * Longest wait for the first byte, ms. A peer that joins several addresses may wait a second
- * before it sends (`LEAD_MS`), and TCP repeats a lost packet within another second.
+ * before it sends (`LEAD_MS` in `join.ts`), and TCP repeats a lost packet within another second.
  */
 export const FIRST_BYTE_MS = 3_000;
 /**

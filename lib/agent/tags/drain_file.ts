@@ -212,7 +212,7 @@ function encodeDrain({ operator, rollout }: StoredDrain): string {
 /**
  * Replaces the file, or removes it if `contents` is empty.
  *
- * @throws {Error} the system's error
+ * @throws {Error} if the file cannot be written or removed
  */
 async function writeOrRemove(path: string, contents: string): Promise<void> {
   if (contents !== "") {

@@ -67,7 +67,7 @@ export async function checkWritable(folder: string, bytes = 0): Promise<void> {
  *
  * @param options.needsFolder whether the folder must be writable, as when `replaceFile` is
  * given a `check`
- * @throws {Error} the system's error
+ * @throws {Error} the system's error if the path could not be written
  */
 export async function checkReplaceable(
   path: string,

@@ -48,6 +48,7 @@ const EXCESS_RATE = { perSecond: 65_536, burst: 65_536 };
 const WORK_RATE = { perSecond: 200, burst: 50 };
 /** An answer is begun only if this much of `WORK_RATE` is left. */
 const WORK_LEFT_MS = 5;
+/** The most sources that have their own budget. */
 const SOURCES_MAX = 1_024;
 
 /**

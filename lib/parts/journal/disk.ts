@@ -417,7 +417,7 @@ export class JournalDisk {
    *   many characters in total
    * @param options.packedMax a line that holds at most this many records is
    *   returned still packed
-   * @throws {Error} the system's error
+   * @throws {Error} if a segment cannot be read
    */
   async read(
     from: number,

@@ -5,7 +5,8 @@
  *     events, notes ──add──▶ the newest, in memory ──▶ /v1/events, /v1/queries
  *                                 │
  *                                 └─▶ disk, if there is one ──▶ /v1/event-log, `serf events`,
- *                                                               handlers that resume
+ *                                                               handlers that catch up after
+ *                                                               a restart
  *
  * A reader only holds a position in the journal, so a slow reader costs no
  * memory. It learns later how many records it has missed. The id of a record is
@@ -15,6 +16,10 @@
  * Readers of the disk get a record only after it is written. So an agent that
  * is killed has shown them no record that its next run lacks. Without a disk
  * nothing survives the agent, and they get each record immediately.
+ *
+ * On disk, one record or several consecutive ones may be compressed into a
+ * single "packed" line (`lib/net/packed_lines.ts`). A client that can unpack
+ * such lines gets them as they are, which saves the agent that work.
  */
 
 import { EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
@@ -106,6 +111,10 @@ class RecentRecord implements JournalRecord {
     });
   }
 
+  /**
+   * Builds the JSON of an event with very many members in steps, so that the
+   * agent can serve its sockets in between.
+   */
   async prepare(): Promise<void> {
     const { id, atMs, event } = this;
     if (event === undefined || !isMemberEvent(event)) return;
@@ -160,6 +169,7 @@ export class Journal {
   readonly #run: string;
   /** The newest records, oldest first, without gaps in their numbers. */
   readonly #recent: RecentRecord[] = [];
+  /** The estimated length of the JSON of all records in `#recent`. */
   #recentLength = 0;
   #newest: number;
   readonly #readers = new Set<() => void>();
@@ -276,7 +286,7 @@ export class Journal {
    *   many characters in total
    * @param options.packedMax a line on disk that holds at most this many
    *   records is returned still packed
-   * @throws {Error} the system's error
+   * @throws {Error} if the files of the journal cannot be read
    */
   async readWritten(
     next: number,
@@ -320,8 +330,8 @@ export class Journal {
       const next = disk?.runs.after(run, Number(number)) ??
         (run === this.#run ? Number(number) + 1 : Infinity);
       // Earlier releases could register a new run while an older run was still
-      // writing. The list of runs then wrongly suggests that the reader's
-      // record was lost, so we check the disk.
+      // writing. The list of runs (`runs.ts`) then wrongly suggests that the
+      // reader's record was lost, so we check the disk.
       const goesBack = next <= Number(number);
       if (goesBack && await this.#isOnDisk(since, Number(number))) {
         return Number(number) + 1;
@@ -449,6 +459,7 @@ export class Journal {
   }
 }
 
+/** How many records an entry stands for: one, unless it is a packed line. */
 function recordCountOf({ count = 1 }: StoredRecord): number {
   return count;
 }

@@ -81,7 +81,7 @@ export class Runs {
    *
    * @param warn is called with a message if the file is damaged
    * @throws {NewerFileError} for the journal of a newer release
-   * @throws {Error} the system's error
+   * @throws {Error} if the file of runs can neither be read nor set aside
    */
   static async open(
     folder: string,
@@ -137,7 +137,7 @@ export class Runs {
    * Writes the file again if it was deleted, or could not be written before.
    *
    * @returns whether it was deleted, perhaps with the whole folder
-   * @throws {Error} the system's error
+   * @throws {Error} if the file cannot be read or written
    */
   async restore(): Promise<boolean> {
     const wasSaved = this.#isSaved;
@@ -184,7 +184,7 @@ export class Runs {
  *
  * @returns `undefined` if there is no such file
  * @throws {NewerFileError} for the journal of a newer release
- * @throws {Error} the system's error
+ * @throws {Error} if the file exists but cannot be read
  */
 export async function textOfRuns(folder: string): Promise<string | undefined> {
   const path = runsPathIn(folder);

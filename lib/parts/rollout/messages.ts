@@ -58,7 +58,7 @@ const STATE = oneOf(
 
 export type MemberState = ValueOf<typeof STATE>;
 
-const NODES = list(text("Name"), "Members that it is about");
+const NODES = list(text("Name"), "The members that the request is about");
 const NOTES = record(STATE, "States by member");
 
 /** The fields that identify the rollout and the command that runs it. */
@@ -94,7 +94,7 @@ const REQUESTS = {
     nodes: NODES,
     isDraining: flag("Whether they are drained, or get traffic again"),
     asks: optional(
-      oneOf(["away", "needed"], "A field that the answer is to have"),
+      oneOf(["away", "needed"], "An optional field to include in the answer"),
     ),
   },
   /** Stores the states of members with HashiCorp's agent, which cannot remember them. */

@@ -1,10 +1,15 @@
 /**
  * The agent's side of `serf rollout`: it runs its own handlers when the command asks for it.
+ * "The command" is the `serf rollout` process that coordinates the rollout, and sends the requests
+ * `drain` and `run` as queries (`messages.ts`). "Checks" are the member's health checks.
  *
  *     run ──▶ handlers of query:NAME ──▶ checks ──▶ ok or failed
  *
- *     drain ──▶ run ──▶ finish requests ──▶ handlers, checks ──pass──▶ end the drain ──▶ ok
+ *     drain ──▶ run ──▶ wait `drainMs` ───▶ handlers, checks ──pass──▶ end the drain ──▶ ok
  *       └──command ends──▶ end the drain         └──otherwise──▶ stay drained ──▶ failed
+ *
+ * The wait lets the drained service finish the requests of its clients. It is a fixed time: the
+ * agent does not see those requests.
  *
  * The drain of a rollout is separate from an operator's drain, which a rollout never ends
  * (`lib/agent/tags/rollout_drain.ts`).
@@ -82,7 +87,7 @@ import {
 
 /** The longest text in an answer, such as the output of a handler, characters. */
 const TEXT_MAX = 200;
-/** The space in an answer for the names of members that are down, bytes. */
+/** The space in an answer for the names of members that a load balancer has marked down, bytes. */
 const DOWN_BYTES_MAX = 400;
 
 interface DeployingAgent extends PartAgent {
@@ -93,7 +98,7 @@ interface DeployingAgent extends PartAgent {
   >;
   /** `undefined` while the member has no checks. */
   readonly health: ServiceHealth | undefined;
-  /** Absent if it takes no configs. */
+  /** `undefined` if the agent does not accept files from `serf config push`. */
   readonly pushedFiles: PushedFileKeeper | undefined;
   readonly tags:
     & PartAgent["tags"]
@@ -118,7 +123,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   readonly #ledger: RolloutLedger;
   /** Fires when this member is drained and the command has been silent for too long. */
   #drainTimer: ReturnType<typeof setTimeout> | undefined;
-  /** The latest deploy, which may be waiting for open requests, running, or finished. */
+  /** The latest deploy, which may be waiting for `drainMs` to pass, running, or finished. */
   #running:
     | {
       readonly rollout: MemberRollout;
@@ -158,7 +163,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     };
   }
 
-  /** A running deploy stops with the handlers, and the timer does not keep the process alive. */
+  /**
+   * Does nothing: a running deploy stops when the agent stops its handlers, and the timer does not
+   * keep the process alive.
+   */
   close(): void {}
 
   #answer(query: QueryEvent): void | Promise<void> {
@@ -193,7 +201,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       );
       return;
     }
-    // Every member gets `hold` every few seconds, and the command expects no answer.
+    // `hold` only renews the command's lease. Every member gets it every few seconds, and the
+    // command expects no answer.
     if (request.do === "hold") return;
     const present = this.#serviceState(request.do);
     this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
@@ -247,7 +256,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     }
   }
 
-  /** Answers `check`: whether our plug-ins have passed a drain, or its end, to their programs. */
+  /**
+   * Answers the request `check`: whether the programs that our plug-ins configure, such as load
+   * balancers, already know that `nodes` are drained, or no longer drained. `asks` names an
+   * optional field that the command wants in the answer.
+   */
   async #checkPlugins(
     query: QueryEvent,
     { nodes, isDraining, asks }: Extract<RolloutRequest, { do: "check" }>,
@@ -280,6 +293,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
    * Finds a member among `nodes` whose drain would leave a plug-in's list without a server. Lists
    * with a single member are skipped. A member that the load balancer has marked down does not
    * count as a server.
+   *
+   * @param areDrained whether the rollout has already drained `nodes`, and could undo that
    */
   #neededServerAmong(
     nodes: ReadonlySet<string>,
@@ -296,6 +311,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return {};
   }
 
+  /** Returns the members among `nodes` that have recently left gracefully, as for a reboot. */
   #leftLately(nodes: ReadonlySet<string>): string[] {
     return leftLately(this.#agent.node.engine, monotonicMs())
       .filter((name) => nodes.has(name));
@@ -390,7 +406,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const { name, payload, drainMs } = rollout.plan;
     const { handlers, tags } = this.#agent;
     const drains = drainMs !== undefined;
-    // Record this first, because the handlers may stop the agent.
+    // Store that the deploy has begun before the handlers run. They may stop the agent, and the
+    // member must then stay drained after the restart.
     if (drains) await tags.stepRollout("deploy", name);
     const failingBefore = this.#agent.health?.failing() ?? [];
     const event = { ...query, name, payload: utf8Bytes(payload) };
@@ -417,7 +434,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return { output, ...(failure !== undefined && { failure }) };
   }
 
-  /** Waits for open requests if the member is drained, deploys it, and records the result. */
+  /** Waits for `drainMs` if the plan has a drain, deploys the member, and records the result. */
   async #run(rollout: MemberRollout, order: RunOrder): Promise<void> {
     const { stopSignal } = order;
     const { id, plan } = rollout;

@@ -52,7 +52,7 @@ export interface WhyReport {
   readonly certain: boolean;
   readonly verdict: string;
   readonly advice: string;
-  /** The members that the verdict is about. */
+  /** The members that the verdict holds responsible; there may be none. */
   readonly blamed: readonly string[];
   /** Further causes that also apply now; absent if there are none. */
   readonly also?: readonly {

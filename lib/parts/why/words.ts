@@ -14,7 +14,7 @@ export interface Verdict {
    * most likely one.
    */
   readonly isCertain: boolean;
-  /** The members that the verdict is about, usually only the subject. */
+  /** The members that the verdict holds responsible, usually only the subject. */
   readonly blamed: readonly string[];
   /** How long ago the last sign of the cause was seen; 0 if it continues. */
   readonly agoMs: number;

@@ -11,7 +11,8 @@ export const CLUSTER_TAG = "cluster";
 
 /**
  * Checks whether some nodes belong to another cluster. The majority of the tagged nodes decides,
- * because a HashiCorp agent of our cluster may already have met a few members of another one.
+ * and a tie is accepted. One foreign node is not enough to refuse a list: HashiCorp's agent does
+ * not check the tag, so such a peer in our cluster may already list a few members of another one.
  *
  * @param nodes one member, or all members that a peer lists
  * @param clusterName our cluster; empty to accept all

@@ -2,9 +2,11 @@
  * Compiles and caches the regular expressions in the filters of queries, and limits their cost.
  *
  * An expression of a few bytes can cost milliseconds, and a packet can bring hundreds of them.
- * So each costs its size when it is compiled, and a part of that when it is matched. There is a
- * budget for the packet's source, and one for all together, because sources can be forged. Our
- * own queries have a budget like a source, and don't depend on what others spend.
+ * So each is charged to a budget, by its size: roughly its length with counted repetitions written
+ * out (`expressionSize`). Compiling costs the size, and matching costs the size in proportion to
+ * the length of the text (`matchWork`). There is a budget for the packet's source, and a total
+ * one, because sources can be forged. Our own queries have a budget like a source, and don't
+ * depend on what others spend.
  *
  * Dashboards ask the same thing again and again, so compiled expressions are remembered. A
  * known filter costs next to nothing, and words without special characters cost nothing.
@@ -26,8 +28,12 @@ import type { SerfLimits } from "../limits.ts";
 export type QuerySource = string | undefined;
 
 /**
- * The result of a test. `tooLarge`: the expressions of the query are too large
- * together. `overBudget`: they cost too much now, but may pass later.
+ * The result of matching an expression against a text. Three results mean that it was not tried:
+ *
+ * - `needsCompiler`: the RE2 compiler is loaded on demand, and `provideCompiler` has not been
+ *   called yet.
+ * - `tooLarge`: the expressions of the query are too large together.
+ * - `overBudget`: they cost too much now, but may pass later.
  */
 export type TestOutcome =
   | "match"
@@ -37,18 +43,20 @@ export type TestOutcome =
   | "overBudget";
 
 /**
- * Whether a text contains a match of an expression.
+ * Tests whether an expression matches somewhere in a text.
  *
  * @throws {SyntaxError} when the expression is malformed
  */
 export type TestExpression = (expression: string, text: string) => TestOutcome;
 
+/** The most sources that have their own budget. */
 const SOURCES_MAX = 1_024;
 /** Most expressions remembered, and their total size: about 5 MB at worst. */
 const COMPILED_MAX = 128;
 const COMPILED_SIZE_MAX = 16_384;
 /**
- * Measuring this many characters costs one unit of work. Shorter expressions are measured for free.
+ * Calculating the size of an expression ("measuring") costs one unit of work for this many
+ * characters. Shorter expressions are measured for free.
  */
 const MEASURED_PER_UNIT = 32;
 /** The source of our own queries; no address looks like this. */
@@ -67,6 +75,7 @@ export class Expressions {
   /** Least recently used first. */
   readonly #compiled = new Map<string, Compiled>();
   #compiledSize = 0;
+  /** How many expressions of the current packet needed RE2, whether cached or not. */
   #expressionsInPacket = 0;
 
   /** @param compile absent if `provideCompiler` brings it later */
@@ -133,7 +142,12 @@ export class Expressions {
       : undefined;
   }
 
-  /** Takes work from both budgets, or from neither. */
+  /**
+   * Charges work to the source's budget and to the total one. Our own queries are not charged to
+   * the total.
+   *
+   * @returns false if a budget is too low; nothing is charged then
+   */
   #spend(work: number, source: QuerySource, nowMs: number): boolean {
     const isOwn = source === undefined;
     if (!isOwn && !this.#totalBudget.has(work, nowMs)) return false;

@@ -65,8 +65,8 @@ export interface QueryParams {
   /** Only these members answer; absent or empty for all. */
   readonly filterNodes?: readonly string[];
   /**
-   * By tag name, an expression that the value must contain a match of (RE2, not
-   * anchored; a missing tag counts as empty).
+   * An RE2 expression for each tag name. It must match somewhere in the value
+   * of that tag; a missing tag counts as empty.
    */
   readonly filterTags?: ReadonlyMap<string, string>;
   /** Whether each member that the filters match confirms the query with an ack. */

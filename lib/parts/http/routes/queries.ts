@@ -39,7 +39,7 @@ const QUERY = object({
   tags: optional(
     record(
       text("Expression (RE2)"),
-      "By tag name, an expression that the member's tag must contain a match of",
+      "An expression for each tag name; it must match somewhere in the member's value of that tag",
     ),
   ),
   relay: optional(
@@ -50,7 +50,7 @@ const QUERY = object({
   ),
   timeout: optional(
     text(
-      "How long to wait, such as 5s; default by cluster size, 1m for results",
+      "How long to wait, such as 5s; the default depends on the cluster size, and is 1m for /v1/queries/results",
     ),
   ),
 });
@@ -62,15 +62,19 @@ const RESULTS = object({
       node: text("The member"),
       state: oneOf(RESULT_STATES, "The outcome at this member"),
       exit_code: nullable(
-        integer("The exit code, if its handler exited by itself"),
+        integer("The exit code, if its handler exited and was not killed"),
       ),
       output: text("Standard output of its handlers, or its answer"),
       output_base64: optional(text("The output in base64, if it is not text")),
       stderr: text("Standard error of its handlers"),
       truncated: flag("Whether some or all of its output is missing"),
       error: text("Why it is not ok; empty if it is"),
-      ms: nullable(integer("How long the member took")),
-      failed_since: optional(text("Since when the member has been failed")),
+      ms: nullable(
+        integer(
+          "How long its handlers ran, ms; for a plain Serf response, the time until it arrived",
+        ),
+      ),
+      failed_since: optional(text("When the member was marked as failed")),
     }),
     "One for each member that was asked, sorted by name",
   ),
@@ -181,7 +185,8 @@ async function expectedResponders(
   { filterNodes, filterTags }: RpcQuery,
   target: HttpTarget,
 ): Promise<readonly string[]> {
-  // Members that are given by name are expected to answer, even if this agent does not know them.
+  // Without a tag filter, named members are expected to answer even if this agent does not know
+  // them. With one, only members that it knows to be alive can match.
   if (filterTags.size === 0 && filterNodes.length > 0) return filterNodes;
   const selection = { status: "alive", tags: filterTags };
   const compile = needsCompiler(selection)

@@ -18,34 +18,40 @@ import {
 /** The rate limits, per source and in total. Each request makes the agent contact other members. */
 const SOURCE_RATE = { perSecond: 2, burst: 20 };
 const TOTAL_RATE = { perSecond: 10, burst: 100 };
+/** The most client addresses that have their own rate limit. */
 const SOURCES_MAX = 256;
 
 const REPORT = object({
   node: text("The member"),
-  cause: text("The cause in a word, such as crashed, cut, slow or healthy"),
+  cause: text(
+    "A keyword for the cause, such as crashed, cut (a group is unreachable), slow or healthy",
+  ),
   certain: flag("Whether the facts allow no other cause"),
   verdict: text("The cause in a sentence"),
   advice: text("What to do"),
-  blamed: list(text("A name"), "The members that it is about"),
+  blamed: list(
+    text("A name"),
+    "The members that the verdict holds responsible; may be empty, or name others than node",
+  ),
   also: optional(list(
     object({
-      cause: text("The cause in a word"),
+      cause: text("A keyword for the cause"),
       verdict: text("The cause in a sentence"),
       advice: text("What to do"),
     }),
-    "Further causes that hold now, too",
+    "Further causes that also apply now",
   )),
   examined: optional(
     text("What was and was not examined, if the member seems healthy now"),
   ),
-  witnesses: list(text("A name"), "The members that have answered"),
+  witnesses: list(text("A name"), "The members whose observations were used"),
   work: optional(object({
     gets_work: flag(
-      "Whether programs that follow the cluster send it traffic",
+      "Whether load balancers and other users of the member list should send the member traffic",
     ),
     lists: list(
       text("A name"),
-      "The plug-ins of this agent whose lists give it traffic",
+      "The plug-ins of this agent that list the member as a server that gets traffic",
     ),
     text: text(
       "A sentence about its traffic, if the verdict does not cover it",
@@ -56,7 +62,7 @@ const REPORT = object({
       agent: text("The member that has the plug-in"),
       plugin: text("The name of the plug-in"),
       up: flag("Whether the balancer sends it traffic"),
-      text: text("The same in a sentence, with the reason"),
+      text: text("The balancer's finding as a sentence, with the reason"),
     }),
     "What load balancers that should send it traffic have found by their own checks",
   )),
@@ -64,10 +70,10 @@ const REPORT = object({
     object({
       ago_ms: integer("When it began, ms ago"),
       last_ago_ms: integer("When it was last seen, ms ago"),
-      fact: text("What was seen, in a word"),
+      fact: text("A keyword for the observation"),
       witnesses: list(text("A name"), "Who saw it"),
       count: integer("How often"),
-      text: text("The same in a sentence"),
+      text: text("The observation as a sentence"),
     }),
     "What was seen of the member in the last ten minutes, oldest first",
   ),
