@@ -5,11 +5,11 @@ import { counter, type InstrumentsOf, MetricSet } from "../kit/metrics.ts";
 export const NET_METRICS = new MetricSet({
   udpSendsDropped: counter(
     "memberlist.udp.send_dropped",
-    "Packets dropped because too many sends were pending. Any: this machine cannot keep up",
+    "Packets dropped because too many sends were pending. If above 0, this machine cannot keep up",
   ),
   udpSendsFailed: counter(
     "memberlist.udp.send_failed",
-    "Packets that the system refused to send. Rising: a network is down, or a firewall blocks them",
+    "Packets that the system refused to send. If it rises, a network is down, or a firewall blocks them",
   ),
   udpReceivesFailed: counter(
     "memberlist.udp.receive_failed",
@@ -17,15 +17,15 @@ export const NET_METRICS = new MetricSet({
   ),
   udpReceivesDropped: counter(
     "memberlist.udp.receive_dropped",
-    "Packets that the system dropped because this agent did not read them in time. Rising: it has too little processor time. Linux only",
+    "Packets that the system dropped because this agent did not read them in time. If it rises, the agent has too little processor time. Linux only",
   ),
   tcpAcceptsFailed: counter(
     "memberlist.tcp.accept_failed",
-    "Streams that could not be accepted. Rising: too many files are open",
+    "Streams that could not be accepted. If it rises, too many files are open",
   ),
   tcpAcceptsAborted: counter(
     "memberlist.tcp.accept_aborted",
-    "Streams that their peer reset before they were accepted. Rising: a health check or a port scan",
+    "Streams that their peer reset before they were accepted. If it rises, the cause is a health check or a port scan",
   ),
 });
 
@@ -37,7 +37,7 @@ export const RPC_METRICS = new MetricSet({
   ),
   aborts: counter(
     "agent.ipc.aborted",
-    "Clients that reset the connection before the control port accepted it. Rising: a health check or a port scan",
+    "Clients that reset the connection before the control port accepted it. If it rises, the cause is a health check or a port scan",
   ),
   commands: counter(
     "agent.ipc.command",
@@ -45,11 +45,11 @@ export const RPC_METRICS = new MetricSet({
   ),
   refusals: counter(
     "agent.ipc.refused",
-    "Clients refused because the control port was full. Any: a program opens connections and does not close them",
+    "Clients refused because the control port was full. If above 0, a program opens connections and does not close them",
   ),
   evictions: counter(
     "agent.ipc.evicted",
-    "Clients closed for newcomers before they had introduced themselves. Any: a program opens connections and sends nothing",
+    "Clients closed for newcomers before they had introduced themselves. If above 0, a program opens connections and sends nothing",
   ),
   lateIntroductions: counter(
     "agent.ipc.timeout",
@@ -57,11 +57,11 @@ export const RPC_METRICS = new MetricSet({
   ),
   wrongTokens: counter(
     "agent.ipc.auth_failed",
-    "Wrong tokens. Rising: someone is guessing, or a program has an old token",
+    "Wrong tokens. If it rises, someone is guessing, or a program has an old token",
   ),
   heldTokens: counter(
     "agent.ipc.auth_delayed",
-    "Tokens delayed, or refused without a comparison, after wrong ones. Any: someone is guessing",
+    "Tokens delayed, or refused without a comparison, after wrong ones. If above 0, someone is guessing",
   ),
   unloggedLines: counter(
     "agent.ipc.unlogged",
@@ -73,7 +73,7 @@ export const RPC_METRICS = new MetricSet({
   ),
   denials: counter(
     "agent.access.refused",
-    "Requests refused because the client's token does not allow them. Rising: a program needs another token, or someone is trying",
+    "Requests refused because the client's token does not allow them. If it rises, a program needs another token, or someone is trying",
   ),
 });
 
@@ -82,6 +82,6 @@ export type RpcMetrics = InstrumentsOf<typeof RPC_METRICS>;
 export const MDNS_METRICS = new MetricSet({
   refused: counter(
     "agent.mdns.refused",
-    "Discovery questions left unanswered because one host, or all together, sent too many. Rising: someone is using this agent to flood another host",
+    "Discovery questions left unanswered because one host, or all together, sent too many. If it rises, someone is using this agent to flood another host",
   ),
 });

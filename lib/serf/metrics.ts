@@ -18,14 +18,14 @@ import {
 function queue(name: string) {
   return sample(
     `serf.queue.${name}`,
-    "Messages that wait to be gossiped, plus those dropped since the last check, every 30 s. Above 128: there are more messages than gossip can carry",
+    "Messages that wait to be gossiped, plus those dropped since the last check, every 30 s. If above 128, there are more messages than gossip can carry",
   );
 }
 
 function queueDropped(name: string) {
   return counter(
     `serf.queue_dropped.${name}`,
-    "Messages dropped from the full queue for newer ones. Any: some members may miss a message",
+    "Messages dropped from the full queue for newer ones. If above 0, some members may miss a message",
   );
 }
 
@@ -56,12 +56,12 @@ export const SERF_METRICS = new MetricSet({
   ),
   memberFailed: counter(
     "serf.member.failed",
-    "Members that failed. With equally many joins: they are alive but cannot be reached",
+    "Members that failed. If there are equally many joins, they are alive but cannot be reached",
   ),
   memberUpdate: counter("serf.member.update", "Changes of members' tags"),
   memberFlap: counter(
     "serf.member.flap",
-    "Members that came back within a minute of failing. Any: the network is unreliable, or the members are overloaded",
+    "Members that came back within a minute of failing. If above 0, the network is unreliable, or the members are overloaded",
   ),
   userEvents: family(
     "serf.events",
@@ -97,12 +97,12 @@ export const SERF_METRICS = new MetricSet({
   ),
   coordinateAdjustment: sample(
     "serf.coordinate.adjustment-ms",
-    "How far the coordinate of this node moved after a measurement, by Serf's measure, which adds both heights. Large for long: round trip times vary widely",
+    "How far the coordinate of this node moved after a measurement, by Serf's measure, which adds both heights. If it stays large, round trip times vary widely",
     { unit: "ms" },
   ),
   snapshotAppendLine: sample(
     "serf.snapshot.appendLine",
-    "How long it took to append the waiting lines to the snapshot, often a single one. Growing: the disk is slow",
+    "How long it took to append the waiting lines to the snapshot, often a single one. If it grows, the disk is slow",
     { unit: "ms" },
   ),
   snapshotCompact: sample(
@@ -127,11 +127,11 @@ export const SERF_METRICS = new MetricSet({
   ),
   filtersRefused: counter(
     "serf.query_filter_refused",
-    "Queries that this node ignored, because the expressions in their filters cost too much work. Any: someone sends too many of them, or attacks",
+    "Queries that this node ignored, because the expressions in their filters cost too much work. If above 0, someone sends too many of them, or attacks",
   ),
   timesRefused: counter(
     "serf.ltime_refused",
-    "Lamport times too far ahead to be right, in messages, push/pulls and snapshots. Any: someone attacks the clocks",
+    "Lamport times too far ahead to be right, in messages, push/pulls and snapshots. If above 0, someone attacks the clocks",
   ),
   responsesDropped: counter(
     "serf.query_response_dropped",
@@ -139,7 +139,7 @@ export const SERF_METRICS = new MetricSet({
   ),
   snapshotFailed: counter(
     "serf.snapshot.failed",
-    "Failed writes of the snapshot. Rising: the disk is full or broken, and this node would forget the members at a restart",
+    "Failed writes of the snapshot. If it rises, the disk is full or broken, and this node would forget the members at a restart",
   ),
   queueDroppedIntent: queueDropped("Intent"),
   queueDroppedEvent: queueDropped("Event"),

@@ -31,12 +31,12 @@ export const SWIM_METRICS = new MetricSet({
 
   udpReceived: counter(
     "memberlist.udp.received",
-    "Packets received, including refused ones. Far above the other members: this node is being flooded",
+    "Packets received, including refused ones. If it is far higher than at other members, this node is being flooded",
     { unit: "bytes" },
   ),
   udpSent: counter(
     "memberlist.udp.sent",
-    "Packets sent. Grows with changes in the cluster. High without changes: some member flaps",
+    "Packets sent. Grows with changes in the cluster. If it is high without changes, some member flaps",
     { unit: "bytes" },
   ),
   tcpAccept: counter(
@@ -54,11 +54,11 @@ export const SWIM_METRICS = new MetricSet({
   ),
   msgAlive: counter(
     "memberlist.msg.alive",
-    "Accepted messages that a member is alive, without repetitions. Steady growth: members flap or keep changing their tags",
+    "Accepted messages that a member is alive, without repetitions. If it grows steadily, members flap or keep changing their tags",
   ),
   msgSuspect: counter(
     "memberlist.msg.suspect",
-    "Accepted suspicions, our own included. Rising without failures: packets are lost or members are overloaded",
+    "Accepted suspicions, our own included. If it rises without failures, packets are lost or members are overloaded",
   ),
   msgDead: counter(
     "memberlist.msg.dead",
@@ -71,7 +71,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   pushPullNode: sample(
     "memberlist.pushPullNode",
-    "Duration of a push/pull that this node started, even if it failed. Growing: a large cluster or a slow network",
+    "Duration of a push/pull that this node started, even if it failed. If it grows, the cluster is large or the network is slow",
     { unit: "ms" },
   ),
   gossip: sample(
@@ -85,11 +85,11 @@ export const SWIM_METRICS = new MetricSet({
   ),
   degradedTimeout: counter(
     "memberlist.degraded.timeout",
-    "Members declared dead with fewer confirmations than expected. Rising: this node is cut off, or others do not hear it",
+    "Members declared dead with fewer confirmations than expected. If it rises, this node is cut off, or others do not hear it",
   ),
   healthScore: gauge(
     "memberlist.health.score",
-    "This node's rating of its own health; 0 is healthy. Above 0 for minutes: it is overloaded or loses packets",
+    "This node's rating of its own health; 0 is healthy. If it stays above 0 for minutes, the node is overloaded or loses packets",
   ),
   queueBroadcasts: sample(
     "memberlist.queue.broadcasts",
@@ -122,19 +122,19 @@ export const SWIM_METRICS = new MetricSet({
   }),
   refused: counter(
     "memberlist.refused",
-    "Refused packets, messages, streams and claims about members; the log has details. Rising: a foreign cluster, another key, or an attack",
+    "Refused packets, messages, streams and claims about members; the log has details. If it rises, the cause is a foreign cluster, another key, or an attack",
   ),
   repliesRefused: counter(
     "memberlist.reply.refused",
-    "Answers not sent because a packet asked for too many, or because a destination or all destinations together reached their limit. Rising: somebody is using this node to flood other hosts",
+    "Answers not sent because a packet asked for too many, or because a destination or all destinations together reached their limit. If it rises, somebody is using this node to flood other hosts",
   ),
   repliesShortened: counter(
     "memberlist.reply.shortened",
-    "Acks and relayed pings sent without gossip and coordinate, because there were too many. Rising: this node is being flooded with pings",
+    "Acks and relayed pings sent without gossip and coordinate, because there were too many. If it rises, this node is being flooded with pings",
   ),
   incarnationsRefused: counter(
     "memberlist.incarnation_refused",
-    "Claims about members with an impossible incarnation. Any: an attack, or HashiCorp's agents that believed one",
+    "Claims about members with an impossible incarnation. If above 0, there is an attack, or HashiCorp's agents have believed one",
   ),
   packetsRefused: counter(
     "memberlist.packets.refused",
@@ -146,15 +146,15 @@ export const SWIM_METRICS = new MetricSet({
   ),
   decryptFailed: counter(
     "memberlist.decrypt.failed",
-    "Packets and streams that none of our keys decrypts, or that should be encrypted but are not. Rising: members have different keys",
+    "Packets and streams that none of our keys decrypts, or that should be encrypted but are not. If it rises, members have different keys",
   ),
   conflicts: counter(
     "memberlist.conflict",
-    "Known names claimed from another address. Rising: two members have the same name",
+    "Known names claimed from another address. If it rises, two members have the same name",
   ),
   refuted: counter(
     "memberlist.refuted",
-    "False claims about this node that it refuted. Rising: others do not get its acks in time",
+    "False claims about this node that it refuted. If it rises, others do not get its acks in time",
   ),
   suspicionConfirmed: counter(
     "memberlist.suspicion.confirmed",
@@ -175,7 +175,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   probeIndirect: counter(
     "memberlist.probe.indirect",
-    "Probes without an ack in time, so that others were asked to ping. Rising without failures: packets are lost",
+    "Probes without an ack in time, so that others were asked to ping. If it rises without failures, packets are lost",
   ),
   probeFailed: counter(
     "memberlist.probe.failed",
@@ -183,7 +183,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   crashEvidence: counter(
     "memberlist.crash.evidence",
-    "Members that did not answer pings while their machine refused connections. Rising without crashes: a firewall refuses connections between members",
+    "Members that did not answer pings while their machine refused connections. If it rises without crashes, a firewall refuses connections between members",
   ),
   crashDeclared: counter(
     "memberlist.crash.declared",
@@ -195,15 +195,15 @@ export const SWIM_METRICS = new MetricSet({
   ),
   silenceNoticesRefused: counter(
     "memberlist.silence.refused",
-    "Notices of silent machines beyond the budget. Rising: hundreds of machines are silent, or notices are forged",
+    "Notices of silent machines beyond the budget. If it rises, hundreds of machines are silent, or notices are forged",
   ),
   unreachable: counter(
     "memberlist.silence.unreachable",
-    "Members that the views of this node took out of traffic as unreachable. Rising without failures: the network has short outages",
+    "Members that the views of this node took out of traffic as unreachable. If it rises without failures, the network has short outages",
   ),
   linesClosed: counter(
     "memberlist.line.closed",
-    "Watch connections between neighbours that closed without a goodbye, as after a crash. Rising without crashes: a firewall ends idle connections",
+    "Watch connections between neighbours that closed without a goodbye, as after a crash. If it rises without crashes, a firewall ends idle connections",
   ),
   verifications: counter(
     "memberlist.verification.started",
@@ -215,7 +215,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   verificationsAnswered: counter(
     "memberlist.verification.answered",
-    "Checks that found the suspect alive. Rising: members suspect each other falsely",
+    "Checks that found the suspect alive. If it rises, members suspect each other falsely",
   ),
   verificationsUnclear: counter(
     "memberlist.verification.unclear",
@@ -223,7 +223,7 @@ export const SWIM_METRICS = new MetricSet({
   ),
   pushPullFailed: counter(
     "memberlist.pushPull.failed",
-    "Failed push/pulls that this node started, including joins. Rising: streams are blocked, or versions are incompatible",
+    "Failed push/pulls that this node started, including joins. If it rises, streams are blocked, or versions are incompatible",
   ),
 });
 

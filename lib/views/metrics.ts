@@ -9,7 +9,7 @@ export const VIEW_METRICS = new MetricSet({
   ),
   held: gauge(
     "agent.view.held",
-    "Views that hold failures back, or show nothing yet. Any for long: most members failed, or this node is cut off",
+    "Views that hold failures back, or show nothing yet. If it stays above 0, most members failed, or this node is cut off",
   ),
   holds: counter(
     "agent.view.holds",

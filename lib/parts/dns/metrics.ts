@@ -9,7 +9,7 @@ export const DNS_METRICS = new MetricSet({
   ),
   refusals: counter(
     "agent.dns.refused",
-    "Questions that were dropped, or referred to TCP, because there were too many. Any: a client asks in a loop, or someone forges questions",
+    "Questions that were dropped, or answered with the truncation flag so that the client retries over TCP, because there were too many. If above 0, a client asks in a loop, or someone forges questions",
   ),
   connections: gauge(
     "agent.dns.connections",

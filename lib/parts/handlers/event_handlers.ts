@@ -67,7 +67,7 @@ export const HANDLER_METRICS = new MetricSet({
   ),
   lost: counter(
     "agent.handlers.lost",
-    "Events that scripts never saw, because too many were waiting for them. Any: a script is too slow for what happens, or hangs",
+    "Events that scripts never saw, because too many were waiting for them. If above 0, a script is too slow for what happens, or hangs",
   ),
 });
 

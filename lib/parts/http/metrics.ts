@@ -36,11 +36,11 @@ export const HTTP_METRICS = new MetricSet({
   ),
   refusals: counter(
     "agent.http.refused",
-    "Connections closed because there were too many. Any: a program opens connections and does not close them",
+    "Connections closed because there were too many. If above 0, a program opens connections and does not close them",
   ),
   timeouts: counter(
     "agent.http.timeout",
-    "Connections closed because the client sent or accepted nothing for too long, or read slowest while answers took too much memory. Rising: readers have stopped, or someone sends requests slowly on purpose",
+    "Connections closed because the client sent or accepted nothing for too long, or read slowest while answers took too much memory. If it rises, readers have stopped, or someone sends requests slowly on purpose",
   ),
   lostEvents: counter(
     "agent.http.lost_event",

@@ -19,11 +19,11 @@ export const FILE_METRICS = new MetricSet({
   ),
   lost: counter(
     "agent.bodies.lost",
-    "Events that scripts never saw, because no member had their body any more or there were too many. Any: the sender died at once, or a port is blocked",
+    "Events that scripts never saw, because no member had their body any more or there were too many. If above 0, the sender died at once, or a port is blocked",
   ),
   refused: counter(
     "agent.bodies.refused",
-    "Requests for bodies that were refused: unreadable, with other keys, or too many from one address. Rising: members have different keys, or it is a port scan",
+    "Requests for bodies that were refused: unreadable, with other keys, or too many from one address. If it rises, members have different keys, or it is a port scan",
   ),
   sent: counter(
     "agent.bodies.sent",
@@ -31,7 +31,7 @@ export const FILE_METRICS = new MetricSet({
   ),
   wrong: counter(
     "agent.bodies.wrong",
-    "Bodies that arrived with a wrong digest and were dropped. Any: a member has a broken disk or network, or somebody changes what is sent",
+    "Bodies that arrived with a wrong digest and were dropped. If above 0, a member has a broken disk or network, or somebody changes what is sent",
   ),
 });
 

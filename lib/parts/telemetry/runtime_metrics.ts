@@ -30,7 +30,7 @@ const MEMORY_INTERVAL_MS = 9_000;
 export const RUNTIME_METRICS = new MetricSet({
   loops: gauge(
     "runtime.num_goroutines",
-    "Waiting loops: sockets, the timer, open streams and control connections. Growing for hours: something is not closed",
+    "Waiting loops: sockets, the timer, open streams and control connections. If it grows for hours, something is not closed",
   ),
   allocBytes: gauge(
     "runtime.alloc_bytes",
@@ -44,7 +44,7 @@ export const RUNTIME_METRICS = new MetricSet({
   ),
   loopDelay: sample(
     "runtime.loop_delay",
-    "How late a timer of the process was, measured about every second. Above 100 ms: this member is slow, and others may suspect it",
+    "How late a timer of the process was, measured about every second. If above 100 ms, this member is slow, and others may suspect it",
     { unit: "ms" },
   ),
 });

@@ -34,7 +34,7 @@ const GAUGES_INTERVAL_MS = 10_000;
 export const TELEMETRY_METRICS = new MetricSet({
   dropped: counter(
     "agent.metrics.dropped",
-    "Lines that could not be sent to statsd or statsite. Any: it is away or slow, and its figures are too low",
+    "Lines that could not be sent to statsd or statsite. If above 0, that server is down or slow, and its figures are too low",
   ),
 });
 
