@@ -74,13 +74,13 @@ class Node implements Disposable {
 
   async fetch(): Promise<boolean> {
     const holders = [...this.peers.keys()].slice(0, 1);
-    const { isHere } = await this.fetcher.fetch({
+    const { isStored } = await this.fetcher.fetch({
       sha256: SHA256,
       size: BODY.length,
       holders,
       isInvited: true,
     });
-    return isHere;
+    return isStored;
   }
 
   [Symbol.dispose](): void {
@@ -192,7 +192,7 @@ Deno.test("a body that no member can have is given up, with one warning a second
   const found = await Promise.all(
     digests.map((sha256) => asker.fetcher.fetch({ ...wanted, sha256 })),
   );
-  assert.ok(!found.some(({ isHere }) => isHere));
+  assert.ok(!found.some(({ isStored }) => isStored));
   const seconds = Math.floor((performance.now() - startMs) / 1_000);
   const { length } = asker.warnings;
   assert.ok(length >= 1 && length <= 1 + seconds, `${length} warnings`);
