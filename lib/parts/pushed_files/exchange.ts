@@ -184,7 +184,7 @@ export class FileExchange implements AsyncDisposable {
       metrics,
       random: seededRandom(),
       peers: () => this.#peers(),
-      troubles: new RateLimitedLog((text) => this.#log("WARN", text)),
+      warnings: new RateLimitedLog((text) => this.#log("WARN", text)),
     };
     this.#uploads = new Uploads(store);
     this.#port = new FilePort(at, {

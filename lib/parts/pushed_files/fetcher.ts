@@ -46,7 +46,7 @@ export interface FileTools {
   readonly sealer: FrameSealer;
   readonly metrics: FileMetrics;
   readonly random: Random;
-  readonly troubles: RateLimitedLog;
+  readonly warnings: RateLimitedLog;
   /** Returns the file ports of the other live members, by name. */
   peers(): ReadonlyMap<string, HostPort>;
 }
@@ -79,7 +79,7 @@ export class FileFetcher {
    * fails at once if too many searches are running.
    */
   async fetch(wanted: WantedFile): Promise<FetchResult> {
-    const { store, metrics, troubles } = this.#tools;
+    const { store, metrics, warnings } = this.#tools;
     const { sha256, isInvited = false } = wanted;
     if (store.has(sha256)) return { isStored: true };
     const running = this.#searches.get(sha256);
@@ -100,7 +100,7 @@ export class FileFetcher {
     }, (error) => {
       const problem = systemErrorText(error);
       const text = `Cannot keep body ${shortDigest(sha256)}: ${problem}`;
-      troubles.log("receive", text);
+      warnings.log("receive", text);
       return { isStored: false, problem };
     }).finally(() => this.#searches.delete(sha256));
     this.#searches.set(sha256, { end, isInvited });
@@ -118,7 +118,7 @@ export class FileFetcher {
    * @throws {Error} a system error if the file cannot be written
    */
   async #search(wanted: WantedFile): Promise<boolean> {
-    const { store, random, sealer, troubles } = this.#tools;
+    const { store, random, sealer, warnings } = this.#tools;
     const { sha256, size, isInvited = false } = wanted;
     const limitMs = isInvited ? INVITED_MS_MAX : Infinity;
     const endMs = monotonicMs() + Math.min(this.#searchMsMax, limitMs);
@@ -156,7 +156,7 @@ export class FileFetcher {
         if (await partial.finish()) return true;
         // One of the senders has sent wrong bytes, but the digest does not show which.
         for (const name of senders) avoided.add(name);
-        troubles.log(
+        warnings.log(
           "digest",
           `Body ${shortDigest(sha256)} has a wrong digest, dropped; ` +
             `it came from ${[...senders].join(", ") || "this disk"}`,

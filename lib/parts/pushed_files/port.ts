@@ -78,14 +78,14 @@ export class FilePort {
       onConnection: (conn) =>
         this.#admit(conn).catch((error) => {
           closeQuietly(conn);
-          this.#options.troubles.log(
+          this.#options.warnings.log(
             "admit",
             `Cannot serve a connection: ${errorDetails(error)}`,
           );
         }),
       onAborted: () => {},
       onFailed: (error) =>
-        this.#options.troubles.log(
+        this.#options.warnings.log(
           "accept",
           `Cannot accept a connection: ${systemErrorText(error)}`,
         ),
@@ -147,10 +147,10 @@ export class FilePort {
   }
 
   #refuse(from: string, why: string): void {
-    const { metrics, troubles } = this.#options;
+    const { metrics, warnings } = this.#options;
     metrics.refused.add();
     const text = `Refused a request for a body from=${from}: ${why}`;
-    troubles.log("refuse", text);
+    warnings.log("refuse", text);
   }
 
   async #serve(conn: FrameConn, source: string): Promise<void> {

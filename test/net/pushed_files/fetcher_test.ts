@@ -44,7 +44,7 @@ class Node implements Disposable {
       sealer: { keyring: new Keyring(keys), nextNonce: nonceSource() },
       random: new Random(1),
       peers: () => node.peers,
-      troubles: new RateLimitedLog((text) => node.warnings.push(text)),
+      warnings: new RateLimitedLog((text) => node.warnings.push(text)),
     };
     node.fetcher = new FileFetcher(tools, searchMsMax);
     node.port = new FilePort(LOCAL, {
