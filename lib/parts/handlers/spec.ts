@@ -105,15 +105,24 @@ function readFilter(text: string, script: string): EventFilter[] {
     text.split(",").find((element) =>
       element === "" || parseEventFilters(element) === undefined
     ) ?? "";
-  const meant = nearest(unknown, EVENT_TYPES);
   throw new HandlerSpecError(
     `Invalid event script: Event '${unknown}' invoking '${script}'`,
-    unknown === ""
-      ? ""
-      : meant === undefined
-      ? `did you mean "user:${unknown}" or "query:${unknown}"?`
-      : `did you mean "${meant}"?`,
+    unknown === "" ? "" : suggestionFor(unknown),
   );
+}
+
+/** Guesses the filter that was meant: a misspelled type of event, or a name without its type. */
+function suggestionFor(unknown: string): string {
+  const colon = unknown.indexOf(":");
+  const type = colon < 0
+    ? undefined
+    : nearest(unknown.slice(0, colon), ["user", "query"]);
+  const meant = type === undefined
+    ? nearest(unknown, EVENT_TYPES)
+    : type + unknown.slice(colon);
+  return meant === undefined
+    ? `did you mean "user:${unknown}" or "query:${unknown}"?`
+    : `did you mean "${meant}"?`;
 }
 
 /**

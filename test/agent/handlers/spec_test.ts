@@ -14,6 +14,17 @@ function read(entry: HandlerEntry): [string, string] {
   return [filters.map(({ type, name }) => `${type}:${name}`).join(), script];
 }
 
+Deno.test("parseHandler() suggests the filter that was meant", () => {
+  const table: [string, string][] = [
+    ["member-joined", 'did you mean "member-join"?'],
+    ["usr:deploy", 'did you mean "user:deploy"?'],
+    ["deploy", 'did you mean "user:deploy" or "query:deploy"?'],
+  ];
+  for (const [filter, hint] of table) {
+    assert.throws(() => parseHandler(`${filter}=true`), { hint });
+  }
+});
+
 Deno.test("parseHandler() splits a text at its first `=`", () => {
   const table: [string, [string, string]][] = [
     ["script.sh", ["*:", "script.sh"]],
