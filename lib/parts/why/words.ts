@@ -292,7 +292,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   keysChanged: {
     says: (who, { detail }) =>
       `${who} is healthy; ${detail} changed its encryption keys`,
-    advice: "`serf keys -list` shows whether all members have the same keys.",
+    advice: "`serf keys -status` shows whether all members have the same keys.",
   },
   // The network as a whole.
   loss: {
