@@ -239,7 +239,7 @@ Deno.test("suspicionsOf() has no doubts that a success has ended", () => {
       ring.add(FactKind.refuted, nowMs - agoMs, "a", "b");
       ring.add(FactKind.refuted, nowMs - agoMs, "a", "a");
     }
-    return suspicionsOf(ring, "a", nowMs, String).accusers;
+    return suspicionsOf(ring, "a", nowMs, String, () => undefined).accusers;
   };
   assert.deepEqual(doubtersAfter(3, 1_000), ["b"]);
   // As after a restart.
@@ -313,12 +313,19 @@ Deno.test("suspicionsOf() has what a node noted in the last ten minutes", () => 
   ring.add(FactKind.keyDiffers, nowMs, "g", "10.0.0.7:1");
   ring.add(FactKind.labelDiffers, nowMs, "e", "10.0.0.8:1");
   ring.add(FactKind.claimed, nowMs, "b", "10.0.0.9:1");
-  assert.deepEqual(suspicionsOf(ring, "a", nowMs, () => "g"), {
+  // It has moved to that address.
+  ring.add(FactKind.claimed, nowMs, "g", "10.0.0.7:1");
+  const addressOf = (name: string) =>
+    name === "g" ? "10.0.0.7:1" : "10.0.0.9:2";
+  assert.deepEqual(suspicionsOf(ring, "a", nowMs, () => "g", addressOf), {
     hasFacts: true,
     accusers: [],
     otherKeys: ["g"],
     otherLabels: ["e"],
     claims: ["b at 10.0.0.9:1"],
   });
-  assert.equal(suspicionsOf(undefined, "a", nowMs, String).hasFacts, false);
+  assert.equal(
+    suspicionsOf(undefined, "a", nowMs, String, String).hasFacts,
+    false,
+  );
 });

@@ -151,6 +151,7 @@ async function observeAll(
     name,
     nowMs,
     (address) => senderAt(address, members, name),
+    (who) => engine.swim.member(who)?.address,
   );
   const names = [
     ...trials.keys(),
@@ -481,25 +482,33 @@ interface Suspicions {
  * @param ring the recorded facts; `undefined` if the node keeps none
  * @param nameAt returns the member at an address, or else the address without
  *   its port, which differs for each connection
+ * @param addressOf returns the present gossip address of a member
  */
 export function suspicionsOf(
   ring: FactRing | undefined,
   self: string,
   nowMs: number,
   nameAt: (address: string) => string,
+  addressOf: (name: string) => string | undefined,
 ): Suspicions {
   const facts = [...ring?.newestFirst() ?? []]
     .filter(({ lastMs }) => nowMs - lastMs <= RECENT_MS);
   const textsOf = (wanted: FactKind, textOf: (fact: Fact) => string) => [
     ...new Set(facts.filter(({ kind }) => kind === wanted).map(textOf)),
   ];
+  // A member that now lives at the claimed address has only moved there.
+  const conflicts = facts.filter(({ kind, who, other }) =>
+    kind === FactKind.claimed && addressOf(who) !== other
+  );
   const senderOf = ({ who, other }: Fact) => who || nameAt(other);
   return {
     hasFacts: ring !== undefined,
     accusers: accusers(facts, self),
     otherKeys: textsOf(FactKind.keyDiffers, senderOf),
     otherLabels: textsOf(FactKind.labelDiffers, senderOf),
-    claims: textsOf(FactKind.claimed, ({ who, other }) => `${who} at ${other}`),
+    claims: [
+      ...new Set(conflicts.map(({ who, other }) => `${who} at ${other}`)),
+    ],
   };
 }
 
