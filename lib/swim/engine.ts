@@ -431,6 +431,10 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#silence.marks.has(name);
   }
 
+  isOnProbation(name: string): boolean {
+    return this.#silence.marks.isOnProbation(name);
+  }
+
   unreachableNames(): string[] {
     return this.#silence.marks.names();
   }

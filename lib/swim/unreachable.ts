@@ -4,7 +4,7 @@
  *
  *                        ┌─────────── silent again ───────────┐
  *                        ▼                                    │
- *     no mark ──────▶ silent ──it answers, but was marked──▶ waiting
+ *     no mark ──────▶ silent ──it answers, but was marked──▶ probation
  *        ▲               │       often                        │
  *        └───────────────┴── it answers, or fails ────────────┴── the wait is over
  *
@@ -16,8 +16,9 @@
  * - Fewer than half of the members are marked. If more are silent, we are probably cut off.
  *
  * A member that loses most of its packets would go out and in every few seconds. So from its
- * third consecutive mark, it stays out for a while after it has answered. Those waits end when
- * another member is lost: a view would take both for lost, and might hold the one that is dead.
+ * third consecutive mark, it is on probation for a while after it has answered. Views then give it
+ * traffic only if too few other members work (`lib/views/traffic.ts`). All probations end when
+ * another member is lost.
  */
 
 import type { Timer } from "../kit/deadlines.ts";
@@ -77,6 +78,11 @@ export class UnreachableMarks {
     return this.#marks.has(name);
   }
 
+  /** Whether a marked member has answered, and only waits for the end of its mark. */
+  isOnProbation(name: string): boolean {
+    return this.#marks.get(name)?.endMs !== undefined;
+  }
+
   names(): string[] {
     return [...this.#marks.keys()];
   }
@@ -126,10 +132,10 @@ export class UnreachableMarks {
     };
     this.#marks.set(name, mark);
     if (!this.#timer.isSet) this.#scheduleCheck();
+    core.emit({ kind: "reachability", name });
     if (waiting !== undefined) return;
     core.metrics.unreachable.add();
     core.log("INFO", `${name} is unreachable: its machine answers nobody`);
-    core.emit({ kind: "reachability", name });
   }
 
   #endWaits(): void {
@@ -154,6 +160,7 @@ export class UnreachableMarks {
     acks.forget(mark.seqNo);
     const waitMs = WAIT_MS * 2 ** (mark.count - FREE_MARKS - 1);
     mark.endMs = nowMs + Math.min(waitMs, UNREACHABLE_WAIT_MS_MAX);
+    this.#core.emit({ kind: "reachability", name: mark.member.name });
   }
 
   #checkMarks(): void {

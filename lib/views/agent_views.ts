@@ -124,6 +124,7 @@ export class AgentViews implements ViewSource {
   async #load(): Promise<ViewDriver> {
     const { ViewDriver } = await import("./view_driver.ts");
     const { metrics, journal, node } = this.#host;
+    const { swim } = node.engine;
     const driver = new ViewDriver({
       rules: this.#rules,
       startedMs: this.#startedMs,
@@ -131,7 +132,12 @@ export class AgentViews implements ViewSource {
       metrics,
       journal,
       engine: node.engine,
-      isUnreachable: (name) => node.engine.swim.isUnreachable(name),
+      reachabilityOf: (name) =>
+        swim.isOnProbation(name)
+          ? "probation"
+          : swim.isUnreachable(name)
+          ? "unreachable"
+          : "reachable",
       log: (level, text) => this.#host.log(level, text),
     });
     node.watchMembers((names) => driver.membersChanged(names));

@@ -14,7 +14,7 @@
  *
  * Being unreachable counts as a flap only if a failure follows, because three
  * short network cuts must not keep a member out for a minute.
- * `lib/swim/unreachable.ts` has shorter waits for that case.
+ * `lib/swim/unreachable.ts` has a shorter probation for that case.
  *
  * Source: route flap damping (RFC 2439). RIPE's Routing Working Group found
  * that damping does more harm than good if it starts after few flaps, so by

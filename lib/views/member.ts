@@ -39,6 +39,11 @@ export interface ViewMember extends Member {
    */
   readonly isUnreachable?: true;
   /**
+   * Set for a short time after it was unreachable again and again. It answers now, so this is no
+   * loss, but `traffic.ts` prefers other members.
+   */
+  readonly isOnProbation?: true;
+  /**
    * Set if its loss is held back. The other fields then show the member as it
    * was before the loss.
    */
@@ -115,20 +120,24 @@ const NAMED_PORT = "port.";
 /** Most members have no named ports, and share this map to save memory. */
 const NO_PORTS: ReadonlyMap<string, number> = new Map();
 
+/** What this agent knows about the machine of a member. */
+export type Reachability = "reachable" | "unreachable" | "probation";
+
 /**
  * Makes a `ViewMember` by parsing the service tags of a member.
  *
- * @param isUnreachable is ignored unless the member is alive
+ * @param reachability is ignored unless the member is alive
  */
 export function viewMember(
   member: Member,
   sinceMs: number,
-  isUnreachable = false,
+  reachability: Reachability = "reachable",
 ): ViewMember {
   const view = { ...member, service: serviceOf(member), sinceMs };
-  return isUnreachable && member.status === "alive"
-    ? { ...view, isUnreachable }
-    : view;
+  if (member.status !== "alive" || reachability === "reachable") return view;
+  return reachability === "unreachable"
+    ? { ...view, isUnreachable: true }
+    : { ...view, isOnProbation: true };
 }
 
 /**
@@ -170,7 +179,7 @@ export function roleOfMember({ tags }: Pick<Member, "tags">): string {
  * failing checks.
  */
 export function asWorking(
-  { isUnreachable: _, ...member }: ViewMember,
+  { isUnreachable: _, isOnProbation: __, ...member }: ViewMember,
 ): ViewMember {
   const tags = new Map([...member.tags].filter(([tag]) => !isCheckTag(tag)));
   return viewMember({ ...member, status: "alive", tags }, member.sinceMs);

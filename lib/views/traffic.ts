@@ -14,6 +14,10 @@
  * | `check`       | has a critical check                                        |
  * | `port`        | has no port, while the reader needs ports and others do     |
  * | `weight`      | has the weight 0                                            |
+ * | `probation`   | answers, but was unreachable again and again a moment ago   |
+ *
+ * Probation is only a precaution. It does not apply if fewer members work than
+ * are on probation.
  *
  * Among the other members, backups stand by as long as a regular member gets
  * traffic.
@@ -42,7 +46,8 @@ export type Obstacle =
   | "unreachable"
   | "check"
   | "port"
-  | "weight";
+  | "weight"
+  | "probation";
 
 /** The service of a member that a reader is interested in. */
 export interface Offer {
@@ -106,7 +111,7 @@ export function trafficOf(
       member.service.weight > 0;
     return { member, port, obstacle, isCritical, isEligible };
   });
-  const entries = withBackupsFirst(asListed);
+  const entries = withBackupsFirst(withProbationLifted(asListed));
   const floor = floorOf(entries);
   const isIn = (entry: Entry) =>
     entry.obstacle === undefined || floor.has(entry);
@@ -127,6 +132,18 @@ interface Entry extends Omit<Traffic, "state"> {
   readonly isEligible: boolean;
 }
 
+/** Lets the members on probation in, if they outnumber the members that work. */
+function withProbationLifted(entries: readonly Entry[]): readonly Entry[] {
+  const isWaiting = ({ obstacle }: Entry) => obstacle === "probation";
+  const waiting = entries.filter(isWaiting).length;
+  if (waiting === 0 || waiting <= entries.filter(isKnownToWork).length) {
+    return entries;
+  }
+  return entries.map((entry) =>
+    isWaiting(entry) ? { ...entry, obstacle: undefined } : entry
+  );
+}
+
 /** Marks held members as gone if backups work and no regular member does. */
 function withBackupsFirst(entries: readonly Entry[]): readonly Entry[] {
   const working = entries.filter(isKnownToWork);
@@ -141,7 +158,7 @@ function withBackupsFirst(entries: readonly Entry[]): readonly Entry[] {
 }
 
 function obstacleOf(
-  { status, service, isUnreachable }: ViewMember,
+  { status, service, isUnreachable, isOnProbation }: ViewMember,
   isCritical: boolean,
   lacksPort: boolean,
 ): Obstacle | undefined {
@@ -150,7 +167,8 @@ function obstacleOf(
   if (isUnreachable) return "unreachable";
   if (isCritical) return "check";
   if (lacksPort) return "port";
-  return service.weight === 0 ? "weight" : undefined;
+  if (service.weight === 0) return "weight";
+  return isOnProbation ? "probation" : undefined;
 }
 
 /** The members that keep their traffic although they are gone, unreachable or critical. */

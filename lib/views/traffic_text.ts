@@ -86,13 +86,15 @@ const OUTPUT_CHARS = 120;
 /** The most members that a sentence names. */
 const NAMES_MAX = 5;
 /**
- * Why a healthy member may get no traffic. Operators usually intend these
- * cases, so they are mentioned but are not a verdict.
+ * Why a healthy member may get no traffic. These cases are intended, or
+ * end soon, so they are mentioned but are not a verdict.
  */
 const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
   {
     port: "it has no port in its tags, unlike the others",
     weight: "it has the weight 0",
+    probation:
+      "it answers, but was unreachable several times, and so stays out for up to 32 s",
     standby: "it is a backup, and others get the traffic",
   };
 const MAYBE_HELD = "agents that have seen it work may still hold their lists";

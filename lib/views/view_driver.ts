@@ -23,7 +23,7 @@ import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
 import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
-import { viewMember } from "./member.ts";
+import { type Reachability, viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
 import { type PastEvent, replayPast } from "./past.ts";
 import {
@@ -102,8 +102,8 @@ export interface ViewDriverOptions {
     SerfView,
     "isPruned" | "member" | "members" | "statusMs"
   >;
-  /** Whether the machine of a live member is silent. */
-  isUnreachable?(name: string): boolean;
+  /** Whether the machine of a live member answers. */
+  reachabilityOf?(name: string): Reachability;
   /**
    * The file that keeps the servers across a restart; absent if the agent has
    * no snapshot.
@@ -337,8 +337,8 @@ export class ViewDriver implements ViewSource {
     const { engine } = this.#options;
     const member = engine.member(name);
     const statusMs = this.#wallMs(engine.statusMs(name) ?? 0);
-    const isUnreachable = this.#options.isUnreachable?.(name);
-    return [name, member && viewMember(member, statusMs, isUnreachable)];
+    const reachability = this.#options.reachabilityOf?.(name);
+    return [name, member && viewMember(member, statusMs, reachability)];
   }
 
   /**

@@ -171,6 +171,8 @@ function asNode({ member, state, obstacle }: Traffic): CatalogMember {
     ? "The member has no tag port"
     : obstacle === "weight"
     ? "The member has the weight 0"
+    : obstacle === "probation"
+    ? "The member was unreachable several times, and returns soon"
     : obstacle === "gone" && member.isHeld
     ? "The member has failed, and a backup gets the traffic"
     : state === "standby"
