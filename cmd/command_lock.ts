@@ -13,7 +13,7 @@ const WAIT_MS = 60_000;
 /** Releases the lock when it is disposed. */
 export interface CommandLock extends AsyncDisposable {
   /** Why the lock could not be created. It is absent if we hold the lock. */
-  readonly doubt?: string;
+  readonly failure?: string;
 }
 
 /**
@@ -34,5 +34,5 @@ export async function lockForCommand(
   if (result.is === "held") {
     throw new Error(`${what} is still being changed by ${result.holder}`);
   }
-  return { doubt: result.reason, [Symbol.asyncDispose]: async () => {} };
+  return { failure: result.reason, [Symbol.asyncDispose]: async () => {} };
 }

@@ -1,7 +1,7 @@
 /** `serf tags`: changes the tags of an agent. */
 
 import { quoteText } from "../lib/kit/quote.ts";
-import { isYes, serviceTagDoubts } from "../lib/kit/service_tags.ts";
+import { isYes, serviceTagWarnings } from "../lib/kit/service_tags.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { listFlag, pairFlag, parsePairs } from "./flags.ts";
 import { formatFlag } from "./format.ts";
@@ -59,8 +59,8 @@ export const command: Command = agentCommand({
           : "";
         call.terminal.err(`The agent had no tag ${quoteText(key)}${more}.\n`);
       }
-      for (const doubt of serviceTagDoubts(set)) {
-        call.terminal.err(`${doubt}.\n`);
+      for (const warning of serviceTagWarnings(set)) {
+        call.terminal.err(`${warning}.\n`);
       }
       if (drain !== undefined) {
         // A token that may change tags may lack the right to read.

@@ -96,9 +96,9 @@ async function change(
   const path = call.values["tokens-file"];
   await using lock = await lockForCommand(await lockPathOfFile(path), path);
   const code = call.print(await edit(name, call.values));
-  if (lock.doubt !== undefined) {
+  if (lock.failure !== undefined) {
     call.terminal.err(
-      `Warning: another 'serf token' at the same time could undo this: ${lock.doubt}\n`,
+      `Warning: another 'serf token' at the same time could undo this: ${lock.failure}\n`,
     );
   }
   if (call.terminal.isTerminal) call.terminal.err(RELOAD_HINT);

@@ -131,7 +131,7 @@ export async function checkedEntry(entry: RawEntry): Promise<CheckedEntry> {
   const renderError = plugin.mode === "pushedFile"
     ? undefined
     : plugin.renderError;
-  const problem = renderError ?? checked.doubts[0];
+  const problem = renderError ?? checked.likelyMistakes[0];
   if (problem === undefined) return checked;
   throw new SyntaxError(`${checked.name}: ${problem}`);
 }

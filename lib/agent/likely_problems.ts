@@ -6,12 +6,12 @@
 
 import { checkReplaceable, isMadeByService } from "../net/disk/usable.ts";
 import { resolveDialAddress } from "../net/resolve.ts";
-import { addressDoubt, addressMistake } from "../net/seed_address.ts";
+import { addressMistake, addressWarning } from "../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
 import { hasUsableSeed } from "./config/settings.ts";
 import { systemErrorText } from "../net/system_error.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
-import { serviceTagDoubts } from "../kit/service_tags.ts";
+import { serviceTagWarnings } from "../kit/service_tags.ts";
 import { type MergedSettings, settingOf, SETTINGS } from "./config/table.ts";
 import { handlerWarnings } from "../parts/handlers/script_problems.ts";
 
@@ -52,7 +52,7 @@ export async function likelyProblems(
     );
   }
   warnings.push(
-    ...serviceTagDoubts(settings.tags),
+    ...serviceTagWarnings(settings.tags),
     ...await pluginWarnings(settings),
   );
   if (EVERYWHERE.test(settings.advertise)) {
@@ -124,10 +124,10 @@ function seedWarnings(settings: MergedSettings): string[] {
       if (seed === "") return `'${key}' has an empty address`;
       if (schemeOf(seed) !== undefined) return [];
       const mistake = canJoin ? addressMistake(seed) : undefined;
-      const doubt = mistake === undefined
-        ? addressDoubt(seed)
+      const warning = mistake === undefined
+        ? addressWarning(seed)
         : `'${shownSeed(seed)}' ${mistake.what}; ${mistake.remedy}`;
-      return doubt === undefined ? [] : `'${key}': ${doubt}`;
+      return warning === undefined ? [] : `'${key}': ${warning}`;
     });
   });
 }
@@ -141,7 +141,7 @@ async function pluginWarnings(
   // An invalid entry is an error, which `resolveSettings` reports.
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
-  for (const { name, plugin, doubts } of entries) {
+  for (const { name, plugin, likelyMistakes } of entries) {
     const { file, warnings: others = [] } = plugin;
     const renderError = plugin.mode === "pushedFile"
       ? undefined
@@ -150,7 +150,9 @@ async function pluginWarnings(
       warnings.push(`The plug-in ${name} changes nothing: ${renderError}`);
     }
     warnings.push(
-      ...[...doubts, ...others].map((text) => `The plug-in ${name}: ${text}`),
+      ...[...likelyMistakes, ...others].map((text) =>
+        `The plug-in ${name}: ${text}`
+      ),
     );
     if (file === undefined) continue;
     const reason = await writeProblem(file, { isPlugin: true });

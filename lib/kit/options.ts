@@ -145,7 +145,7 @@ export function readOptions(
 }
 
 /** Returns warnings for values that are valid, but probably not what their author meant. */
-export function optionDoubts(
+export function optionWarnings(
   table: OptionTable,
   options: Readonly<Record<string, OptionValue | undefined>>,
 ): string[] {

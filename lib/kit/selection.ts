@@ -91,7 +91,7 @@ export function compileSelection(
 }
 
 /** Returns a warning if a selection asks for a status that no member can have. */
-export function statusDoubt(
+export function statusWarning(
   { status }: Selection,
   selector: Selector,
 ): string | undefined {

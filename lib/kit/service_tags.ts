@@ -40,7 +40,9 @@ export function isAddress(text: string): boolean {
  *
  * @returns a sentence for each such tag, without its period
  */
-export function serviceTagDoubts(tags: ReadonlyMap<string, string>): string[] {
+export function serviceTagWarnings(
+  tags: ReadonlyMap<string, string>,
+): string[] {
   return [...tags].flatMap(([tag, value]) => {
     const isPort = tag === "port" || tag.startsWith("port.");
     const takes = isPort && !(readNumber(value) > 0)

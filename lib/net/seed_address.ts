@@ -98,7 +98,7 @@ function isPort(text: string): boolean {
 }
 
 /** Returns a warning for a valid address that was probably meant differently, or `undefined`. */
-export function addressDoubt(text: string): string | undefined {
+export function addressWarning(text: string): string | undefined {
   if (HEADING.test(text)) {
     return `'${text}' is taken for the name of a host. Is it the heading of a column?`;
   }

@@ -51,7 +51,7 @@ class Seed {
   /** Why the latest look-up failed, wholly or in part; empty if it succeeded. */
   error = "";
   /** The warnings about the provider's answer that were logged last; empty if none. */
-  doubts = "";
+  lastWarnings = "";
   /** Whether the latest request to the provider failed. */
   isDown = false;
   /** Consecutive look-ups that failed or left the node alone. It sets the backoff. */
@@ -189,8 +189,8 @@ export class SeedBook {
     const { askProvider, defaultPort, signal, log } = this.#options;
     const shown = shownSeed(seed.text);
     const wasDown = seed.isDown;
-    const doubts: string[] = [];
-    const warn = (text: string) => void doubts.push(text);
+    const warnings: string[] = [];
+    const warn = (text: string) => void warnings.push(text);
     try {
       const options = { defaultPort, signal, warn };
       seed.addresses = await askProvider?.(seed.text, options) ?? [];
@@ -198,16 +198,16 @@ export class SeedBook {
       seed.error = "";
       if (wasDown) log("INFO", `agent: '${shown}' gives seeds again`);
       // Warn only of changes, here and below, because repeated lines would flood the log.
-      const text = doubts.join("; ");
-      if (text !== "" && text !== seed.doubts) {
+      const text = warnings.join("; ");
+      if (text !== "" && text !== seed.lastWarnings) {
         log("WARN", `agent: Seeds from '${shown}': ${text}`);
       }
-      seed.doubts = text;
+      seed.lastWarnings = text;
     } catch (error) {
       if (signal.aborted) return;
       seed.isDown = true;
       seed.error = (error as Error).message;
-      const reasons = [seed.error, ...doubts].join("; ");
+      const reasons = [seed.error, ...warnings].join("; ");
       log(
         wasDown ? "DEBUG" : "WARN",
         `agent: No seeds from '${shown}': ${reasons}; ` +

@@ -31,7 +31,7 @@ import {
   needsCompiler,
   type Selection,
   selectionKey,
-  statusDoubt,
+  statusWarning,
 } from "../kit/selection.ts";
 import type {
   Held,
@@ -229,8 +229,10 @@ export class ViewDriver implements ViewSource {
     if (this.#followClock()) this.#refresh();
     if (view === undefined) {
       const selector = compileSelection(selection, compile);
-      const doubt = statusDoubt(selection, selector);
-      if (doubt !== undefined && !takesAnyStatus) throw new SyntaxError(doubt);
+      const warning = statusWarning(selection, selector);
+      if (warning !== undefined && !takesAnyStatus) {
+        throw new SyntaxError(warning);
+      }
       this.#refresh();
       const nowMs = monotonicMs();
       const list = this.#engine.open(selector, newRunId(), nowMs);

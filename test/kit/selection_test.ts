@@ -7,7 +7,7 @@ import {
   filterMembers,
   needsCompiler,
   type Selection,
-  statusDoubt,
+  statusWarning,
 } from "../../lib/kit/selection.ts";
 import { member } from "../tools/fake_agent.ts";
 
@@ -42,9 +42,9 @@ Deno.test("compileSelection() refuses malformed and large expressions", () => {
   assert.throws(open({ tags }), large);
 });
 
-Deno.test("statusDoubt() names a status that no member can have", () => {
+Deno.test("statusWarning() names a status that no member can have", () => {
   const doubtOf = (status: string) =>
-    statusDoubt({ status }, compileSelection({ status }, compileExpression));
+    statusWarning({ status }, compileSelection({ status }, compileExpression));
   for (const status of ["up", "alive,failed", "^a$"]) {
     assert.match(
       doubtOf(status) ?? "",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { addressDoubt, addressMistake } from "../../lib/net/seed_address.ts";
+import { addressMistake, addressWarning } from "../../lib/net/seed_address.ts";
 
 Deno.test("addressMistake() takes every form of memberlist's addresses", () => {
   const addresses = [
@@ -40,9 +40,9 @@ Deno.test("addressMistake() says what a text is instead", () => {
   }
 });
 
-Deno.test("addressDoubt() asks for brackets if an IPv6 address ends with the usual port", () => {
-  assert.match(addressDoubt("fd00::1:7946") ?? "", /write \[fd00::1\]:7946$/);
+Deno.test("addressWarning() asks for brackets if an IPv6 address ends with the usual port", () => {
+  assert.match(addressWarning("fd00::1:7946") ?? "", /write \[fd00::1\]:7946$/);
   for (const text of ["fd00::1", "[fd00::1]:7946", "10.0.0.1:7946", "a:7946"]) {
-    assert.equal(addressDoubt(text), undefined, text);
+    assert.equal(addressWarning(text), undefined, text);
   }
 });

@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { healthOf } from "../../lib/views/member.ts";
-import { serviceTagDoubts } from "../../lib/kit/service_tags.ts";
+import { serviceTagWarnings } from "../../lib/kit/service_tags.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { timeText } from "../../lib/views/member_json.ts";
 
@@ -74,9 +74,9 @@ Deno.test("viewMember() takes values as people write them", () => {
   assert.deepEqual([isDraining, isBackup], [true, true]);
 });
 
-Deno.test("serviceTagDoubts() names what readers ignore", () => {
+Deno.test("serviceTagWarnings() names what readers ignore", () => {
   const doubtsIn = (tags: Readonly<Record<string, string>>) =>
-    serviceTagDoubts(new Map(Object.entries(tags)));
+    serviceTagWarnings(new Map(Object.entries(tags)));
   const right = {
     port: "80",
     "port.a": "81",

@@ -266,7 +266,11 @@ Deno.test("a member that failed is explained as `serf why` does, and nobody else
 Deno.test("the log and the configuration give notes, for those who may read the log", () => {
   const notesOf = (isSecret: boolean) => {
     const logged = { errors: ["[ERR] a"], warnings: ["[WARN] c"], isSecret };
-    const { level, checks } = examine({ ...HEALTHY, logged, doubts: ["Odd"] });
+    const { level, checks } = examine({
+      ...HEALTHY,
+      logged,
+      configWarnings: ["Odd"],
+    });
     assert.equal(level, "ok");
     return checks.filter(({ advice }) => advice !== "").map(({ text }) => text);
   };

@@ -32,7 +32,7 @@ export const HEALTHY: Observations = {
   plugins: [{ name: "haproxy" }],
   otherPlugins: [],
   otherDisks: new Map(),
-  doubts: [],
+  configWarnings: [],
   losses: [],
   testimonies: new Map(),
   verdicts: new Map(),

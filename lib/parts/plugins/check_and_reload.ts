@@ -28,7 +28,7 @@ export const RELOAD: OptionSpec<Command | undefined> = omittable(
 );
 
 /** Returns a warning if the check command does not mention the candidate. */
-export function checkDoubts(check: Command | undefined): string[] {
+export function checkWarnings(check: Command | undefined): string[] {
   return check === undefined || check.some((part) => part.includes(CANDIDATE))
     ? []
     : [`"check" lacks ${CANDIDATE}, so it checks the old file`];

@@ -11,9 +11,9 @@ import {
   needsCompiler,
   type Selection,
   type Selector,
-  statusDoubt,
+  statusWarning,
 } from "../../kit/selection.ts";
-import { optionDoubts, readOptions } from "../../kit/options.ts";
+import { optionWarnings, readOptions } from "../../kit/options.ts";
 import type { Plugin, PluginKind, PluginOptions } from "./plugin.ts";
 import { loadKind } from "./registry.ts";
 
@@ -38,7 +38,7 @@ export interface CheckedEntry {
   /** An instance that never runs. It serves for validation and previews. */
   readonly plugin: Plugin;
   /** Probable mistakes in `where`, in the options, and those that the plug-in itself has found. */
-  readonly doubts: readonly string[];
+  readonly likelyMistakes: readonly string[];
 }
 
 /**
@@ -110,12 +110,12 @@ async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {
   const selector = compileSelection(where, compile);
   const options = checkOptions(kind, raw);
   const plugin = kind.open(options, { log() {}, wake() {} });
-  const doubts = [
-    statusDoubt(where, selector) ?? [],
-    optionDoubts(kind.options, options),
-    plugin.doubts ?? [],
+  const likelyMistakes = [
+    statusWarning(where, selector) ?? [],
+    optionWarnings(kind.options, options),
+    plugin.likelyMistakes ?? [],
   ].flat();
-  return { kind, name, where, options, selector, plugin, doubts };
+  return { kind, name, where, options, selector, plugin, likelyMistakes };
 }
 
 /**

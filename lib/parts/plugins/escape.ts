@@ -7,6 +7,10 @@
 
 export type Escape = (value: unknown) => string;
 
+/**
+ * `words` is for files whose values are separated by spaces, such as the configuration of a proxy.
+ * `lines` is for files with one value per line.
+ */
 export type EscapeFormat =
   | "words"
   | "lines"
@@ -28,14 +32,17 @@ export const ESCAPES: Readonly<Record<EscapeFormat, Escape>> = {
       /[&<>"']/g,
       (character) => `&#${character.charCodeAt(0)};`,
     ),
-  // Most programs and the system refuse a NUL anyway.
+  // NUL is removed, because an argument of a program cannot contain it.
   shell: (value) =>
     `'${textOf(value).replaceAll("\0", "").replaceAll("'", "'\\''")}'`,
 };
 
 // deno-lint-ignore no-control-regex
 const CONTROL = /[\x00-\x1f\x7f-\x9f\u2028\u2029]/g;
-/** XML cannot represent these characters. A parser would refuse the whole file. */
+/**
+ * Control characters, line breaks and invalid code points. XML forbids many of them, and a parser
+ * would then refuse the whole file.
+ */
 // deno-lint-ignore no-control-regex
 const NOT_IN_XML = /[\x00-\x1f\x7f-\x9f\u2028\u2029\ufffe\uffff]|\p{Cs}/gu;
 /** Characters that JSON allows in texts and YAML does not. */

@@ -6,7 +6,7 @@ export const PLUGIN_METRICS = new MetricSet({
   configured: gauge("agent.plugin.configured", "Plug-ins of this agent"),
   behind: gauge(
     "agent.plugin.behind",
-    "Plug-ins whose program does not have the present members. Any for long: see `serf plugin status`",
+    "Plug-ins whose program does not have the current members. If it stays above 0, see `serf plugin status`",
   ),
   changes: counter(
     "agent.plugin.changes",

@@ -207,7 +207,7 @@ interface BasePlugin {
    * Probable mistakes in the options or the template. An agent logs them and runs the plug-in;
    * `serf plugin install` and `serf plugin render` refuse the entry.
    */
-  readonly doubts?: readonly string[];
+  readonly likelyMistakes?: readonly string[];
   /** Warnings for the status, such as a member without a port. They do not fail a cycle. */
   readonly warnings?: readonly string[];
   /** The time between two cycles while nothing changes, ms. The default is a minute. */

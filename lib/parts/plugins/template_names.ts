@@ -1,11 +1,12 @@
 /**
  * Finds mistakes in a template that Liquid silently ignores: unknown names, such as `server` for
- * `servers`, conditions after the list of a loop, and comparisons that are never true.
+ * `servers`, a condition in a loop tag (`for m in members if ...`), and comparisons that are never
+ * true.
  *
  * Such a mistake could give a proxy a file without servers, or with failed ones. So the whole
- * template is checked before it is used, including branches that no present member reaches. An
- * unknown name is an error. Most other findings are only doubts, because the template may still
- * produce the right file.
+ * template is checked before it is used, including branches that the current members would not
+ * reach. An unknown name is an error. Most other findings are only warnings, because the template
+ * may still produce the right file.
  *
  * The check works like a type check, with example values as types: a name exists if the example has
  * it. Members choose their own tags, so any name of a tag is accepted.
@@ -26,7 +27,7 @@ const ANY = Symbol("any");
 /** Members choose the keys of these maps, so any key is accepted. */
 const OPEN_MAPS = ["tags", "ports"];
 /** The properties of `forloop` and `tablerowloop`. */
-const LOOP = anyOf(
+const LOOP = withUnknownShapes(
   [
     "first",
     "index",
@@ -45,7 +46,7 @@ const LOOP = anyOf(
 );
 
 /** Filters whose first argument is the name of a property of each item. */
-const FILTERS_BY_NAME = [
+const PROPERTY_FILTERS = [
   "where",
   "reject",
   "find",
@@ -60,7 +61,7 @@ const FILTERS_BY_NAME = [
   "compact",
 ];
 /** Filters after which the list still has the same kind of items. */
-const FILTERS_OF_LISTS = [
+const ITEM_PRESERVING_FILTERS = [
   "where",
   "where_exp",
   "reject",
@@ -77,14 +78,14 @@ const FILTERS_OF_LISTS = [
 type Names = Readonly<Record<string, unknown>>;
 type Expression = Pick<Value, "initial" | "filters">;
 
-/** Receives a doubt: a construct that has no effect, but may be harmless. */
-type Report = (doubt: TextMistake) => void;
+/** Receives a warning: a construct that has no effect, but may be harmless. */
+type Report = (warning: TextMistake) => void;
 
 /**
  * Checks a parsed template.
  *
  * @param example has every value that a template may get, and one item in each list
- * @returns the doubts
+ * @returns the warnings
  * @throws {TextMistake} for the first mistake that would make the file wrong
  */
 export function checkNames(
@@ -92,14 +93,15 @@ export function checkNames(
   example: Names,
 ): TextMistake[] {
   const own = Map.groupBy(variablesAssignedIn(templates), (name) => name);
-  const names = { ...example, ...anyOf([...own.keys()]) };
-  const doubts: TextMistake[] = [];
+  const names = { ...example, ...withUnknownShapes([...own.keys()]) };
+  const warnings: TextMistake[] = [];
   const isOnce = (name: string) => own.get(name)?.length === 1;
-  checkAll(templates, names, isOnce, (doubt) => doubts.push(doubt));
-  return doubts;
+  checkAll(templates, names, isOnce, (warning) => warnings.push(warning));
+  return warnings;
 }
 
-function anyOf(names: readonly string[]): Names {
+/** Gives each of the names a value of unknown shape. */
+function withUnknownShapes(names: readonly string[]): Names {
   return Object.fromEntries(names.map((name) => [name, ANY]));
 }
 
@@ -123,11 +125,11 @@ function* variablesAssignedIn(
  */
 function checkAll(
   templates: readonly Template[],
-  given: Names,
+  outerNames: Names,
   isOnce: (name: string) => boolean,
   report: Report,
 ): void {
-  let names = given;
+  let names = outerNames;
   for (const template of templates) {
     checkLoop(template, report);
     const [first = ANY] = [...template.arguments?.() ?? []]
@@ -240,7 +242,7 @@ function exampleOfExpression(
     }
     const [first] = args;
     if (
-      FILTERS_BY_NAME.includes(name) && !Array.isArray(first) &&
+      PROPERTY_FILTERS.includes(name) && !Array.isArray(first) &&
       TypeGuards.isQuotedToken(first)
     ) {
       let property = itemOf(example);
@@ -248,7 +250,7 @@ function exampleOfExpression(
         property = propertyOf(property, part, first);
       }
     }
-    if (!FILTERS_OF_LISTS.includes(name)) example = ANY;
+    if (!ITEM_PRESERVING_FILTERS.includes(name)) example = ANY;
   }
   return example;
 }

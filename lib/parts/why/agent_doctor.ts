@@ -461,13 +461,15 @@ function logOf({ logged }: Observations): Check {
  * Reports configuration warnings only as a note, because earlier releases
  * accepted the same configuration and it still works.
  */
-function configOf({ doubts, logged: { isSecret } }: Observations): Check {
+function configOf(
+  { configWarnings, logged: { isSecret } }: Observations,
+): Check {
   const text = "The agent has warnings about its configuration";
-  const lines = doubts.slice(0, NAMES_SHOWN);
-  const more = doubts.length - lines.length;
+  const lines = configWarnings.slice(0, NAMES_SHOWN);
+  const more = configWarnings.length - lines.length;
   if (more > 0) lines.push(`and ${more} more`);
   return check("config", "The agent has no warnings about its configuration", [
-    doubts.length > 0,
+    configWarnings.length > 0,
     "ok",
     isSecret ? text : [`${text}:`, ...lines].join("\n"),
     isSecret

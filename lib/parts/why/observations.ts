@@ -199,7 +199,7 @@ async function observeAll(
       // As with `serf monitor`, only the right `admin` may read the log.
       isSecret: !asker.rights.allows("admin"),
     },
-    doubts: process.warnings,
+    configWarnings: process.warnings,
     losses: lossesOf(recent, agent.metrics),
     descriptors: process.descriptors?.count(),
     receiveBuffer: buffer && {

@@ -13,7 +13,7 @@ import {
 } from "../../../lib/agent/config/table.ts";
 import { CHECK_KINDS } from "../../../lib/parts/checks/entry.ts";
 import type { OptionSpec } from "../../../lib/kit/options.ts";
-import { serviceTagDoubts } from "../../../lib/kit/service_tags.ts";
+import { serviceTagWarnings } from "../../../lib/kit/service_tags.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { KIND_NAMES, loadKind } from "../../../lib/parts/plugins/registry.ts";
 
@@ -385,7 +385,7 @@ Deno.test("each option of plug-ins refuses what can never be true, or warns", as
 Deno.test("each tag about services has values that are named as wrong", () => {
   for (const [tag, values] of Object.entries(SERVICE_TAGS)) {
     for (const value of values) {
-      const [doubt] = serviceTagDoubts(new Map([[tag, value]]));
+      const [doubt] = serviceTagWarnings(new Map([[tag, value]]));
       assert.ok(doubt, `${tag}=${value}`);
     }
   }

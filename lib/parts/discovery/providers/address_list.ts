@@ -18,7 +18,7 @@ import { isMap, type JsonRead, readJson } from "../../../kit/json_reader.ts";
 import { quoteText } from "../../../kit/quote.ts";
 import { TextMistake } from "../../../kit/saved_text.ts";
 import { cutText } from "../../../kit/short_text.ts";
-import { addressDoubt, addressMistake } from "../../../net/seed_address.ts";
+import { addressMistake, addressWarning } from "../../../net/seed_address.ts";
 
 /** The most addresses that are taken from one answer. Further ones are ignored. */
 export const ADDRESSES_MAX = 1_000;
@@ -70,8 +70,8 @@ function limitAddresses(
   if (all.length > used.length) {
     warn(`only the first ${used.length} of ${all.length} addresses are used`);
   }
-  const doubt = used.map(addressDoubt).find((text) => text !== undefined);
-  if (doubt !== undefined) warn(doubt);
+  const warning = used.map(addressWarning).find((text) => text !== undefined);
+  if (warning !== undefined) warn(warning);
   return used;
 }
 

@@ -15,7 +15,7 @@ import { ANY_CONTENT } from "../as_root.ts";
 import {
   CHECK,
   checkCandidate,
-  checkDoubts,
+  checkWarnings,
   RELOAD,
   rootCheckOf,
 } from "../check_and_reload.ts";
@@ -91,11 +91,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     return {
       mode: "pushedFile",
       file,
-      doubts: isPushedName(config) ? [] : [
+      likelyMistakes: isPushedName(config) ? [] : [
         '"config" must be a name of 1 to 64 letters, digits, "_", "." and "-"',
       ],
       fileMode: parseInt(mode, 8),
-      warnings: checkDoubts(check),
+      warnings: checkWarnings(check),
       rootWrite: { check: rootCheckOf(check, file), hasOnlyServers: false },
       async content() {
         if (pushedFiles === undefined) {

@@ -25,7 +25,7 @@ import { ANY_CONTENT } from "../as_root.ts";
 import {
   CHECK,
   checkCandidate,
-  checkDoubts,
+  checkWarnings,
   RELOAD,
   rootCheckOf,
 } from "../check_and_reload.ts";
@@ -101,7 +101,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     let parsed: Template[] = [];
     /** The mistake that makes the present template unusable, if it has one. */
     let renderError: PluginError | undefined;
-    let doubts: readonly string[] = [];
+    let likelyMistakes: readonly string[] = [];
     const errorOf = (cause: unknown) =>
       new PluginError(mistakeOf(cause).textIn(template), { cause });
 
@@ -125,7 +125,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       source = text;
       const found = findingsIn(text, parsed);
       renderError = found.mistake && errorOf(found.mistake);
-      doubts = found.doubts.map((doubt) => doubt.textIn(template));
+      likelyMistakes = found.likelyMistakes.map((warning) =>
+        warning.textIn(template)
+      );
       if (format === "words") escapeJoinedItems(parsed, liquid);
     };
     try {
@@ -142,11 +144,11 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       get renderError() {
         return renderError?.message;
       },
-      get doubts() {
-        return doubts;
+      get likelyMistakes() {
+        return likelyMistakes;
       },
       get warnings() {
-        const ofCheck = checkDoubts(check);
+        const ofCheck = checkWarnings(check);
         if (source === undefined || /\{[{%]/.test(source)) return ofCheck;
         return [
           ...ofCheck,
@@ -194,24 +196,35 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   },
 };
 
-/** The most doubts that are reported for one template. */
-const DOUBTS_MAX = 5;
+/** The limit on how many likely mistakes are reported for one template. */
+const LIKELY_MISTAKES_MAX = 5;
 
-/** Checks a template that Liquid has parsed. Returns the first real mistake, or else the doubts. */
+/**
+ * Checks a template that Liquid has parsed. Returns the first certain mistake, or else the likely
+ * ones.
+ */
 function findingsIn(
   text: string,
   parsed: readonly Template[],
-): { readonly mistake?: TextMistake; readonly doubts: readonly TextMistake[] } {
+): {
+  readonly mistake?: TextMistake;
+  readonly likelyMistakes: readonly TextMistake[];
+} {
   if (text.trim() === "") {
     const remedy = "if it was copied here, copy it again; `serf plugin new` " +
       "writes an example";
     const mistake = new TextMistake("the template is empty", 1, 1, remedy);
-    return { mistake, doubts: [] };
+    return { mistake, likelyMistakes: [] };
   }
   try {
-    return { doubts: checkNames(parsed, EXAMPLE).slice(0, DOUBTS_MAX) };
+    return {
+      likelyMistakes: checkNames(parsed, EXAMPLE).slice(0, LIKELY_MISTAKES_MAX),
+    };
   } catch (cause) {
-    return { mistake: withLikelyCause(mistakeOf(cause), text), doubts: [] };
+    return {
+      mistake: withLikelyCause(mistakeOf(cause), text),
+      likelyMistakes: [],
+    };
   }
 }
 

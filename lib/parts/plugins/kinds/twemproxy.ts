@@ -130,7 +130,9 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       mode: "sharedFile",
       file,
       part: `pool ${pool}`,
-      doubts: isPort ? [] : ['"stats_port" must be a port from 1 to 65534'],
+      likelyMistakes: isPort
+        ? []
+        : ['"stats_port" must be a port from 1 to 65534'],
       applyEveryMs: options.restart_every,
       pollMs: restart === undefined ? 1_000 : 10_000,
       get warnings() {
