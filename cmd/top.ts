@@ -103,7 +103,7 @@ class ClusterPoller {
    * The index of the live member whose coordinate the next poll fetches first.
    */
   #nextIndex = 0;
-  #before: { atMs: number; events: number; queries: number } | undefined;
+  #lastSample: { atMs: number; events: number; queries: number } | undefined;
 
   constructor(private readonly client: RpcClient) {}
 
@@ -113,21 +113,21 @@ class ClusterPoller {
     const name = stats.get("agent")?.get("name") ?? "";
     const figure = (key: string) => Number(stats.get("serf")?.get(key) ?? 0);
     await this.#askCoordinates(name, members);
-    const now = {
+    const sample = {
       atMs: monotonicMs(),
       events: figure("event_time"),
       queries: figure("query_time"),
     };
-    const before = this.#before ?? now;
-    this.#before = now;
-    const seconds = Math.max((now.atMs - before.atMs) / 1_000, 0.001);
+    const before = this.#lastSample ?? sample;
+    this.#lastSample = sample;
+    const seconds = Math.max((sample.atMs - before.atMs) / 1_000, 0.001);
     return {
       name,
       health_score: figure("health_score"),
       queued: figure("intent_queue") + figure("event_queue") +
         figure("query_queue"),
-      events_per_second: (now.events - before.events) / seconds,
-      queries_per_second: (now.queries - before.queries) / seconds,
+      events_per_second: (sample.events - before.events) / seconds,
+      queries_per_second: (sample.queries - before.queries) / seconds,
       members: members.map((member) => ({
         name: member.name,
         address: formatEndpoint(formatIp(member.addr), member.port),

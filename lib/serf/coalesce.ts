@@ -149,12 +149,12 @@ interface WindowOptions<E> {
 /** Decides when a coalescer is flushed: after the coalesce period, or after a quiet period. */
 class CoalesceWindow<E> {
   readonly #options: WindowOptions<E>;
-  readonly #end: Timer;
+  readonly #flushTimer: Timer;
   #latestEndMs = 0;
 
   constructor(options: WindowOptions<E>) {
     this.#options = options;
-    this.#end = options.deadlines.add(Infinity, () => this.flush());
+    this.#flushTimer = options.deadlines.add(Infinity, () => this.flush());
   }
 
   hold(event: E, nowMs: number): void {
@@ -163,14 +163,14 @@ class CoalesceWindow<E> {
     if (coalescePeriodMs <= 0 || quiescentPeriodMs <= 0) return deliver(event);
     coalescer.add(event);
     if (coalescer.size >= HELD_MAX) return this.flush();
-    const isNew = !this.#end.isSet;
+    const isNew = !this.#flushTimer.isSet;
     if (isNew) this.#latestEndMs = nowMs + coalescePeriodMs;
     const quietMs = nowMs + quiescentPeriodMs;
-    this.#end.set(Math.min(this.#latestEndMs, quietMs));
+    this.#flushTimer.set(Math.min(this.#latestEndMs, quietMs));
   }
 
   flush(): void {
-    this.#end.clear();
+    this.#flushTimer.clear();
     for (const event of this.#options.coalescer.flush()) {
       this.#options.deliver(event);
     }

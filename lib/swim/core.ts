@@ -334,7 +334,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
    * @param bytes a result of `pack` from the current input, so that it has the current primary key
    */
   sendPacket(to: string, bytes: Uint8Array): void {
-    const key = this.otherKeys.of(to);
+    const key = this.otherKeys.keyOf(to);
     const other = key && this.codec.resealed(bytes, key);
     if (other !== undefined) this.#emitPacket(to, other);
     this.#emitPacket(to, bytes);

@@ -159,7 +159,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       const { parts, errors, clusterMark } = core.codec.open(bytes);
       if (this.#guard.refusesPacket(clusterMark, from)) return;
       const isMarked = clusterMark !== undefined;
-      core.otherKeys.heard(from, core.codec.otherKey);
+      core.otherKeys.recordKey(from, core.codec.otherKey);
       for (const error of errors) this.#refuse(error, from);
       for (const part of parts) this.#handlePart(part, from, isMarked);
     } catch (error) {

@@ -72,7 +72,7 @@ export function startKeySearch(
           tryNext();
           return;
         }
-        core.otherKeys.heard(target.address, pingStream.reader.otherKey);
+        core.otherKeys.recordKey(target.address, pingStream.reader.otherKey);
         streams.open({ ...outbound, isLastTry: true }, deadlineMs);
       },
       failed: tryNext,

@@ -42,13 +42,13 @@ export class OtherKeys {
   }
 
   /** Whether peers may send us each packet in two keys, so that duplicates are expected. */
-  get canRepeat(): boolean {
+  get expectsDuplicates(): boolean {
     const { keyring, speaksBoth } = this.#config;
     return speaksBoth === true || (keyring?.keys().length ?? 0) > 1;
   }
 
   /** Returns the key that the peer at `ip:port` uses, or `undefined` if it uses the primary key. */
-  of(address: string): Uint8Array | undefined {
+  keyOf(address: string): Uint8Array | undefined {
     const { keyring, speaksBoth } = this.#config;
     if (speaksBoth && !this.#keyHolders.has(address)) return PLAINTEXT;
     if (this.#keys.size === 0) return undefined;
@@ -61,7 +61,7 @@ export class OtherKeys {
    *
    * @param key the key that decrypted its message; `undefined` for the primary key
    */
-  heard(address: string, key: Uint8Array | undefined): void {
+  recordKey(address: string, key: Uint8Array | undefined): void {
     if (this.#config.speaksBoth) {
       if (key === PLAINTEXT) this.#keyHolders.delete(address);
       else this.#keyHolders.add(address);

@@ -65,6 +65,8 @@ export class ProbeReport {
     const { facts, otherKeys, nowMs } = this.#core;
     if (!isAnswered) {
       facts?.add(FactKind.answeredLate, nowMs, name, "", nowMs - sentMs);
-    } else if (!otherKeys.canRepeat) facts?.add(FactKind.repeated, nowMs, name);
+    } else if (!otherKeys.expectsDuplicates) {
+      facts?.add(FactKind.repeated, nowMs, name);
+    }
   }
 }

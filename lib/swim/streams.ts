@@ -245,8 +245,8 @@ export class Streams {
     if (message.kind === "error" && !outbound.isLastTry) {
       const { otherKeys } = this.#core;
       const { address } = outbound.target;
-      otherKeys.heard(address, stream.reader.otherKey);
-      if (otherKeys.of(address) !== stream.key) {
+      otherKeys.recordKey(address, stream.reader.otherKey);
+      if (otherKeys.keyOf(address) !== stream.key) {
         const deadlineMs = stream.timer.atMs;
         this.end(stream);
         this.open({ ...outbound, isLastTry: true }, deadlineMs);
@@ -446,7 +446,7 @@ export class Streams {
     if (outbound === undefined) {
       return sealStream(body, codecConfig, "accepting", reader.otherKey);
     }
-    stream.key = outbound.key ?? otherKeys.of(outbound.target.address);
+    stream.key = outbound.key ?? otherKeys.keyOf(outbound.target.address);
     return sealStream(body, codecConfig, "dialing", stream.key);
   }
 

@@ -195,18 +195,18 @@ export function entryAfter(
 
 /**
  * The new value of `ViewMember.stoppedMs` for a member that has changed from
- * `before` to `now`.
+ * `before` to `after`.
  */
 function stoppedMsOf(
   before: ViewMember,
-  now: ViewMember,
+  after: ViewMember,
   nowMs: number,
 ): number | undefined {
-  const hasNoWeight = now.service.weight === 0;
+  const hasNoWeight = after.service.weight === 0;
   const hasLostWeight = hasNoWeight && before.service.weight > 0;
-  if (acceptsLessTraffic(before, now) || hasLostWeight) return nowMs;
-  const works = !hasNoWeight && acceptsTraffic(now) &&
-    now.service.checks.keys().every((name) => acceptsTraffic(now, name));
+  if (acceptsLessTraffic(before, after) || hasLostWeight) return nowMs;
+  const works = !hasNoWeight && acceptsTraffic(after) &&
+    after.service.checks.keys().every((name) => acceptsTraffic(after, name));
   return works ? undefined : before.stoppedMs;
 }
 
@@ -235,9 +235,9 @@ function lossOf(
  * Whether a member accepts less traffic than before without having announced
  * it.
  */
-function isLoss(before: ViewMember, now: ViewMember): boolean {
-  const isAnnounced = now.service.isDraining || isLeaving(now);
-  return !isAnnounced && acceptsLessTraffic(before, now);
+function isLoss(before: ViewMember, after: ViewMember): boolean {
+  const isAnnounced = after.service.isDraining || isLeaving(after);
+  return !isAnnounced && acceptsLessTraffic(before, after);
 }
 
 function isLeaving({ status }: ViewMember): boolean {
@@ -250,12 +250,12 @@ function isLeaving({ status }: ViewMember): boolean {
  */
 export function acceptsLessTraffic(
   before: ViewMember,
-  now: ViewMember,
+  after: ViewMember,
 ): boolean {
   if (!acceptsTraffic(before)) return false;
-  return !acceptsTraffic(now) ||
-    now.service.checks.keys().some((name) =>
-      acceptsTraffic(before, name) && !acceptsTraffic(now, name)
+  return !acceptsTraffic(after) ||
+    after.service.checks.keys().some((name) =>
+      acceptsTraffic(before, name) && !acceptsTraffic(after, name)
     );
 }
 

@@ -39,8 +39,9 @@ export function replayPast(
   const known = new Map(present);
   const lost = new Set(
     events.flatMap(({ members }) => members).filter((member) => {
-      const now = known.get(member.name);
-      return now !== undefined && (hasStopped(member) || hasStopped(now));
+      const current = known.get(member.name);
+      return current !== undefined &&
+        (hasStopped(member) || hasStopped(current));
     }).map(({ name }) => name),
   );
   const [first] = events;

@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import {
+  CHUNK_BYTES,
   decodeAnswer,
   decodeRequest,
   encodeAnswer,
@@ -11,7 +12,6 @@ import {
   FrameCodec,
   frameLength,
   LENGTH_BYTES,
-  PART_BYTES,
   SESSION_BYTES,
 } from "../../lib/parts/pushed_files/frames.ts";
 import { Random } from "../../lib/kit/random.ts";
@@ -68,7 +68,7 @@ Deno.test("any bytes are a request or a WireError, and so are answers", () => {
 
 Deno.test("frameLength() refuses what no member sends", () => {
   const codec = new FrameCodec(sealer());
-  const longest = codec.pack(bytes(PART_BYTES));
+  const longest = codec.pack(bytes(CHUNK_BYTES));
   assert.equal(frameLength(longest), longest.length - LENGTH_BYTES);
   for (const start of ["GET ", "\0\0\0\0", "\0\x01\x10\0"]) {
     assert.throws(

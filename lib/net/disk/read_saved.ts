@@ -42,12 +42,12 @@ export async function readLimited(
       throw new Error(`open ${path}: not a regular file`);
     }
     using file = await Deno.open(path);
-    const parts: Uint8Array[] = [];
+    const chunks: Uint8Array[] = [];
     for (let length = 0;;) {
-      const part = new Uint8Array(PART_BYTES);
-      const count = await file.read(part);
-      if (count === null) return concatBytes(parts);
-      parts.push(part.subarray(0, count));
+      const chunk = new Uint8Array(CHUNK_BYTES);
+      const count = await file.read(chunk);
+      if (count === null) return concatBytes(chunks);
+      chunks.push(chunk.subarray(0, count));
       length += count;
       if (length > bytesMax) {
         throw new RangeError(`${path} is longer than ${bytesMax} bytes`);
@@ -57,4 +57,4 @@ export async function readLimited(
 }
 
 /** Size of one read. Most files fit into it. */
-const PART_BYTES = 16_384;
+const CHUNK_BYTES = 16_384;

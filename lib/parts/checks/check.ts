@@ -45,34 +45,34 @@ export class Check {
   #last: CheckResult | undefined;
   #lastMs: number;
   readonly #random: Random;
-  readonly #beganMs: number;
+  readonly #createdMs: number;
   readonly #warning = new Alarm();
   readonly #critical = new Alarm();
   /** The level that is published until the first result: that of the replaced check, if any. */
-  readonly #before: Level;
+  readonly #initialLevel: Level;
   #dueMs: number;
   /** When the present run began; absent if none is in progress. */
-  #runMs: number | undefined;
+  #runStartMs: number | undefined;
   /** Whether any result was better than critical, which ends the start period. */
   #hasPassed = false;
   /** Whether a TTL check has already been given a second period, see `expire`. */
   #hasExtraTime = false;
 
-  /** @param before the check of the same name that this one replaces in a reload */
+  /** @param replaced the check of the same name that this one replaces in a reload */
   constructor(
     readonly spec: CheckSpec,
     random: Random,
-    beganMs: number,
-    before?: Check,
+    createdMs: number,
+    replaced?: Check,
   ) {
     this.#random = random;
-    this.#beganMs = beganMs;
-    this.#sinceMs = this.#lastMs = beganMs;
-    this.#before = before?.publishedLevel(beganMs) ?? "passing";
+    this.#createdMs = createdMs;
+    this.#sinceMs = this.#lastMs = createdMs;
+    this.#initialLevel = replaced?.publishedLevel(createdMs) ?? "passing";
     const { target, startMs } = spec;
     this.#dueMs = target.kind === "ttl"
-      ? beganMs + Math.max(target.ttlMs, startMs)
-      : beganMs;
+      ? createdMs + Math.max(target.ttlMs, startMs)
+      : createdMs;
   }
 
   get state(): CheckState {
@@ -95,7 +95,7 @@ export class Check {
   }
 
   get isRunning(): boolean {
-    return this.#runMs !== undefined;
+    return this.#runStartMs !== undefined;
   }
 
   /** When the next run is due or, for a TTL check, when the last report expires. */
@@ -105,7 +105,7 @@ export class Check {
 
   /** Notes that a run has begun. */
   begin(nowMs: number): void {
-    this.#runMs = nowMs;
+    this.#runStartMs = nowMs;
   }
 
   /** Takes the result of a run or a report, updates the state, and plans the next run. */
@@ -123,7 +123,7 @@ export class Check {
     this.#dueMs = target.kind === "ttl"
       ? nowMs + target.ttlMs
       : this.#nextRunMs(isFirst, nowMs);
-    this.#runMs = undefined;
+    this.#runStartMs = undefined;
     const state = this.#stateAt(nowMs);
     if (state !== this.#state) this.#sinceMs = nowMs;
     this.#state = state;
@@ -146,7 +146,7 @@ export class Check {
 
   /** The level that the cluster should see, including the hold of a flapping check. */
   publishedLevel(nowMs: number): Level {
-    if (this.#last === undefined) return this.#before;
+    if (this.#last === undefined) return this.#initialLevel;
     if (nowMs < this.#critical.publishedUntilMs) return "critical";
     return nowMs < this.#warning.publishedUntilMs ? "warning" : "passing";
   }
@@ -172,11 +172,11 @@ export class Check {
    */
   #nextRunMs(isFirst: boolean, nowMs: number): number {
     const { intervalMs } = this.spec;
-    const runMs = this.#runMs ?? nowMs;
+    const runStartMs = this.#runStartMs ?? nowMs;
     if (isFirst) return nowMs + intervalMs * this.#random.fraction();
     // If a run took longer than the interval, the missed runs are skipped.
-    const missed = Math.floor((nowMs - runMs) / intervalMs);
-    const regularMs = runMs + intervalMs * (missed + 1);
+    const missed = Math.floor((nowMs - runStartMs) / intervalMs);
+    const regularMs = runStartMs + intervalMs * (missed + 1);
     if (!this.#warning.isUnconfirmed && !this.#critical.isUnconfirmed) {
       return regularMs;
     }
@@ -186,7 +186,7 @@ export class Check {
 
   /** Whether the check is in its start period, and has not passed yet. */
   #isStarting(nowMs: number): boolean {
-    return !this.#hasPassed && nowMs < this.#beganMs + this.spec.startMs;
+    return !this.#hasPassed && nowMs < this.#createdMs + this.spec.startMs;
   }
 
   #stateAt(nowMs: number): CheckState {

@@ -13,9 +13,9 @@ import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
 import type { ChecksSettings } from "./part.ts";
 import type * as requests from "./requests.ts";
-import { type CheckedSettings, checkWarnings } from "./warnings.ts";
+import { checkWarnings, type SettingsForWarnings } from "./warnings.ts";
 
-export const part: LoadedPart<CheckedSettings, PartAgent, ServiceHealth> = {
+export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
   failure: "Invalid check: ",
   readers: { checks: checksOf },
   warnings: checkWarnings,

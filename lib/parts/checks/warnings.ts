@@ -9,14 +9,14 @@ import { systemErrorText } from "../../net/system_error.ts";
 import { scriptProblem } from "../handlers/script_problems.ts";
 
 /** The settings that determine the checks, and whether their tags fit. */
-export type CheckedSettings = ChecksSettings & {
+export type SettingsForWarnings = ChecksSettings & {
   readonly protocolVersion: number;
   readonly tags: ReadonlyMap<string, string>;
 };
 
 /** Returns the warnings, each a sentence without its period. */
 export async function checkWarnings(
-  { checks: entries, protocolVersion, tags }: CheckedSettings,
+  { checks: entries, protocolVersion, tags }: SettingsForWarnings,
 ): Promise<readonly string[]> {
   // Invalid entries are skipped here, because they are reported when the settings are resolved.
   const checks = readChecks(entries, () => {});

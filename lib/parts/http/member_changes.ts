@@ -32,7 +32,7 @@ export function memberChanges(
       if (before === published) return [];
       return before === undefined
         ? snapshotOf(published, list)
-        : steps[list].of(
+        : cachedChanges[list].of(
           published,
           () => changesBetween(before, published, list),
           before.index,
@@ -40,7 +40,7 @@ export function memberChanges(
     },
     progress() {
       const published = known ?? view.published;
-      const json = `${startOfList(published)}}`;
+      const json = `${listJsonPrefix(published)}}`;
       return { event: "progress", id: published.index, json };
     },
     subscribe: (wake) => view.subscribe(wake),
@@ -51,14 +51,14 @@ async function snapshotOf(
   published: Published,
   list: ListName,
 ): Promise<readonly StreamRecord[]> {
-  const start = utf8Bytes(`${startOfList(published)},"members":`);
+  const start = utf8Bytes(`${listJsonPrefix(published)},"members":`);
   const members = await lists.encode(published[list]);
   const json = [start, ...members, utf8Bytes("}")];
   return [{ event: "snapshot", id: published.index, json }];
 }
 
 /** Returns the start of a list's JSON object: its `index` and `held`, without the closing brace. */
-export function startOfList({ index, held }: Published): string {
+export function listJsonPrefix({ index, held }: Published): string {
   return JSON.stringify({ index, held: heldJson(held) }).slice(0, -1);
 }
 
@@ -70,7 +70,7 @@ const lists = new MemberLists((member) => memberText(member));
  * key is only the index of the earlier list. If it were the list itself, one slow reader would keep
  * all lists since its own in memory.
  */
-const steps = {
+const cachedChanges = {
   members: new WeakMemo<Published, readonly StreamRecord[], string>(),
   current: new WeakMemo<Published, readonly StreamRecord[], string>(),
 };

@@ -42,12 +42,12 @@ export async function askForFile(
   if (answer?.kind !== "here") return "unfinished";
   if (answer.size !== into.size) return "wrong";
   while (into.offset < into.size) {
-    const part = await conn?.read().catch(() => undefined);
-    if (part === undefined) return "unfinished";
-    if (part.length === 0 || part.length > into.size - into.offset) {
+    const chunk = await conn?.read().catch(() => undefined);
+    if (chunk === undefined) return "unfinished";
+    if (chunk.length === 0 || chunk.length > into.size - into.offset) {
       return "wrong";
     }
-    await into.append(part);
+    await into.append(chunk);
   }
   return "whole";
 }

@@ -100,8 +100,8 @@ export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
 
 /** The longest backoff while we poll whether a push was accepted, ms. All waits add up to 5 s. */
 const TAKEN_PAUSE_MS_MAX = 2_560;
-/** A client reads a config in parts of this size, bytes. */
-const CONTENT_PART_BYTES = 524_288;
+/** A client reads a config in chunks of this size, bytes. */
+const CONTENT_CHUNK_BYTES = 524_288;
 /** After this many members have failed to take a copy, the event is sent with fewer copies. */
 const REFUSALS_MAX = 4;
 
@@ -327,22 +327,22 @@ export class FileExchange implements AsyncDisposable {
   // --- Sending --------------------------------------------------------------
 
   /**
-   * Receives one part of a file from a client. After the last part, it copies the file to other
+   * Receives one chunk of a file from a client. After the last chunk, it copies the file to other
    * members and sends the event.
    *
-   * @returns how many other members have a copy; 0 before the last part
+   * @returns how many other members have a copy; 0 before the last chunk
    * @throws {Error} with a message for the user
    */
-  async push(part: RpcEventPart): Promise<number> {
-    const { name, isConfig, coalesce, sha256, size } = part;
+  async push(chunk: RpcEventPart): Promise<number> {
+    const { name, isConfig, coalesce, sha256, size } = chunk;
     const host = this.#host;
     if (host === undefined) throw new Error("The agent has not started yet");
-    if (isConfig) this.#checkConfig(part);
-    if (!await this.#uploads.add(part)) return 0;
+    if (isConfig) this.#checkConfig(chunk);
+    if (!await this.#uploads.add(chunk)) return 0;
     const copies = await this.#replicate(sha256, size);
     const reference = { sha256, size, holders: [host.name, ...copies] };
     if (isConfig) {
-      this.#checkConfig(part, (await this.#tablesOf(copies)).flat());
+      this.#checkConfig(chunk, (await this.#tablesOf(copies)).flat());
       const pushedMs = this.pushedFiles.pushTime(name);
       const payload = encodeFileReference({ ...reference, pushedMs });
       host.userEvent(pushEventName(name), payload, false);
@@ -361,22 +361,22 @@ export class FileExchange implements AsyncDisposable {
   }
 
   /**
-   * Receives one part of a config and stores it, but sends no event. A staged push uses this, so
+   * Receives one chunk of a config and stores it, but sends no event. A staged push uses this, so
    * that some members can try the config first.
    *
-   * @returns the file reference as text after the last part, and an empty text before
+   * @returns the file reference as text after the last chunk, and an empty text before
    */
-  async keep(part: ConfigPart): Promise<string> {
-    const { name, sha256, size } = part;
-    this.#checkConfig(part);
-    if (!await this.#uploads.add(part)) return "";
+  async keep(chunk: ConfigPart): Promise<string> {
+    const { name, sha256, size } = chunk;
+    this.#checkConfig(chunk);
+    if (!await this.#uploads.add(chunk)) return "";
     const holders = this.#host === undefined ? [] : [this.#host.name];
     const pushedMs = this.pushedFiles.pushTime(name);
     return utf8Text(encodeFileReference({ sha256, size, holders, pushedMs }));
   }
 
   /**
-   * Reads one part of a version of a config, starting at `offset`. If necessary, it fetches the
+   * Reads one chunk of a version of a config, starting at `offset`. If necessary, it fetches the
    * file first.
    *
    * @throws {Error} if the version is unknown, or if no member has its file
@@ -389,7 +389,7 @@ export class FileExchange implements AsyncDisposable {
     const isStored = version !== undefined &&
       await this.#ensureStored({ ...version, holders: [], isInvited: true });
     const content = isStored
-      ? await this.#tools.store.readPart(sha256, offset, CONTENT_PART_BYTES)
+      ? await this.#tools.store.readChunk(sha256, offset, CONTENT_CHUNK_BYTES)
       : undefined;
     if (content !== undefined) return content;
     throw new Error(

@@ -29,9 +29,9 @@ import { WireError } from "../../wire/wire_error.ts";
 import { FILE_BYTES_MAX } from "./limits.ts";
 
 /** A file is sent in frames of this size, bytes. */
-export const PART_BYTES = 65_536;
+export const CHUNK_BYTES = 65_536;
 /** The largest content of a frame, bytes. A full table of configs fits into it. */
-const CONTENT_BYTES_MAX = PART_BYTES;
+const CONTENT_BYTES_MAX = CHUNK_BYTES;
 /** The size of the random number that identifies a connection, bytes. */
 export const SESSION_BYTES = 16;
 export const LENGTH_BYTES = 4;

@@ -7,10 +7,10 @@
  */
 
 import {
+  CHUNK_BYTES,
   decodeRequest,
   encodeAnswer,
   type FileRequest,
-  PART_BYTES,
 } from "./frames.ts";
 import {
   BYTES_PER_SOURCE,
@@ -34,7 +34,7 @@ import { systemErrorText } from "../../net/system_error.ts";
 import { reportError } from "../../platform/mod.ts";
 import { FrameConn } from "./frame_conn.ts";
 import type { FileTools } from "./fetcher.ts";
-import { partsOf } from "./store.ts";
+import { chunksOf } from "./store.ts";
 
 export interface FilePortOptions extends FileTools {
   /** Returns our table of configs, encoded for other members. */
@@ -197,8 +197,8 @@ export class FilePort {
       this.#bytes.take(source, size - offset, nowMs);
       await conn.write(encodeAnswer({ kind: "here", size }));
       await file.seek(offset, Deno.SeekMode.Start);
-      for await (const part of partsOf(file, PART_BYTES)) {
-        await conn.write(part);
+      for await (const chunk of chunksOf(file, CHUNK_BYTES)) {
+        await conn.write(chunk);
       }
       metrics.sent.add();
       return true;

@@ -107,8 +107,8 @@ export class FileStore {
     }
   }
 
-  /** Reads a part of a file without verifying it. Returns `undefined` if the file is missing. */
-  async readPart(
+  /** Reads a chunk of a file without verifying it. Returns `undefined` if the file is missing. */
+  async readChunk(
     sha256: string,
     offset: number,
     bytesMax: number,
@@ -116,8 +116,8 @@ export class FileStore {
     using file = await this.openFile(sha256);
     if (file === undefined) return undefined;
     await file.seek(offset, Deno.SeekMode.Start);
-    const part = new Uint8Array(bytesMax);
-    return part.subarray(0, await file.read(part) ?? 0);
+    const chunk = new Uint8Array(bytesMax);
+    return chunk.subarray(0, await file.read(chunk) ?? 0);
   }
 
   /**
@@ -342,12 +342,12 @@ export class PartialFile implements Disposable {
 async function digestOf(path: string): Promise<string> {
   using file = await Deno.open(path);
   const hash = createHash("sha256");
-  for await (const part of partsOf(file, READ_BYTES)) hash.update(part);
+  for await (const chunk of chunksOf(file, READ_BYTES)) hash.update(chunk);
   return hash.digest("hex");
 }
 
-/** Yields the remainder of a file. The parts share a buffer, so use each before reading on. */
-export async function* partsOf(
+/** Yields the remainder of a file. The chunks share a buffer, so use each before reading on. */
+export async function* chunksOf(
   file: Deno.FsFile,
   bytesMax: number,
 ): AsyncGenerator<Uint8Array> {

@@ -1,8 +1,8 @@
 /**
- * Assembles the files that clients of the control port upload in parts.
+ * Assembles the files that clients of the control port upload in chunks.
  *
- * The parts of a file arrive in order. If several clients upload the same file at the same time, a
- * client whose part does not continue the file gets an error, and must start again.
+ * The chunks of a file arrive in order. If several clients upload the same file at the same time, a
+ * client whose chunk does not continue the file gets an error, and must start again.
  */
 
 import { isFileSize, isSha256 } from "./file_reference.ts";
@@ -10,7 +10,7 @@ import { FILE_BYTES_MAX } from "./limits.ts";
 import type { FileStore } from "./store.ts";
 import type { RpcEventPart } from "../../control/requests.ts";
 
-export type UploadPart = Pick<
+export type UploadChunk = Pick<
   RpcEventPart,
   "sha256" | "size" | "offset" | "payload"
 >;
@@ -30,13 +30,13 @@ export class Uploads {
   }
 
   /**
-   * Appends one part to its file.
+   * Appends one chunk to its file.
    *
    * @returns whether the file is now complete, verified and stored
    * @throws {Error} with a message for the user
    */
-  async add(part: UploadPart): Promise<boolean> {
-    const { sha256, size, offset, payload } = part;
+  async add(chunk: UploadChunk): Promise<boolean> {
+    const { sha256, size, offset, payload } = chunk;
     if (!isSha256(sha256)) {
       throw new TypeError("The digest must be 64 hexadecimal digits");
     }
@@ -48,13 +48,13 @@ export class Uploads {
     if (offset + payload.length > size) {
       throw new RangeError("The payload is longer than announced");
     }
-    const written = this.#lastWrite.then(() => this.#write(part));
+    const written = this.#lastWrite.then(() => this.#write(chunk));
     this.#lastWrite = written.catch(() => {});
     return await written;
   }
 
   async #write(
-    { sha256, size, offset, payload }: UploadPart,
+    { sha256, size, offset, payload }: UploadChunk,
   ): Promise<boolean> {
     if (offset === 0) await this.#begin(sha256);
     using partial = await this.#store.continue(sha256, size, "new");

@@ -50,7 +50,7 @@ const INTENT_LEAD_MS = [50, 200] as const;
 interface Leave {
   readonly operation: OperationId;
   readonly startMs: number;
-  step: "spreadingIntent" | "intentHeard" | "leavingSwim" | "propagating";
+  step: "spreadingIntent" | "pausingAfterAcks" | "leavingSwim" | "propagating";
 }
 
 export class Departures {
@@ -58,7 +58,7 @@ export class Departures {
   readonly #intents: OwnIntents;
   #leave: Leave | undefined;
   /** The timeout of the current step. */
-  readonly #end: Timer;
+  readonly #stepTimer: Timer;
   /** The encoded intent of our own leave; `undefined` if no other member was alive. */
   #intent: Uint8Array | undefined;
   /** Whether our leave has yet to be acknowledged. */
@@ -69,7 +69,7 @@ export class Departures {
   constructor(core: SerfCore, intents: OwnIntents) {
     this.#core = core;
     this.#intents = intents;
-    this.#end = core.deadlines.add(Infinity, () => this.#timedOut());
+    this.#stepTimer = core.deadlines.add(Infinity, () => this.#timedOut());
   }
 
   // --- Requests -------------------------------------------------------------
@@ -120,13 +120,13 @@ export class Departures {
           step: "spreadingIntent",
         };
         this.#leave = leave;
-        const spread = () => this.#intentSpread(leave);
+        const spread = () => this.#leaveSwim(leave);
         this.#intent = this.#intents.announceLeave(name, false, spread);
         if (this.#intent === undefined) spread();
         else {
           this.#isUnacked = true;
-          this.#end.set(nowMs + broadcastTimeoutMs);
-          this.#seekReceipt(this.#intent);
+          this.#stepTimer.set(nowMs + broadcastTimeoutMs);
+          this.#sendUntilAcked(this.#intent);
         }
         return operation;
       }
@@ -153,23 +153,23 @@ export class Departures {
   #timedOut(): void {
     const leave = this.#leave;
     if (leave === undefined) return;
-    if (leave.step === "propagating") return this.#propagated(leave);
+    if (leave.step === "propagating") return this.#finishLeave(leave);
     if (leave.step === "spreadingIntent") this.#core.log("WARN", UNACKED_TEXT);
-    this.#intentSpread(leave);
+    this.#leaveSwim(leave);
   }
 
   /** Begins the second step, because the intent was acknowledged or gossiped, or has timed out. */
-  #intentSpread(leave: Leave): void {
+  #leaveSwim(leave: Leave): void {
     const { config, swim } = this.#core;
     const { step } = leave;
-    if (step !== "spreadingIntent" && step !== "intentHeard") return;
+    if (step !== "spreadingIntent" && step !== "pausingAfterAcks") return;
     leave.step = "leavingSwim";
-    this.#end.clear();
+    this.#stepTimer.clear();
     const left = (error?: string) => this.#swimLeft(leave, error);
     swim.leave(config.broadcastTimeoutMs, left);
     if (this.#intent === undefined) return;
     this.#intents.repeatLeave(this.#intent);
-    this.#seekReceipt(this.#intent);
+    this.#sendUntilAcked(this.#intent);
   }
 
   /** Called when the SWIM layer has gossiped our departure, or has given up. */
@@ -189,7 +189,7 @@ export class Departures {
   }
 
   #endBy(atMs: number): void {
-    this.#end.set(Math.min(atMs, this.#end.atMs));
+    this.#stepTimer.set(Math.min(atMs, this.#stepTimer.atMs));
   }
 
   /**
@@ -205,14 +205,14 @@ export class Departures {
     if (leave?.step === "spreadingIntent") {
       const [leastMs, mostMs] = INTENT_LEAD_MS;
       const tookMs = nowMs - leave.startMs;
-      leave.step = "intentHeard";
+      leave.step = "pausingAfterAcks";
       this.#endBy(nowMs + Math.min(mostMs, Math.max(leastMs, 2 * tookMs)));
     } else {
       this.#propagate(this.#core.config.swim.profile.gossipIntervalMs);
     }
   }
 
-  #propagated({ operation }: Leave): void {
+  #finishLeave({ operation }: Leave): void {
     this.#leave = undefined;
     this.#core.swim.stopSendingUntilAcked();
     const comeBack = this.#comeBack;
@@ -232,7 +232,7 @@ export class Departures {
     this.#core.finish(operation, { error: UNACKED_TEXT });
   }
 
-  #seekReceipt(intent: Uint8Array): void {
+  #sendUntilAcked(intent: Uint8Array): void {
     this.#core.swim.sendUntilAcked(intent, (isEnough) => this.#acked(isEnough));
   }
 }

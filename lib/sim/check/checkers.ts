@@ -314,18 +314,18 @@ export class TableChecker {
     }
   }
 
-  #checkOrder(observer: Owner, before: Held, now: SwimMember): void {
-    if (now.incarnation > before.incarnation) return;
+  #checkOrder(observer: Owner, before: Held, after: SwimMember): void {
+    if (after.incarnation > before.incarnation) return;
     // Another machine may take a free name; its incarnations start at 1.
     const wasFree = this.#isSampled || STATE_RANKS[before.state] === 2;
-    if (wasFree && now.address !== before.address) return;
-    if (now.incarnation === before.incarnation) {
-      if (now.state === before.state) return;
-      if (STATE_RANKS[now.state] > STATE_RANKS[before.state]) return;
+    if (wasFree && after.address !== before.address) return;
+    if (after.incarnation === before.incarnation) {
+      if (after.state === before.state) return;
+      if (STATE_RANKS[after.state] > STATE_RANKS[before.state]) return;
     }
     this.#report(
       "never back",
-      `${observer.name} held ${now.name} ${before.state}@${before.incarnation}, now ${now.state}@${now.incarnation}`,
+      `${observer.name} held ${after.name} ${before.state}@${before.incarnation}, now ${after.state}@${after.incarnation}`,
     );
   }
 
@@ -420,16 +420,16 @@ class NumberChecker {
     this.#checkStreams(node, engine.swim);
   }
 
-  #checkClocks(node: SimNode, now: bigint[]): void {
+  #checkClocks(node: SimNode, clocks: bigint[]): void {
     for (const [i, before] of (this.#clocks.get(node) ?? []).entries()) {
-      const time = now[i] as bigint;
+      const time = clocks[i] as bigint;
       if (time >= before) continue;
       this.#report(
         "clocks rise",
         `${CLOCKS[i]} of ${node.name} went from ${before} to ${time}`,
       );
     }
-    this.#clocks.set(node, now);
+    this.#clocks.set(node, clocks);
   }
 
   #checkStreams(node: SimNode, swim: SimEngine["swim"]): void {

@@ -6,7 +6,11 @@ import { utf8Bytes } from "../../../kit/bytes.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import type { Published } from "../../../views/published.ts";
 import type { App } from "../app.ts";
-import { memberChanges, memberText, startOfList } from "../member_changes.ts";
+import {
+  listJsonPrefix,
+  memberChanges,
+  memberText,
+} from "../member_changes.ts";
 import { MemberLists } from "../member_lists.ts";
 import { HELD, MEMBER } from "../member_schema.ts";
 import type { HttpAnswer, HttpRequest } from "../message.ts";
@@ -151,7 +155,7 @@ function listAnswers(
     return {
       headers: { ETag: tagOf(index) },
       body: [
-        utf8Bytes(`${startOfList(published)},"members":`),
+        utf8Bytes(`${listJsonPrefix(published)},"members":`),
         ...await lists.encode(members, own),
         ...(current === members ? [] : [
           utf8Bytes(',"current":'),

@@ -277,7 +277,7 @@ class Haproxy implements LivePlugin {
    * other fixed arguments, the name gets a suffix: `web1:1`.
    */
   #nameFor(
-    { name, fixed }: HaproxyServer,
+    { name, fixedArgs }: HaproxyServer,
     inFile: ReadonlyMap<string, string>,
   ): string {
     // Before the first comparison, only the file shows which names are in use.
@@ -286,8 +286,8 @@ class Haproxy implements LivePlugin {
     for (let i = 0; i < NAMES_MAX; i++) {
       // The suffix cannot collide, because sanitized names have no colon.
       const next = i === 0 ? name : `${name}:${i}`;
-      const isFree = (inFile.get(next) ?? fixed) === fixed &&
-        (this.#runningArgs.get(next) ?? fixed) === fixed;
+      const isFree = (inFile.get(next) ?? fixedArgs) === fixedArgs &&
+        (this.#runningArgs.get(next) ?? fixedArgs) === fixedArgs;
       if (isFree && (isKnown || inFile.has(next))) return next;
       if (isFree) first ??= next;
     }
@@ -352,7 +352,7 @@ class Haproxy implements LivePlugin {
       }
       if (!answer.includes("New server registered.")) continue;
       const wanted = this.#wanted.find(({ name }) => name === server);
-      this.#runningArgs.set(server, wanted?.fixed ?? UNKNOWN);
+      this.#runningArgs.set(server, wanted?.fixedArgs ?? UNKNOWN);
     }
     if (refusals.length === 0) return;
     const texts = [...Map.groupBy(refusals, ({ reason }) => reason)]
@@ -407,8 +407,8 @@ class Haproxy implements LivePlugin {
       ? "has other arguments: reload HAProxy once"
       : "has other arguments";
     const found = [
-      ...wanted.filter(({ name, fixed }) =>
-        running.has(name) && this.#runningArgs.get(name) !== fixed
+      ...wanted.filter(({ name, fixedArgs }) =>
+        running.has(name) && this.#runningArgs.get(name) !== fixedArgs
       ).map(({ name }) => ({ server: name, text, commands: [] })),
       ...differences({
         backend,
@@ -447,12 +447,12 @@ class Haproxy implements LivePlugin {
     if (unknown.length === 0) return;
     const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
     const statistics = await askForStatistics(socket, backend);
-    for (const [name, now] of unknown) {
+    for (const [name, actual] of unknown) {
       const server = wanted.get(name);
       const facts = statistics.get(name);
       const isSame = server !== undefined && facts !== undefined &&
-        matchesArguments(now, facts, server.words, this.#hasCookies);
-      this.#runningArgs.set(name, isSame ? server.fixed : UNKNOWN);
+        matchesArguments(actual, facts, server.allArgs, this.#hasCookies);
+      this.#runningArgs.set(name, isSame ? server.fixedArgs : UNKNOWN);
     }
   }
 

@@ -200,11 +200,11 @@ export function haproxyServer(
   const weight = state === "draining" ? 0 : share;
   const isBackup = server?.member.service.isBackup === true;
   const isDisabled = state === "down" || DISABLED.test(args);
-  const fixed = `${isBackup ? "backup " : ""}${args}`.replace(DISABLED, "")
+  const fixedArgs = `${isBackup ? "backup " : ""}${args}`.replace(DISABLED, "")
     .trim();
   const mode = isDisabled ? "maint" : weight === 0 ? "drain" : "ready";
-  const all = isBackup ? [...words, "backup"] : words;
-  return { name, ip, port, weight, mode, fixed, words: all };
+  const allArgs = isBackup ? [...words, "backup"] : words;
+  return { name, ip, port, weight, mode, fixedArgs, allArgs };
 }
 
 /**
@@ -218,12 +218,12 @@ export function haproxyServer(
  *     server slot2 127.0.0.1:9 weight 1 disabled check       an empty slot
  */
 export function lineOf(
-  { name, ip, port, weight, mode, fixed, owner }: HaproxyServer,
+  { name, ip, port, weight, mode, fixedArgs, owner }: HaproxyServer,
 ): string {
   return [
     `server ${name} ${formatEndpoint(ip, port)} weight ${weight}`,
     ...(mode === "maint" ? ["disabled"] : []),
-    ...(fixed === "" ? [] : [fixed]),
+    ...(fixedArgs === "" ? [] : [fixedArgs]),
     ...(owner === undefined ? [] : [`# ${owner}`]),
   ].join(" ");
 }
@@ -236,8 +236,8 @@ export function fixedWordsIn(
 ): ReadonlyMap<string, string> {
   const pattern = /^server (\S+) \S+ weight \d+(.*)$/;
   return new Map(lines.flatMap((line) => {
-    const [, name, fixed = ""] = pattern.exec(line) ?? [];
-    return name ? [[name, fixed.replace(DISABLED, "").trim()]] : [];
+    const [, name, fixedArgs = ""] = pattern.exec(line) ?? [];
+    return name ? [[name, fixedArgs.replace(DISABLED, "").trim()]] : [];
   }));
 }
 

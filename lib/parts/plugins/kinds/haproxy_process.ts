@@ -65,9 +65,9 @@ export interface HaproxyServer {
   readonly weight: number;
   readonly mode: Mode;
   /** The arguments that cannot change at runtime, as the file has them: "backup check". */
-  readonly fixed: string;
+  readonly fixedArgs: string;
   /** All arguments for `add server`, including those of `default-server`. */
-  readonly words: readonly string[];
+  readonly allArgs: readonly string[];
   /** With the option `slots`, the sanitized name of the member in this slot. */
   readonly owner?: string;
 }
@@ -90,8 +90,8 @@ export interface RunningServer {
 type CheckState = "none" | "off" | "on";
 
 /** Whether a flag such as `check` is set; `no-check` after it takes it back. */
-function hasFlag(words: readonly string[], flag: string): boolean {
-  return words.lastIndexOf(flag) > words.lastIndexOf(`no-${flag}`);
+function hasFlag(allArgs: readonly string[], flag: string): boolean {
+  return allArgs.lastIndexOf(flag) > allArgs.lastIndexOf(`no-${flag}`);
 }
 
 // --- What is different --------------------------------------------------------
@@ -125,17 +125,17 @@ export function differences(comparison: Comparison): Difference[] {
     ({ mode }) => mode === "ready" ? "ready" : "others",
   );
   for (const server of [...ready, ...others]) {
-    const now = running.get(server.name);
-    if (now === undefined) found.push(additionOf(server, comparison));
-    else found.push(...changesOf(server, now, comparison));
+    const actual = running.get(server.name);
+    if (actual === undefined) found.push(additionOf(server, comparison));
+    else found.push(...changesOf(server, actual, comparison));
   }
   const names = new Set(wanted.map(({ name }) => name));
-  for (const [name, now] of running) {
-    if (names.has(name) || isForeign(name) || now.mode !== "ready") continue;
+  for (const [name, actual] of running) {
+    if (names.has(name) || isForeign(name) || actual.mode !== "ready") continue;
     found.push({
       server: name,
       text: "gets requests although it has left",
-      commands: retirementCommands(`${backend}/${name}`, now, 0),
+      commands: retirementCommands(`${backend}/${name}`, actual, 0),
     });
   }
   return found;
@@ -146,12 +146,12 @@ export function differences(comparison: Comparison): Difference[] {
  * and without a cookie, so each of these needs a further command.
  */
 function additionOf(
-  { name, ip, port, weight, mode, words }: HaproxyServer,
+  { name, ip, port, weight, mode, allArgs }: HaproxyServer,
   { backend, hasDynamicCookies = false }: Comparison,
 ): Difference {
   const serverId = `${backend}/${name}`;
-  const known = words.filter((word, i) =>
-    !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(words[i - 1] ?? "")
+  const known = allArgs.filter((word, i) =>
+    !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(allArgs[i - 1] ?? "")
   );
   // The runtime API has no quoting, so separators are escaped with a backslash.
   const all = [...DEFAULT_ARGS, ...known]
@@ -166,17 +166,17 @@ function additionOf(
       ...(hasDynamicCookies
         ? [`enable dynamic-cookie backend ${backend}`]
         : []),
-      ...(hasFlag(words, "check") ? [`enable health ${serverId}`] : []),
+      ...(hasFlag(allArgs, "check") ? [`enable health ${serverId}`] : []),
       ...(mode === "maint" ? [] : [`set server ${serverId} state ${mode}`]),
       // This comes last, or the server would be down until its agent check has answered.
-      ...(hasFlag(words, "agent-check") ? [`enable agent ${serverId}`] : []),
+      ...(hasFlag(allArgs, "agent-check") ? [`enable agent ${serverId}`] : []),
     ],
   };
 }
 
 function changesOf(
   { name, ip, port, weight, mode }: HaproxyServer,
-  now: RunningServer,
+  actual: RunningServer,
   { backend, hasStaticWeights = false }: Comparison,
 ): Difference[] {
   const serverId = `${backend}/${name}`;
@@ -184,28 +184,32 @@ function changesOf(
   const note = (isSame: boolean, text: string, ...commands: string[]) => {
     if (!isSame) found.push({ server: name, text, commands });
   };
-  const hasAgent = now.agentCheck === "on";
+  const hasAgent = actual.agentCheck === "on";
   note(
-    now.ip === ip && now.port === port,
-    `has the address ${formatEndpoint(now.ip, now.port)}, ` +
+    actual.ip === ip && actual.port === port,
+    `has the address ${formatEndpoint(actual.ip, actual.port)}, ` +
       `not ${formatEndpoint(ip, port)}`,
     `set server ${serverId} addr ${ip} port ${port}`,
   );
   note(
     // An agent check may change the weight.
-    now.weight === weight || hasStaticWeights || hasAgent,
-    `has the weight ${now.weight}, not ${weight}`,
+    actual.weight === weight || hasStaticWeights || hasAgent,
+    `has the weight ${actual.weight}, not ${weight}`,
     `set server ${serverId} weight ${weight}`,
   );
   note(
-    now.mode === mode,
-    `is in the state "${now.mode}", not "${mode}"`,
+    actual.mode === mode,
+    `is in the state "${actual.mode}", not "${mode}"`,
     ...(hasAgent ? [`disable agent ${serverId}`] : []),
     `set server ${serverId} state ${mode}`,
     ...(hasAgent ? [`enable agent ${serverId}`] : []),
   );
-  note(now.check !== "off", "is not checked", `enable health ${serverId}`);
-  note(now.agentCheck !== "off", "is not checked", `enable agent ${serverId}`);
+  note(actual.check !== "off", "is not checked", `enable health ${serverId}`);
+  note(
+    actual.agentCheck !== "off",
+    "is not checked",
+    `enable agent ${serverId}`,
+  );
   return found;
 }
 
@@ -382,14 +386,14 @@ export async function askForStatistics(
 export function matchesArguments(
   { reuses }: RunningServer,
   statistics: Row,
-  words: readonly string[],
+  allArgs: readonly string[],
   needsCookie: boolean,
 ): boolean {
-  const limit = words[words.lastIndexOf("maxconn") + 1] ?? "";
-  const hasLimit = words.includes("maxconn") && /^[1-9]\d*$/.test(limit);
+  const limit = allArgs[allArgs.lastIndexOf("maxconn") + 1] ?? "";
+  const hasLimit = allArgs.includes("maxconn") && /^[1-9]\d*$/.test(limit);
   return (statistics.get("cookie") !== "" || !needsCookie) &&
-    (reuses || words.includes("pool-purge-delay")) &&
-    (statistics.get("bck") === "1") === words.includes("backup") &&
+    (reuses || allArgs.includes("pool-purge-delay")) &&
+    (statistics.get("bck") === "1") === allArgs.includes("backup") &&
     (!hasLimit || statistics.get("slim") === limit);
 }
 
