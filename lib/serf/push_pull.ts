@@ -7,7 +7,7 @@
  * member learns them from its own push/pulls.
  *
  * Times that are too far ahead to be right are refused (`lamport.ts`). Only the clocks of a
- * member that we have asked ourselves are always believed, so that we stay in step with it.
+ * member that we have asked ourselves are always believed, so that our clocks follow them.
  *
  * Source: serf `delegate.go` (LocalState, MergeRemoteState).
  */

@@ -4,7 +4,7 @@
  *
  * It decides and counts, but carries nothing: `driver.ts` carries packets and
  * `streams.ts` streams. Each sender has its own random source, and every
- * decision takes the same number of draws from it, even in a cut network. So
+ * decision takes the same number of draws from it, even during a partition. So
  * switching off one class of faults does not change the draws for the others.
  */
 
@@ -221,7 +221,7 @@ export class Network {
     this.#blocked.clear();
   }
 
-  /** Whether packets from `from` to `to` are all lost to a cut or a firewall. */
+  /** Whether packets from `from` to `to` are all lost to a partition or a firewall. */
   isCut(from: number, to: number): boolean {
     return this.#isPartitioned(from, to) || this.#isBlocked(from, to) ||
       this.#firewalled.has(to) ||
@@ -319,7 +319,7 @@ export class Network {
     return delayMs;
   }
 
-  /** Whether a cut keeps something from arriving, which is then counted. */
+  /** Whether a partition keeps something from arriving, which is then counted. */
   #meetsCut(from: number, to: number): boolean {
     if (this.#isPartitioned(from, to)) this.counts[this.#cutClass]++;
     else if (this.#isBlocked(from, to)) this.counts.oneWay++;

@@ -71,7 +71,7 @@ export const SWIM_LIMITS: SwimLimits = {
   repliesPerPacket: 1,
   // Each member probes one other per second. So we get one ping a second on average,
   // and from a single member one in as many seconds as there are members. Two nodes
-  // alone reach 1 a second, or 6 during a leave that awaits its receipt.
+  // alone reach 1 a second, or 6 during a leave that waits for acks.
   fullReplies: {
     perDestination: { perSecond: 10, burst: 20 },
     overAll: { perSecond: 100, burst: 200 },

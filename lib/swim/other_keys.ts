@@ -14,7 +14,8 @@
  * when the old key is removed. HashiCorp's agents do not do this, so such a member can only return
  * through one of ours. If we also lack the peer's primary key, `key_search.ts` finds a shared one.
  *
- * While a running cluster turns on encryption (`speaksBoth`), plaintext counts as such a key. We
+ * While a running cluster turns on encryption, we send both encrypted and plaintext packets
+ * (`speaksBoth`). Plaintext then counts as another key, represented by `PLAINTEXT`. We
  * assume that a peer uses plaintext until it has sent something encrypted.
  */
 
@@ -29,6 +30,7 @@ const PEERS_MAX = 1_024;
 
 export class OtherKeys {
   readonly #config: Pick<CodecConfig, "keyring" | "speaksBoth">;
+  /** The last key of each peer that does not use the primary key, by address. */
   readonly #keys = new Map<string, Uint8Array>();
   /**
    * During `speaksBoth`, the addresses whose last packet was encrypted. Only a peer with the key
@@ -36,7 +38,7 @@ export class OtherKeys {
    */
   readonly #keyHolders = new Set<string>();
 
-  /** @param config read on each call, because the keyring and the rules change at run time */
+  /** @param config read on each call, because the keyring and `speaksBoth` change at run time */
   constructor(config: Pick<CodecConfig, "keyring" | "speaksBoth">) {
     this.#config = config;
   }
@@ -59,7 +61,8 @@ export class OtherKeys {
   /**
    * Records which key a peer has just used.
    *
-   * @param key the key that decrypted its message; `undefined` for the primary key
+   * @param key the key that decrypted its message; `undefined` for the primary key, and
+   *   `PLAINTEXT` if it was not encrypted
    */
   recordKey(address: string, key: Uint8Array | undefined): void {
     if (this.#config.speaksBoth) {

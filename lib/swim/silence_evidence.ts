@@ -29,7 +29,8 @@
  *   probes, and its listen queue does not fill.
  * - If a firewall drops dials, silence proves nothing. The members that open lines to the target
  *   know that. They are always asked, and answer with an ack.
- * - A notice may be forged, or cross a cut that has just healed. So each reader checks for itself.
+ * - A notice may be forged, or cross a partition that has just healed. So each reader checks for
+ *   itself.
  * - A reader that is slow, deaf or cut off hears nothing from anybody. So it also sends control
  *   pings to other members, and its check only counts if one of those is answered in time.
  *

@@ -11,7 +11,7 @@
  * A mark must be cheap to undo, because it may be wrong:
  *
  * - We ping marked members until they answer. One answer makes us ping further ones at once,
- *   because a cut may have healed.
+ *   because a partition may have healed.
  * - A mark ends by itself if no suspicion follows it: other members reach the machine.
  * - Fewer than half of the members are marked. If more are silent, we are probably cut off.
  *

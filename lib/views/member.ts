@@ -240,7 +240,7 @@ function readHealth(value: string): Health | undefined {
  * the critical check `unreachable`, because existing programs already know what
  * to do with a critical check.
  *
- * @param name the NAME of a `port.NAME`; "" for the member as a whole
+ * @param name the NAME of a tag `port.NAME`; "" for the member as a whole
  */
 export function healthOf(member: ViewMember, name = ""): Health {
   return member.isUnreachable ? UNREACHABLE : ownHealthOf(member, name);
@@ -250,7 +250,7 @@ export function healthOf(member: ViewMember, name = ""): Health {
  * The health of a service by the member's own checks, ignoring reachability:
  * the worse of the checks of the whole member and those of that service.
  *
- * @param name the NAME of a `port.NAME`; "" for the member as a whole
+ * @param name the NAME of a tag `port.NAME`; "" for the member as a whole
  */
 export function ownHealthOf({ service }: ViewMember, name = ""): Health {
   const whole = service.checks.get("") ?? HEALTHY;
@@ -276,7 +276,7 @@ export function isDraining(tags: ReadonlyMap<string, string>): boolean {
  * draining, and has no critical check. Views use this to detect losses. Whether
  * the member really gets traffic is decided in `traffic.ts`.
  *
- * @param name the NAME of a `port.NAME`; "" for the member as a whole
+ * @param name the NAME of a tag `port.NAME`; "" for the member as a whole
  */
 export function acceptsTraffic(member: ViewMember, name = ""): boolean {
   const { status, service: { isDraining, checks } } = member;

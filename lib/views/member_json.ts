@@ -35,7 +35,7 @@ export interface HttpService {
    */
   readonly checks?: readonly string[];
   /**
-   * The state of each service with a `port.NAME`, if it differs from `health`.
+   * The state of each service with a tag `port.NAME`, if it differs from `health`.
    */
   readonly port_health?: Readonly<Record<string, "warning" | "critical">>;
 }

@@ -52,7 +52,7 @@ export type Obstacle =
 /** The service of a member that a reader is interested in. */
 export interface Offer {
   /**
-   * The NAME of a `port.NAME`, whose checks then count too; "" for the member
+   * The NAME of a tag `port.NAME`, whose checks then count too; "" for the member
    * as a whole.
    */
   readonly service: string;

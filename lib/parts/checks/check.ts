@@ -4,12 +4,17 @@
  *     pending ──first result──▶ passing ◀──────▶ warning ◀──────▶ critical
  *        └── it fails within `start` ──▶ starting ──▶ passing, or critical after that time
  *
+ * `start`, `rise` and `fall` are options of the check. `start` is a grace period after its
+ * creation. The state "starting" only tells users that a failure is expected: it is published as
+ * critical.
+ *
  * The first result counts at once, so a member that starts beside a dead service is taken out
  * before it gets traffic. Later, only several consecutive results change the state.
  *
  * The state is derived from two alarms (`alarm.ts`): "at least a warning" and "critical". A
  * critical result counts for both. The level that is published to the cluster can be worse than the
- * state, because the alarms hold it while the check is flapping.
+ * state, because the alarm of a flapping check stays published for a while after it has cleared. We
+ * say that the level is held.
  *
  * Source: `rise`, `fall` and the first result as HAProxy has them, and its `fastinter`; the
  * three states are those of Consul and Nagios; `start` is the start period of Docker.
@@ -35,10 +40,11 @@ const LATE_MS = 1_000;
  */
 const CONFIRM_SHARE = 0.1;
 const CONFIRM_MS_MIN = 1_000;
+/** The thresholds for the first result and the start period: one result changes the state. */
 const AT_ONCE = { rise: 1, fall: 1 };
 
 export class Check {
-  /** The state as the log has it. It limits the rate of this check's log lines. */
+  /** The state that was last logged, with a rate limit for further log lines. */
   readonly loggedState = new ThrottledState<CheckState>("pending");
   #state: CheckState = "pending";
   #sinceMs: number;
@@ -48,7 +54,7 @@ export class Check {
   readonly #createdMs: number;
   readonly #warning = new Alarm();
   readonly #critical = new Alarm();
-  /** The level that is published until the first result: that of the replaced check, if any. */
+  /** The level that is published until the first result: the replaced check's, or else passing. */
   readonly #initialLevel: Level;
   #dueMs: number;
   /** When the present run began; absent if none is in progress. */
@@ -84,7 +90,7 @@ export class Check {
     return this.#sinceMs;
   }
 
-  /** The latest result; `undefined` before the first run or report. */
+  /** The latest result; `undefined` before the first one. */
   get last(): CheckResult | undefined {
     return this.#last;
   }
@@ -98,7 +104,7 @@ export class Check {
     return this.#runStartMs !== undefined;
   }
 
-  /** When the next run is due or, for a TTL check, when the last report expires. */
+  /** When the next run is due, or a TTL check expires; `Infinity` during a run and after expiry. */
   get dueMs(): number {
     return this.isRunning ? Infinity : this.#dueMs;
   }
@@ -108,7 +114,7 @@ export class Check {
     this.#runStartMs = nowMs;
   }
 
-  /** Takes the result of a run or a report, updates the state, and plans the next run. */
+  /** Updates the state with the result of a run or a TTL heartbeat, and plans the next run. */
   observe(result: CheckResult, nowMs: number): void {
     const { target } = this.spec;
     const isFirst = this.#last === undefined;

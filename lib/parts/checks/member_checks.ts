@@ -1,5 +1,9 @@
 /**
- * The health checks of a member, which find out whether its services are healthy.
+ * Connects health checks to the agent, as one of its parts (`lib/parts/part.ts`). It parses the
+ * setting `checks`, starts a `CheckDriver`, and passes requests, queries and reloads on to that
+ * driver.
+ *
+ * The checks test this member's own services. Their results reach the cluster like this:
  *
  *     results ──▶ state of each check ──▶ the tag `check` ──▶ other members, and their views
  *                                                                   │
@@ -44,7 +48,11 @@ export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
   },
 };
 
-/** @throws {AggregateError} with all mistakes */
+/**
+ * Parses the setting `checks`.
+ *
+ * @throws {AggregateError} with a `ConfigError` for each mistake
+ */
 function checksOf({ checks }: ChecksSettings): readonly CheckSpec[] {
   const mistakes: ConfigError[] = [];
   const specs = readChecks(checks, ({ message }, item) => {

@@ -1,6 +1,7 @@
 /**
  * Encodes failing checks as tags of the member: `check=critical:web+db`, and `check.admin=...` for
- * the service of `port.admin`. `healthOf` in `lib/views/member.ts` decodes them.
+ * the service that the member announces with the tag `port.admin`. `healthOf` in
+ * `lib/views/member.ts` decodes them.
  *
  * The tags have only the names of checks, not their output, because each change of a tag is
  * broadcast to the whole cluster.
@@ -14,7 +15,7 @@ type Tags = ReadonlyMap<string, string>;
 /**
  * Returns the tags for these failures. If they are too large, the lists of names are shortened. If
  * that is not enough, whole tags are dropped: warnings before critical ones, and within a level,
- * those of single services first.
+ * the tag of a single service before the tag of the whole member.
  *
  * @param fits whether these tags fit into the member's metadata beside its other tags
  */
@@ -36,6 +37,7 @@ export function tagsOf(
   return new Map();
 }
 
+/** Ranks a tag by importance, 0 being the most important. The highest rank is dropped first. */
 function rankOf({ level, service }: FailingChecks): number {
   return (level === "critical" ? 0 : 2) + (service === undefined ? 0 : 1);
 }

@@ -1,4 +1,12 @@
-/** The records of `/v1/watch/members`: first all members, then every change. */
+/**
+ * Produces the stream of `/v1/watch/members`: a `snapshot` record with all members, then a `put` or
+ * `delete` record for each change.
+ *
+ * The members come from a view: a filtered list that is stabilised, which means that it keeps
+ * flapping members out, and is held (keeps failures back) if too many members fail together. A
+ * `held` record reports a change of the hold. Each version of a view is a `Published`, and its
+ * `index` is the version's id.
+ */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { acceptsTraffic, type ViewMember } from "../../views/member.ts";
@@ -66,9 +74,9 @@ export function listJsonPrefix({ index, held }: Published): string {
 const lists = new MemberLists((member) => memberText(member));
 
 /**
- * The latest difference that leads to each list, cached because many readers need the same one. The
- * key is only the index of the earlier list. If it were the list itself, one slow reader would keep
- * all lists since its own in memory.
+ * Caches the latest result of `changesBetween` for each newer list, because many readers need the
+ * same one. An entry refers to the earlier list only by its index. If it referred to the list
+ * itself, one slow reader would keep all later lists in memory.
  */
 const cachedChanges = {
   members: new WeakMemo<Published, readonly StreamRecord[], string>(),

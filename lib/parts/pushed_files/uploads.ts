@@ -1,5 +1,5 @@
 /**
- * Assembles the files that clients of the control port upload in chunks.
+ * Assembles the files that RPC clients upload in chunks.
  *
  * The chunks of a file arrive in order. If several clients upload the same file at the same time, a
  * client whose chunk does not continue the file gets an error, and must start again.
@@ -30,7 +30,7 @@ export class Uploads {
   }
 
   /**
-   * Appends one chunk to its file.
+   * Appends one chunk to its file. A chunk at offset 0 starts the file anew.
    *
    * @returns whether the file is now complete, verified and stored
    * @throws {Error} with a message for the user
@@ -70,6 +70,7 @@ export class Uploads {
     throw new Error("The payload does not have the announced digest");
   }
 
+  /** Registers an upload as the newest, and deletes the oldest if there are too many. */
   async #begin(sha256: string): Promise<void> {
     this.#unfinished.delete(sha256);
     this.#unfinished.add(sha256);

@@ -1,12 +1,15 @@
 /**
  * Graceful leaves of this node, and forced leaves of other members. Our own leave has two steps:
  *
- *     leave intent ──▶ departure of the SWIM layer ──▶ left
+ *     leave intent ──▶ departure (SWIM's dead message about ourselves) ──▶ left
  *
- * Each step ends when three members (or all, if there are fewer) have acknowledged it. The
- * second step begins a moment later, and after it we stay for one more round of gossip. Without
- * acks, a step ends when the message was gossiped as often as it may be, after the broadcast
- * timeout at the latest, and the second one after the propagate delay.
+ * Each message is gossiped, and also sent along with pings, whose acks confirm that it has arrived
+ * (`lib/swim/receipt.ts`). When three members (or all, if there are fewer) have acked the intent,
+ * we pause briefly and send the departure. When they have acked that too, we stay for one more
+ * round of gossip.
+ *
+ * A step also ends without those acks, when its message reaches the retransmit limit or the
+ * broadcast timeout passes. If the second step ends so, we stay for `leavePropagateDelayMs`.
  *
  * The intent goes first, so that the others show us as left rather than failed when the SWIM layer
  * reports us gone. It goes out again in the same packet as the departure, in front of it, for
@@ -14,7 +17,8 @@
  * agent must have handled the intent before the departure arrives. The pause between the steps
  * gives it time for that.
  *
- * If no member has acknowledged the leave, it ends with an error: the others may call us failed.
+ * If other members are alive but none has acked, the leave ends with an error, because they may
+ * list us as failed.
  *
  * A node that moves to another address leaves at the old one and returns at the new one. Members
  * would take a live member at a new address for a name conflict, but they accept a new address from
@@ -34,8 +38,8 @@ import { type SerfCore, StateError } from "../core.ts";
 import type { OwnIntents } from "./own_intent.ts";
 
 /**
- * The text of HashiCorp's Serf. Its 0.9.4 fails a leave with this error; later releases only log
- * it.
+ * The same text as in HashiCorp's Serf, whose version 0.9.4 fails a leave with this error. Later
+ * releases only log it.
  */
 const UNACKED_TEXT = "timeout while waiting for graceful leave";
 
@@ -135,6 +139,12 @@ export class Departures {
     }
   }
 
+  /**
+   * Broadcasts a leave intent for a member. The operation ends when the intent has been gossiped,
+   * or with an error after the broadcast timeout.
+   *
+   * @param prune whether members remove it at once, instead of listing it as left
+   */
   forceLeave(node: string, prune: boolean): OperationId {
     const core = this.#core;
     const operation = core.begin();
@@ -188,6 +198,7 @@ export class Departures {
     this.#endBy(this.#core.nowMs + delayMs);
   }
 
+  /** Brings the timeout of the current step forward to `atMs`, but never postpones it. */
   #endBy(atMs: number): void {
     this.#stepTimer.set(Math.min(atMs, this.#stepTimer.atMs));
   }
@@ -225,7 +236,7 @@ export class Departures {
       return comeBack();
     }
     this.#core.become("left");
-    // The application gets our own departure now, since it may be about to end.
+    // Deliver the event of our own leave without coalescing, because the process may soon exit.
     this.#core.events.flush();
     if (!this.#isUnacked) return this.#core.finish(operation);
     this.#core.log("WARN", "No member has acknowledged our leave");

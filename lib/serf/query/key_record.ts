@@ -4,8 +4,13 @@
  *
  * The keyrings do not show the direction: while half of the members use one key and half
  * another, either could be the new one. So `serf keys -rotate` first gives every member a
- * record. It names keys by fingerprint, never by value. The one with the higher revision
- * counts.
+ * record. It names keys by fingerprint, never by value. Of two records, the one with the higher
+ * revision wins.
+ *
+ * The query `_serf_key-habits` carries the record. This file also encodes the answer, a member's
+ * "key habits": a status report on how it stores and uses its keys. That word, and the names of the
+ * fields, are part of the wire format. A member is "away" if it has failed, or has left recently
+ * and so may return.
  *
  * `lib/parts/keys/rotation.ts` decides which step of a rotation comes next.
  */
@@ -51,8 +56,8 @@ export interface RotationRecord {
   /** How long after the start old keys stay installed for members that are away, ms. */
   readonly keepOldMs: number;
   /**
-   * How long after its leave a member counts as away, if the operator has chosen that. Earlier
-   * releases drop it.
+   * How long after its leave a member counts as away, ms; `LEFT_LATELY_MS` if absent. Agents of
+   * earlier releases drop this field from their copy of the record.
    */
   readonly keepLeftMs?: number;
   readonly isDone: boolean;
@@ -70,7 +75,10 @@ const RECORD: Schema<RotationRecord> = openObject({
   isDone: flag("Whether it has ended"),
 });
 
-/** Which of a member's keys are in its keyring file, which it has just read. */
+/**
+ * Compares a member's keyring file with the keyring that it uses. `has` lists the keys that are in
+ * both, as indexes into the keyring in use. `trouble` says why the two differ.
+ */
 const KEY_FILE = openObject({
   has: list(integer("Place in the keyring in use", COUNT), "The primary first"),
   trouble: text("Why it is not the same as that keyring; empty if it is"),
@@ -94,15 +102,16 @@ export type AwayMembers = ValueOf<typeof AWAY_MEMBERS>;
 
 /** A member's answer to `_serf_key-habits`: how it stores and uses its keys. */
 export interface KeyHabits {
-  /** Whether it keeps changed keys beyond its next start. */
+  /** Whether it saves changed keys, so that they survive a restart. */
   readonly savesKeys: boolean;
-  /** Whether it encrypts at all, and what it does with plaintext. */
+  /** Whether it encrypts what it sends. */
   readonly isEncrypting: boolean;
+  /** Whether it accepts messages that are not encrypted. */
   readonly acceptsPlaintext: boolean;
   /** Whether it can turn on encryption step by step while it runs (`serf keys -encrypt`). */
   readonly takesSteps: boolean;
   readonly record: RotationRecord | undefined;
-  /** Absent without a file, and from earlier releases, which do not look. */
+  /** Absent if it has no keyring file, or runs an earlier release that does not report the file. */
   readonly file: KeyFile | undefined;
   /** Absent from earlier releases, and if not even one name fits into the answer. */
   readonly away?: AwayMembers;
@@ -123,7 +132,10 @@ export function decodeRecord(text: string): RotationRecord | undefined {
   return text.length > RECORD_BYTES_MAX ? undefined : recordIn(parsed(text));
 }
 
-/** Whether a record replaces a known one. All members decide in the same way. */
+/**
+ * Whether a record replaces a known one. Between equal revisions, the greater encoded text wins, so
+ * that all members choose the same record.
+ */
 export function isNewer(
   record: RotationRecord,
   known: RotationRecord | undefined,

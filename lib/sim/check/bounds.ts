@@ -40,7 +40,7 @@ export function streamLifeMs({ swim: { profile } }: SerfConfig): number {
   return Math.max(streamTimeoutMs, probeIntervalMs * awarenessMaxMultiplier);
 }
 
-/** Time until every node has sent a broadcast as often as it may, ms. */
+/** Time until every node has reached the retransmit limit of a broadcast, ms. */
 export function spreadMs(config: SerfConfig, nodes: number): number {
   const { gossipIntervalMs, retransmitMult } = config.swim.profile;
   const rounds = Math.ceil(Math.log2(nodes + 1)) +

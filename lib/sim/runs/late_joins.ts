@@ -46,7 +46,7 @@ export function runLateJoins(
 /**
  * One node is cut off. On the other side, a machine boots twice, and each time sends the same
  * event before its join is done. Later the node that is cut off sends an event, with a Lamport
- * time that the other side has used. After the cut, all must have run these events.
+ * time that the other side has used. After the partition, all must have run these events.
  */
 function joinDuringCut(
   cluster: Cluster,

@@ -3,7 +3,7 @@
  *
  * - Healthy (liveness): the process runs its timers on time. If it does not, a restart may help.
  * - Ready (readiness): the agent knows the cluster and takes part in it. A restart would not help
- *   here, so a supervisor must not use this endpoint.
+ *   here, so a supervisor must not restart the agent because `/readyz` fails.
  *
  * Many probers cannot send a token. So these endpoints need none, and their answers name no
  * members.
@@ -27,11 +27,11 @@ import {
 } from "../../../kit/schema.ts";
 import { monotonicMs, pause } from "../../../net/clock.ts";
 
-/** The longest healthy delay, ms. A longer delay makes other members suspect this one. */
+/** Timers this late fail `/healthz`, because other members begin to suspect this one, ms. */
 const DELAY_MAX_MS = 1_000;
 /** Requests within this time share one measurement of the delay, ms. */
 const DELAY_AGE_MAX_MS = 50;
-/** The most plug-ins in one request. Anyone may ask, and each name makes the answer longer. */
+/** The most names in `/readyz?plugins=`. It limits the answer to a client without a token. */
 const PLUGINS_MAX = 64;
 
 const CHECK = object({
@@ -46,11 +46,12 @@ const REPORT = object({
   checks: list(CHECK, "In a fixed order"),
 });
 
+/** Registers both routes. `/healthz` tests the event loop and the timers of the gossip engine. */
 export function addHealth(app: App): void {
   let view: Promise<LiveView> | undefined;
   let measuredMs = -Infinity;
   let delay = Promise.resolve(0);
-  /** Measures the lag of the event loop: how late a zero timer fires, ms. */
+  /** Measures the delay of the event loop: how late a zero timer fires, ms. */
   const loopDelay = (): Promise<number> => {
     const startMs = monotonicMs();
     if (startMs - measuredMs >= DELAY_AGE_MAX_MS) {
@@ -129,7 +130,10 @@ interface Readiness {
   /** The status of the agent's own member. */
   readonly status: MemberStatus;
   readonly isDraining: boolean;
-  /** Why the list of all members is held, if it is. */
+  /**
+   * Why the view of all members is held (keeps failures back), if it is. The agent is not ready if
+   * it has not found the cluster yet, or has lost most of it. A `shrink` hold does not count.
+   */
   readonly held: Held | undefined;
   /** How many other members count as alive. */
   readonly othersAlive: number;
@@ -156,7 +160,7 @@ export function readyChecks(
       : check("member", true, "Is in the cluster"),
     held?.by === "alone" ? check("connected", false, held.text) : check(
       "connected",
-      // Members are declared failed only after a while, so suspects are the first sign of a cut.
+      // A partition shows first as many suspects, because members fail only after a timeout.
       suspects <= (othersAlive + 1) / 2,
       othersAlive === 0
         ? "No other member is alive"
@@ -168,9 +172,10 @@ export function readyChecks(
 }
 
 /**
- * Checks that a plug-in is in step, and that its program has a server that is up. Some servers may
- * be down, or all load balancers would become unready together. The text gives no reason, because
- * that could name members and files; `/v1/plugins` has it.
+ * Checks that a plug-in is in step: the program that it configures, such as HAProxy, serves the
+ * present members. The check also fails if that program has servers and all of them are down. If a
+ * single server that is down failed the check, all load balancers would become unready together.
+ * The text gives no reason, because that could name members and files; `/v1/plugins` has it.
  */
 function pluginCheck(
   name: string,

@@ -1,6 +1,8 @@
 /**
  * HAProxy's runtime API: reads the servers of the running process, and computes the commands that
- * turn them into the wanted servers.
+ * turn them into the wanted servers. "The file" is haproxy.cfg, where `haproxy.ts` has listed the
+ * wanted servers. An "agent check" is HAProxy's `agent-check`, and has nothing to do with our
+ * agent.
  *
  *     in the file, not in HAProxy    add
  *     in both, but different         set address, weight, state, checks
@@ -11,7 +13,7 @@
  * waits to retry there. After 30 s without a connection, no request waits any more.
  *
  * Source: HAProxy's management.txt, 9.3; its fixes 95c4d2482, 1b8c5abee, 7dae3ceaa and
- * ca686e320 (deletion), 8a31783b6 (first settings) and 9a0e0d3a1 (cookies).
+ * ca686e320 (deletion), 8a31783b6 (defaults of added servers) and 9a0e0d3a1 (cookies).
  */
 
 import { formatEndpoint, formatIp, parseIp } from "../../../kit/address.ts";
@@ -68,7 +70,10 @@ export interface HaproxyServer {
   readonly fixedArgs: string;
   /** All arguments for `add server`, including those of `default-server`. */
   readonly allArgs: readonly string[];
-  /** With the option `slots`, the sanitized name of the member in this slot. */
+  /**
+   * The sanitized name of the member that occupies this server. Only set with the option `slots`,
+   * where the file has a constant number of servers, which members take in turn.
+   */
   readonly owner?: string;
 }
 
@@ -111,11 +116,14 @@ export interface Comparison {
   readonly hasStaticWeights?: boolean;
   /** Whether added servers need a command to get their cookies. */
   readonly hasDynamicCookies?: boolean;
-  /** Whether a server belongs to somebody else. */
+  /** Whether a server must not be retired, for example because the user has listed it by hand. */
   isForeign(name: string): boolean;
 }
 
-/** Lists the differences between the wanted and the running servers, each with its commands. */
+/**
+ * Lists the differences between the wanted and the running servers, each with its commands. An
+ * unwanted server counts only while it is ready; the caller goes on with `retirementCommands`.
+ */
 export function differences(comparison: Comparison): Difference[] {
   const { backend, wanted, running, isForeign } = comparison;
   const found: Difference[] = [];
@@ -361,7 +369,7 @@ function readTable(
   );
 }
 
-/** The statistics put a cell in quotes if it has a comma or a quote, which they double. */
+/** Splits a row. "show stat" quotes a cell that has a comma or a quote, and doubles the quote. */
 function cellsOf(row: string, separator: string): string[] {
   if (separator !== "," || !row.includes('"')) return row.split(separator);
   return `${row},`.matchAll(/(?:"((?:[^"]|"")*)"|([^,]*)),/gy)
@@ -410,7 +418,7 @@ function checkStateOf(flags: number): CheckState {
 }
 
 /**
- * Sends commands on one line: HAProxy takes one per connection, and closes it after the answer.
+ * Sends all commands on one line, because HAProxy closes the connection after it answers a line.
  *
  * @param path its Unix socket
  * @returns their answers, one after the other
