@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { FactKind } from "../../lib/facts/kinds.ts";
+import { LOSS_COUNTERS } from "../../lib/parts/why/losses.ts";
 import { FactRing } from "../../lib/facts/fact_ring.ts";
 import {
   type Observations,
@@ -229,6 +230,15 @@ Deno.test("the first agent of a cluster is healthy, also with its own address as
     "warn",
   );
   assert.equal(levelWith([other]), "fail");
+});
+
+Deno.test("each counter of losses is a documented metric", async () => {
+  const page = new URL("../../docs/protocol/metrics.md", import.meta.url);
+  const text = await Deno.readTextFile(page);
+  const unknown = LOSS_COUNTERS.filter(({ name }) =>
+    !text.includes(`\`${name}\``)
+  );
+  assert.deepEqual(unknown, []);
 });
 
 Deno.test("suspicionsOf() has no doubts that a success has ended", () => {

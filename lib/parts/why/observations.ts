@@ -8,7 +8,6 @@
 
 import { localAddresses } from "../../platform/mod.ts";
 import { formatEndpoint, parseIp, splitHostPort } from "../../kit/address.ts";
-import type { Metrics } from "../../kit/metrics.ts";
 import { shortText } from "../../kit/short_text.ts";
 import { monotonicMs, pause, waitAtMost } from "../../net/clock.ts";
 import { seededRandom } from "../../net/entropy.ts";
@@ -31,6 +30,7 @@ import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/fact_ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
 import { worstFinding } from "../plugins/findings.ts";
+import { LOSS_COUNTERS } from "./losses.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
@@ -62,23 +62,6 @@ const CHECKS_MS_MAX = 3_000;
 /** The most characters of a log line that are shown. */
 const LINE_MAX = 300;
 
-/**
- * The counters whose every increment means that something was lost. `lossesOf`
- * takes the description and the usual cause from each metric's definition.
- */
-const LOSSES = [
-  "agent.bodies.lost",
-  "agent.handlers.lost",
-  "serf.snapshot.failed",
-  "serf.queue_dropped.Event",
-  "serf.queue_dropped.Query",
-  "memberlist.udp.send_dropped",
-  "memberlist.udp.send_failed",
-  "memberlist.tcp.accept_failed",
-  "agent.output.dropped",
-  "agent.syslog.dropped",
-  "agent.metrics.dropped",
-];
 /**
  * Counts the packets that the system dropped. The check `buffer` reports it
  * separately.
@@ -200,7 +183,7 @@ async function observeAll(
       isSecret: !asker.rights.allows("admin"),
     },
     configWarnings: process.warnings,
-    losses: lossesOf(recent, agent.metrics),
+    losses: lossesOf(recent),
     descriptors: process.descriptors?.count(),
     receiveBuffer: buffer && {
       bytes: buffer.bytes,
@@ -429,14 +412,14 @@ function pluginsOf({ plugins }: RpcPluginsReport) {
  * What was lost in the last minute, each with its usual cause as the end of a
  * sentence.
  */
-function lossesOf(recent: RpcMetricsReport, metrics: Metrics) {
-  return LOSSES.flatMap((name) => {
-    const count = sumOf(recent, name);
-    if (count === 0) return [];
-    const { meaning } = metrics.counter(name).metric;
-    const [what = "", cause = ""] = meaning.split(/\. (?:Any|Rising): /);
-    return [{ what, count, cause }];
-  });
+function lossesOf(recent: RpcMetricsReport) {
+  return LOSS_COUNTERS
+    .map(({ name, what, cause }) => ({
+      what,
+      count: sumOf(recent, name),
+      cause,
+    }))
+    .filter(({ count }) => count > 0);
 }
 
 /**
