@@ -27,8 +27,7 @@ export class NginxBench implements AsyncDisposable {
       .join("");
     await Deno.writeTextFile(
       `${this.folder}/nginx.conf`,
-      `pid nginx.pid;
-error_log ${this.folder}/error.log;
+      `error_log ${this.folder}/error.log; pid nginx.pid; # ; pid other.pid;
 events {}
 http {
     access_log off;

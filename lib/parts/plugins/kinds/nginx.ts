@@ -288,7 +288,7 @@ class Nginx implements OwnFilePlugin {
   /** Finds the pid file from the directive `pid`, or else from nginx's build options. */
   async #pidFileIn(config: string): Promise<string> {
     const { nginx } = this.#options;
-    const given = /^\s*pid\s+([^\s;]+)/m.exec(config)?.[1];
+    const given = firstArguments(withoutComments(config), "pid")[0];
     if (given !== undefined && isAbsolute(given)) return given;
     const { output } = await tryCommand([...nginx, "-V"], {
       outputBytesMax: BUILD_BYTES_MAX,
@@ -305,14 +305,26 @@ class Nginx implements OwnFilePlugin {
 
 /** The servers in all upstreams that include a file. */
 function serversBeside(config: string, file: string): ReadonlySet<string> {
-  const upstreams = config.matchAll(/^\s*upstream\s+\S+\s*\{([^}]*)\}/gm)
+  const upstreams = withoutComments(config)
+    .matchAll(/(?:^|[;{}])[ \t]*upstream\s+\S+\s*\{([^}]*)(?=\})/gm)
     .map(([, body = ""]) => body).filter((body) => body.includes(file));
   return new Set(
-    upstreams.flatMap((body) =>
-      body.matchAll(/^\s*server\s+([^\s;]+)/gm)
-        .map(([, endpoint = ""]) => normalEndpoint(endpoint))
+    upstreams.flatMap((body) => firstArguments(body, "server")).map(
+      normalEndpoint,
     ),
   );
+}
+
+/** The first argument of each directive with this name. Several directives may share a line. */
+function firstArguments(config: string, directive: string): string[] {
+  const pattern = String.raw`(?:^|[;{}])[ \t]*${directive}\s+([^\s;]+)`;
+  return [...config.matchAll(new RegExp(pattern, "gm"))].map(([, first = ""]) =>
+    first
+  );
+}
+
+function withoutComments(config: string): string {
+  return config.replaceAll(/(?<=^|[\s;{}])#.*/gm, "");
 }
 
 // --- When the workers have started --------------------------------------------
