@@ -132,13 +132,20 @@ interface Entry extends Omit<Traffic, "state"> {
   readonly isEligible: boolean;
 }
 
-/** Lets the members on probation in, if they outnumber the members that work. */
+/**
+ * Lets the members on probation in, if they outnumber the members that work. A backup does not
+ * count against a regular member: a precaution is no reason to fail over.
+ */
 function withProbationLifted(entries: readonly Entry[]): readonly Entry[] {
   const isWaiting = ({ obstacle }: Entry) => obstacle === "probation";
-  const waiting = entries.filter(isWaiting).length;
-  if (waiting === 0 || waiting <= entries.filter(isKnownToWork).length) {
-    return entries;
-  }
+  const waiting = entries.filter(isWaiting);
+  if (waiting.length === 0) return entries;
+  const isBackup = ({ member }: Entry) => member.service.isBackup;
+  const backupsCount = waiting.every(isBackup);
+  const working = entries.filter((entry) =>
+    isKnownToWork(entry) && (backupsCount || !isBackup(entry))
+  );
+  if (waiting.length <= working.length) return entries;
   return entries.map((entry) =>
     isWaiting(entry) ? { ...entry, obstacle: undefined } : entry
   );

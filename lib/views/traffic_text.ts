@@ -94,7 +94,7 @@ const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
     port: "it has no port in its tags, unlike the others",
     weight: "it has the weight 0",
     probation:
-      "it answers, but was unreachable several times, and so stays out for up to 32 s",
+      "it is on probation for up to 32 s, because it was unreachable several times",
     standby: "it is a backup, and others get the traffic",
   };
 const MAYBE_HELD = "agents that have seen it work may still hold their lists";

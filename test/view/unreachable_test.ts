@@ -94,6 +94,7 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
 Deno.test("a member on probation gets traffic only if too few others work", () => {
   const cluster = formed("a b c d e f g");
   cluster.set("alive", "a b", WEB);
+  cluster.set("alive", "c", { ...WEB, backup: "yes" });
   const list = cluster.open();
   const statusOf = (name: string) => list.trafficStatusOf(name, cluster.nowMs);
   silence(cluster, "a", WEB, "probation");
