@@ -23,8 +23,8 @@
  * - A finder that is slow, deaf or cut off gets no two nacks. With three members one is enough,
  *   and with two there is no witness and so no mark.
  * - One witness at least must have dialed. HashiCorp's agents and our earlier releases only ping.
- * - We count tries, not time, so our own pause does not look like silence. Each try dials anew,
- *   because the system repeats a lost dial only after a second.
+ * - We count tries, not time, so our own delays do not look like silence, and a long pause ends all
+ *   inquiries. Each try dials anew, because the system repeats a lost dial only after a second.
  * - The finder first waits for the dial of its probe. So a paused process gets no more dials than
  *   probes, and its listen queue does not fill.
  * - If a firewall drops dials, silence proves nothing. The members that open lines to the target
@@ -130,9 +130,12 @@ export class SilenceEvidence {
     }
   }
 
-  /** Our process has stood still, so the notices in our queue may be outdated. */
+  /** Our process has stood still, so our findings and the notices in our queue are outdated. */
   handlePause(): void {
     this.#notices.dropStale();
+    for (const cases of Object.values(this.#cases)) {
+      for (const { inquiry } of [...cases.values()]) inquiry.end("unclear");
+    }
   }
 
   /** Ends the inquiries about a member if any dial to it was accepted or refused. */

@@ -212,6 +212,25 @@ Deno.test("a member that was paused passes on no notices from that time", () => 
   }
 });
 
+Deno.test("a finder that is paused during an inquiry does not finish it afterwards", () => {
+  // In some of these runs, the paused member has just asked its witnesses.
+  for (let seed = 1; seed <= 100; seed++) {
+    const [run] = runOf({ seed, nodes: 6 });
+    const { cluster } = run;
+    const [node, paused] = run.pick(2) as [SimNode, SimNode];
+    run.cut([node]);
+    run.wait(400 + 10 * seed);
+    cluster.pause(paused);
+    run.wait(2_000);
+    cluster.heal();
+    const before = run.removals.length;
+    cluster.resume(paused);
+    run.wait(1_000);
+    const readers = run.removals.slice(before).map(({ reader }) => reader);
+    assert.ok(!readers.includes(paused), `seed ${seed}`);
+  }
+});
+
 /** Gives a node a thousand forged notices in ten seconds. */
 function forgeNotices(run: SilenceRun, to: SimNode, about: SimNode): void {
   for (let noticeId = 1; noticeId <= 1_000; noticeId++) {
