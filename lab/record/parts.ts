@@ -96,6 +96,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
       turned(lastValues(columns(sizes, {
         "nodes": "Members",
         "event 50 / 99 / 100 %": "An event has reached all members",
+        "event in a busy cluster": "The next event has reached all members",
         "join 50 / 99 / 100 %": "A member joins, and all know it",
         "failure first / 50 / 99 / 100 %":
           "Killed agents are `failed` everywhere",
