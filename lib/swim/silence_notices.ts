@@ -66,9 +66,9 @@ export class SilenceNotices {
   }
 
   /**
-   * Passes a notice on if it is new to us, and names the address at which we know its member.
+   * Passes a notice on, unless we know it already, or know its member at another address.
    *
-   * @returns the member in that case
+   * @returns the member if the notice was passed on
    */
   accept(
     { silent = "", silentAt, noticeId = 0 }: Nack,

@@ -6,7 +6,7 @@
  *                        ▼                                    │
  *     no mark ──────▶ silent ──it answers, but was marked──▶ probation
  *        ▲               │       often                        │
- *        └───────────────┴── it answers, or fails ────────────┴── the wait is over
+ *        └───────────────┴── it answers, or fails ────────────┴── its time is over
  *
  * A mark must be cheap to undo, because it may be wrong:
  *
@@ -39,8 +39,8 @@ const EXPIRY_INTERVALS = 5;
 const FLAP_WINDOW_MS = 60_000;
 /** This many consecutive marks end with the member's first answer. */
 const FREE_MARKS = 2;
-/** The wait after the answer that ends the next mark, ms. It doubles with each further mark, up to the longest. */
-const WAIT_MS = 2_000;
+/** The first probation, ms. It doubles with each further mark, up to the longest. */
+const PROBATION_MS = 2_000;
 export const UNREACHABLE_WAIT_MS_MAX = 32_000;
 
 interface Mark {
@@ -53,7 +53,7 @@ interface Mark {
   readonly count: number;
   /** When we or others last found the machine silent, ms. */
   evidenceMs: number;
-  /** When the wait is over, ms; `undefined` while the member is silent. */
+  /** When the probation ends, ms; `undefined` while the member is silent. */
   endMs: number | undefined;
 }
 
@@ -96,7 +96,7 @@ export class UnreachableMarks {
       if (!mark.member.isLive) this.#remove(mark);
     }
     const { liveCount } = this.#core.members;
-    if (liveCount < this.#liveCount) this.#endWaits();
+    if (liveCount < this.#liveCount) this.#endProbations();
     this.#liveCount = liveCount;
   }
 
@@ -117,28 +117,28 @@ export class UnreachableMarks {
     const core = this.#core;
     const { name, incarnation } = member;
     if (this.renew(name)) return;
-    const waiting = this.#marks.get(name);
-    if (waiting === undefined) this.#endWaits();
+    const onProbation = this.#marks.get(name);
+    if (onProbation === undefined) this.#endProbations();
     const count = this.#marks.size + 1;
     const isAllowed = count <= MARKS_MAX && 2 * count < core.members.liveCount;
-    if (waiting === undefined && !isAllowed) return;
+    if (onProbation === undefined && !isAllowed) return;
     const mark: Mark = {
       member,
       incarnation,
       seqNo: core.acks.expect(() => this.#acked(mark)),
-      count: 1 + (waiting?.count ?? this.#countBefore(name)),
+      count: 1 + (onProbation?.count ?? this.#countBefore(name)),
       evidenceMs: core.nowMs,
       endMs: undefined,
     };
     this.#marks.set(name, mark);
     if (!this.#timer.isSet) this.#scheduleCheck();
     core.emit({ kind: "reachability", name });
-    if (waiting !== undefined) return;
+    if (onProbation !== undefined) return;
     core.metrics.unreachable.add();
     core.log("INFO", `${name} is unreachable: its machine answers nobody`);
   }
 
-  #endWaits(): void {
+  #endProbations(): void {
     for (const mark of this.#marks.values()) {
       if (mark.endMs !== undefined) this.#remove(mark);
     }
@@ -158,7 +158,7 @@ export class UnreachableMarks {
     const { acks, nowMs } = this.#core;
     if (mark.count <= FREE_MARKS) return this.#remove(mark);
     acks.forget(mark.seqNo);
-    const waitMs = WAIT_MS * 2 ** (mark.count - FREE_MARKS - 1);
+    const waitMs = PROBATION_MS * 2 ** (mark.count - FREE_MARKS - 1);
     mark.endMs = nowMs + Math.min(waitMs, UNREACHABLE_WAIT_MS_MAX);
     this.#core.emit({ kind: "reachability", name: mark.member.name });
   }
