@@ -3,6 +3,7 @@
 # Linux, root and git.
 #
 # The agent is killed while its handler runs for the event e2, so e2 and e3 still wait.
+# Since 0.2.1 a second agent, which has no tags file, adds a drain and the servers of a list.
 set -euo pipefail
 release=$1
 here=$(cd "$(dirname "$0")" && pwd)/$release/stored
@@ -46,3 +47,21 @@ rm -rf "$here"/{events,bodies,keyring*,tags,snapshot,tokens}
 # Formatters rewrite files whose names end in .json.
 mv bodies/configs.json bodies/configs
 cp -r events bodies keyring* tags snapshot tokens "$here"
+
+[ -e src/lib/views/servers_memory.ts ] || exit 0
+cat > second.json <<J
+{
+  "node_name": "n1", "bind": "127.0.0.1:7946", "snapshot_path": "second",
+  "tags": {"role": "web", "port": "80"}, "event_handlers": ["query:deploy=false"],
+  "allow_drain": true, "plugins": [{"use": "servers-file", "file": "$work/list"}]
+}
+J
+(exec deno run -A --config src/deno.json src/main.ts agent -config-file=second.json > log) &
+agent=$!
+eventually test -s second.servers
+cp second.servers "$here/snapshot.servers"
+serf rollout -drain -force deploy || true
+serf drain -reason='new disk'
+kill -9 "$agent"
+wait "$agent" || true
+cp second.drain "$here/snapshot.drain"

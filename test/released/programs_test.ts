@@ -28,6 +28,7 @@ const PROGRAMS = {
   "4d971d7": ["http", "control"],
   ea336f8: ["http", "control"],
   "276e419": ["http", "control"],
+  ade7060: ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

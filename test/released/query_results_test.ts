@@ -1,6 +1,6 @@
 /**
  * `serf query -results` with real agents and scripts: each thing that can happen to a query is
- * told from the others, first among our agents and then beside HashiCorp's and the last release.
+ * told from the others, first among our agents and then beside HashiCorp's and 0.2.0.
  * The engine of that release also takes part in a simulation with lost packets.
  */
 
@@ -12,6 +12,7 @@ import { prints, ResultCluster } from "../serf/query/result_cluster.ts";
 import { serf } from "../tools/command.ts";
 import { hasRelease, ReleasedProgram } from "./releases.ts";
 
+/** The last release without results. */
 const RELEASE = "276e419";
 const ignore = !await hasRelease(RELEASE);
 
@@ -153,7 +154,7 @@ testCluster(
           (await a.members()).size === 4 && (await go.members()).size === 4,
       );
 
-      await step("beside HashiCorp's agent and the last release", async () => {
+      await step("beside HashiCorp's agent and 0.2.0", async () => {
         const answered = {
           state: "ok",
           exit_code: null,
@@ -239,7 +240,7 @@ testCluster(
 );
 
 Deno.test(
-  "with a fifth of all packets lost, members of the last release run once and never seem to succeed",
+  "with a fifth of all packets lost, members of 0.2.0 run once and never seem to succeed",
   { ignore },
   async () => {
     await using release = await ReleasedProgram.of(RELEASE);

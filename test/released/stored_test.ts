@@ -21,9 +21,13 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
+import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
+import { ServersMemory } from "../../lib/views/servers_memory.ts";
 import { until } from "../tools/until.ts";
 
-const RELEASES = ["4d971d7", "ea336f8", "276e419"];
+const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060"];
+/** The releases that store a drain and the servers of lists beside the snapshot. */
+const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
 const SEGMENT = "events/000000000001.jsonl";
 const RUNS = "events/runs";
 const POSITION = "events/handler-deploy";
@@ -344,6 +348,28 @@ for (const release of RELEASES) {
       assert.ok(isKept || isReadable || name === "segment, truncated");
     });
   }
+}
+
+for (const release of SINCE_0_2_1) {
+  Deno.test(`an agent finds the drain and the servers that ${release} has stored`, async () => {
+    await using folder = new Folder(release);
+    const snapshot = `${folder.path}/snapshot`;
+    const drain = await DrainFile.open(snapshot, {
+      log: (_, text) => assert.fail(text),
+    });
+    const { operator, rollout } = drain.restored;
+    assert.deepEqual([operator, rollout], [{ reason: "new disk" }, "deploy"]);
+    const servers = await new ServersMemory({
+      path: `${snapshot}.servers`,
+      members: () => [],
+      wallMs: (nowMs) => nowMs,
+      warn: assert.fail,
+    }).read(0);
+    assert.deepEqual(
+      servers.map(({ name, ip, tags }) => [name, ip, Object.fromEntries(tags)]),
+      [["n1", "127.0.0.1", { role: "web", port: "80" }]],
+    );
+  });
 }
 
 Deno.test("new files say their format, and keep fields that they do not know", async () => {
