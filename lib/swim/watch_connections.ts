@@ -44,8 +44,10 @@ const OUTBOUND_WATCHES = 2;
  * Most watch connections that we accept. Two are usual, more while members disagree about the ring.
  */
 export const INBOUND_WATCHES_MAX = 16;
-/** Wait between a change of the hash ring and updating our connections, ms, to batch changes. */
-const RECONCILE_DELAY_MS = 1_000;
+/** Wait between a change of the hash ring and our dials, ms, so that the neighbours know it, too. */
+const RECONCILE_DELAY_MS = 50;
+/** Least time from an update that has dialed to the next update, ms, to batch changes. */
+const RECONCILE_GAP_MS = 1_000;
 /**
  * Time from a goodbye to the inquiry, as a share of the probe interval. The member would wait about
  * as long for its next probe.
@@ -86,6 +88,8 @@ export class WatchConnections implements WatchStatus, DialHistory {
   /** The value of `HashRing.changes` for which we last scheduled `#reconcile`. */
   #ringChanges = 0;
   #isReconcileScheduled = false;
+  /** The earliest time for the next `#reconcile`, ms. */
+  #reconcileFromMs = Number.NEGATIVE_INFINITY;
 
   constructor(core: SwimCore, streams: Streams, evidence: CrashEvidence) {
     this.#core = core;
@@ -103,7 +107,8 @@ export class WatchConnections implements WatchStatus, DialHistory {
     this.#ringChanges = ringChanges;
     if (this.#isReconcileScheduled) return;
     this.#isReconcileScheduled = true;
-    deadlines.add(nowMs + RECONCILE_DELAY_MS, () => this.#reconcile());
+    const atMs = Math.max(nowMs + RECONCILE_DELAY_MS, this.#reconcileFromMs);
+    deadlines.add(atMs, () => this.#reconcile());
   }
 
   isOpenTo({ name, address }: KnownMember): boolean {
@@ -210,7 +215,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
    */
   #reconcile(): void {
     this.#isReconcileScheduled = false;
-    const { deadlines, members, self } = this.#core;
+    const { deadlines, members, nowMs, self } = this.#core;
     if (!this.#evidence.isOn || !self?.isLive) {
       this.close();
       return;
@@ -234,6 +239,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
         timer: deadlines.add(Infinity, () => this.#dial(watch)),
       };
       this.#outbound.set(name, watch);
+      this.#reconcileFromMs = nowMs + RECONCILE_GAP_MS;
       this.#dial(watch);
     }
   }

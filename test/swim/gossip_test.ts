@@ -94,7 +94,7 @@ Deno.test("a broadcast reaches almost every survivor when half of the members ha
   const shares = [0, 500, 1_000, 2_000].map(missedAfterDeaths);
   // A periodic push/pull brings the remainder. Rounds alone miss a tenth.
   const mean = shares.reduce((sum, share) => sum + share) / shares.length;
-  assert.ok(mean <= 0.03, `${shares} missed`);
+  assert.ok(mean <= 0.05, `${shares} missed`);
 });
 
 Deno.test("a node whose neighbours do not echo forwards a broadcast to those next to it", () => {

@@ -45,7 +45,9 @@ Deno.test("join() soon introduces all members of two clusters to each other", ()
 
 Deno.test("join() of a crowd causes no further push/pulls", () => {
   const arena = new Arena();
-  const nodes = arena.cluster(Array.from({ length: 30 }, (_, i) => `n${i}`));
+  const names = Array.from({ length: 30 }, (_, i) => `n${i}`);
+  // Without watch connections, each dial is a push/pull.
+  const nodes = arena.cluster(names, { crashEvidence: false });
   arena.advance(100);
   assert.equal(arena.dials.length, nodes.length - 1);
 });

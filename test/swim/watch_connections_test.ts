@@ -65,6 +65,17 @@ Deno.test("a crash is known to all members after 0.6 s, and new watch connection
   }
 });
 
+Deno.test("the crash of a member that joined 0.2 s ago is known as quickly", () => {
+  const arena = new Arena();
+  const others = heldCluster(arena, 5);
+  const victim = arena.add("new");
+  arena.join(victim, [others[0].address]);
+  arena.advance(200);
+  arena.crash(victim);
+  const isKnown = () => others.every((node) => node.stateOf("new") === "dead");
+  arena.runUntil(isKnown, 600);
+});
+
 Deno.test("no member sees a restart that takes less than half a second", () => {
   const arena = new Arena();
   const [victim, ...others] = heldCluster(arena, 12);

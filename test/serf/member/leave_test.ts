@@ -86,7 +86,7 @@ Deno.test("Departures: a leave without any ack continues, and ends with an error
     broadcastTimeoutMs: 200,
   });
   assert(a !== undefined && b !== undefined);
-  cluster.crash(a);
+  a.partition = 1;
   const startMs = cluster.nowMs;
   const result = cluster.finish(b, leave(cluster, b));
   assert.equal(result.error, UNHEARD);
@@ -319,7 +319,7 @@ Deno.test("Departures: a forced leave of ourselves is refuted immediately", () =
 Deno.test("Departures: a forced leave times out if no member is reachable", () => {
   const { cluster, nodes } = joined(["a", "b"], { broadcastTimeoutMs: 200 });
   const [a, b] = nodes as [Node, Node];
-  cluster.crash(b);
+  b.partition = 1;
   const startMs = cluster.nowMs;
   const { error } = cluster.finish(a, forceLeave(cluster, a, "nobody"));
   assert.equal(error, "timed out broadcasting node removal");
