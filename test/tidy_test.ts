@@ -134,12 +134,34 @@ const SHARED_PARTS = [
   "lib/parts/why",
 ];
 
+/** Plain SWIM, and the streams, keys and limits with which it sends. */
+const SWIM_BASE = ["lib/swim/protocol", "lib/swim/transport"];
+const SWIM_RING = [...SWIM_BASE, "lib/swim/ring"];
+
 /**
  * The inner rooms, and which of their neighbours each may import. They may also
  * import everything that their outer room may, and the files directly in it.
  * Those files may import the inner rooms. Another test refuses cycles.
  */
 const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
+  "lib/swim/protocol": [
+    ...SWIM_RING,
+    "lib/swim/crashes",
+    "lib/swim/eager_push",
+    "lib/swim/refutation",
+    "lib/swim/round_trips",
+    "lib/swim/silence",
+  ],
+  "lib/swim/transport": SWIM_BASE,
+  "lib/swim/cluster_name": SWIM_BASE,
+  "lib/swim/crashes": [...SWIM_RING, "lib/swim/silence"],
+  "lib/swim/eager_push": SWIM_RING,
+  "lib/swim/receipts": SWIM_BASE,
+  "lib/swim/refutation": SWIM_BASE,
+  "lib/swim/ring": SWIM_BASE,
+  "lib/swim/round_trips": SWIM_BASE,
+  "lib/swim/silence": [...SWIM_BASE, "lib/swim/crashes"],
+  "lib/swim/trials": SWIM_BASE,
   "lib/serf/member": [],
   "lib/serf/query": ["lib/serf/member"],
   "lib/serf/snapshot": ["lib/serf/member"],

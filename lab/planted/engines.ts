@@ -39,21 +39,21 @@ const MEMBERS: readonly Mistake[] = [
   },
   {
     effect: "a firewall that refuses for three seconds fails a live member",
-    file: "lib/swim/crash_evidence.ts",
+    file: "lib/swim/crashes/crash_evidence.ts",
     right: "const { refusals, hasLostWatch } = found;",
     wrong: "const { refusals } = found, hasLostWatch = true;",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
     effect: "a suspicion that nobody has heard fails a healthy member later",
-    file: "lib/swim/claims.ts",
+    file: "lib/swim/protocol/claims.ts",
     right: "if (suspicion.timer.isClosed) return;",
     wrong: "return;",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
     effect: "an inquiry loses its timer, and a crash is noticed seconds later",
-    file: "lib/swim/crash_evidence.ts",
+    file: "lib/swim/crashes/crash_evidence.ts",
     right: "if (!inquiry.timer.isSet) inquiry.timer.set(countsFromMs);",
     wrong: "",
     tests: ["lab/sim/faults_sweep_test.ts"],
@@ -339,28 +339,28 @@ const SNAPSHOTS: readonly Mistake[] = [
 const SWIM: readonly Mistake[] = [
   {
     effect: "a live member that was accused is shown as failed",
-    file: "lib/swim/claims.ts",
+    file: "lib/swim/protocol/claims.ts",
     right: "isNewer(claimed, core.incarnation) ? claimed : core.incarnation,",
     wrong: "core.incarnation,",
     tests: ["test/swim/claims_test.ts"],
   },
   {
     effect: "a member fails as soon as any other says so",
-    file: "lib/swim/claims.ts",
+    file: "lib/swim/protocol/claims.ts",
     right: "if (isHearsay && this.#mayRefute(member, claim)) return;",
     wrong: "if (isHearsay) this.#mayRefute(member, claim);",
     tests: ["test/swim/claims_test.ts"],
   },
   {
     effect: "a second node with a name in use takes it over",
-    file: "lib/swim/claims.ts",
+    file: "lib/swim/protocol/claims.ts",
     right: `const isReclaimable = member.state === "left" ||`,
     wrong: `const isReclaimable = member.state !== "dead" ||`,
     tests: ["test/swim/claims_test.ts"],
   },
   {
     effect: "others that confirm a failure make it known no sooner",
-    file: "lib/swim/claims.ts",
+    file: "lib/swim/protocol/claims.ts",
     right: `encodeOnce(claim));
     this.#planStep(suspicion);`,
     wrong: "encodeOnce(claim));",
@@ -369,21 +369,21 @@ const SWIM: readonly Mistake[] = [
   {
     effect:
       "members that cannot reach each other directly call each other failed",
-    file: "lib/swim/probe.ts",
+    file: "lib/swim/protocol/probe.ts",
     right: `this.#end(running, { kind: "answeredAround" })`,
     wrong: "{}",
     tests: ["test/swim/probe_test.ts"],
   },
   {
     effect: "a cluster without UDP between its members falls apart",
-    file: "lib/swim/probe.ts",
+    file: "lib/swim/protocol/probe.ts",
     right: "const onAnswer = () => round.answeredByStream();",
     wrong: "const onAnswer = () => {};",
     tests: ["test/swim/probe_test.ts"],
   },
   {
     effect: "an event reaches half of the members only after a round of gossip",
-    file: "lib/swim/gossip.ts",
+    file: "lib/swim/protocol/gossip.ts",
     right: `if (core.hasFresh("others")) {
       // In a large`,
     wrong: `if (core.hasFresh("others") && core.members.size < 3) {
@@ -393,21 +393,21 @@ const SWIM: readonly Mistake[] = [
   {
     effect:
       "members that crashed long ago take memory, and their names, for good",
-    file: "lib/swim/probe.ts",
+    file: "lib/swim/protocol/probe.ts",
     right: "members.forget(nowMs - config.profile.gossipToTheDeadMs);",
     wrong: "",
     tests: ["test/swim/claims_test.ts"],
   },
   {
     effect: "one host can use an agent to flood another with answers",
-    file: "lib/swim/probe.ts",
+    file: "lib/swim/protocol/probe.ts",
     right: "if (!core.replies.admitPing(from)) return false;",
     wrong: "",
     tests: ["test/swim/metrics_test.ts"],
   },
   {
     effect: "the member table grows until the memory is full",
-    file: "lib/swim/claims.ts",
+    file: "lib/swim/protocol/claims.ts",
     right: "if (core.members.size >= membersMax) {",
     wrong: "if (core.members.size >= 2 * membersMax) {",
     tests: ["test/swim/claims_test.ts"],

@@ -14,8 +14,8 @@ import { SerfEngine } from "../../lib/serf/engine.ts";
 import type { Output } from "../../lib/serf/output.ts";
 import type { SerfConfig } from "../../lib/serf/config.ts";
 import type { EngineFactory } from "../../lib/sim/sim_engine.ts";
-import { BroadcastQueue } from "../../lib/swim/broadcast_queue.ts";
-import type { EngineSeeds } from "../../lib/swim/core.ts";
+import { BroadcastQueue } from "../../lib/swim/protocol/broadcast_queue.ts";
+import type { EngineSeeds } from "../../lib/swim/protocol/core.ts";
 import { SWIM_LIMITS } from "../../lib/swim/limits.ts";
 import {
   COMPOUND_HEADER_BYTES,

@@ -10,8 +10,8 @@ import { SerfEngine } from "../../lib/serf/engine.ts";
 import type { Output } from "../../lib/serf/output.ts";
 import type { Member } from "../../lib/serf/member/member.ts";
 import type { EngineFactory, SimEngine } from "../../lib/sim/sim_engine.ts";
-import type { EngineSeeds } from "../../lib/swim/core.ts";
-import type { SwimMember } from "../../lib/swim/member.ts";
+import type { EngineSeeds } from "../../lib/swim/protocol/core.ts";
+import type { SwimMember } from "../../lib/swim/protocol/member.ts";
 import type { DialFailure, StreamId } from "../../lib/swim/output.ts";
 import { encodeCompound } from "../../lib/wire/compound.ts";
 import {

@@ -12,7 +12,7 @@ import { joinErrorText } from "../serf/member/join.ts";
 import {
   INBOUND_STREAMS_MAX,
   SILENT_STREAMS_MAX,
-} from "../swim/inbound_streams.ts";
+} from "../swim/transport/inbound_streams.ts";
 import type { SocketPair } from "./bind.ts";
 import { CONNECTIONS } from "./connection_budget.ts";
 import type { SnapshotStore } from "./disk/snapshot_store.ts";

@@ -6,8 +6,8 @@ import { putNewest } from "../kit/newest.ts";
 import {
   INBOUND_STREAMS_MAX,
   SILENT_STREAMS_MAX,
-} from "../swim/inbound_streams.ts";
-import { INBOUND_WATCHES_MAX } from "../swim/watch_connections.ts";
+} from "../swim/transport/inbound_streams.ts";
+import { INBOUND_WATCHES_MAX } from "../swim/crashes/watch_connections.ts";
 import { bindSockets, type SocketPair } from "./bind.ts";
 import { monotonicMs } from "./clock.ts";
 import { CONNECTIONS } from "./connection_budget.ts";

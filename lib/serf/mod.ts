@@ -28,7 +28,7 @@ export {
   type SwimConfig,
   type SwimProfile,
 } from "../swim/config.ts";
-export type { SwimMember } from "../swim/member.ts";
+export type { SwimMember } from "../swim/protocol/member.ts";
 export type { SwimMetrics } from "../swim/metrics.ts";
 export type { ReplyRates, SwimLimits } from "../swim/limits.ts";
 export type {

@@ -28,9 +28,9 @@ import {
   type QueueOptions,
   sizeInPacket,
   type TakeOptions,
-} from "../swim/broadcast_queue.ts";
-import { ImplicitAcks } from "../swim/implicit_acks.ts";
-import type { RingSides } from "../swim/hash_ring.ts";
+} from "../swim/protocol/broadcast_queue.ts";
+import { ImplicitAcks } from "../swim/eager_push/implicit_acks.ts";
+import type { RingSides } from "../swim/ring/hash_ring.ts";
 import { encodeMessage } from "../wire/messages.ts";
 import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
 import type { QueryMessage } from "../wire/serf_messages.ts";

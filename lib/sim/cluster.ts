@@ -15,7 +15,7 @@ import { type SerfConfig, serfConfig } from "../serf/config.ts";
 import { SerfEngine, type SerfSeeds } from "../serf/engine.ts";
 import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 import { memberOf } from "../serf/member/member.ts";
-import { type Descriptor, MemberPool } from "../swim/member.ts";
+import { type Descriptor, MemberPool } from "../swim/protocol/member.ts";
 import { Keyring } from "../wire/keyring.ts";
 import type { Action, Plan, StrangerKind } from "./actions.ts";
 import { SimAgents } from "./agents.ts";

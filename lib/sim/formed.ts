@@ -15,7 +15,7 @@ import {
   type Descriptor,
   type KnownMember,
   Member as SwimRow,
-} from "../swim/member.ts";
+} from "../swim/protocol/member.ts";
 
 export type FormedSeeds = Required<Pick<SerfSeeds, "formed" | "formedRows">>;
 

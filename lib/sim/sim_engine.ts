@@ -8,7 +8,7 @@
 import type { SerfConfig } from "../serf/config.ts";
 import type { SerfEngine, SwimView } from "../serf/engine.ts";
 import type { Member } from "../serf/member/member.ts";
-import type { EngineSeeds } from "../swim/core.ts";
+import type { EngineSeeds } from "../swim/protocol/core.ts";
 
 /** An engine that the simulator can run. Times are virtual ms. */
 export interface SimEngine extends

@@ -22,35 +22,41 @@ import {
   type Suspect,
 } from "../wire/messages.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
-import { AddressTrial, type AddressTrialListener } from "./address_trial.ts";
-import { Claims, decodePart } from "./claims.ts";
-import { ClusterGuard } from "./cluster_guard.ts";
+import {
+  AddressTrial,
+  type AddressTrialListener,
+} from "./trials/address_trial.ts";
+import { Claims, decodePart } from "./protocol/claims.ts";
+import { ClusterGuard } from "./cluster_name/cluster_guard.ts";
 import type { SwimConfig } from "./config.ts";
-import { type EngineSeeds, SwimCore } from "./core.ts";
-import { CrashEvidence } from "./crash_evidence.ts";
-import { type JoinListener, PushPullStreams } from "./push_pull_streams.ts";
+import { type EngineSeeds, SwimCore } from "./protocol/core.ts";
+import { CrashEvidence } from "./crashes/crash_evidence.ts";
+import {
+  type JoinListener,
+  PushPullStreams,
+} from "./protocol/push_pull_streams.ts";
 import type { SwimView } from "./engine_view.ts";
-import { Gossiper } from "./gossip.ts";
+import { Gossiper } from "./protocol/gossip.ts";
 import type { SwimHost } from "./host.ts";
-import { Inquiries } from "./inquiry.ts";
-import type { JoinTarget } from "./join.ts";
-import type { SwimMember } from "./member.ts";
+import { Inquiries } from "./crashes/inquiry.ts";
+import type { JoinTarget } from "./protocol/join.ts";
+import type { SwimMember } from "./protocol/member.ts";
 import type { SwimMetrics } from "./metrics.ts";
 import type { DialFailure, StreamId, SwimOutput } from "./output.ts";
-import { WatchConnections } from "./watch_connections.ts";
-import { Prober } from "./probe.ts";
-import { type ReceiptListener, Receipts } from "./receipt.ts";
-import { Relays } from "./relays.ts";
-import type { HostReply, NamedAddress } from "./replies.ts";
-import type { RingSides } from "./hash_ring.ts";
-import { SilenceEvidence } from "./silence_evidence.ts";
-import { Streams } from "./streams.ts";
-import { type TrialListener, Trials } from "./trial.ts";
+import { WatchConnections } from "./crashes/watch_connections.ts";
+import { Prober } from "./protocol/probe.ts";
+import { type ReceiptListener, Receipts } from "./receipts/receipt.ts";
+import { Relays } from "./protocol/relays.ts";
+import type { HostReply, NamedAddress } from "./transport/replies.ts";
+import type { RingSides } from "./ring/hash_ring.ts";
+import { SilenceEvidence } from "./silence/silence_evidence.ts";
+import { Streams } from "./transport/streams.ts";
+import { type TrialListener, Trials } from "./trials/trial.ts";
 
-export type { EngineSeeds } from "./core.ts";
+export type { EngineSeeds } from "./protocol/core.ts";
 export type { SwimView } from "./engine_view.ts";
-export type { JoinListener } from "./push_pull_streams.ts";
-export type { JoinTarget } from "./join.ts";
+export type { JoinListener } from "./protocol/push_pull_streams.ts";
+export type { JoinTarget } from "./protocol/join.ts";
 
 /**
  * A timer that fires this late is recorded as a fact, ms. Peers see such a delay as a missed ack.

@@ -2,7 +2,7 @@
 
 import type { EncryptionRules } from "../wire/codec_config.ts";
 import type { Keyring } from "../wire/keyring.ts";
-import type { SwimMember } from "./member.ts";
+import type { SwimMember } from "./protocol/member.ts";
 import type { SwimMetrics } from "./metrics.ts";
 import type { StreamId } from "./output.ts";
 

@@ -5,8 +5,8 @@
  */
 
 import type { NodeDescriptor, NodeState } from "../wire/messages.ts";
-import type { Origin, TakeOptions } from "./broadcast_queue.ts";
-import type { RingSides } from "./hash_ring.ts";
+import type { Origin, TakeOptions } from "./protocol/broadcast_queue.ts";
+import type { RingSides } from "./ring/hash_ring.ts";
 
 export interface SwimHost {
   /**

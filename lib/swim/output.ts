@@ -2,7 +2,7 @@
 
 import type { LogLevel } from "../kit/log.ts";
 import type { NodeDescriptor, NodeState } from "../wire/messages.ts";
-import type { SwimMember } from "./member.ts";
+import type { SwimMember } from "./protocol/member.ts";
 
 /** Identifies a request to the engine; an engine never reuses a number. */
 export type OperationId = number;

@@ -17,11 +17,11 @@
 
 import { putNewest } from "../kit/newest.ts";
 import { encodeMessage, type Nack } from "../wire/messages.ts";
-import type { Origin } from "./broadcast_queue.ts";
-import type { SwimCore } from "./core.ts";
+import type { Origin } from "./protocol/broadcast_queue.ts";
+import type { SwimCore } from "./protocol/core.ts";
 import { SILENCE_NOTICES } from "./limits.ts";
-import type { KnownMember } from "./member.ts";
-import { RateBudget } from "./replies.ts";
+import type { KnownMember } from "./protocol/member.ts";
+import { RateBudget } from "./transport/replies.ts";
 
 /** Most members whose latest notice we remember; beyond this, the oldest is dropped. */
 const MEMBERS_MAX = 512;

@@ -5,7 +5,7 @@
  *
  * memberlist ignores what follows the last part of a compound, and so do our earlier releases.
  * Unlike a label, the mark can therefore be used in a cluster in which not all members know it.
- * It prevents accidents, not attacks. `lib/swim/cluster_guard.ts` has the rules.
+ * It prevents accidents, not attacks. `lib/swim/cluster_name/cluster_guard.ts` has the rules.
  */
 
 import { concatBytes, utf8Bytes } from "../kit/bytes.ts";

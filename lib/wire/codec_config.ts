@@ -11,7 +11,7 @@ export interface EncryptionRules {
   verifyOutgoing: boolean;
   /**
    * Also send plaintext to peers that have not sent anything encrypted yet. Only while a
-   * running cluster turns on encryption; see `lib/swim/other_keys.ts`.
+   * running cluster turns on encryption; see `lib/swim/transport/other_keys.ts`.
    */
   speaksBoth?: boolean;
 }

@@ -70,7 +70,7 @@ export const PING = message("ping", {
 }, {
   /** Only makes the ping longer. */
   padding: ["Padding", bytes],
-  /** Over a stream: asks to keep it open as a watch connection, see `swim/watch_connections.ts`. */
+  /** Over a stream: asks to keep it open as a watch connection, see `swim/crashes/watch_connections.ts`. */
   hold: ["Hold", bool],
   /** Over a stream: the mark of a named cluster, see `cluster_mark.ts`. */
   clusterMark: ["Cluster", u32],
@@ -90,7 +90,7 @@ const INDIRECT_PING = message("indirectPing", {
 }, {
   /** Asks for an ack if the receiver holds a line to `node`, and for no ping. */
   watched: ["Watched", bool],
-  /** Asks the receiver to dial `node` too, see `swim/silence_evidence.ts`. */
+  /** Asks the receiver to dial `node` too, see `swim/silence/silence_evidence.ts`. */
   dial: ["Dial", bool],
 });
 export type IndirectPing = Of<typeof INDIRECT_PING>;

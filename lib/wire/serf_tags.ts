@@ -6,7 +6,7 @@
  *
  * After the map, our agents append marks that announce what they support: that they *echo*, which
  * means that they forward each new broadcast at once to their neighbours on the hash ring
- * (`lib/swim/hash_ring.ts`), and that they send the cluster mark. Serf ignores what follows the map.
+ * (`lib/swim/ring/hash_ring.ts`), and that they send the cluster mark. Serf ignores what follows the map.
  *
  * Source: serf `serf.go` (`encodeTags`, `decodeTags`) and `query.go`.
  */

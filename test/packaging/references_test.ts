@@ -133,13 +133,15 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Members in the table": ["swim/config.ts membersMax"],
   "Name of a member": ["swim/config.ts NAME_LENGTH_MAX"],
   "Streams open to us": [
-    "swim/inbound_streams.ts INBOUND_STREAMS_MAX",
-    "swim/inbound_streams.ts SILENT_STREAMS_MAX",
+    "swim/transport/inbound_streams.ts INBOUND_STREAMS_MAX",
+    "swim/transport/inbound_streams.ts SILENT_STREAMS_MAX",
   ],
   "Idle streams of neighbours": [
-    "swim/watch_connections.ts INBOUND_WATCHES_MAX",
+    "swim/crashes/watch_connections.ts INBOUND_WATCHES_MAX",
   ],
-  "Bytes of all unfinished": ["swim/inbound_streams.ts INBOUND_BYTES_MAX"],
+  "Bytes of all unfinished": [
+    "swim/transport/inbound_streams.ts INBOUND_BYTES_MAX",
+  ],
   "Addresses of one provider": [
     "parts/discovery/providers/address_list.ts ADDRESSES_MAX",
     "parts/discovery/providers/lists.ts ANSWER_BYTES_MAX",
@@ -150,7 +152,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "parts/rollout/ledger.ts RECORDS_MAX",
     "parts/rollout/ledger.ts NOTES_MAX",
   ],
-  "Pings relayed": ["swim/relays.ts RELAYS_MAX"],
+  "Pings relayed": ["swim/protocol/relays.ts RELAYS_MAX"],
   "Broadcasts queued": ["serf/config.ts queueDepthMax"],
   "A packet after": ["wire/packet.ts PACKET_BYTES_MAX"],
   "Layers in a packet": [
@@ -248,7 +250,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "parts/plugins/target_file.ts FILE_BYTES_MAX",
   ],
   "The reason for a drain": ["kit/drain_tags.ts DRAIN_REASON_BYTES_MAX"],
-  "Pings that wait": ["swim/acks.ts AWAITED_MAX"],
+  "Pings that wait": ["swim/protocol/acks.ts AWAITED_MAX"],
   "Metrics named by": [
     "kit/metrics.ts FAMILY_NAMES_MAX",
     "kit/metrics.ts FAMILY_NAME_LENGTH_MAX",
@@ -256,7 +258,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "Members that were pruned": [
     "serf/member/pruned.ts PRUNED_MAX",
   ],
-  "Peers that use another key": ["swim/other_keys.ts PEERS_MAX"],
+  "Peers that use another key": ["swim/transport/other_keys.ts PEERS_MAX"],
   "What an agent has seen": [
     "parts/journal/journal.ts RECENT_MAX",
     "parts/journal/journal.ts RECENT_LENGTH_MAX",

@@ -8,7 +8,7 @@ import { disagreements, wrongLists } from "../../lib/sim/check/agreement.ts";
 import { Checkers } from "../../lib/sim/check/checkers.ts";
 import { Views } from "../../lib/sim/check/views.ts";
 import { Cluster } from "../../lib/sim/cluster.ts";
-import { Member, MemberPool } from "../../lib/swim/member.ts";
+import { Member, MemberPool } from "../../lib/swim/protocol/member.ts";
 
 const NODES = 40;
 const SETTLED = 36;

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Acks } from "../../lib/swim/acks.ts";
+import { Acks } from "../../lib/swim/protocol/acks.ts";
 
 /** Passes on an ack with that number. */
 function arrive(acks: Acks, seqNo: number): void {

@@ -16,7 +16,7 @@ import { Deadlines } from "../../lib/kit/deadlines.ts";
 import type { Moment } from "../../lib/kit/engine_core.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { type SwimConfig, swimConfig } from "../../lib/swim/config.ts";
-import { SwimCore } from "../../lib/swim/core.ts";
+import { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { SwimEngine } from "../../lib/swim/engine.ts";
 import type { SwimHost } from "../../lib/swim/host.ts";
 import type {

@@ -9,13 +9,13 @@ import {
   BroadcastQueue,
   retransmitLimit,
   type TakeOptions,
-} from "../../lib/swim/broadcast_queue.ts";
-import { ImplicitAcks } from "../../lib/swim/implicit_acks.ts";
+} from "../../lib/swim/protocol/broadcast_queue.ts";
+import { ImplicitAcks } from "../../lib/swim/eager_push/implicit_acks.ts";
 import {
   BOTH_SIDES,
   LEGACY_PEERS,
   type RingSides,
-} from "../../lib/swim/hash_ring.ts";
+} from "../../lib/swim/ring/hash_ring.ts";
 import { COMPOUND_PART_BYTES } from "../../lib/wire/compound.ts";
 import { vectorsOf } from "./vectors.ts";
 

@@ -7,9 +7,9 @@ import {
   encodeMessage,
   MessageType,
 } from "../../lib/wire/messages.ts";
-import { Claims } from "../../lib/swim/claims.ts";
-import { PushPullRules } from "../../lib/swim/push_pull.ts";
-import { suspicionTimeoutMs } from "../../lib/swim/suspicion.ts";
+import { Claims } from "../../lib/swim/protocol/claims.ts";
+import { PushPullRules } from "../../lib/swim/protocol/push_pull.ts";
+import { suspicionTimeoutMs } from "../../lib/swim/protocol/suspicion.ts";
 import { aliveOf, Arena, coreOf, feed, type Node } from "./arena.ts";
 
 Deno.test("confirmations by others shorten a suspicion", () => {

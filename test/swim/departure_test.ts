@@ -1,8 +1,8 @@
 /** Urgent messages and our own departure do not wait behind other broadcasts. */
 
 import assert from "node:assert/strict";
-import type { TakeOptions } from "../../lib/swim/broadcast_queue.ts";
-import type { SwimCore } from "../../lib/swim/core.ts";
+import type { TakeOptions } from "../../lib/swim/protocol/broadcast_queue.ts";
+import type { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { Arena, coreOf, type Node } from "./arena.ts";
 
 /** A message of 48 bytes, which takes 50 of a packet. */

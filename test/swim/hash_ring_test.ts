@@ -2,9 +2,13 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../lib/kit/random.ts";
-import { Descriptor, type KnownMember, Member } from "../../lib/swim/member.ts";
-import { Membership } from "../../lib/swim/membership.ts";
-import { BOTH_SIDES, HashRing } from "../../lib/swim/hash_ring.ts";
+import {
+  Descriptor,
+  type KnownMember,
+  Member,
+} from "../../lib/swim/protocol/member.ts";
+import { Membership } from "../../lib/swim/protocol/membership.ts";
+import { BOTH_SIDES, HashRing } from "../../lib/swim/ring/hash_ring.ts";
 
 /** Makes a hash ring. The indexes of its members say which of them echo. */
 function ringOf(count: number, echoes: (index: number) => boolean) {

@@ -9,7 +9,7 @@ import {
   SILENT_STREAMS_MAX,
   SLOWEST_BYTES_PER_SECOND,
   streamDeadlineMs,
-} from "../../lib/swim/inbound_streams.ts";
+} from "../../lib/swim/transport/inbound_streams.ts";
 
 /** A table with members at some addresses, which gives up what is too much. */
 class Bench {

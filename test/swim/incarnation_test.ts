@@ -1,14 +1,14 @@
 /** What happens when a member's incarnation reaches its end, and begins again. */
 
 import assert from "node:assert/strict";
-import { Claims } from "../../lib/swim/claims.ts";
-import type { SwimCore } from "../../lib/swim/core.ts";
+import { Claims } from "../../lib/swim/protocol/claims.ts";
+import type { SwimCore } from "../../lib/swim/protocol/core.ts";
 import {
   INCARNATION_MAX,
   isNewer,
   isOlder,
   nextIncarnation,
-} from "../../lib/swim/member.ts";
+} from "../../lib/swim/protocol/member.ts";
 import { coreOf, type Node } from "./arena.ts";
 
 interface Side {

@@ -5,10 +5,10 @@
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
-import type { SwimCore } from "../../lib/swim/core.ts";
+import type { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { SWIM_LIMITS, type SwimLimits } from "../../lib/swim/limits.ts";
-import { Descriptor, Member } from "../../lib/swim/member.ts";
-import type { Replies } from "../../lib/swim/replies.ts";
+import { Descriptor, Member } from "../../lib/swim/protocol/member.ts";
+import type { Replies } from "../../lib/swim/transport/replies.ts";
 import { aliveOf, coreOf } from "./arena.ts";
 import { NO_SWIM_LIMITS } from "../tools/swim/no_limits.ts";
 

@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { Deadlines } from "../../lib/kit/deadlines.ts";
-import { precedence, type Verdict } from "../../lib/swim/member.ts";
-import { pushPullIntervalMs } from "../../lib/swim/push_pull.ts";
+import { precedence, type Verdict } from "../../lib/swim/protocol/member.ts";
+import { pushPullIntervalMs } from "../../lib/swim/protocol/push_pull.ts";
 import {
   remainingSuspicionMs,
   Suspicion,
   suspicionTimeoutMs,
-} from "../../lib/swim/suspicion.ts";
+} from "../../lib/swim/protocol/suspicion.ts";
 import { vectorsOf } from "./vectors.ts";
 
 function table<T>(name: string): T[] {

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import {
   FIRST_BYTE_MS,
   SILENT_STREAMS_MAX,
-} from "../../lib/swim/inbound_streams.ts";
+} from "../../lib/swim/transport/inbound_streams.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";
 import { Arena } from "./arena.ts";

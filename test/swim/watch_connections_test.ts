@@ -6,7 +6,7 @@ import { SWIM_LIMITS } from "../../lib/swim/limits.ts";
 import {
   BACKOFF_MS_MAX,
   INBOUND_WATCHES_MAX,
-} from "../../lib/swim/watch_connections.ts";
+} from "../../lib/swim/crashes/watch_connections.ts";
 import { Keyring } from "../../lib/wire/keyring.ts";
 import type { Ping } from "../../lib/wire/messages.ts";
 import { encodeStreamMessage } from "../../lib/wire/stream_frame.ts";

@@ -13,7 +13,7 @@
  */
 
 import type { MemberStatus } from "../../../lib/serf/member/member.ts";
-import { pushPullIntervalMs } from "../../../lib/swim/push_pull.ts";
+import { pushPullIntervalMs } from "../../../lib/swim/protocol/push_pull.ts";
 import { wrongLists } from "../../../lib/sim/check/agreement.ts";
 import { detectionMs, spreadMs } from "../../../lib/sim/check/bounds.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";

@@ -21,7 +21,7 @@
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
 import type { SerfEvent } from "../../../lib/serf/event.ts";
 import type { OperationResult, QueryReply } from "../../../lib/serf/output.ts";
-import { retransmitLimit } from "../../../lib/swim/broadcast_queue.ts";
+import { retransmitLimit } from "../../../lib/swim/protocol/broadcast_queue.ts";
 import type { OperationId } from "../../../lib/swim/output.ts";
 import type { Cluster, ClusterObserver } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";

@@ -12,7 +12,7 @@
 import { assert } from "../../../lib/kit/assert.ts";
 import type { SerfConfig } from "../../../lib/serf/config.ts";
 import type { Cluster } from "../../../lib/sim/cluster.ts";
-import { pushPullIntervalMs } from "../../../lib/swim/push_pull.ts";
+import { pushPullIntervalMs } from "../../../lib/swim/protocol/push_pull.ts";
 
 /** Acceptable chance that a correct cluster exceeds a bound. */
 const UNLUCKY_CHANCE = 1e-6;

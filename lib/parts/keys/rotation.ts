@@ -11,7 +11,7 @@
  *   live members encrypt with the new one. Their keyring files must agree, or a restart would lock
  *   a member out. A live member that does not answer blocks all steps.
  * - The old keys stay installed while a member is away, so that it can return with them
- *   (`lib/swim/other_keys.ts`). The steps then start again for that member. A member is away if it
+ *   (`lib/swim/transport/other_keys.ts`). The steps then start again for that member. A member is away if it
  *   has failed or has left recently, because a service leaves at every restart. `keepOldMs` limits
  *   the wait.
  *

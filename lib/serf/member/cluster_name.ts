@@ -1,7 +1,7 @@
 /**
  * Keeps clusters apart that must not merge, by the tag `cluster`: one wrong address in a join
  * would merge them for good. A member without the tag is accepted, so the name can be
- * introduced one agent at a time. `lib/swim/cluster_guard.ts` does the same for packets.
+ * introduced one agent at a time. `lib/swim/cluster_name/cluster_guard.ts` does the same for packets.
  */
 
 import type { NodeDescriptor } from "../../wire/messages.ts";

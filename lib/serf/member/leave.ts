@@ -4,7 +4,7 @@
  *     leave intent ──▶ departure (SWIM's dead message about ourselves) ──▶ left
  *
  * Each message is gossiped, and also sent along with pings, whose acks confirm that it has arrived
- * (`lib/swim/receipt.ts`). When three members (or all, if there are fewer) have acked the intent,
+ * (`lib/swim/receipts/receipt.ts`). When three members (or all, if there are fewer) have acked the intent,
  * we pause briefly and send the departure. When they have acked that too, we stay for one more
  * round of gossip.
  *

@@ -6,7 +6,7 @@
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
 import { META_BYTES_MAX, type SwimConfig, vsnOf } from "../../swim/config.ts";
-import { Descriptor } from "../../swim/member.ts";
+import { Descriptor } from "../../swim/protocol/member.ts";
 import { Memo } from "../../wire/message_codec.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
 import { decodeTags } from "../../wire/serf_messages.ts";

@@ -1,7 +1,7 @@
 /**
  * The members that were pruned by a forced leave, so that they stay removed. A part of the cluster
  * that was partitioned off still knows them, and its next push/pull would bring them back. So
- * `lib/swim/membership.ts` refuses old claims that they are alive, and `push_pull.ts` gossips the
+ * `lib/swim/protocol/membership.ts` refuses old claims that they are alive, and `push_pull.ts` gossips the
  * missed intent again. Beyond `PRUNED_MAX` names, the oldest is dropped.
  */
 

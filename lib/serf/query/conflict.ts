@@ -22,7 +22,7 @@
 
 import { isSameIp } from "../../kit/address.ts";
 import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
-import type { SwimMember } from "../../swim/member.ts";
+import type { SwimMember } from "../../swim/protocol/member.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
 import {
   decodeConflictResponse,

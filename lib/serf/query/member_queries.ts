@@ -10,7 +10,7 @@
  * (`lib/access/query_rights.ts`). Source of the names: serf `internal_query.go`.
  */
 
-import type { InternalBudget } from "../../swim/replies.ts";
+import type { InternalBudget } from "../../swim/transport/replies.ts";
 import type { QueryEvent } from "../event.ts";
 
 /** The prefix of the queries that the engine answers itself. They never reach the application. */

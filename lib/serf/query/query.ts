@@ -20,7 +20,7 @@
  */
 
 import type { CompileExpression } from "../../kit/expression.ts";
-import type { SwimMember } from "../../swim/member.ts";
+import type { SwimMember } from "../../swim/protocol/member.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
 import type { QueryMessage, QueryResponse } from "../../wire/serf_messages.ts";
 import type { OperationId } from "../../swim/output.ts";

@@ -43,7 +43,7 @@
 import type { Timer } from "../../kit/deadlines.ts";
 import { copyBytes, EMPTY_BYTES } from "../../kit/bytes.ts";
 import { nanosecondsOf } from "../../kit/duration.ts";
-import { retransmitLimit } from "../../swim/broadcast_queue.ts";
+import { retransmitLimit } from "../../swim/protocol/broadcast_queue.ts";
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
 import {
   encodeFilter,

@@ -7,9 +7,9 @@
  */
 
 import type { SerfConfig } from "../../serf/config.ts";
-import { retransmitLimit } from "../../swim/broadcast_queue.ts";
-import { pushPullIntervalMs } from "../../swim/push_pull.ts";
-import { suspicionTimeoutMs } from "../../swim/suspicion.ts";
+import { retransmitLimit } from "../../swim/protocol/broadcast_queue.ts";
+import { pushPullIntervalMs } from "../../swim/protocol/push_pull.ts";
+import { suspicionTimeoutMs } from "../../swim/protocol/suspicion.ts";
 
 /**
  * Probe intervals after which someone has probed a dead member: the chance to be missed

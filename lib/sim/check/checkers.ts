@@ -31,7 +31,7 @@ import type { SwimView } from "../../serf/engine.ts";
 import { WAIT_MAX_MS } from "../../serf/missed_events.ts";
 import { EARLY_MS_MAX } from "../../serf/own_events.ts";
 import { isMemberEvent, type SerfEvent } from "../../serf/event.ts";
-import type { SwimMember } from "../../swim/member.ts";
+import type { SwimMember } from "../../swim/protocol/member.ts";
 import type { NodeStateName } from "../../wire/messages.ts";
 import { streamLifeMs } from "./bounds.ts";
 import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
-import type { SwimMember } from "../../../lib/swim/member.ts";
+import type { SwimMember } from "../../../lib/swim/protocol/member.ts";
 import {
   decodeConflictResponse,
   decodeSerfMessage,

@@ -4,7 +4,7 @@ import type { MemberEventType, SerfEvent } from "../../../lib/serf/event.ts";
 import type { Member } from "../../../lib/serf/member/member.ts";
 import { TableChecker } from "../../../lib/sim/check/checkers.ts";
 import { EventChecker } from "../../../lib/sim/check/event_checkers.ts";
-import type { SwimMember } from "../../../lib/swim/member.ts";
+import type { SwimMember } from "../../../lib/swim/protocol/member.ts";
 import type { NodeStateName } from "../../../lib/wire/messages.ts";
 
 const NAMES = ["a", "b"];

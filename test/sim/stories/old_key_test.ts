@@ -3,7 +3,7 @@
  *
  * Goal: as long as the others still accept the old key, the member is let in, receives
  * events, and can be given the new key. Once the old key is removed, it stays out. The
- * last test shows that the first would fail without `lib/swim/other_keys.ts`: nobody
+ * last test shows that the first would fail without `lib/swim/transport/other_keys.ts`: nobody
  * answers in a removed key.
  */
 

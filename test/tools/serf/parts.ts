@@ -18,9 +18,9 @@ import type { Queues } from "../../../lib/serf/queues.ts";
 import type { Roster } from "../../../lib/serf/member/roster.ts";
 import type { UserEvents } from "../../../lib/serf/user_events.ts";
 import { atOnce } from "../../../lib/kit/chores.ts";
-import type { TakeOptions } from "../../../lib/swim/broadcast_queue.ts";
+import type { TakeOptions } from "../../../lib/swim/protocol/broadcast_queue.ts";
 import type { SwimEngine } from "../../../lib/swim/engine.ts";
-import type { HostReply } from "../../../lib/swim/replies.ts";
+import type { HostReply } from "../../../lib/swim/transport/replies.ts";
 import {
   MessageType,
   type NodeDescriptor,

@@ -1,0 +1,238 @@
+/**
+ * The SWIM layer's record of one member, and the rules for which claims (alive, suspect and dead
+ * messages) change it.
+ *
+ *              alive(i+1)                    alive(i+1)
+ *           +-------------+        +--------------------------+
+ *           v             |        v                          |
+ *     -> alive --suspect--> suspect --timeout--> dead --alive(i+1)--> alive
+ *           |                  |
+ *           +---- dead, from the member itself: left ----> left
+ *
+ * Only the member itself raises its incarnation, and a claim only counts if it is about
+ * the incarnation we know or a newer one. So claims lead to the same state in whatever
+ * order they arrive.
+ *
+ * Source: SWIM (Das et al. 2002), section 4.2; memberlist `state.go`.
+ */
+
+import { formatEndpoint, formatIp, isSameIp } from "../../kit/address.ts";
+import { copyBytes, equalBytes, hashOfText } from "../../kit/bytes.ts";
+import {
+  isPacked,
+  packBytes,
+  SharedBuffer,
+  transient,
+} from "../../kit/small_bytes.ts";
+import { Memo } from "../../wire/message_codec.ts";
+import type { NodeDescriptor, NodeStateName } from "../../wire/messages.ts";
+import type { Suspicion } from "./suspicion.ts";
+
+/** A member as the SWIM layer shows it to others. Its values change over time. */
+export interface SwimMember {
+  readonly name: string;
+  readonly node: NodeDescriptor;
+  /** `node.addr` as text. */
+  readonly ip: string;
+  /** `ip:port` for packets and streams. */
+  readonly address: string;
+  readonly state: NodeStateName;
+  readonly incarnation: number;
+}
+
+/**
+ * Packs the address bytes of many members into shared blocks. Addresses rarely change, so few
+ * blocks are kept alive by a single survivor.
+ */
+const addresses = new SharedBuffer(1_024);
+/** Shares the version bytes, which are the same for all members that run one release. */
+const versions = new Memo(copyBytes, { slots: 32, bytesMax: 32 });
+
+/** An immutable copy of what a node announces about itself, with its address also as text. */
+export class Descriptor implements NodeDescriptor {
+  readonly name: string;
+  readonly addr: Uint8Array;
+  readonly port: number;
+  /** `meta` packed into a string, which takes less memory than an array for each member. */
+  readonly packedMeta: string;
+  readonly vsn: Uint8Array;
+  readonly ip: string;
+  readonly address: string;
+  /** The hash of the name, which orders the members on the hash ring; see `hash_ring.ts`. */
+  readonly nameHash: number;
+
+  /** Copies the bytes, which may be views into a packet. */
+  constructor(node: NodeDescriptor, port = node.port) {
+    this.name = node.name;
+    this.addr = addresses.copy(node.addr);
+    this.port = port;
+    this.packedMeta = packBytes(node.meta);
+    this.vsn = versions.get(node.vsn);
+    this.ip = formatIp(this.addr);
+    this.address = formatEndpoint(this.ip, this.port);
+    this.nameHash = hashOfText(this.name);
+  }
+
+  /** Unpacks the meta into a shared temporary buffer. Copy the result if you keep it. */
+  get meta(): Uint8Array {
+    return transient.unpack(this.packedMeta);
+  }
+
+  /** Whether a claim names the same address; the same IPv4 address may come in 4 or in 16 bytes. */
+  isAt(addr: Uint8Array, port: number): boolean {
+    if (this.port !== port) return false;
+    return equalBytes(this.addr, addr) ||
+      (this.addr.length !== addr.length && isSameIp(this.addr, addr));
+  }
+
+  isSame(other: NodeDescriptor, port = other.port): boolean {
+    return this.port === port && this.name === other.name &&
+      equalBytes(this.addr, other.addr) &&
+      isPacked(this.packedMeta, other.meta) &&
+      equalBytes(this.vsn, other.vsn);
+  }
+}
+
+/**
+ * Shares descriptors and member records between the engines of a process. A thousand simulated
+ * engines hold a million records, but only a thousand different descriptors. The pool keeps the
+ * newest of each name.
+ */
+export class MemberPool {
+  readonly #byName = new Map<string, Descriptor>();
+  readonly #records = new Map<string, KnownMember>();
+
+  /** Returns the shared descriptor that equals the given description, and creates it if needed. */
+  intern(node: NodeDescriptor, port = node.port): Descriptor {
+    const known = this.#byName.get(node.name);
+    if (known !== undefined && known.isSame(node, port)) return known;
+    const made = new Descriptor(node, port);
+    this.#byName.set(node.name, made);
+    return made;
+  }
+
+  /** Returns a shared, frozen record that equals the record of a member that was just added. */
+  share(record: Member): KnownMember {
+    const known = this.#records.get(record.name);
+    const isSame = known?.node === record.node &&
+      known.incarnation === record.incarnation;
+    if (isSame) return known;
+    this.#records.set(record.name, Object.freeze(record));
+    return record;
+  }
+}
+
+/**
+ * The writable record of a member, as returned by `Membership.writable`. Change `state` and `node`
+ * only through `Membership`, which keeps its counts and the hash ring consistent with them.
+ */
+export class Member implements SwimMember {
+  /** A type brand, so that a read-only `KnownMember` cannot be passed as a writable `Member`. */
+  declare protected readonly isOwn: true;
+  state: NodeStateName = "dead";
+  incarnation = 0;
+  /** When the state last changed, ms. It is only used for members that are dead or have left. */
+  stateChangedMs = Number.NEGATIVE_INFINITY;
+  suspicion: Suspicion | undefined = undefined;
+  /** The incarnation for which we have our own evidence of a crash; 0 for none. */
+  crashedIncarnation = 0;
+  /** Latest round trip of a ping that we sent it, ms; 0 before the first. */
+  rttMs = 0;
+  /** Whether the latest ping that we sent it in a probe was not answered in time. */
+  isOverdue = false;
+
+  constructor(public node: Descriptor) {}
+
+  get name(): string {
+    return this.node.name;
+  }
+
+  get ip(): string {
+    return this.node.ip;
+  }
+
+  get address(): string {
+    return this.node.address;
+  }
+
+  /** Newest protocol version that the member understands; 0 if unknown. */
+  get protocolMax(): number {
+    return this.node.vsn[1] ?? 0;
+  }
+
+  /** Alive or suspect; the layer above does not distinguish these. */
+  get isLive(): boolean {
+    return this.state === "alive" || this.state === "suspect";
+  }
+}
+
+/** The read-only view of a member's record. In a simulation it may be frozen and shared. */
+export type KnownMember = Readonly<Member>;
+
+// --- Which claims count -----------------------------------------------------
+
+/**
+ * The highest incarnation. It wraps around to 1, because 0 means unknown. Without the wrap, a
+ * member whose incarnation an attacker has raised this far could never refute or announce again.
+ */
+export const INCARNATION_MAX = 0xffff_ffff;
+/** An incarnation up to this value counts as newer than one within this distance of the maximum. */
+const WRAP_WINDOW = 1_024;
+
+export function nextIncarnation(incarnation: number): number {
+  return incarnation === INCARNATION_MAX ? 1 : incarnation + 1;
+}
+
+/** Whether an incarnation is so high that the next ones begin again at 1. */
+export function isNearEnd(incarnation: number): boolean {
+  return incarnation > INCARNATION_MAX - WRAP_WINDOW;
+}
+
+/**
+ * Whether a claimed incarnation is newer than the one that we hold, allowing for the wrap-around. A
+ * very high number always counts as newer than a low one here, even if it is a late message from
+ * before the wrap; `Claims.refusesIncarnation` filters those out first.
+ */
+export function isNewer(claimed: number, held: number): boolean {
+  const beginsAgain = isNearEnd(held) && claimed > 0 && claimed <= WRAP_WINDOW;
+  return beginsAgain || claimed > held;
+}
+
+/** Whether a claim names an older incarnation than the one that we hold. */
+export function isOlder(claimed: number, held: number): boolean {
+  return claimed !== held && !isNewer(claimed, held);
+}
+
+/** What to do with a claim: apply it, count it as a confirmation of a suspicion, or ignore it. */
+export type Verdict = "apply" | "confirm" | "ignore";
+
+/**
+ * Decides whether a claim replaces the state that we hold. Even if a dead message applies,
+ * `claims.ts` first gives the member a moment to refute it.
+ *
+ * | we hold        | alive  | suspect | dead   | claim's incarnation     |
+ * |----------------|--------|---------|--------|-------------------------|
+ * | anything       | ignore | ignore  | ignore | older than ours         |
+ * | alive          | ignore | apply   | apply  | ours                    |
+ * | suspect        | ignore | confirm | apply  | ours                    |
+ * | dead, left     | ignore | ignore  | ignore | ours                    |
+ * | alive          | apply  | apply   | apply  | newer                   |
+ * | suspect        | apply  | apply   | apply  | newer                   |
+ * | dead, left     | apply  | ignore  | ignore | newer                   |
+ */
+export function precedence(
+  held: { readonly state: NodeStateName; readonly incarnation: number },
+  claim: {
+    readonly kind: "alive" | "suspect" | "dead";
+    readonly incarnation: number;
+  },
+): Verdict {
+  if (isOlder(claim.incarnation, held.incarnation)) return "ignore";
+  if (claim.kind === "alive") {
+    return isNewer(claim.incarnation, held.incarnation) ? "apply" : "ignore";
+  }
+  if (held.state === "dead" || held.state === "left") return "ignore";
+  const isSameSuspicion = claim.kind === "suspect" &&
+    held.state === "suspect" && claim.incarnation === held.incarnation;
+  return isSameSuspicion ? "confirm" : "apply";
+}

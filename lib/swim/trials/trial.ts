@@ -1,0 +1,245 @@
+/**
+ * A trial is a connectivity test of one member, for `serf why` and `serf doctor`. It finds out
+ * whether short packets, full-size packets and streams reach the member.
+ *
+ *     start --ping, long ping, ping over a stream--> waiting --all answered--> result
+ *                 ^                                    |  |
+ *                 +-- what failed, up to eight times --+  +-- time is over --> result
+ *
+ * The long ping fills a packet. Some networks drop such packets while short ones pass, and then
+ * gossip does not arrive although every probe is answered. A trial only reports its result; it
+ * never causes or ends a suspicion.
+ *
+ * One ack does not show that a link is good. So each ack of a short ping triggers another ping,
+ * until there are enough samples to estimate the loss. The pings are sent one after the other,
+ * because a burst to many members would overflow our own socket with acks.
+ */
+
+import type { Timer } from "../../kit/deadlines.ts";
+import { encodeMessage, type NodeDescriptor } from "../../wire/messages.ts";
+import type { SwimCore } from "../protocol/core.ts";
+import { Descriptor, Member } from "../protocol/member.ts";
+import type { TrialResult } from "../output.ts";
+import type { DialOutcome } from "../transport/stream.ts";
+import type { Streams } from "../transport/streams.ts";
+
+/** The time of a trial is divided into this many tries. Each repeats the unanswered pings. */
+const TRIES = 8;
+/** Time for a trial, as a multiple of the probe timeout. */
+const TIMEOUTS = 3;
+/**
+ * How many short pings we send if all are answered within the first try, and how many otherwise.
+ */
+const SAMPLES = 20;
+const SAMPLES_MAX = 60;
+/** Samples are only sent during this many tries, so that the last ones have time to be answered. */
+const SAMPLING_TRIES = 5;
+/**
+ * After this many tries without an ack, each try sends only one short ping. More would exceed the
+ * member's `fullReplies` budget. It would then answer to the source of the packet instead of our
+ * announced address, which would hide a wrong announced address.
+ */
+const EAGER_TRIES = 3;
+/** How many connections must be closed without an ack before we report that we are turned away. */
+const CLOSINGS = 3;
+/** Space that the long ping leaves for the IPv4 and UDP headers, bytes. */
+const HEADER_BYTES = 28;
+/** Most trials at a time. Further ones end at once, without a result. */
+const TRIALS_MAX = 256;
+
+/** @param result missing if there were too many trials */
+export type TrialListener = (result?: TrialResult) => void;
+
+interface Trial {
+  readonly onEnd: TrialListener;
+  readonly member: Member;
+  readonly seqNos: { readonly short: number; readonly long: number };
+  tries: number;
+  /** How many short pings were sent, and how many were answered. */
+  sent: number;
+  answered: number;
+  /** When the latest ack of a short ping came, and how many pings were unanswered at that time. */
+  answeredMs: number;
+  lost: number;
+  /** Connections that the other side ended without answering the ping. */
+  closings: number;
+  shortMs: number | undefined;
+  longMs: number | undefined;
+  stream: TrialResult["stream"] | undefined;
+  /** Fires at the next try. It is closed when the trial has ended. */
+  readonly timer: Timer;
+}
+
+export class Trials {
+  readonly #core: SwimCore;
+  readonly #streams: Streams;
+  readonly #trials = new Set<Trial>();
+
+  constructor(core: SwimCore, streams: Streams) {
+    this.#core = core;
+    this.#streams = streams;
+  }
+
+  /**
+   * Starts a trial.
+   *
+   * @param node need not be in the member table, which forgets dead members sooner than Serf does
+   */
+  start(node: NodeDescriptor, onEnd: TrialListener): void {
+    const core = this.#core;
+    if (this.#trials.size >= TRIALS_MAX) {
+      core.emit({ kind: "result", callback: () => onEnd() });
+      return;
+    }
+    const startedMs = core.nowMs;
+    const expect = (answer: "shortMs" | "longMs") =>
+      core.acks.expect(() => {
+        trial[answer] ??= core.nowMs - startedMs;
+        if (answer === "shortMs") this.#answeredShort(trial);
+        this.#finishIfComplete(trial);
+      });
+    const trial: Trial = {
+      onEnd,
+      member: new Member(new Descriptor(node)),
+      seqNos: { short: expect("shortMs"), long: expect("longMs") },
+      tries: 0,
+      sent: 0,
+      answered: 0,
+      answeredMs: -Infinity,
+      lost: 0,
+      closings: 0,
+      shortMs: undefined,
+      longMs: undefined,
+      stream: undefined,
+      timer: core.deadlines.add(Infinity, () => this.#try(trial)),
+    };
+    this.#trials.add(trial);
+    this.#try(trial);
+  }
+
+  get #timeMs(): number {
+    return TIMEOUTS * this.#core.config.profile.probeTimeoutMs;
+  }
+
+  /** Repeats the pings and the dial that got no answer, or ends the trial after the last try. */
+  #try(trial: Trial): void {
+    const core = this.#core;
+    if (trial.tries++ === TRIES) {
+      this.#finish(trial);
+      return;
+    }
+    this.#sendPings(trial);
+    const stepMs = this.#timeMs / TRIES;
+    // Dial again after a failure, which a pause of our own process can cause, and in every second
+    // try while a dial is pending, because one late packet can delay a dial for long.
+    const isHeldUp = trial.stream === undefined && trial.tries % 2 === 0;
+    if (trial.tries === 1 || trial.stream === "failed" || isHeldUp) {
+      trial.stream = undefined;
+      this.#dial(trial, core.nowMs + (TRIES + 1 - trial.tries) * stepMs);
+    }
+    trial.timer.set(core.nowMs + stepMs);
+  }
+
+  #sendPings(trial: Trial): void {
+    const { tries, shortMs, longMs } = trial;
+    const isGivenUp = shortMs === undefined && tries > EAGER_TRIES;
+    const quietMs = this.#core.nowMs - trial.answeredMs;
+    // While answers arrive, each of them sends the next ping.
+    const isDue = wantsSample(trial) && quietMs > this.#timeMs / TRIES / 2;
+    if (shortMs === undefined || isDue) this.#sendShort(trial);
+    // A second ping makes it less likely that loss is mistaken for delay.
+    if (tries > 1 && !isGivenUp && isDue) this.#sendShort(trial);
+    if (longMs === undefined && !isGivenUp) this.#sendLong(trial);
+  }
+
+  #dial(trial: Trial, endMs: number): void {
+    const ping = this.#core.pingTo(trial.member.name, trial.seqNos.short);
+    this.#streams.ping(trial.member, ping, endMs, {
+      onDial: (_member, outcome) => this.#dialed(trial, outcome),
+      onAnswer: () => this.#answeredByStream(trial),
+      onClosed: () => {
+        const isOver = trial.timer.isClosed || trial.stream === "answered";
+        if (++trial.closings < CLOSINGS && !isOver) this.#dial(trial, endMs);
+      },
+    });
+  }
+
+  #sendShort(trial: Trial): void {
+    const { member: { address, name }, seqNos, shortMs } = trial;
+    const ping = this.#core.pingTo(name, seqNos.short);
+    trial.sent++;
+    // Later pings omit our name, so that the member does not use up its gossip on the acks.
+    this.#core.sendAlone(
+      address,
+      shortMs === undefined ? ping : { ...ping, sourceNode: "" },
+    );
+  }
+
+  #answeredShort(trial: Trial): void {
+    // The network may deliver an answer twice.
+    trial.answered = Math.min(trial.answered + 1, trial.sent);
+    trial.answeredMs = this.#core.nowMs;
+    trial.lost = trial.sent - trial.answered;
+    if (wantsSample(trial)) this.#sendShort(trial);
+  }
+
+  /**
+   * Sends a ping that is padded to a full packet. Receivers skip the unknown field, and its bytes
+   * are random so that compression does not shrink them.
+   */
+  #sendLong({ member: { address, name }, seqNos }: Trial): void {
+    const core = this.#core;
+    const ping = core.pingTo(name, seqNos.long);
+    const paddingBytes = core.codec.piggybackRoomBytes(
+      encodeMessage(ping).length,
+      core.config.packetBytesMax - HEADER_BYTES,
+    );
+    const padding = core.random.fill(new Uint8Array(Math.max(paddingBytes, 0)));
+    core.sendAlone(address, { ...ping, padding });
+  }
+
+  #dialed(trial: Trial, outcome: DialOutcome): void {
+    if (trial.stream === "answered") return;
+    // A later dial may have succeeded before this one failed.
+    if (outcome !== "failed") trial.stream = outcome;
+    else trial.stream ??= outcome;
+    if (outcome === "refused") this.#finishIfComplete(trial);
+  }
+
+  #answeredByStream(trial: Trial): void {
+    trial.stream = "answered";
+    this.#finishIfComplete(trial);
+  }
+
+  #finishIfComplete(trial: Trial): void {
+    const { shortMs, longMs, stream } = trial;
+    // A stream may still report after the trial has ended.
+    if (trial.timer.isClosed) return;
+    const isStreamOver = stream === "answered" || stream === "refused";
+    const isCounted = shortMs !== undefined && trial.answered === trial.sent;
+    if (isStreamOver && isCounted && longMs !== undefined) this.#finish(trial);
+  }
+
+  #finish(trial: Trial): void {
+    const { onEnd, shortMs, longMs, stream = "failed", timer } = trial;
+    const core = this.#core;
+    this.#trials.delete(trial);
+    core.acks.forget(trial.seqNos.short);
+    core.acks.forget(trial.seqNos.long);
+    timer.close();
+    const result: TrialResult = {
+      shortMs,
+      longMs,
+      stream,
+      pings: { sent: trial.sent, answered: trial.answered, lost: trial.lost },
+      isTurnedAway: stream === "connected" && trial.closings >= CLOSINGS,
+    };
+    core.emit({ kind: "result", callback: () => onEnd(result) });
+  }
+}
+
+/** Whether to send another short ping to measure the loss. */
+function wantsSample({ tries, sent }: Trial): boolean {
+  return tries <= SAMPLING_TRIES &&
+    sent < (tries === 1 ? SAMPLES : SAMPLES_MAX);
+}
