@@ -68,7 +68,12 @@ const ADDRESS_HELPERS = 3;
 /** @param error why an announcement was not gossiped as often as it should be */
 type SpreadListener = (error: string | undefined) => void;
 
+/** A node that gets no message for this many probe intervals hears nobody. */
+const QUIET_PROBES = 3;
+
 export class SwimEngine implements Engine<SwimOutput>, SwimView {
+  /** When a packet last had a message from our cluster, ms. */
+  #heardMs = -Infinity;
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #guard: ClusterGuard;
@@ -397,6 +402,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#prober.isAnswered;
   }
 
+  hearsNobody(nowMs: number): boolean {
+    const { probeIntervalMs } = this.#core.config.profile;
+    return this.suspectCount > 0 &&
+      nowMs - this.#heardMs > QUIET_PROBES * probeIntervalMs;
+  }
+
   get encryptionRules(): Readonly<EncryptionRules> {
     return this.#core.codecConfig;
   }
@@ -473,6 +484,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       }
       return;
     }
+    this.#heardMs = this.#core.nowMs;
     if (this.#isFarAhead(message)) {
       this.#pushPulls.startWith(from);
       return;

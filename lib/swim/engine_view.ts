@@ -14,6 +14,8 @@ export interface SwimView {
   readonly healthScore: number;
   /** Whether the member that we have pinged last has answered us directly. */
   readonly isAnswered: boolean;
+  /** Whether members are suspect, and no member has sent a packet for some probe intervals. */
+  hearsNobody(nowMs: number): boolean;
   /** Our keys; `undefined` if there never were any. */
   readonly keyring: Keyring | undefined;
   /** Number of alive and suspect members, including ourselves. */
