@@ -60,6 +60,7 @@ export async function checkAgent(
     if (settings) terminal.out(indented(effectiveText(settings, layers)));
     if (security) terminal.out(`==> Security\n${indented(security.text)}`);
   } else {
+    terminal.expectJson();
     if (notes.length + problems.length > 0) terminal.err(messages(report));
     if (file !== undefined) terminal.out(`${renderJson(file)}\n`);
   }

@@ -13,6 +13,7 @@ import {
   FlagError,
   type FlagTable,
   type FlagValues,
+  type LateFlags,
   type ParsedFlags,
   parseFlags,
 } from "./flags.ts";
@@ -32,7 +33,11 @@ import {
   issuerAdvice,
 } from "./connection.ts";
 import { type HelpText, renderHelp, usageText } from "./help_text.ts";
-import { lateFlagError, withoutSeparator } from "./late_flags.ts";
+import {
+  lateFlagAdvice,
+  lateFlagError,
+  withoutSeparator,
+} from "./late_flags.ts";
 import { countDown, queryLimitMs, type Wait } from "./progress.ts";
 import type { Environment, Permission, Terminal } from "./terminal.ts";
 
@@ -63,7 +68,6 @@ export type Commands = ReadonlyMap<string, () => Promise<Command>>;
  * Parses a command's flags, and prints an error with the usage if they are
  * invalid.
  *
- * @param isAnywhere whether flags may follow positional arguments
  * @returns `undefined` after an error; the caller must then exit with a failure
  */
 export function readFlags<Table extends FlagTable>(
@@ -71,10 +75,10 @@ export function readFlags<Table extends FlagTable>(
   table: Table,
   args: readonly string[],
   terminal: Pick<Terminal, "env" | "err" | "out">,
-  isAnywhere = false,
+  lateFlags: LateFlags = "none",
 ): ParsedFlags<Table> | undefined {
   try {
-    return parseFlags(table, args, isAnywhere);
+    return parseFlags(table, args, lateFlags);
   } catch (error) {
     if (!(error instanceof FlagError)) throw error;
     explainFlagError(command, error, terminal);
@@ -125,14 +129,13 @@ export interface AgentCommand<Table extends FlagTable> extends HelpText {
   readonly checksFormatLate?: boolean;
   readonly takesArguments?: boolean;
   /**
-   * Whether flags may also follow the arguments. HashiCorp's commands do not
-   * allow that.
+   * Whether flags may follow the arguments without a warning. HashiCorp's
+   * commands do not allow that.
    */
   readonly takesFlagsAnywhere?: boolean;
   /**
-   * The flags that are an error after an argument; other flags only cause a
-   * warning there. A command that sends or changes something must list the
-   * flags that select its targets, unless it takes flags anywhere.
+   * For a command whose second argument is a payload: the flags that select its
+   * targets. They are an error in that place, where other flags are the payload.
    */
   readonly refusesLate?: readonly string[];
   /**
@@ -179,7 +182,12 @@ export function agentCommand<Table extends FlagTable>(
     async run(args, terminal) {
       const table = flagsFor(terminal);
       const isAnywhere = definition.takesFlagsAnywhere;
-      const flags = readFlags(command, table, args, terminal, isAnywhere);
+      const lateFlags = isAnywhere
+        ? "all"
+        : definition.refusesLate === undefined
+        ? "known"
+        : "after-payload";
+      const flags = readFlags(command, table, args, terminal, lateFlags);
       const failed = definition.failureCode?.(args) ?? 1;
       if (flags === undefined) return failed;
       const { refusesLate = [], takesArguments = false } = definition;
@@ -187,12 +195,14 @@ export function agentCommand<Table extends FlagTable>(
       const isRefused = (name: string): boolean =>
         refusesLate.includes(name) ||
         definition.refusesAllLate?.(values) === true;
-      const late = lateFlagError(isRefused, args, flags, takesArguments);
+      const late = lateFlagError(isRefused, args, flags);
       if (late !== undefined) {
         explainFlagError(command, late, terminal);
         return failed;
       }
+      if (values.format === "json") terminal.expectJson();
       const advice = [
+        ...isAnywhere ? [] : lateFlagAdvice(flags.late),
         ...takesArguments || isAnywhere
           ? argumentAdvice(table, args, flags)
           : ignoredAdvice(table, args, flags, definition.advice),

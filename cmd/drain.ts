@@ -5,7 +5,6 @@ import { oneLine } from "../lib/kit/visible.ts";
 import { drain, DRAIN_MS_MAX } from "../lib/operator/drain.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 
 export const command: Command = agentCommand({
   help: `drain [options] [node]
@@ -25,7 +24,6 @@ export const command: Command = agentCommand({
       This also ends the drain after a failed rollout.`),
   },
   takesArguments: true,
-  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const [node, ...others] = call.positionals;

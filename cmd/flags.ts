@@ -51,7 +51,19 @@ export interface ParsedFlags<Table extends FlagTable> {
    * their relative order.
    */
   readonly given: readonly { readonly name: string; readonly text: string }[];
+  /** The names of the flags that follow a positional argument. */
+  readonly late: readonly string[];
 }
+
+/**
+ * Which words after the first positional argument are flags. None is after `--`.
+ *
+ * - `none`: as in Go.
+ * - `known`: those that name a flag of the table.
+ * - `after-payload`: the same, except for the second positional argument.
+ * - `all`: all that begin with a dash, so an unknown flag is an error.
+ */
+export type LateFlags = "none" | "known" | "after-payload" | "all";
 
 /**
  * An error in the flags. The message is empty for a request for help that only
@@ -123,27 +135,33 @@ export function shownFlag(name: string, flag: Flag<unknown>): string {
 /**
  * Parses a command's arguments.
  *
- * @param isAnywhere whether flags may follow positional arguments, as in
- *   `plugin status web -watch`. By default flags end at the first positional
- *   argument. They always end at `--`
  * @throws {FlagError} with the line for standard error
  */
 export function parseFlags<Table extends FlagTable>(
   table: Table,
   args: readonly string[],
-  isAnywhere = false,
+  lateFlags: LateFlags = "none",
 ): ParsedFlags<Table> {
   const values = new Map<string, unknown>(
     Object.entries(table).map(([name, flag]) => [name, flag.default]),
   );
   const given: { name: string; text: string }[] = [];
+  const late: string[] = [];
   const others: number[] = [];
   let at = 0;
   while (at < args.length) {
     const arg = args[at] as string;
+    if (others.length > 0 && lateFlags !== "all") {
+      // This `--` stays among the positional arguments; see `withoutSeparator`.
+      if (lateFlags === "none" || arg === "--") break;
+      const isPayload = lateFlags === "after-payload" && others.length === 1;
+      if (isPayload || !Object.hasOwn(table, meantFlag(arg) ?? "")) {
+        others.push(at++);
+        continue;
+      }
+    }
     if (arg.length < 2 || !arg.startsWith("-")) {
       refusePastedFlag(arg, table);
-      if (!isAnywhere) break;
       others.push(at++);
       continue;
     }
@@ -173,12 +191,14 @@ export function parseFlags<Table extends FlagTable>(
       flag.kind === "list" ? [...values.get(name) as string[], value] : value,
     );
     given.push({ name, text });
+    if (others.length > 0) late.push(name);
   }
   return {
     values: Object.fromEntries(values) as FlagValues<Table>,
     positionals: args.filter((_, i) => i >= at || others.includes(i)),
     at: others[0] ?? at,
     given,
+    late,
   };
 }
 

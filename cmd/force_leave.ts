@@ -7,7 +7,6 @@ import { sortedEntries } from "../lib/kit/json_writer.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import type { Terminal } from "./terminal.ts";
 
 /** The longest time that the agent waits for a forced leave to be broadcast. */
@@ -44,7 +43,6 @@ export const command: Command = agentCommand({
   waitsForStart: true,
   flags: FLAGS,
   takesArguments: true,
-  refusesLate: [...AGENT_FLAG_NAMES, "match", "older-than", "dry-run"],
 
   async run(call) {
     const { terminal, values } = call;

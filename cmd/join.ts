@@ -13,7 +13,6 @@ import { quoteText } from "../lib/kit/quote.ts";
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag } from "./flags.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { liveCount, ownMember } from "./progress.ts";
 import type { Terminal } from "./terminal.ts";
 
@@ -47,7 +46,6 @@ export const command: Command = agentCommand({
       the cluster still remembers.`),
   },
   takesArguments: true,
-  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const { positionals, values: { replay } } = call;

@@ -26,6 +26,7 @@ export const command: Command = {
 
   async run(args, terminal) {
     const format = formatOf(args);
+    if (format === "json") terminal.expectJson();
     const bytes = crypto.getRandomValues(new Uint8Array(KEY_BYTES));
     const key = bytes.toBase64();
     const file = valueOf("keyring-file", args);

@@ -8,7 +8,6 @@ import { type Action, runAction } from "./actions.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import { formatFlag, renderColumns } from "./format.ts";
 import { booleanFlag, durationFlag, textFlag } from "./flags.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { queryLimitMs } from "./progress.ts";
 
 const DAY_MS = 86_400_000;
@@ -122,7 +121,6 @@ export const command: Command = agentCommand({
     $ serf keys -rotate`,
   waitsForStart: true,
   flags: FLAGS,
-  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const values = new Map<string, unknown>(Object.entries(call.values));

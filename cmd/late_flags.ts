@@ -1,11 +1,11 @@
 /**
- * Finds "late" flags: flags after the first positional argument, where they are
- * no longer parsed as flags.
+ * Handles "late" flags: flags after the first positional argument, which
+ * HashiCorp's Serf takes for arguments.
  *
- * Most late flags only get a warning (`advice.ts`), because a payload may look
- * like a flag. But `serf query restart -tag=role=web` would restart every
- * member. So a command that sends or changes something refuses late flags that
- * select its targets, unless `--` precedes them.
+ * A late flag that cannot be a payload is obeyed, with a warning. In the place
+ * of a payload it is the payload, with a warning from `advice.ts`. But
+ * `serf query restart -tag=role=web` would restart every member. So flags that
+ * select the targets are refused there, unless `--` precedes them.
  */
 
 import { FlagError, type FlagTable, type ParsedFlags } from "./flags.ts";
@@ -25,6 +25,14 @@ export const AGENT_FLAG_NAMES: readonly string[] = ["rpc-addr", "rpc-auth"];
  */
 const AFTER_NAME = /^(=|\s*$|\s+\S+$)/;
 
+/** Returns the warning, without its period, for late flags that are obeyed. */
+export function lateFlagAdvice(names: readonly string[]): string[] {
+  return [...new Set(names)].map((name) =>
+    `Warning: -${name} follows an argument. It is obeyed, but HashiCorp's ` +
+    "serf reads flags only before the arguments"
+  );
+}
+
 /**
  * Returns an error if a refused flag follows a positional argument. The message
  * omits the flag's value, which may be a secret.
@@ -33,7 +41,6 @@ export function lateFlagError(
   isRefused: (name: string) => boolean,
   args: readonly string[],
   parsed: Arguments,
-  takesArguments: boolean,
 ): FlagError | undefined {
   const { positionals, at } = parsed;
   if (args[at - 1] === "--") return undefined;
@@ -45,9 +52,7 @@ export function lateFlagError(
   const position = `argument ${at + 2}`;
   return new FlagError(
     `-${late} comes too late: the flags end at ${position}. Nothing was done`,
-    takesArguments
-      ? `Put -${late} before ${position}; if it is no flag, put -- before it`
-      : `Remove ${position}; this command takes only flags`,
+    `Put -${late} before ${position}; if it is no flag, put -- before it`,
   );
 }
 

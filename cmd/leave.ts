@@ -1,7 +1,6 @@
 /** `serf leave`: the agent leaves the cluster and stops. */
 
 import { agentCommand, type Command } from "./command.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 
 /** The agent waits up to 5 s for each of two announcements, and then 1 s. */
 const LEAVE_MS_MAX = 11_000;
@@ -14,7 +13,6 @@ export const command: Command = agentCommand({
   // Arguments are accepted so that they can be checked: `serf leave web2` must
   // not stop a different agent.
   takesArguments: true,
-  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const [name, ...others] = call.positionals.filter((word) => word !== "");

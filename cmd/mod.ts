@@ -69,13 +69,17 @@ export async function dispatch(
   args: readonly string[],
   terminal: Terminal,
 ): Promise<number> {
+  let code: number | undefined;
   try {
     refuseInvalidUtf8(args);
-    return await run(args, terminal);
+    code = await run(args, terminal);
+    return code;
   } catch (error) {
     if (!(error instanceof NotTextError)) throw error;
     const { fail, formatOf } = await import("./format.ts");
     return fail(formatOf(args), error.message, terminal);
+  } finally {
+    if (code !== 0) terminal.releaseNotes();
   }
 }
 
@@ -165,6 +169,7 @@ export async function runProgram(): Promise<never> {
       uncaught,
     ]);
   } catch (error) {
+    terminal.releaseNotes();
     terminal.err(`Error executing CLI: ${errorDetails(error)}\n`);
     Deno.exitCode = 1;
   }

@@ -12,7 +12,6 @@ import {
 import { agentCommand, type Command } from "./command.ts";
 import { integerFlag } from "./flags.ts";
 import type { Rendering } from "./format.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 
 const ERROR_PREFIX = "Error reloading";
 /**
@@ -36,7 +35,6 @@ export const command: Command = agentCommand({
       and its log says what has changed. A process that is
       not an agent gets no signal.`),
   },
-  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const { pid } = call.values;

@@ -5,7 +5,6 @@ import { isYes, serviceTagWarnings } from "../lib/kit/service_tags.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { listFlag, pairFlag, parsePairs } from "./flags.ts";
 import { formatFlag } from "./format.ts";
-import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { ownMember } from "./progress.ts";
 
 /** The longest time that the agent waits for the change to be broadcast. */
@@ -28,7 +27,6 @@ export const command: Command = agentCommand({
     "format": formatFlag("Either 'text', or 'json' to list what was changed."),
   },
   advice: "For a tag: -set KEY=VALUE",
-  refusesLate: AGENT_FLAG_NAMES,
 
   async run(call) {
     const { set: given, delete: deleted } = call.values;

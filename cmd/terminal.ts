@@ -45,6 +45,9 @@ export interface TerminalSize {
   readonly rows: number;
 }
 
+/** How much of the latest notes is held back, in characters. Older text is dropped. */
+const HELD_LENGTH_MAX = 65_536;
+
 /**
  * The output and environment of a command.
  *
@@ -56,6 +59,8 @@ export interface TerminalSize {
 export abstract class Terminal implements Environment {
   /** Whether standard output is a terminal, where a person reads it. */
   abstract readonly isTerminal: boolean;
+  #isJson = false;
+  #heldNotes = "";
 
   /** Writes to standard output: results and error messages. */
   out(text: string): void {
@@ -70,7 +75,23 @@ export abstract class Terminal implements Environment {
 
   /** Writes to standard error: requested help, errors in flags, and hints. */
   err(text: string): void {
-    this.errRaw(visibleText(text));
+    if (!this.#isJson || !this.hasOneOutput()) this.errRaw(visibleText(text));
+    else this.#heldNotes = (this.#heldNotes + text).slice(-HELD_LENGTH_MAX);
+  }
+
+  /**
+   * Says that the result is JSON. A program that reads both outputs as one
+   * could not parse it together with notes, so `err` then holds them back.
+   */
+  expectJson(): void {
+    this.#isJson = true;
+  }
+
+  /** Prints the notes that were held back. Call it if the command has failed. */
+  releaseNotes(): void {
+    this.#isJson = false;
+    if (this.#heldNotes !== "") this.err(this.#heldNotes);
+    this.#heldNotes = "";
   }
 
   /**
@@ -80,6 +101,8 @@ export abstract class Terminal implements Environment {
   abstract control(text: string): void;
   protected abstract outRaw(bytes: Uint8Array): void;
   protected abstract errRaw(text: string): void;
+  /** Whether both streams go to the same pipe or file, as after `2>&1`. */
+  protected abstract hasOneOutput(): boolean;
 
   abstract env(name: string): string | undefined;
   /** Returns the size of the window. Call it only if `isTerminal` is true. */
@@ -163,6 +186,18 @@ export class ProcessTerminal extends Terminal {
         // There is nowhere left to report the error, and the command can still
         // do its work.
       }
+    }
+  }
+
+  protected hasOneOutput(): boolean {
+    if (this.isTerminal) return false;
+    // Deno has no call for this. The module is loaded only if there is a note.
+    const { fstatSync } = process.getBuiltinModule("node:fs");
+    try {
+      const [out, err] = [fstatSync(1), fstatSync(2)];
+      return out.dev === err.dev && out.ino === err.ino;
+    } catch {
+      return false;
     }
   }
 

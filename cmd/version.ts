@@ -18,6 +18,7 @@ export const command: Command = {
 
   run(args, terminal) {
     const format = formatOf(args);
+    if (format === "json") terminal.expectJson();
     if (args.length > 1 && args.includes("-v")) {
       terminal.err("With -v, each command only prints the version.\n");
     }

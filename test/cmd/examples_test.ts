@@ -25,7 +25,11 @@ Deno.test("each help has one or two examples, which the command understands", as
     for (const example of examples) {
       const [program, shown, ...args] = example.split(" ");
       assert.deepEqual([program, shown], ["serf", name]);
-      const { positionals } = parseFlags(flags, args, mayFollow);
+      const { positionals } = parseFlags(
+        flags,
+        args,
+        mayFollow ? "all" : "none",
+      );
       assert.ok(positionals.every((word) => !word.startsWith("-")), example);
       const takesArguments = /[a-zA-Z|]/.test(
         usage.replace(name, "").replaceAll("[options]", ""),

@@ -92,12 +92,12 @@ Deno.test("parseFlags() reads what Go's flag package reads", () => {
 
 Deno.test("parseFlags() finds flags between other arguments if it may", () => {
   const args = ["status", "-text", "a", "web", "-off", "--", "-on=0"];
-  const { values, positionals, at } = parseFlags(TABLE, args, true);
+  const { values, positionals, at } = parseFlags(TABLE, args, "all");
   assert.deepEqual({ ...values }, { ...DEFAULTS, text: "a", off: true });
   assert.deepEqual(positionals, ["status", "web", "-on=0"]);
   assert.equal(at, 0);
   // The last flag takes no argument that precedes it.
-  assert.throws(() => parseFlags(TABLE, ["deploy", "v1", "-text"], true), {
+  assert.throws(() => parseFlags(TABLE, ["deploy", "v1", "-text"], "all"), {
     message: "flag needs an argument: -text",
   });
 });

@@ -13,8 +13,8 @@ const IGNORES = "This command takes only flags and ignores argument";
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [
-    ["members", "web1", "-detailed"],
-    `${IGNORES} 2 and, after it, -detailed.\nFor one member: -name=NAME.\n`,
+    ["members", "web1", "-detaild"],
+    `${IGNORES} 2 and, after it, -detaild.\nFor one member: -name=NAME.\n`,
   ],
   [
     ["members", "web1", "-rpc-auth=secret"],
@@ -99,7 +99,9 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [["force-leave", "web1"], "'web1' is alive, so it will come back.\n"],
   [
     ["force-leave", "web1", "-prune"],
-    'Flags must precede the arguments; "-prune" is taken for an argument.\n',
+    "Warning: -prune follows an argument. It is obeyed, but HashiCorp's serf " +
+    "reads flags only before the arguments.\n" +
+    "'web1' is alive, so it will come back.\n",
   ],
   [["event", "deploy", "-x"], ""],
   [["event", "--", "deploy", "-coalesce"], ""],

@@ -1,7 +1,7 @@
-/** Flags that choose who gets something: after the name, and with values that match too much. */
+/** Flags after an argument, and flags whose values match too much. */
 
 import assert from "node:assert/strict";
-import { serf } from "../tools/command.ts";
+import { ControlPort, NOBODY, serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 
@@ -19,17 +19,10 @@ const REFUSED: readonly (readonly [flag: string, ...args: string[]])[] = [
   ["rpc-addr", "query", "restart", ELSEWHERE],
   ["rpc-addr", "event", "deploy", ELSEWHERE],
   ["rpc-auth", "event", "deploy", "-rpc-auth=secret"],
-  ["rpc-addr", "join", "127.0.0.1:1", ELSEWHERE],
-  ["rpc-addr", "join", "127.0.0.1:1", ELSEWHERE, "--"],
-  ["rpc-addr", "leave", "web1", ELSEWHERE],
-  ["rpc-addr", "drain", "web1", ELSEWHERE],
-  ["older-than", "force-leave", "web1", "-older-than=1h"],
-  ["rpc-addr", "tags", "-set", "a=1", "b=2", ELSEWHERE],
-  ["rpc-addr", "keys", "-rotate", "now", ELSEWHERE],
-  ["rpc-addr", "reload", "", ELSEWHERE],
+  ["rpc-addr", "event", "deploy", "-rpc-addr", "127.0.0.1:1"],
 ];
 
-Deno.test("a flag that chooses the targets is refused after an argument", async () => {
+Deno.test("a flag that chooses the targets is refused in the place of a payload", async () => {
   for (const [flag, ...args] of REFUSED) {
     const agent = new FakeTarget();
     const { code, stdout, stderr } = await serf(args, { agent });
@@ -68,10 +61,72 @@ Deno.test("the help of query lists -results", async () => {
   assert.match(stdout + stderr, /^ +-results +Show one result/m);
 });
 
-Deno.test("a command that only reads warns of a late flag, and answers", async () => {
-  const { code, stderr } = await serf(["members", "web1", ELSEWHERE]);
-  assert.equal(code, 0);
-  assert.match(stderr, /ignores argument 2 and, after it, -rpc-addr/);
+Deno.test("a late -rpc-addr that cannot be a payload chooses the agent, with a warning", async () => {
+  for (
+    const args of [
+      ["join", "10.0.0.1"],
+      ["leave", ""],
+      ["drain", "-undo", "web1"],
+      ["force-leave", "web1"],
+      ["tags", "-set", "a=1", "b=2"],
+      ["keys", "-list", "now"],
+      ["reload", ""],
+      ["members", "web1"],
+      ["info", ""],
+      ["rtt", "web1"],
+      ["event", "deploy", "v1"],
+      ["query", "-timeout=1ms", "deploy", "v1"],
+    ]
+  ) {
+    const [early, late] = [new FakeTarget(), new FakeTarget()];
+    const expected = await serf(args, { agent: early });
+    await using port = new ControlPort(late);
+    const { code, stdout, stderr } = await serf(
+      [...args, "-rpc-addr", port.rpcAddress],
+      { agent: NOBODY },
+    );
+    assert.deepEqual([code, stdout], [expected.code, expected.stdout]);
+    assert.deepEqual(late.calls, early.calls);
+    assert.match(stderr, /^Warning: -rpc-addr follows an argument/);
+  }
+});
+
+Deno.test("other late flags are obeyed, too", async () => {
+  for (
+    const [command = "", word = "", ...flags] of [
+      ["join", "10.0.0.1", "-replay"],
+      ["force-leave", "web1", "-prune"],
+      ["force-leave", "web1", "-dry-run", "--older-than=1h"],
+      ["tags", "", "-set", "a=1", "-delete=b"],
+      ["members", "web1", "-format", "json"],
+    ]
+  ) {
+    const [early, late] = [new FakeTarget(), new FakeTarget()];
+    const expected = await serf([command, ...flags, word], { agent: early });
+    const outcome = await serf([command, word, ...flags], { agent: late });
+    assert.deepEqual([outcome.code, outcome.stdout], [0, expected.stdout]);
+    assert.deepEqual(late.calls, early.calls);
+  }
+});
+
+Deno.test("a late word is an argument after --, or if the command has no such flag", async () => {
+  for (const words of [["--", "-replay"], ["-other"]]) {
+    const agent = new FakeTarget();
+    await serf(["join", "10.0.0.1", ...words], { agent });
+    assert.ok(agent.calls[0]?.includes(words.at(-1) ?? ""), agent.calls[0]);
+  }
+});
+
+Deno.test("a late flag with a mistake is an error, as an early one is", async () => {
+  for (
+    const flag of ["\u2013rpc-auth=secret", "-rpc-auth secret", "-rpc-auth"]
+  ) {
+    const agent = new FakeTarget();
+    const outcome = await serf(["join", "10.0.0.1", flag], { agent });
+    assert.equal(outcome.code, 1);
+    assert.doesNotMatch(outcome.stdout + outcome.stderr, /secret/);
+    assert.deepEqual(agent.calls, []);
+  }
 });
 
 Deno.test("serf query says at a terminal when -tag matches a part of a value", async () => {

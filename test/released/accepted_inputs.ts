@@ -314,6 +314,13 @@ const COMMAND_LINES: readonly Input[] = [
     warns: /Ignoring -dir/,
   },
   {
+    what: "a flag after the arguments of a command without a payload",
+    release: "0.2.0",
+    args: ["tags", "-set", "a=1", "b=2", "-rpc-auth="],
+    prints: [/Successfully updated/],
+    warns: /-rpc-auth follows an argument/,
+  },
+  {
     what: "leave with the agent's own name",
     release: "0.1.2",
     args: ["leave", "n1"],

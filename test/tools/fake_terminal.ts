@@ -9,6 +9,8 @@ import {
 
 export class FakeTerminal extends Terminal {
   isTerminal = false;
+  /** Whether the command believes that both outputs are read as one. */
+  isMerged = false;
   stdout = "";
   stderr = "";
   fits: TerminalSize = { columns: 80, rows: 24 };
@@ -47,6 +49,10 @@ export class FakeTerminal extends Terminal {
 
   protected errRaw(text: string): void {
     this.stderr += text;
+  }
+
+  protected hasOneOutput(): boolean {
+    return this.isMerged;
   }
 
   showTimeLeft(what: string, leftMs: number): void {
