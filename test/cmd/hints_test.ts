@@ -10,6 +10,8 @@ import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";
 
 const IGNORES = "This command takes only flags and ignores argument";
+const OBEYED = "follows an argument. It is obeyed, but HashiCorp's serf " +
+  "reads flags only before the arguments.\n";
 
 const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [
@@ -17,12 +19,12 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
     `${IGNORES} 2 and, after it, -detaild.\nFor one member: -name=NAME.\n`,
   ],
   [
-    ["members", "web1", "-rpc-auth=secret"],
-    `${IGNORES} 2 and, after it, -rpc-auth.\nFor one member: -name=NAME.\n`,
+    ["members", "web1", "-token=secret"],
+    `${IGNORES} 2 and, after it, -token.\nFor one member: -name=NAME.\n`,
   ],
   [
     ["members", "-detailed", "true", "-status=failed"],
-    `${IGNORES} 3 (after -detailed) and, after it, -status; ` +
+    `Warning: -status ${OBEYED}${IGNORES} 3 (after -detailed); ` +
     "write -detailed=true.\nFor one member: -name=NAME.\n",
   ],
   [
@@ -99,9 +101,7 @@ const CASES: readonly (readonly [args: readonly string[], hint: string])[] = [
   [["force-leave", "web1"], "'web1' is alive, so it will come back.\n"],
   [
     ["force-leave", "web1", "-prune"],
-    "Warning: -prune follows an argument. It is obeyed, but HashiCorp's serf " +
-    "reads flags only before the arguments.\n" +
-    "'web1' is alive, so it will come back.\n",
+    `Warning: -prune ${OBEYED}'web1' is alive, so it will come back.\n`,
   ],
   [["event", "deploy", "-x"], ""],
   [["event", "--", "deploy", "-coalesce"], ""],
