@@ -165,8 +165,8 @@ const EVENTS: readonly Mistake[] = [
   {
     effect: "a new member runs the deploys of last week",
     file: "lib/serf/past.ts",
-    right: "(sentMs) => sentMs >= phase.sinceMs",
-    wrong: "() => true",
+    right: "sentMs >= phase.sinceMs",
+    wrong: "true",
     tests: ["test/serf/past_test.ts"],
   },
   {
@@ -186,8 +186,8 @@ const EVENTS: readonly Mistake[] = [
   {
     effect: "a node that came during a cut misses the events of the other side",
     file: "lib/serf/past.ts",
-    right: "(sentMs) => sentMs > boundary.atMs",
-    wrong: "() => false",
+    right: "sentMs !== undefined && sentMs > boundary.atMs",
+    wrong: "false",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {

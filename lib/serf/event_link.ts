@@ -22,6 +22,11 @@ export function eventId(name: string, payload: Uint8Array): number {
   return hashOf(payload, hashOf(utf8Bytes(name)));
 }
 
+/** A key for tables of events. Of a longer hash, only the bits of a link count. */
+export function linkKey({ ltime, hash }: LinkedEvent): string {
+  return `${ltime}:${hash % LINK_HASH}`;
+}
+
 /**
  * Encodes a link to an earlier event: the distance in Lamport time, times 2^16, plus 16 bits of the
  * event's id. Two events with the same time collide with a chance of one in 65,536; the only harm

@@ -114,8 +114,12 @@ export class Inbox {
         return this.#passOn("Intent", isNew, message, received, from);
       }
       case "userEvent": {
-        const isNew = this.#core.userEvents.handle(message);
-        return this.#passOn("Event", isNew, message, received, from);
+        const { swim, userEvents } = this.#core;
+        const isFresh = userEvents.handleGossip(
+          message,
+          swim.inputWaitedMs > 0,
+        );
+        return this.#passOn("Event", isFresh, message, received, from);
       }
       case "query":
         if ((message.flags & QueryFlag.reminder) !== 0) {

@@ -4,7 +4,7 @@
  */
 
 import { forgetOldest } from "../kit/newest.ts";
-import type { LinkedEvent } from "./event_link.ts";
+import { type LinkedEvent, linkKey } from "./event_link.ts";
 
 /** How long gossip gets to bring a missing event before we ask a member for it, ms. */
 const GOSSIP_GRACE_MS = 1_000;
@@ -172,8 +172,4 @@ function forgetOlder<K>(missing: Map<K, number>, sinceMs: number): void {
     if (noticedMs > sinceMs) break;
     missing.delete(key);
   }
-}
-
-function linkKey({ ltime, hash }: LinkedEvent): string {
-  return `${ltime}:${hash}`;
 }

@@ -13,8 +13,13 @@
  *   and HashiCorp's agents do not.
  *
  * The age counts for more, because both sides of a partition use the same Lamport times, and a
- * node may have come during the partition. But a member that got an event late reports too small
- * an age. So we remember which events we have found old, and they stay old.
+ * node may have come during the partition. So an age must not shrink on its way, and a member that
+ * is unsure of an age passes on none. That is the case right after a pause of its process: it
+ * neither gossips nor dates an event that may have waited in its socket (`user_events.ts`), and it
+ * takes no events from a state (`push_pull.ts`).
+ *
+ * Gossip itself takes time, and HashiCorp's agents pass an event on however late they read it. So
+ * we remember which events we have found old, and they stay old.
  *
  * Nodes that restart together may meet each other before the old members find them. Their first
  * state then sets no useful boundary. So later states may have old events above the boundary,
@@ -25,7 +30,7 @@
 
 import { putNewest } from "../kit/newest.ts";
 import type { SerfBase } from "./base.ts";
-import { eventId } from "./event_link.ts";
+import { eventId, type LinkedEvent, linkKey } from "./event_link.ts";
 import { nextLTime } from "./lamport.ts";
 import { hasOthers } from "./snapshot/file.ts";
 
@@ -38,10 +43,10 @@ const FOUND_MS_MAX = 60_000;
 /** Longest wait for the first state, ms. If no peer answers, others may still send events. */
 const FIRST_STATE_MS = 3_000;
 /**
- * For this long after a restart, gossip may still bring other members an event that we ran
- * before the restart, ms. Its age then proves nothing.
+ * Gossip may bring an event for this long, ms. A member that gets it so late reports an age that
+ * is too small by as much.
  */
-const GOSSIP_MS = 10_000;
+export const GOSSIP_MS = 10_000;
 /** The most old events that are remembered. Beyond this, the least recently seen is forgotten. */
 const OLD_EVENTS_MAX = 4_096;
 /** What an event clock shows before the first event. */
@@ -72,15 +77,11 @@ export interface Horizon {
 }
 
 /** How an event has reached us. */
-export type Route =
-  | { readonly via: "gossip" }
-  | {
-    readonly via: "state";
-    /** The age of the event when the state was written, if the peer says it. */
-    readonly ageMs: number | undefined;
-    /** How long the state may have waited in our socket while our process was paused. */
-    readonly waitedMs: number;
-  };
+export interface Route {
+  readonly via: "gossip" | "state";
+  /** The age of the event, if a state says it. */
+  readonly ageMs?: number | undefined;
+}
 
 /** An `undecided` event is dropped without a trace: gossip repeats it, and states carry it. */
 export type Verdict = "new" | "old" | "undecided";
@@ -99,9 +100,6 @@ export type Verdict = "new" | "old" | "undecided";
  * | any                       | has a time of the present     | yes                             |
  * | shares the beginning      | has the second Lamport time   | yes                             |
  * | any                       | any                           | once old members have found us  |
- *
- * If the state may have waited for us, an age gives a range of times at which the event was sent.
- * The event is undecided unless the whole range has one verdict.
  */
 export function judge(
   horizon: Horizon,
@@ -111,29 +109,16 @@ export function judge(
 ): Verdict {
   const { phase, boundary, presentFrom } = horizon;
   const isGossip = route.via === "gossip";
-  const { ageMs, waitedMs = 0 } = isGossip ? {} : route;
+  const sentMs = route.ageMs === undefined ? undefined : nowMs - route.ageMs;
   if (isGossip && awaitsState(horizon, nowMs)) return "undecided";
   if (ltime < boundary.ltime) {
-    if (ageMs === undefined) return "old";
-    return byAge(nowMs - ageMs, waitedMs, (sentMs) => sentMs > boundary.atMs);
+    return newIf(sentMs !== undefined && sentMs > boundary.atMs);
   }
   if (isGossip || horizon.replays || phase.kind === "alone") return "new";
-  if (ageMs !== undefined) {
-    return byAge(nowMs - ageMs, waitedMs, (sentMs) => sentMs >= phase.sinceMs);
-  }
+  if (sentMs !== undefined) return newIf(sentMs >= phase.sinceMs);
   if (presentFrom !== undefined && ltime >= presentFrom) return "new";
   if (horizon.sharesBeginning && ltime === FIRST_LTIME + 1n) return "new";
   return newIf(nowMs - phase.sinceMs >= horizon.foundAfterMs);
-}
-
-/** Judges an event that was sent at `latestMs`, or up to `waitedMs` earlier. */
-function byAge(
-  latestMs: number,
-  waitedMs: number,
-  isNew: (sentMs: number) => boolean,
-): Verdict {
-  if (!isNew(latestMs)) return "old";
-  return isNew(latestMs - waitedMs) ? "new" : "undecided";
 }
 
 function newIf(isNew: boolean): Verdict {
@@ -165,7 +150,7 @@ export interface ArrivedState {
 export class Past {
   readonly #core: SerfBase;
   readonly #horizon: { -readonly [Key in keyof Horizon]: Horizon[Key] };
-  /** The events in states that we have found old, by Lamport time and id. */
+  /** The events in states that we have found old, by `linkKey`. */
   readonly #oldEvents = new Map<string, true>();
   /** The wraps of the event clock that we have taken into account. */
   #wraps = 0;
@@ -269,12 +254,11 @@ export class Past {
       if (verdict === "new") this.runs(ltime);
       return verdict === "new";
     }
-    if (verdict === "undecided") return false;
     if (verdict === "new" && !isBelowBoundary) {
       this.runs(ltime);
       return true;
     }
-    const key = `${ltime}:${eventId(name, payload)}`;
+    const key = linkKey({ ltime, hash: eventId(name, payload) });
     if (verdict === "new" && !this.#oldEvents.has(key)) return true;
     this.#horizon.sharesBeginning = false;
     putNewest(this.#oldEvents, key, true, OLD_EVENTS_MAX);
@@ -282,6 +266,17 @@ export class Past {
     const next = ltime < eventClock.time ? nextLTime(ltime) : eventClock.time;
     this.#raiseBoundary(next, Number.NEGATIVE_INFINITY);
     return false;
+  }
+
+  /**
+   * Whether an event that we know only by a link could be new.
+   *
+   * @param sentByMs the latest time at which it was sent
+   */
+  mayBeNew(event: LinkedEvent, sentByMs: number): boolean {
+    if (event.ltime >= this.boundaryTime) return true;
+    return sentByMs > this.#horizon.boundary.atMs &&
+      !this.#oldEvents.has(linkKey(event));
   }
 
   /** We run an event of the cluster, so the events that follow it are not old either. */

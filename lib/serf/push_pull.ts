@@ -107,7 +107,8 @@ export class PushPulls {
     const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
     past.stateArrived({ eventLTime, ignoreOld, isMember });
     this.#ownEvents.stateArrived(!isReply && this.#comesToUs(states));
-    const waitedMs = core.swim.inputWaitedMs;
+    // The ages in a state that has waited through our pause are too small. The next state decides.
+    if (core.swim.inputWaitedMs > 0) return;
     for (const group of remote.events) {
       if (group === undefined) continue;
       const { ltime } = group;
@@ -115,7 +116,7 @@ export class PushPulls {
         // Checked for each event, because the previous one may have wrapped the clock.
         if (core.refusesTime(eventClock, ltime, "an event")) continue;
         const event = { ltime, name, payload, coalesce: false, previous };
-        userEvents.handle(event, { via: "state", ageMs, waitedMs });
+        userEvents.handleFromState(event, ageMs);
       }
     }
     userEvents.stateMerged();

@@ -14,8 +14,8 @@
  * finished.
  *
  * Queries and events do not wait for a future member, which would mistake them for new ones. A
- * query expires at its deadline. Events expire as soon as there is no member to send them to; a
- * push/pull still carries them, together with their age.
+ * query expires at its deadline. Events expire as soon as there is no member to send them to, or
+ * when our process has stood still for long; a push/pull still carries them, with their age.
  *
  * Source: serf `delegate.go` (GetBroadcasts), `serf.go` (checkQueueDepth).
  */
@@ -35,6 +35,7 @@ import { encodeMessage } from "../wire/messages.ts";
 import { COMPOUND_PART_BYTES } from "../wire/compound.ts";
 import type { QueryMessage } from "../wire/serf_messages.ts";
 import type { SerfBase } from "./base.ts";
+import { GOSSIP_MS } from "./past.ts";
 
 /** The type byte that wraps a Serf message as a user message of the SWIM layer. */
 const TYPE_BYTES = 1;
@@ -66,6 +67,8 @@ export class Queues {
   readonly #priorityQueues: readonly BroadcastQueue[];
   /** Messages pushed out by newer ones since the last check. */
   readonly #dropped = { Intent: 0, Query: 0, Event: 0 };
+  /** When we last looked for expired messages, ms. */
+  #expiredMs = 0;
 
   /** @param messageBytesMax longest user message that any packet can carry */
   constructor(core: SerfBase, messageBytesMax: number) {
@@ -115,6 +118,7 @@ export class Queues {
     options: Omit<QueueOptions, "token"> = {},
   ): void {
     const queue = this.#named[name];
+    this.#expireByTime();
     this.#countDrop(name, queue);
     queue.queue(message, origin, options);
   }
@@ -146,9 +150,18 @@ export class Queues {
 
   /** Drops the queries and events that have expired. Call it after each input. */
   expire(swim: { readonly hasGossipTargets: boolean }): void {
-    const { Query, Event } = this.#named;
-    Query.expire(this.#core.nowMs);
+    const { Event } = this.#named;
+    this.#expireByTime();
     if (Event.size > 0 && !swim.hasGossipTargets) Event.prune(0);
+  }
+
+  /** While events wait, each round of gossip is an input. So a long gap is a pause of our process. */
+  #expireByTime(): void {
+    const { Query, Event } = this.#named;
+    const { nowMs } = this.#core;
+    Query.expire(nowMs);
+    if (Event.size > 0 && nowMs - this.#expiredMs > GOSSIP_MS) Event.prune(0);
+    this.#expiredMs = nowMs;
   }
 
   /**
@@ -195,7 +208,7 @@ export class Queues {
   take(options: TakeOptions): Uint8Array[] {
     const { Intent, Query, Event } = this.#named;
     // The process may have been suspended since the last input.
-    Query.expire(this.#core.nowMs);
+    this.#expireByTime();
     let { roomBytes } = options;
     const keptBytes = Intent.size > 0 ? roomBytes * INTENTS_SHARE : 0;
     const taken: Uint8Array[] = [];

@@ -11,7 +11,7 @@ function hear(parts: Parts, events: string, nowMs = 0): void {
     const name = event.replace(/^\d+/, "");
     const message = { ltime, name, payload: NO_BYTES, coalesce: false };
     parts.nowMs = nowMs;
-    parts.userEvents.handle(message);
+    parts.userEvents.handleGossip(message);
   }
 }
 

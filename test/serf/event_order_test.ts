@@ -155,11 +155,11 @@ Deno.test("UserEvents names the previous event in one that follows soon", () => 
     userEvents.deliver();
     return receiver.take("event").map(({ event }) => eventLine(event));
   };
-  userEvents.handle(other);
-  userEvents.handle(shut);
+  userEvents.handleGossip(other);
+  userEvents.handleGossip(shut);
   assert.deepEqual(take(0), ["user: other@1="]);
   receiver.nowMs = 700;
-  userEvents.handle(open);
+  userEvents.handleGossip(open);
   assert.deepEqual(take(700), ["user: open@1=", "user: shut@2="]);
 });
 

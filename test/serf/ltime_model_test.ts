@@ -154,7 +154,7 @@ Deno.test("UserEvents agrees with the model for all times", () => {
         const isNew = model.arrived(ltime, `${name} ${text}`);
         if (step.do === "arrive") {
           const event = { ltime, name, payload, coalesce: false };
-          assert.equal(userEvents.handle(event), isNew);
+          assert.equal(userEvents.handleGossip(event), isNew);
         }
         const expected = isNew ? [`user: ${name}@${ltime}=${text}`] : [];
         assert.equal(core.eventClock.time, model.clock.time);

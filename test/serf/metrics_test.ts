@@ -71,7 +71,7 @@ class Stage extends Parts {
   receiveEvents(...names: string[]): void {
     for (const name of names) {
       const event = { ltime: 5n, name, payload: EMPTY_BYTES, coalesce: false };
-      this.userEvents.handle(event);
+      this.userEvents.handleGossip(event);
     }
   }
 

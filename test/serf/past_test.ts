@@ -160,7 +160,7 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
 
   const hearGossip = (parts: Parts, ltime: bigint) => {
     const event = { ltime, name: "g", payload: NO_BYTES, coalesce: false };
-    parts.userEvents.handle(event);
+    parts.userEvents.handleGossip(event);
     parts.takeEvents();
   };
 
@@ -190,7 +190,7 @@ Deno.test("HashiCorp's members do not say how old an event is", () => {
     const parts = start();
     assert.deepEqual(merge(parts, [], 1), []);
     const first = { ltime: 1n, name, payload: NO_BYTES, coalesce: false };
-    parts.userEvents.handle(first);
+    parts.userEvents.handleGossip(first);
     parts.takeEvents();
     return parts;
   };
@@ -232,7 +232,7 @@ Deno.test("a stranger cannot make the future old", () => {
   const { time: ltime } = parts.core.eventClock;
   const event = { ltime, name: "next", payload: NO_BYTES, coalesce: false };
   parts.nowMs = 2;
-  parts.userEvents.handle(event);
+  parts.userEvents.handleGossip(event);
   assert.deepEqual(parts.takeEvents(), [`user: next@${ltime}=`]);
 });
 

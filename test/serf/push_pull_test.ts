@@ -93,7 +93,7 @@ Deno.test("PushPulls.localState() contains everything that we know", () => {
   roster.leaveIntent({ node: "c", ltime: 10n, prune: false });
   roster.gone("c");
   const payload = Uint8Array.of(1, 2);
-  userEvents.handle({ ltime: 4n, name: "e", payload, coalesce: true });
+  userEvents.handleGossip({ ltime: 4n, name: "e", payload, coalesce: true });
   core.queryClock.witness(20n);
 
   parts.nowMs = 7;

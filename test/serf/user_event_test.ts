@@ -19,7 +19,7 @@ Deno.test("UserEvents accepts what is new within the window (`stale_window`)", (
   // Sequence run against serf 0.9.4.
   const parts = new Parts();
   const accepted = [1_000n, 489n, 488n, 487n, 1_000n].map((ltime) =>
-    parts.userEvents.handle(event(ltime, "e"))
+    parts.userEvents.handleGossip(event(ltime, "e"))
   );
   assert.deepEqual(accepted, [true, true, false, false, false]);
   assert.equal(parts.core.eventClock.time, 1_001n);
@@ -74,13 +74,13 @@ Deno.test("UserEvents limits the events of one time", () => {
   const parts = new Parts();
   const { userEvents } = parts;
   for (let i = 0; i < 1_024; i++) {
-    assert.equal(userEvents.handle(event(1n, "e", `${i}`)), true);
+    assert.equal(userEvents.handleGossip(event(1n, "e", `${i}`)), true);
   }
-  assert.equal(userEvents.handle(event(1n, "e", "one more")), false);
+  assert.equal(userEvents.handleGossip(event(1n, "e", "one more")), false);
   assert.deepEqual(parts.takeLog(), [
     "[WARN] serf: too many events at time 1, dropping e",
   ]);
-  assert.equal(userEvents.handle(event(2n, "e", "one more")), true);
+  assert.equal(userEvents.handleGossip(event(2n, "e", "one more")), true);
 });
 
 Deno.test("UserEvents limits all remembered events, and forgets the oldest first", () => {
@@ -88,11 +88,17 @@ Deno.test("UserEvents limits all remembered events, and forgets the oldest first
   const { userEvents } = parts;
   const payload = new Uint8Array(512 * 1024);
   for (let ltime = 1n; ltime <= 9n; ltime++) {
-    assert.equal(userEvents.handle({ ...event(ltime, "big"), payload }), true);
+    assert.equal(
+      userEvents.handleGossip({ ...event(ltime, "big"), payload }),
+      true,
+    );
   }
   const kept = userEvents.groups().filter((group) => group !== undefined);
   assert(kept.length < 9);
   assert.equal(kept.at(-1)?.ltime, 9n);
   // What gave way is old now; it does not come again.
-  assert.equal(userEvents.handle({ ...event(1n, "big"), payload }), false);
+  assert.equal(
+    userEvents.handleGossip({ ...event(1n, "big"), payload }),
+    false,
+  );
 });

@@ -88,8 +88,6 @@ export class Checkers implements ClusterObserver {
   readonly #calledDead: CalledDeadChecker;
   readonly #report: Report = (rule, text) => this.report(rule, text);
   #settled = 0;
-  /** Whether any node has delivered a user event. */
-  #hasEvents = false;
   #nextCalledDeadMs = 0;
 
   /**
@@ -142,11 +140,7 @@ export class Checkers implements ClusterObserver {
     // An event from before the first join may wait for it.
     const waitMs = node.engine?.members().length === 1 ? EARLY_MS_MAX : 0;
     this.#past.hears(action.name, this.#cluster.nowMs + waitMs);
-    // A node that has heard of no event yet uses a Lamport time that members may have passed.
-    // They get that event only in a push/pull, and so perhaps after the next one.
-    const isClockBehind = this.#hasEvents &&
-      node.engine?.stats().get("event_time") === "1";
-    if (this.#isForeign(node) || isClockBehind) return;
+    if (this.#isForeign(node)) return;
     this.#order.sends(node, action.name, this.#cluster.nowMs);
   }
 
@@ -184,7 +178,6 @@ export class Checkers implements ClusterObserver {
   onEvent(node: SimNode, event: SerfEvent): void {
     if (!checkOwnCluster(node, event, this.#report)) return;
     if (event.type === "user") {
-      this.#hasEvents = true;
       const isForeign = this.#isForeign(node);
       this.#past.check(node, event, this.#cluster.nowMs, isForeign);
       if (isForeign) return;
