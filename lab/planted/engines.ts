@@ -143,9 +143,8 @@ const EVENTS: readonly Mistake[] = [
   {
     effect: "a member that restarts with a new release is not mentioned",
     file: "lib/serf/coalesce.ts",
-    right: `before.port !== now.port || before.ip !== now.ip ||
-    !isSameTags(before.tags, now.tags)`,
-    wrong: "before.port !== now.port || before.ip !== now.ip",
+    right: 'return isSameTags(tags, member.tags) ? [] : ["member-update"];',
+    wrong: "return [];",
     tests: ["test/serf/coalesce_test.ts"],
   },
   {

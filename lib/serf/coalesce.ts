@@ -5,10 +5,9 @@
  * A *window* opens with the first event held. It ends after the coalesce period, or earlier if
  * nothing arrives for the quiescent period.
  *
- * - Members: only the latest event of each member counts, and only if its type differs from the
- *   last one delivered. Updates are always delivered. A member that fails and comes back within
- *   a window is not mentioned, unless its address or its tags have changed. For one that joins
- *   and sets its tags, the join comes first, so that handlers for joins hear of it.
+ * - Members: the application gets the difference between what it knows of a member and the latest
+ *   event (`changeOf`). If no single event can say that, the window ends before the latest event.
+ *   So the application always sees a possible history.
  * - User events that allow coalescing: of each name, only the events with the newest Lamport time
  *   are delivered, sorted by time. A newer event that does not allow coalescing ends the window,
  *   whatever its name, because the order of events matters more than saving runs of a handler.
@@ -26,6 +25,23 @@ import type {
 } from "./event.ts";
 import { isSameTags, type Member } from "./member/member.ts";
 
+/** The settings of coalescing. */
+type Periods = Pick<
+  SerfConfig,
+  | "coalescePeriodMs"
+  | "quiescentPeriodMs"
+  | "userCoalescePeriodMs"
+  | "userQuiescentPeriodMs"
+>;
+
+/** The periods of an agent. Source: serf `command/agent/command.go` (setupAgent). */
+export const AGENT_COALESCING: Periods = {
+  coalescePeriodMs: 3_000,
+  quiescentPeriodMs: 1_000,
+  userCoalescePeriodMs: 3_000,
+  userQuiescentPeriodMs: 1_000,
+};
+
 /** The most events that a window holds. A full window ends at once. */
 const HELD_MAX = 8_192;
 
@@ -37,64 +53,96 @@ interface Coalescer<E> {
   flush(): E[];
 }
 
-interface HeldMember {
+/** An event about one member. */
+interface MemberChange {
   readonly type: MemberEventType;
   readonly member: Member;
 }
 
+/** The order of events in a window: an address is given up before another member takes it. */
+const DELIVERY_ORDER: readonly MemberEventType[] = [
+  "member-failed",
+  "member-leave",
+  "member-reap",
+  "member-join",
+  "member-update",
+];
+
+/**
+ * The events that take the application from the last event that it got about a member to the
+ * latest one. A dash is a gap: the events between them must be delivered, too.
+ *
+ * | It knows the member as | Latest: join or update           | failed  | leave   | reap |
+ * | ---------------------- | -------------------------------- | ------- | ------- | ---- |
+ * | absent                 | join, and the update             | -       | -       | -    |
+ * | present                | update, if its tags have changed | failed  | leave   | -    |
+ * | present elsewhere      | -                                | -       | -       | -    |
+ * | failed                 | join, and the update             | nothing | leave   | reap |
+ * | left                   | join, and the update             | -       | nothing | reap |
+ *
+ * @param known `undefined` if the member is absent
+ * @returns `undefined` for a gap
+ */
+function changeOf(
+  known: MemberChange | undefined,
+  { type, member }: MemberChange,
+): MemberEventType[] | undefined {
+  if (known !== undefined && isPresent(known.type)) {
+    const { ip, port, tags } = known.member;
+    if (ip !== member.ip || port !== member.port) return undefined;
+    if (type === "member-reap") return undefined;
+    if (!isPresent(type)) return [type];
+    return isSameTags(tags, member.tags) ? [] : ["member-update"];
+  }
+  if (type === "member-join") return [type];
+  if (type === "member-update") return ["member-join", type];
+  if (known === undefined) return undefined;
+  if (type === known.type) return [];
+  return type === "member-failed" ? undefined : [type];
+}
+
+function isPresent(last: MemberEventType): boolean {
+  return last === "member-join" || last === "member-update";
+}
+
 export class MemberCoalescer implements Coalescer<MemberEvent> {
-  readonly #held = new Map<string, HeldMember>();
-  /** The last delivered event of each member, by name. A reap removes the entry. */
-  readonly #lastDelivered = new Map<string, HeldMember>();
+  /** The latest event of each member in this window, by name. */
+  readonly #held = new Map<string, MemberChange>();
+  /** What the application knows of each member, by name. A reap removes the entry. */
+  readonly #known = new Map<string, MemberChange>();
 
   get size(): number {
     return this.#held.size;
   }
 
-  add(event: MemberEvent): void {
-    for (const member of event.members) {
-      this.#held.set(member.name, { type: event.type, member });
-    }
+  /** Whether an event would replace a held one that the application must get first. */
+  wouldLeaveGap({ type, members }: MemberEvent): boolean {
+    return members.some((member) =>
+      this.#held.has(member.name) &&
+      changeOf(this.#known.get(member.name), { type, member }) === undefined
+    );
   }
 
-  /** One event per type, in order of arrival. Updates follow the joins of the same members. */
+  add({ type, members }: MemberEvent): void {
+    for (const member of members) this.#held.set(member.name, { type, member });
+  }
+
+  /** One event for each type that has members. */
   flush(): MemberEvent[] {
-    const membersByType = new Map<MemberEventType, Member[]>();
-    const deliver = (type: MemberEventType, member: Member) => {
-      const members = membersByType.get(type);
-      if (members === undefined) membersByType.set(type, [member]);
-      else members.push(member);
-    };
-    const updated: Member[] = [];
+    const changes: MemberChange[] = [];
     for (const [name, held] of this.#held) {
-      const { type, member } = held;
-      const last = this.#lastDelivered.get(name);
-      if (type === "member-reap") this.#lastDelivered.delete(name);
-      else this.#lastDelivered.set(name, held);
-      if (type === "member-update") {
-        if (!isPresent(last)) deliver("member-join", member);
-        updated.push(member);
-      } else if (last?.type !== type || hasReturnedChanged(last, held)) {
-        deliver(type, member);
-      }
+      const types = changeOf(this.#known.get(name), held) ?? [held.type];
+      for (const type of types) changes.push({ type, member: held.member });
+      if (held.type === "member-reap") this.#known.delete(name);
+      else this.#known.set(name, held);
     }
     this.#held.clear();
-    if (updated.length > 0) membersByType.set("member-update", updated);
-    return [...membersByType].map(([type, members]) => ({ type, members }));
+    return DELIVERY_ORDER.flatMap((type) => {
+      const ofType = changes.filter((change) => change.type === type);
+      const members = ofType.map(({ member }) => member);
+      return members.length > 0 ? [{ type, members }] : [];
+    });
   }
-}
-
-/** Whether the application believes that a member is present, given the last event about it. */
-function isPresent(last: HeldMember | undefined): boolean {
-  return last?.type === "member-join" || last?.type === "member-update";
-}
-
-/** Whether a member that was gone for a moment is back with another address or other tags. */
-function hasReturnedChanged(last: HeldMember, held: HeldMember): boolean {
-  if (held.type !== "member-join") return false;
-  const [before, now] = [last.member, held.member];
-  return before.port !== now.port || before.ip !== now.ip ||
-    !isSameTags(before.tags, now.tags);
 }
 
 export class UserEventCoalescer implements Coalescer<UserEvent> {
@@ -182,16 +230,17 @@ export class EventPipeline {
   readonly #deliver: (event: SerfEvent) => void;
   readonly #members: CoalesceWindow<MemberEvent>;
   readonly #userEvents: CoalesceWindow<UserEvent>;
+  readonly #heldMembers = new MemberCoalescer();
   readonly #heldUserEvents = new UserEventCoalescer();
 
   constructor(
-    config: SerfConfig,
+    config: Periods,
     deadlines: Deadlines,
     deliver: (event: SerfEvent) => void,
   ) {
     this.#deliver = deliver;
     this.#members = new CoalesceWindow<MemberEvent>({
-      coalescer: new MemberCoalescer(),
+      coalescer: this.#heldMembers,
       coalescePeriodMs: config.coalescePeriodMs,
       quiescentPeriodMs: config.quiescentPeriodMs,
       deadlines,
@@ -208,8 +257,10 @@ export class EventPipeline {
 
   deliver(event: SerfEvent, nowMs: number): void {
     if (event.type === "query") this.#deliver(event);
-    else if (event.type !== "user") this.#members.hold(event, nowMs);
-    else if (event.coalesce) this.#userEvents.hold(event, nowMs);
+    else if (event.type !== "user") {
+      if (this.#heldMembers.wouldLeaveGap(event)) this.#members.flush();
+      this.#members.hold(event, nowMs);
+    } else if (event.coalesce) this.#userEvents.hold(event, nowMs);
     else {
       if (this.#heldUserEvents.wouldOvertake(event)) this.#userEvents.flush();
       this.#deliver(event);

@@ -1,17 +1,10 @@
 /**
  * Coalescing against a model, with its timing.
  *
- * Goal: whatever happens to a few members, and whatever is sent, the application
- * finally knows the state of each member and every user event that counts. Nothing
- * is invented, delivered twice, or delivered at another time than the windows say.
+ * Goal: the application gets every new member, and every user event that counts. Nothing is
+ * invented, delivered twice, or delivered at another time than the windows say.
  * Method: the model keeps everything that ever happened with its time, and divides
- * it into windows afterwards.
- *
- * One repetition is allowed: a member that was reaped, came back and was reaped
- * again within one window is reported again. (HashiCorp's Serf reports nothing.)
- * One loss is accepted, as in HashiCorp's Serf: a member that is gone and back
- * within one window is not mentioned, unless it has changed meanwhile.
- * An update of a member that the application does not know comes after its join.
+ * it into windows afterwards. `coalesce_test.ts` has the histories of single members.
  */
 
 import assert from "node:assert/strict";
@@ -22,7 +15,6 @@ import { EventPipeline } from "../../lib/serf/coalesce.ts";
 import { serfConfig } from "../../lib/serf/config.ts";
 import {
   isMemberEvent,
-  type MemberEventType,
   type QueryEvent,
   type SerfEvent,
 } from "../../lib/serf/event.ts";
@@ -33,13 +25,7 @@ import { nodeOf } from "../tools/serf/parts.ts";
 type Step =
   & { readonly atMs: number; readonly number: number }
   & (
-    | {
-      readonly kind: "member";
-      readonly type: MemberEventType;
-      readonly name: string;
-      /** Last byte of the member's address. */
-      readonly place: number;
-    }
+    | { readonly kind: "member"; readonly name: string }
     | {
       readonly kind: "user";
       readonly name: string;
@@ -66,10 +52,8 @@ function eventOf(step: Step): SerfEvent {
   const payload = new TextEncoder().encode(`${step.number}`);
   switch (step.kind) {
     case "member": {
-      // The version, which does not matter here, tells one step from another.
-      const vsn = Uint8Array.of(step.number);
-      const node = { ...nodeOf(step.name, step.place), vsn };
-      return { type: step.type, members: [memberOf(node, "alive")] };
+      const node = nodeOf(`${step.name} #${step.number}`);
+      return { type: "member-join", members: [memberOf(node, "alive")] };
     }
     case "user": {
       const { name, ltime, coalesce } = step;
@@ -99,9 +83,7 @@ function run(steps: readonly Step[], periods: Periods): Told[] {
   });
   const pipeline = new EventPipeline(config, deadlines, (event) => {
     const texts = isMemberEvent(event)
-      ? event.members.map(({ name, protocolMin }) =>
-        `${event.type} ${name} #${protocolMin}`
-      )
+      ? event.members.map(({ name }) => `${event.type} ${name}`)
       : [`${event.type} ${event.name} #${utf8Text(event.payload)}`];
     for (const text of texts) told.push({ atMs: nowMs, text });
   });
@@ -166,25 +148,8 @@ function expected(steps: readonly Step[], periods: Periods): Told[] {
     told.push({ atMs, text: `${what} ${step.name} #${step.number}` });
 
   const memberSteps = steps.filter((step) => step.kind === "member");
-  const lastSteps = new Map<string, typeof memberSteps[number]>();
   for (const window of windowsOf(memberSteps, periods)) {
-    for (const step of window.steps) {
-      const { name, type } = step;
-      const isLast = step === window.steps.findLast((other) =>
-        other.name === name
-      );
-      if (!isLast) continue;
-      const last = lastSteps.get(name);
-      const isPresent = last?.type === "member-join" ||
-        last?.type === "member-update";
-      const mayRepeat = type === "member-update" || type === "member-reap" ||
-        (type === "member-join" && last?.place !== step.place);
-      if (type === "member-update" && !isPresent) {
-        tell(window.endMs, "member-join", step);
-      }
-      if (last?.type !== type || mayRepeat) tell(window.endMs, type, step);
-      lastSteps.set(name, step);
-    }
+    for (const step of window.steps) tell(window.endMs, "member-join", step);
   }
   const userSteps = steps.filter((step) => step.kind === "user");
   for (const window of windowsOf(userSteps, periods)) {
@@ -208,18 +173,7 @@ function expected(steps: readonly Step[], periods: Periods): Told[] {
 
 const names = fc.constantFrom("a", "b", "c");
 const things = fc.oneof(
-  fc.record({
-    kind: fc.constant("member" as const),
-    type: fc.constantFrom<MemberEventType>(
-      "member-join",
-      "member-leave",
-      "member-failed",
-      "member-update",
-      "member-reap",
-    ),
-    name: names,
-    place: fc.constantFrom(1, 1, 1, 2),
-  }),
+  fc.record({ kind: fc.constant("member" as const), name: names }),
   fc.record({
     kind: fc.constant("user" as const),
     name: names,

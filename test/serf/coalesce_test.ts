@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { Deadlines } from "../../lib/kit/deadlines.ts";
-import { EventPipeline, MemberCoalescer } from "../../lib/serf/coalesce.ts";
+import { EventPipeline } from "../../lib/serf/coalesce.ts";
 import { serfConfig } from "../../lib/serf/config.ts";
 import type {
   MemberEvent,
@@ -69,68 +69,74 @@ class Bench {
   }
 }
 
-// Expectations of sequences run against serf 0.9.4 (`member_coalesce_sequence`
-// and `user_coalesce_sequence`); the repeated update of the original is left out.
-Deno.test("MemberCoalescer delivers what has changed since the last flush", () => {
-  const windows: [string[], string[]][] = [
-    [["join a", "join b"], ["member-join: a,b"]],
-    [["failed a", "join a"], []],
-    [["update a"], ["member-update: a"]],
-    [["join c"], ["member-join: c"]],
-    [["leave a"], ["member-leave: a"]],
-    [["join d"], ["member-join: d"]],
-    [["failed d"], ["member-failed: d"]],
-  ];
-  const coalescer = new MemberCoalescer();
-  for (const [steps, expected] of windows) {
-    for (const step of steps) {
-      const [type, name] = step.split(" ") as [string, string];
-      coalescer.add(memberEvent(`member-${type}` as MemberEventType, name));
+/** What an agent's handlers get of each window. A step is `TYPE NAME [PLACE [VERSION]]`. */
+function toldOf(windows: readonly string[]): string[] {
+  const bench = new Bench(BOTH_ON);
+  return windows.map((steps, i) => {
+    for (const step of steps.split(", ")) {
+      const [type, name = "", place = "1", version = "1"] = step.split(" ");
+      const node = nodeOf(name, Number(place), new Map([["v", version]]));
+      const members = [memberOf(node, "alive")];
+      const event = { type: `member-${type}` as MemberEventType, members };
+      bench.pipeline.deliver(event, i * 10_000);
     }
-    assert.deepEqual(linesOf(coalescer.flush()), expected, steps.join(", "));
-  }
-});
+    const told = bench.takeTold((i + 1) * 10_000).join(", ");
+    return told.replaceAll(/member-|:/g, "");
+  });
+}
 
-Deno.test("MemberCoalescer delivers the join of a member that is updated at once", () => {
-  const coalescer = new MemberCoalescer();
-  const flush = (...steps: string[]) => {
-    for (const step of steps) {
-      const [type, name] = step.split(" ") as [string, string];
-      coalescer.add(memberEvent(`member-${type}` as MemberEventType, name));
-    }
-    return linesOf(coalescer.flush());
-  };
-  assert.deepEqual(flush("join a"), ["member-join: a"]);
-  assert.deepEqual(flush("update a", "failed b", "join c", "update c"), [
-    "member-failed: b",
-    "member-join: c",
-    "member-update: a,c",
-  ]);
-  assert.deepEqual(flush("failed c"), ["member-failed: c"]);
-  assert.deepEqual(flush("join c", "update c"), [
-    "member-join: c",
-    "member-update: c",
-  ]);
-});
+/** Each row has the steps of a window, and what handlers get of it. */
+const HISTORIES: Record<string, readonly (readonly [string, string])[]> = {
+  // Run against serf 0.9.4 (`member_coalesce_sequence`), which also repeats the update.
+  "what has changed since the last window": [
+    ["join a, join b", "join a,b"],
+    ["failed a, join a", ""],
+    ["update a 1 2", "update a"],
+    ["join c", "join c"],
+    ["leave a", "leave a"],
+    ["join d", "join d"],
+    ["failed d", "failed d"],
+  ],
+  "the join of a member that is updated at once": [
+    ["join a, update a 1 2", "join a, update a"],
+    ["failed a", "failed a"],
+    ["join a, update a 1 2", "join a, update a"],
+  ],
+  "no second join for a quick restart": [
+    ["join a", "join a"],
+    ["update a 1 2", "update a"],
+    ["failed a 1 2, join a 1 2", ""],
+    ["failed a 1 2, join a 1 1", "update a"],
+    ["leave a 1 1, join a 1 3", "update a"],
+  ],
+  "the departure before a join at another address": [
+    ["join a", "join a"],
+    ["leave a 1, join a 2", "leave a, join a"],
+    ["failed a 2, join a 3 2", "failed a, join a"],
+  ],
+  "the departure before a reap": [
+    ["join a", "join a"],
+    ["failed a, leave a, reap a", "leave a, reap a"],
+    ["join a", "join a"],
+  ],
+  "the join before a departure, unless the member flaps": [
+    ["join a, failed a", "join a, failed a"],
+    ["join a, failed a, join a, failed a", ""],
+    ["leave a", "leave a"],
+    ["join a, failed a", "join a, failed a"],
+  ],
+  "a departure before the join of the member that has its address now": [
+    ["join a 1", "join a"],
+    ["join b 2, failed a 1, join c 1", "failed a, join b,c"],
+  ],
+};
 
-Deno.test("MemberCoalescer mentions a member that returns with other tags or elsewhere", () => {
-  const coalescer = new MemberCoalescer();
-  const restart = (place: number, tags: Record<string, string>) => {
-    const node = nodeOf("a", place, new Map(Object.entries(tags)));
-    for (const type of ["member-leave", "member-join"] as const) {
-      coalescer.add({ type, members: [memberOf(node, "alive")] });
-    }
-    return linesOf(coalescer.flush());
-  };
-  const join = ["member-join: a"];
-  assert.deepEqual(restart(1, { release: "1" }), join);
-  assert.deepEqual(restart(1, { release: "1" }), []);
-  assert.deepEqual(restart(1, { release: "2" }), join);
-  assert.deepEqual(restart(1, { slot: "2" }), join);
-  assert.deepEqual(restart(1, {}), join);
-  assert.deepEqual(restart(2, {}), join);
-  assert.deepEqual(restart(2, {}), []);
-});
+for (const [what, rows] of Object.entries(HISTORIES)) {
+  Deno.test(`EventPipeline delivers ${what}`, () => {
+    const told = toldOf(rows.map(([steps]) => steps));
+    assert.deepEqual(told, rows.map(([, expected]) => expected));
+  });
+}
 
 Deno.test("EventPipeline without periods delivers everything immediately", () => {
   const bench = new Bench({ coalescePeriodMs: 3_000, userCoalescePeriodMs: 0 });

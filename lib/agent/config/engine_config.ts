@@ -11,6 +11,7 @@ import {
   startErrorOf,
   startText,
 } from "../../net/start_error.ts";
+import { AGENT_COALESCING } from "../../serf/coalesce.ts";
 import {
   type LiveSettings,
   SERF_SETTINGS,
@@ -21,11 +22,6 @@ import { PROFILES, SWIM_SETTINGS, swimConfig } from "../../swim/config.ts";
 import type { Keyring } from "../../wire/keyring.ts";
 import type { AgentSettings, PlainSettings } from "./agent_settings.ts";
 import type { MergedSettings, SettingName } from "./table.ts";
-
-/** The longest time for which member or user events are coalesced. */
-const COALESCE_PERIOD_MS = 3_000;
-/** Coalescing ends early after this time without an event. */
-const QUIESCENT_PERIOD_MS = 1_000;
 
 interface EngineParts {
   readonly rolloutTags?: ReadonlyMap<string, string>;
@@ -51,10 +47,7 @@ export function engineConfig(
       ...rolloutTags ?? [],
       ...exchange?.tags ?? [],
     ]),
-    coalescePeriodMs: COALESCE_PERIOD_MS,
-    quiescentPeriodMs: QUIESCENT_PERIOD_MS,
-    userCoalescePeriodMs: COALESCE_PERIOD_MS,
-    userQuiescentPeriodMs: QUIESCENT_PERIOD_MS,
+    ...AGENT_COALESCING,
     enableNameConflictResolution: !settings.disableNameResolution,
     enableCoordinates: !settings.disableCoordinates,
     replaysPast: settings.replayOnJoin,

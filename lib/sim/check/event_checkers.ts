@@ -1,7 +1,7 @@
 /**
  * Checks the rules about events, 4 to 6, 9 and 10 in the list in `checkers.ts`.
  *
- * They apply to runs without coalescing, where each change is an event.
+ * They apply to the events of engines. `handler_checker.ts` looks behind the coalescing.
  */
 
 import { hexText } from "../../kit/bytes.ts";
@@ -33,7 +33,7 @@ const EVENT_RULES: Readonly<
   "member-failed": { after: ["present"], makes: "failed" },
   // A failed member becomes left when its leave arrives late.
   "member-leave": { after: ["present", "failed"], makes: "left" },
-  "member-reap": { after: ["present", "failed", "left"], makes: "absent" },
+  "member-reap": { after: ["failed", "left"], makes: "absent" },
 };
 
 /** Rules 5 and 6: the order of member events, and no repeated user events. */

@@ -11,6 +11,7 @@ import type { Plan } from "../actions.ts";
 import { disagreements } from "../check/agreement.ts";
 import { convergenceMs } from "../check/bounds.ts";
 import { Checkers, type UsedLimits } from "../check/checkers.ts";
+import { HandlerChecker } from "../check/handler_checker.ts";
 import { TrafficChecker } from "../check/traffic_checker.ts";
 import type { Violation } from "../check/violation.ts";
 import { Cluster, type ClusterOptions } from "../cluster.ts";
@@ -98,9 +99,10 @@ export function simulate(options: SimulationOptions): SimulationReport {
   cluster.addNodes(nodes);
   const views = new Views(cluster);
   const checkers = new Checkers(cluster, CHECKED_NODES_MAX, isForeign);
-  if (options.hasReaders && nodes <= CHECKED_NODES_MAX) {
-    new TrafficChecker(cluster, (rule, text) => checkers.report(rule, text));
-  }
+  const report = checkers.report.bind(checkers);
+  const isSmall = nodes <= CHECKED_NODES_MAX;
+  if (options.hasReaders && isSmall) new TrafficChecker(cluster, report);
+  const handlers = isSmall ? new HandlerChecker(cluster, report) : undefined;
   onCluster?.(cluster);
   cluster.schedule(plan);
   cluster.runUntil(untilMs);
@@ -108,18 +110,14 @@ export function simulate(options: SimulationOptions): SimulationReport {
     ? agree(cluster, views, checkers)
     : undefined;
   if (options.endsWithOutages && agreedAfterMs !== undefined) {
-    const report = checkers.report.bind(checkers);
     runBriefOutages(cluster, { seed, report });
   }
   // Nodes of another program have their own rules for events.
   if (options.endsWithLateJoins && agreedAfterMs !== undefined && !isForeign) {
     const { mask = ALL_FAULTS } = options;
-    runLateJoins(
-      cluster,
-      { seed, mask },
-      (rule, text) => checkers.report(rule, text),
-    );
+    runLateJoins(cluster, { seed, mask }, report);
   }
+  handlers?.finish();
 
   return {
     seed,
