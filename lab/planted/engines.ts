@@ -24,11 +24,11 @@ const MEMBERS: readonly Mistake[] = [
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
-    effect: "the address of a former member joins a stranger",
+    effect: "a seed whose member has left joins a stranger",
     file: "lib/serf/member/successor.ts",
     right: "if (knowsOurs || isNew) return undefined;",
     wrong: "if (knowsOurs || isNew || live.length > 1) return undefined;",
-    tests: ["lab/sim/faults_sweep_test.ts"],
+    tests: ["test/serf/member/reused_address_test.ts"],
   },
   {
     effect: "a stranger with another cluster name runs our events",
@@ -484,7 +484,7 @@ const STORIES: readonly Mistake[] = [
   {
     effect: "the halves of a cluster stay apart when the network is mended",
     file: "lib/serf/member/finder.ts",
-    right: "this.#joins.seek(this.#guarded(target, name), undefined);",
+    right: "this.#joins.seek(target, undefined);",
     wrong: "void target;",
     tests: ["lab/sim/stories/partition_test.ts"],
   },

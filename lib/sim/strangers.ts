@@ -4,8 +4,7 @@
  *
  * Each consists of two nodes that know each other from the start, and has sent an event. They
  * are not among the nodes of the cluster, and nobody asks for a join between the two clusters.
- * They do not probe, so they never lose each other: a lone node at the address of a former
- * member may be joined. `check/stranger_checker.ts` has the rule.
+ * They do not probe, so they never lose each other. `check/stranger_checker.ts` has the rule.
  */
 
 import { EMPTY_BYTES } from "../kit/bytes.ts";
@@ -36,8 +35,6 @@ export const STRANGER = "stranger";
 const SEED_OPTIONS = { intervalMs: 2_000, ignoreOld: true };
 /** How long a seed is listed, ms. The first dial to it is then under way. */
 const LISTED_MS = 1_000;
-/** How often we check whether all nodes have forgotten an address, ms. */
-const POLL_MS = 1_000;
 
 /** Changes the configuration of a node of the cluster into that of a stranger. */
 export function strangerConfig(
@@ -81,9 +78,8 @@ export function makeSeed(cluster: Cluster, seed: SimNode): void {
 }
 
 /**
- * Gives the address of a node that is down to a stranger. If one of the two clusters has no name,
- * that waits until nobody gossips to the address any more: gossip would merge them, as it merges
- * clusters of HashiCorp's agents.
+ * Gives the address of a node that is down to a stranger, if both clusters have a name. Otherwise
+ * the address stays unused: the clusters would merge, as clusters of HashiCorp's agents do.
  */
 export function reuseAddress(
   cluster: Cluster,
@@ -91,25 +87,12 @@ export function reuseAddress(
   kind: StrangerKind,
 ): void {
   if (node.isUp) return;
-  const { addr, address } = node;
-  const areNamed = kind !== "unnamed" &&
-    cluster.configOf(node).clusterName !== "";
-  const name = areNamed && kind === "namesake" ? node.name : STRANGER;
+  const { addr } = node;
   cluster.changeAddress(node);
   node.disk = "";
-  const isInUse = () =>
-    cluster.nodes.some(({ engine }) =>
-      engine?.swim.member(node.name)?.address === address
-    );
-  const tryToMoveIn = () => {
-    if (!areNamed && isInUse()) {
-      cluster.after(POLL_MS, tryToMoveIn);
-      return;
-    }
-    cluster.faults.addressReuse++;
-    moveIn(cluster, addr, name, kind);
-  };
-  tryToMoveIn();
+  if (kind === "unnamed" || cluster.configOf(node).clusterName === "") return;
+  cluster.faults.addressReuse++;
+  moveIn(cluster, addr, kind === "namesake" ? node.name : STRANGER, kind);
 }
 
 /** Starts a foreign cluster of two nodes, one of them at this address, and has it send an event. */

@@ -19,7 +19,7 @@
  * most one failed member of the roster is tried in each reconnect interval.
  *
  * An address is not an identity. A seed that is removed from the list is never joined again, even
- * if a dial to it is under way. At the address of a former member, `successor.ts` decides whether
+ * if a dial to it is under way. At a seed whose member has left, `successor.ts` decides whether
  * we join the node that answers.
  *
  * Source: serf `serf.go` (reconnect, and handleRejoin, which tries one member after the other).
@@ -40,7 +40,7 @@ import type { JoinOutcome } from "../../swim/output.ts";
 import type { SerfCore } from "../core.ts";
 import { joinErrorText, type Joins } from "./join.ts";
 import type { KnownEntry } from "./roster.ts";
-import { successorProblem } from "./successor.ts";
+import { successorProblem, tellsClustersApart } from "./successor.ts";
 
 /**
  * By source of a candidate: it is tried only while fewer joins than this are running. A join to a
@@ -49,8 +49,8 @@ import { successorProblem } from "./successor.ts";
 const CONCURRENT_MAX = { seed: 16, snapshot: 4, mdns: 16 } as const;
 /** Discovered addresses are ignored while this many candidates wait. Discovery finds them again. */
 const DISCOVERED_MAX = 1_024;
-/** For this many seeds we remember the name of their last member. The oldest is forgotten first. */
-const LAST_NAMES_MAX = 4_096;
+/** For this many seeds we remember their last member. The oldest is forgotten first. */
+const LAST_MEMBERS_MAX = 4_096;
 /** How long a new candidate is tried without backoff, and the wait between those attempts, ms. */
 const QUICK_MS = 30_000;
 const QUICK_WAIT_MS = 750;
@@ -100,6 +100,12 @@ interface Attempt {
   readonly candidate: Candidate;
 }
 
+/** The member that we last saw at a seed. */
+interface LastMember {
+  readonly name: string;
+  hasFailed: boolean;
+}
+
 /** Varies a wait by up to 25 %, so that nodes that started together do not act together. */
 export function withJitter(waitMs: number, random: Random): number {
   return waitMs * (0.75 + random.fraction() / 2);
@@ -113,10 +119,10 @@ export class Finder {
   /** By source and address. */
   readonly #candidates = new Map<string, Candidate>();
   /**
-   * The name of the member that was last at each seed, by address. It is kept here because the
+   * The member that was last at each seed, by address. It is kept here because the
    * roster forgets members that failed or moved, and a reload replaces the candidates.
    */
-  readonly #lastNames = new Map<string, string>();
+  readonly #lastMembers = new Map<string, LastMember>();
   /** The candidates that are due, and wait until fewer joins are running. */
   #waiting: Candidate[] = [];
   readonly #running = new Set<Attempt>();
@@ -202,7 +208,7 @@ export class Finder {
     const { name, address } = target;
     core.log("INFO", `attempting reconnect to ${name} ${address}`);
     // Only the push/pull matters, so the result is ignored.
-    this.#joins.seek(this.#guarded(target, name), undefined);
+    this.#joins.seek(target, undefined);
   }
 
   #due(candidate: Candidate): void {
@@ -244,44 +250,39 @@ export class Finder {
       const attempt = { candidate };
       this.#running.add(attempt);
       const onEnd: JoinListener = (outcome) => this.#tried(attempt, outcome);
-      const formerName = from === "snapshot"
-        ? target.name
-        : from === "seed"
-        ? this.#lastNameAt(target.address)
-        : undefined;
-      const isWanted = () => from !== "seed" || this.#isListed(candidate);
-      const guarded = { ...this.#guarded(target, formerName), isWanted };
+      const guarded = from === "seed" ? this.#guarded(candidate) : target;
       this.#joins.seek(guarded, ignoreOld, onEnd);
     }
   }
 
-  /** Adds the check of `successor.ts` to a target, if a member of this name used to be there. */
-  #guarded(target: JoinTarget, name: string | undefined): JoinTarget {
-    if (name === undefined) return target;
-    const former = { name, address: target.address };
+  /** The target of a seed, with the checks that it is still listed, and of `successor.ts`. */
+  #guarded(seed: Candidate): JoinTarget {
+    const core = this.#core;
+    const { address } = seed.target;
+    const target = { ...seed.target, isWanted: () => this.#isListed(seed) };
+    const last = this.#lastMembers.get(address);
+    if (last === undefined || tellsClustersApart(core)) return target;
+    // A pruned member was forced to leave, although we have never seen it as left.
+    if (core.roster.isPruned(last.name)) last.hasFailed = false;
+    if (last.hasFailed) return target;
+    const former = { name: last.name, address };
     const isSeed = (address: string) =>
       this.#candidates.has(keyOf({ from: "seed", target: { address } }));
     return {
       ...target,
-      refusePeer: (states) =>
-        successorProblem(this.#core, states, former, isSeed),
+      refusePeer: (states) => successorProblem(core, states, former, isSeed),
     };
   }
 
-  /** The roster entry at the address of a candidate. For a seed, its name is also remembered. */
+  /** The roster entry at the address of a candidate. For a seed, it is also remembered. */
   #memberAt({ from, target: { address } }: Candidate): KnownEntry | undefined {
     const entry = this.#core.roster.entryAt(address);
     if (entry !== undefined && from === "seed") {
-      putNewest(this.#lastNames, address, entry.node.name, LAST_NAMES_MAX);
+      const { node: { name }, status } = entry;
+      const last = { name, hasFailed: status === "failed" };
+      putNewest(this.#lastMembers, address, last, LAST_MEMBERS_MAX);
     }
     return entry;
-  }
-
-  /** The name of the last member at a seed's address, from this run or from the snapshot. */
-  #lastNameAt(address: string): string | undefined {
-    const key = keyOf({ from: "snapshot", target: { address } });
-    return this.#lastNames.get(address) ??
-      this.#candidates.get(key)?.target.name;
   }
 
   #isListed(candidate: Candidate): boolean {

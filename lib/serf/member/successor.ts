@@ -1,15 +1,17 @@
 /**
- * Decides whether to join the node that answers at the address of a former member.
+ * Decides whether to join the node that answers at a seed whose member has left.
  *
- * The member may have come back, or been replaced. But its address may also have been given to
- * a member of another cluster, and a merge is hard to undo. So we first ask for the members
- * that the peer knows, and tell it none of ours (`PushPulls.handshake`). We join it
+ * HashiCorp's agents never dial that address again, but we try seeds for as long as we run. The
+ * member may have come back, or been replaced. But its address may also have been given to a
+ * member of another cluster, and a merge is hard to undo. So we first ask for the members that the
+ * peer knows, and tell it none of ours (`PushPulls.handshake`). We join it
  *
  * - if it has the name of the member, or knows another member of ours, or
  * - if it is alone, or only with nodes at our seeds: new seeds may have met each other first.
  *
- * Two clusters whose members have the same names look alike here. Only `cluster_name`, a label
- * or a key keeps those apart.
+ * This is a guess. It keeps a replaced seed apart that has met a new member first. So we do not
+ * guess where a key, a label or `cluster_name` tells clusters apart, nor at the address of a failed
+ * member, where HashiCorp's agents also join whatever answers.
  */
 
 import { quoteText } from "../../kit/quote.ts";
@@ -17,11 +19,18 @@ import type { NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SerfCore } from "../core.ts";
 import { nodeAddress } from "./member.ts";
 
+/** Whether another cluster would refuse us, or we would refuse it, so that no guess is needed. */
+export function tellsClustersApart({ config, swim }: SerfCore): boolean {
+  const isSealing = (swim.keyring?.size ?? 0) > 0 &&
+    swim.encryptionRules.verifyOutgoing;
+  return isSealing || config.swim.label !== "" || config.clusterName !== "";
+}
+
 /**
  * Why we do not join a peer by ourselves; `undefined` if we do.
  *
  * @param states the members that the peer knows, itself included
- * @param former the member that was at the address of the peer
+ * @param former the member that has left the address of the peer
  * @param isSeed whether an address, `ip:port`, is one of our seeds
  */
 export function successorProblem(

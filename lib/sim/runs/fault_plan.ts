@@ -158,8 +158,8 @@ function addResets(
 
 /**
  * Adds faults that involve foreign clusters. A seed is withdrawn at the start. In half of the
- * runs, a member becomes everybody's seed, stops early enough to be forgotten, and returns at
- * another address. Foreign clusters take over both abandoned addresses.
+ * runs, a member becomes everybody's seed, stops, and returns at another address. Foreign
+ * clusters take over the abandoned addresses.
  */
 function addStrangers(
   { seed, nodes, fromMs, toMs, mask }: FaultPlanOptions,

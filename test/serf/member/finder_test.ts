@@ -81,6 +81,7 @@ class Bench extends FinderBench {
     const roster: Partial<Roster> = {
       addresses: () => this.alive,
       has: () => false,
+      isPruned: () => false,
       entryAt: (address) =>
         this.alive.has(address)
           ? { status: "alive", node: { name: address } } as KnownEntry

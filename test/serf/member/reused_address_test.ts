@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../../lib/kit/bytes.ts";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
-import { Cluster } from "../../../lib/sim/cluster.ts";
+import { Cluster, type ClusterOptions } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
 
 const MINUTE_MS = 60_000;
@@ -13,19 +13,21 @@ class Machines {
   /** The user events that have run, as `node: event`. */
   readonly ran: string[] = [];
   readonly #roles = new Map<string, { name: string; clusterName: string }>();
-  readonly sim: Cluster = new Cluster({
-    seed: 1,
-    snapshots: { rejoinAfterLeave: false },
-    makeEngine: (config, seeds) => {
-      const { name, clusterName } = this.#roles.get(config.swim.name) ??
-        assert.fail();
-      const tags = new Map(clusterName ? [["cluster", clusterName]] : []);
-      const swim = { ...config.swim, name };
-      return new SerfEngine({ ...config, clusterName, tags, swim }, seeds);
-    },
-  });
+  readonly sim: Cluster;
 
-  constructor() {
+  constructor(options: Pick<ClusterOptions, "keys" | "settings"> = {}) {
+    this.sim = new Cluster({
+      ...options,
+      seed: 1,
+      snapshots: { rejoinAfterLeave: false },
+      makeEngine: (config, seeds) => {
+        const role = this.#roles.get(config.swim.name) ?? assert.fail();
+        const clusterName = role.clusterName || config.clusterName;
+        const tags = new Map(clusterName ? [["cluster", clusterName]] : []);
+        const swim = { ...config.swim, name: role.name };
+        return new SerfEngine({ ...config, clusterName, tags, swim }, seeds);
+      },
+    });
     this.sim.observers.push({
       onEvent: (node, event) => {
         if (event.type !== "user") return;
@@ -74,15 +76,16 @@ function alive({ engine }: SimNode): string {
 }
 
 /** How a2 comes to look for a1, which is gone: the test goes on with the machine of a1. */
-const DEPARTURES: Record<
-  string,
-  (net: Machines, a1: SimNode, a2: SimNode) => void
-> = {
-  "a seed that has left": (net, a1, a2) => {
-    net.setSeeds(a2, [a1]);
-    net.sim.leave(a1);
-  },
-  "a seed that was forgotten before a reload": (net, a1, a2) => {
+type Departure = (net: Machines, a1: SimNode, a2: SimNode) => void;
+
+const leaveAsSeed: Departure = (net, a1, a2) => {
+  net.setSeeds(a2, [a1]);
+  net.sim.leave(a1);
+};
+
+const LEAVES: Record<string, Departure> = {
+  "a seed that has left": leaveAsSeed,
+  "a seed that was pruned before a reload": (net, a1, a2) => {
     net.setSeeds(a2, [a1]);
     net.sim.crash(a1);
     net.run(MINUTE_MS);
@@ -92,7 +95,15 @@ const DEPARTURES: Record<
     net.setSeeds(a2, []);
     net.setSeeds(a2, [a1]);
   },
+};
+
+const FAILURES: Record<string, Departure> = {
   "a failed member": (net, a1) => net.sim.crash(a1),
+  "a failed seed that was reaped": (net, a1, a2) => {
+    net.setSeeds(a2, [a1]);
+    net.sim.crash(a1, "machineCrash");
+    net.run(25 * 60 * MINUTE_MS);
+  },
   "a member of the snapshot": (net, a1, a2) => {
     net.sim.crash(a1);
     net.sim.crash(a2);
@@ -100,7 +111,29 @@ const DEPARTURES: Record<
   },
 };
 
-for (const [what, depart] of Object.entries(DEPARTURES)) {
+/**
+ * Replaces a1 by a node with another name or the same one, which may have met b1 first.
+ *
+ * @returns the live members at a2, and at the successor
+ */
+function afterReplacement(
+  net: Machines,
+  depart: Departure,
+  { name, hasPeer }: { name: string; hasPeer: boolean },
+): string[] {
+  const a1 = net.start("a1");
+  const a2 = net.start("a2", { via: a1 });
+  depart(net, a1, a2);
+  net.run(2 * MINUTE_MS);
+  net.start(name, { on: a1, ...hasPeer && { via: net.start("b1") } });
+  net.run(10 * MINUTE_MS);
+  return [alive(a2), alive(a1)];
+}
+
+const WITH_A_PEER = { name: "b2", hasPeer: true };
+const MERGED = ["a2 b1 b2", "a2 b1 b2"];
+
+for (const [what, depart] of Object.entries(LEAVES)) {
   Deno.test(`at the address of ${what}, a node joins that name or a lone node, but no other cluster`, () => {
     for (
       const [name, hasPeer, ours, theirs] of [
@@ -109,17 +142,31 @@ for (const [what, depart] of Object.entries(DEPARTURES)) {
         ["a3", false, "a2 a3", "a2 a3"],
       ] as const
     ) {
-      const net = new Machines();
-      const a1 = net.start("a1");
-      const a2 = net.start("a2", { via: a1 });
-      depart(net, a1, a2);
-      net.run(2 * MINUTE_MS);
-      net.start(name, { on: a1, ...hasPeer && { via: net.start("b1") } });
-      net.run(10 * MINUTE_MS);
-      assert.deepEqual([alive(a2), alive(a1)], [ours, theirs]);
+      const seen = afterReplacement(new Machines(), depart, { name, hasPeer });
+      assert.deepEqual(seen, [ours, theirs]);
     }
   });
 }
+
+for (const [what, depart] of Object.entries(FAILURES)) {
+  Deno.test(`at the address of ${what}, a node joins whatever answers`, () => {
+    const seen = afterReplacement(new Machines(), depart, WITH_A_PEER);
+    assert.deepEqual(seen, MERGED);
+  });
+}
+
+Deno.test("with a key, a label or a name, a node joins the successor of a seed that has left", () => {
+  for (
+    const options of [
+      { keys: [new Uint8Array(16).fill(1)] },
+      { settings: { swim: { label: "blue" } } },
+      { settings: { clusterName: "production" } },
+    ]
+  ) {
+    const net = new Machines(options);
+    assert.deepEqual(afterReplacement(net, leaveAsSeed, WITH_A_PEER), MERGED);
+  }
+});
 
 Deno.test("a node finds seeds that were all replaced, and have met each other first", () => {
   const net = new Machines();
@@ -147,13 +194,8 @@ Deno.test("islands that start apart from the same seeds find each other", () => 
 });
 
 Deno.test("a named cluster runs nothing that another one sends to the address of its dead member", () => {
-  for (
-    const [clusterName, name] of [
-      ["staging", "b2"],
-      ["staging", "a2"],
-      ["", "b2"],
-    ] as const
-  ) {
+  const clusterName = "staging";
+  for (const name of ["b2", "a2"]) {
     const net = new Machines();
     const a1 = net.start("a1", { clusterName });
     const a2 = net.start("a2", { via: a1, clusterName });

@@ -102,6 +102,7 @@ export const STRANGERS: readonly Situation[] = [
   {
     name: "snapshot-stranger",
     title: "an address in the snapshot goes to another cluster",
+    knownWorse: ["foreign"],
     async play(site) {
       const [a1, a2] = await site.machines("a1", "a2");
       await a2.start("-snapshot=a2.snapshot");
