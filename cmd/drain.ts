@@ -54,6 +54,7 @@ export const command: Command = agentCommand({
         json: {
           node: outcome.node,
           draining: !undo || outcome.isHeldByRollout,
+          ...(outcome.warnings.length > 0 && { warnings: outcome.warnings }),
         },
       });
     }, { wait: { what: "Telling the cluster", limitMs: DRAIN_MS_MAX } });

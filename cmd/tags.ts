@@ -46,10 +46,9 @@ export const command: Command = agentCommand({
         ? await drain?.roleThatNeeds(client, self.name)
         : undefined;
       await client.changeTags({ set, delete: deleted });
+      const warnings: string[] = [];
       if (drain && self && role !== undefined) {
-        call.terminal.err(
-          `Warning: ${drain.lastServerWarning(self.name, role)}.\n`,
-        );
+        warnings.push(drain.lastServerWarning(self.name, role));
       }
       for (const key of missing) {
         const more = key.includes(",")
@@ -65,10 +64,10 @@ export const command: Command = agentCommand({
         const report = await drain.ownDrainReport(client).catch(() =>
           undefined
         );
-        const warnings = report ? drain.drainWarnings(report, isDraining) : [];
-        for (const warning of warnings) {
-          call.terminal.err(`Warning: ${warning}.\n`);
-        }
+        if (report) warnings.push(...drain.drainWarnings(report, isDraining));
+      }
+      for (const warning of warnings) {
+        call.terminal.err(`Warning: ${warning}.\n`);
       }
       return call.print({
         text: "Successfully updated agent tags\n",
@@ -77,6 +76,7 @@ export const command: Command = agentCommand({
           // Deletions are applied first, so a tag that is in both lists ends up
           // set.
           deleted: [...new Set(deleted)].filter((key) => !set.has(key)),
+          ...(warnings.length > 0 && { warnings }),
         },
       });
     }, { wait: { what: "Telling the cluster", limitMs: CHANGE_MS_MAX } });

@@ -8,6 +8,7 @@
  *     admin                 everything
  */
 
+import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
 import { nearest } from "../kit/nearest.ts";
 import { PLAIN_SCOPES, type Scope } from "./rights.ts";
 
@@ -83,6 +84,9 @@ export function coversScope(
   patterns: readonly string[],
   scope: Scope,
 ): boolean {
+  // A client that may drain a member may also give the reason.
+  const isReason = scope === `tags:${DRAIN_REASON_TAG}`;
+  if (isReason && coversScope(patterns, "tags:drain")) return true;
   return patterns.some((pattern) =>
     pattern === "admin" || matchesPattern(longForm(pattern), longForm(scope))
   );

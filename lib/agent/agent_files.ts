@@ -17,7 +17,7 @@ import type { Keyring } from "../wire/keyring.ts";
 import type { FileExchange } from "../parts/pushed_files/exchange.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineProblems } from "./config/engine_config.ts";
-import { OwnDrain } from "./tags/own_drain.ts";
+import { checkRoomForDrain, OwnDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { OpenParts } from "./open_parts.ts";
 import { openKeyring, readKeyRecord } from "../parts/keys/keyring.ts";
@@ -75,6 +75,10 @@ export async function openFiles(
   const ownsTags = settings.tagsFile !== "" &&
     await locks.claim(settings.tagsFile) === undefined;
   const tagsFile = ownsTags ? settings.tagsFile : "";
+  await checkRoomForDrain(
+    { ...settings, tagsFile },
+    new Map([...configured, ...exchange?.tags ?? []]),
+  );
   const drain = await OwnDrain.open({ snapshotPath, tagsFile }, log);
   cleanup.defer(() => drain.close());
   const fits = (tags: ReadonlyMap<string, string>) =>

@@ -42,6 +42,7 @@ import { checkFilesApart } from "./config/shared_files.ts";
 import { checkControlPort } from "../control/control_port.ts";
 import { mistakesIn, partsOf } from "./config/parts.ts";
 import { openKeyring } from "../parts/keys/keyring.ts";
+import { checkRoomForDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { AgentLog } from "../log/log.ts";
 import { type SecuritySummary, summarizeSecurity } from "./security.ts";
@@ -176,6 +177,7 @@ export async function outsideProblems(
   await starting("tagsFile", startText(""), async () => {
     const tags = await openTags(merged, log);
     if (tags !== merged.tags) metaOf(tags, merged.protocolVersion);
+    await checkRoomForDrain(merged, tags);
   }).catch(add);
   await openKeyring({ ...merged, encryptKey: keyOf(merged) }, { log() {} })
     .catch(add);

@@ -11,7 +11,6 @@
  * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 5.
  */
 
-import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
 import { queryChange, queryScopes } from "../access/query_rights.ts";
 import { EMPTY_BYTES } from "../kit/bytes.ts";
 import { millisecondsOf, nanosecondsOf } from "../kit/duration.ts";
@@ -429,8 +428,6 @@ export const tags = request("tags", {
     const names = [...set.keys(), ...deleted];
     // A request without any tag still causes gossip, so it needs a right too.
     return (names.length === 0 ? [""] : names)
-      // A client that may drain a member may also give the reason.
-      .map((name) => name === DRAIN_REASON_TAG ? "drain" : name)
       .map((name) => `tags:${name}` as const);
   },
   change: ({ set, delete: deleted }) =>

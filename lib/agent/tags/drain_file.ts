@@ -204,6 +204,20 @@ export class DrainFile {
   }
 }
 
+/**
+ * Returns the path of the drain file if an agent would start drained. Changes
+ * nothing.
+ *
+ * @param neighbour as for `DrainFile.open`
+ */
+export async function findStoredDrain(
+  neighbour: string,
+): Promise<string | undefined> {
+  const path = await targetOf(neighbour).catch(() => neighbour) + SUFFIX;
+  const found = await Deno.stat(path).catch(() => undefined);
+  return found !== undefined && found.size > 0 ? path : undefined;
+}
+
 function encodeDrain({ operator, rollout }: StoredDrain): string {
   if (operator === undefined && rollout === undefined) return "";
   return JSON.stringify({ operator, rollout, ...FORMAT_FIELDS });

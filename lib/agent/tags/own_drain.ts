@@ -19,6 +19,9 @@ import {
 } from "../../kit/drain_tags.ts";
 import { quoteText } from "../../kit/quote.ts";
 import type { AgentLog } from "../../log/log.ts";
+import { AgentStartError, startText } from "../../net/start_error.ts";
+import { META_BYTES_MAX } from "../../swim/config.ts";
+import { encodeTags } from "../../wire/serf_messages.ts";
 import { DRAIN_TAG, isDraining } from "../../views/member.ts";
 import type { DrainStep } from "../../parts/rollout/drain.ts";
 import type { AgentSettings } from "../config/agent_settings.ts";
@@ -165,6 +168,35 @@ export class OwnDrain {
   async close(): Promise<void> {
     await this.#file?.close();
   }
+}
+
+/**
+ * Checks that a stored drain has room beside the other tags. Without its tag
+ * the member would get traffic. Changes nothing.
+ *
+ * @param others the user's and the fixed tags
+ * @throws {AgentStartError} if only the drain exceeds the limit
+ */
+export async function checkRoomForDrain(
+  { snapshotPath, tagsFile, protocolVersion }: Pick<
+    AgentSettings,
+    "snapshotPath" | "tagsFile" | "protocolVersion"
+  >,
+  others: Tags,
+): Promise<void> {
+  const excessOf = (tags: Tags) =>
+    encodeTags(tags, protocolVersion).length - META_BYTES_MAX;
+  const excess = excessOf(new Map([...others, ...drainTags("")]));
+  const neighbour = snapshotPath || tagsFile;
+  if (excess <= 0 || excessOf(others) > 0 || neighbour === "") return;
+  const { findStoredDrain } = await import("./drain_file.ts");
+  const path = await findStoredDrain(neighbour);
+  if (path === undefined) return;
+  throw new AgentStartError(startText(
+    `This member is drained, as ${path} says, and the tag ${DRAIN_TAG}=yes ` +
+      `has no room in ${META_BYTES_MAX} bytes. Shorten the other tags by ` +
+      `${excess} bytes, or delete that file to end the drain`,
+  ));
 }
 
 /** Returns the tags of a drain. An empty reason is omitted. */

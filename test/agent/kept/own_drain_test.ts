@@ -8,6 +8,7 @@ import {
 } from "../../../lib/parts/rollout/drain.ts";
 import { serf } from "../../tools/command.ts";
 import { tempFolder } from "../../tools/folder.ts";
+import { servePort } from "../../tools/http_port.ts";
 import { until } from "../../tools/until.ts";
 import { TestAgent } from "../test_agent.ts";
 
@@ -153,4 +154,70 @@ Deno.test("a reason that has no room does not keep the agent from starting", asy
   const tags = new Map([["long", "x".repeat(450)]]);
   const layer = { snapshotPath: folder.at("snap"), tags };
   assert.equal(await drainAtStart(layer), "yes");
+});
+
+Deno.test("a drain that has no room is named, by -check as by the start", async () => {
+  const stored = JSON.stringify({ operator: { reason: "" } });
+  const long = "x".repeat(500);
+  const tagsText = JSON.stringify({ a: long });
+  using folder = tempFolder({ "snap.drain": stored, "tags": tagsText });
+  const [snapshotPath, tagsFile] = [folder.at("snap"), folder.at("tags")];
+  const said = /is drained, as \S+snap\.drain says, .* or delete that file/;
+  for (
+    const [flag, layer] of [
+      [`-tag=a=${long}`, { tags: new Map([["a", long]]) }],
+      [`-tags-file=${tagsFile}`, { tagsFile }],
+    ] as const
+  ) {
+    await assert.rejects(drainAtStart({ snapshotPath, ...layer }), said);
+    const flags = ["-bind=127.0.0.1", `-snapshot=${snapshotPath}`, flag];
+    const { code, stdout } = await serf(["agent", "-check", ...flags]);
+    assert.equal(code, 1);
+    assert.match(stdout, said);
+  }
+  assert.equal(folder.read("tags"), tagsText);
+  Deno.removeSync(folder.at("snap.drain"));
+  assert.equal(await drainAtStart({ snapshotPath, tagsFile }), "no");
+});
+
+Deno.test("programs learn that a drain will not last, in JSON and over HTTP", async () => {
+  using folder = tempFolder({});
+  for (const snapshotPath of ["", folder.at("snap")]) {
+    const expected = snapshotPath === "" ? /has no snapshot/ : /^$/;
+    await using agent = await TestAgent.start("a", { snapshotPath });
+    for (const args of [["drain"], ["tags", "-set", "drain=yes"]]) {
+      const { stdout } = await serf([...args, "-format=json"], { agent });
+      assert.match(JSON.parse(stdout).warnings?.join() ?? "", expected);
+    }
+    await using port = await servePort(agent.agent);
+    for (
+      const [method, path, body, status] of [
+        ["POST", "drain", "{}", 204],
+        ["PATCH", "tags", '{"drain": "yes"}', 200],
+      ] as const
+    ) {
+      const headers = { "Content-Type": "application/json" };
+      const url = `${port.url}/v1/${path}`;
+      const answer = await fetch(url, { method, headers, body });
+      await answer.body?.cancel();
+      assert.equal(answer.status, status);
+      assert.match(answer.headers.get("Serf-Warning") ?? "", expected);
+    }
+  }
+});
+
+Deno.test("a token may set the reason with the right for the drain, or for the reason", async () => {
+  for (const right of ["tags:drain", "tags:drain.*", "tags:other"]) {
+    using folder = tempFolder({});
+    const tokensFile = folder.at("tokens");
+    const flags = [`-allow=${right}`, `-tokens-file=${tokensFile}`];
+    const { stdout } = await serf(["token", "create", "t", ...flags]);
+    await using agent = await TestAgent.start("a", { tokensFile });
+    const set = async (tag: string) => {
+      const args = ["tags", `-rpc-auth=${stdout.split("\n")[0]}`, "-set", tag];
+      return (await serf(args, { agent })).code === 0;
+    };
+    assert.equal(await set("drain.reason=x"), right !== "tags:other", right);
+    assert.equal(await set("drain=yes"), right === "tags:drain", right);
+  }
 });

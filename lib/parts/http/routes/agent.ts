@@ -1,5 +1,6 @@
 /** The endpoints for the agent itself: its statistics and tags, draining, joining and leaving. */
 
+import type { Caller } from "../../../access/rights.ts";
 import { checkDrainReason, DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
 import * as requests from "../../../control/requests.ts";
 import { VERSION } from "../../../kit/version.ts";
@@ -31,6 +32,22 @@ const TAGS = record(text("The value"), "The agent's tags");
 
 function ownTags(stats: RpcStats): HttpAnswer {
   return json(Object.fromEntries(stats.get("tags") ?? []));
+}
+
+/**
+ * Returns the header that says why a restart may change the drain, if that is so. A body would
+ * change the status 204, which scripts compare. The caller needs no right to read.
+ */
+async function drainHeaders(
+  { agent }: App,
+  { rights }: Caller,
+): Promise<Record<string, string>> {
+  const asker = { rights, pendingQuery: () => undefined, openQuery() {} };
+  const stats = await agent.answers.stats(undefined, asker);
+  const warning = stats.get("drain")?.get("warning");
+  if (warning === undefined) return {};
+  // It may name a file, and a header has only printable ASCII.
+  return { "Serf-Warning": warning.replace(/[^ -~]/gu, "?") };
 }
 
 export function addAgent(app: App): void {
@@ -72,7 +89,9 @@ export function addAgent(app: App): void {
     },
   }, async (call, change) => {
     await change();
-    return ownTags(await call.ask(requests.stats, undefined));
+    const answer = ownTags(await call.ask(requests.stats, undefined));
+    if (!Object.hasOwn(call.body, DRAIN_TAG)) return answer;
+    return { ...answer, headers: await drainHeaders(app, call.caller) };
   });
 
   app.add("POST", "/v1/drain", {
@@ -84,11 +103,12 @@ export function addAgent(app: App): void {
       reason: optional(text("Why it is drained, in a short line")),
     }),
     change: ({ body }) => body.undo ? "drain -undo" : "drain",
-  }, async ({ ask, body: { undo = false, reason = "" } }) => {
+  }, async ({ ask, caller, body: { undo = false, reason = "" } }) => {
     checkDrainReason(reason);
     const set = new Map(undo ? [] : [[DRAIN_TAG, "yes"]]);
     if (!undo && reason !== "") set.set(DRAIN_REASON_TAG, reason);
     await ask(requests.tags, { set, delete: undo ? [DRAIN_TAG] : [] });
+    return { status: 204, headers: await drainHeaders(app, caller), body: "" };
   });
 
   app.add("POST", "/v1/join", {
