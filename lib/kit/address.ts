@@ -79,6 +79,14 @@ export function isSameIp(a: Uint8Array, b: Uint8Array): boolean {
   return formatIp(a) === formatIp(b);
 }
 
+/** Returns an IPv4 address in its IPv4-mapped form of 16 bytes, and any other address as it is. */
+export function mappedIp(bytes: Uint8Array): Uint8Array {
+  if (bytes.length !== 4) return bytes;
+  const mapped = new Uint8Array(16).fill(0xff, 10, 12);
+  mapped.set(bytes, 12);
+  return mapped;
+}
+
 function isMapped(bytes: Uint8Array): boolean {
   for (let i = 0; i < 10; i++) if (bytes[i] !== 0) return false;
   return bytes[10] === 0xff && bytes[11] === 0xff;

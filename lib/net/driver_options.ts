@@ -23,7 +23,7 @@ type GivenSerf = Parameters<typeof serfConfig>[0];
 export type DriverConfig = Omit<GivenSerf, "swim" | "snapshot"> & {
   readonly swim: Omit<
     GivenSerf["swim"],
-    "advertiseAddr" | "advertisePort" | "bindPort"
+    "advertiseAddr" | "mapsIpv4" | "advertisePort" | "bindPort"
   >;
 };
 
@@ -106,7 +106,7 @@ export class JoinError extends Error {
  * @throws {RangeError} when a setting is out of range
  */
 export function engineConfig(
-  { config, snapshot, saveKeyring }: DriverOptions,
+  { config, snapshot, saveKeyring, advertise }: DriverOptions,
   bound: HostPort,
   advertised: HostPort,
 ): SerfConfig {
@@ -119,6 +119,8 @@ export function engineConfig(
       inboundStreamsMax: CONNECTIONS.fitGossip(INBOUND_STREAMS_MAX),
       ...config.swim,
       advertiseAddr: parseIp(advertised.host) as Uint8Array,
+      // As memberlist's `FinalAdvertiseAddr`, which shortens all but the address that it looks up.
+      mapsIpv4: advertise === undefined && bound.host === "0.0.0.0",
       advertisePort: advertised.port,
       bindPort: bound.port,
     },

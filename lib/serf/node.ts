@@ -183,6 +183,8 @@ export class Node {
         return this.core.roster.gone(event.member.name, event.hasLeft);
       case "memberUpdate":
         return this.core.roster.updated(event.member.node);
+      case "memberAddressForm":
+        return this.core.roster.replaceNode(event.member.node);
       case "reachability":
         return this.core.roster.touch(event.name);
       case "conflict":

@@ -100,8 +100,10 @@ export const PROFILES: Readonly<Record<ProfileName, SwimProfile>> = {
 export interface SwimConfig {
   /** Our name, unique in the cluster. */
   readonly name: string;
-  /** The address that we announce: 4 or 16 raw bytes, always the same form. */
+  /** The address that we announce: 4 bytes for IPv4, 16 for IPv6. */
   readonly advertiseAddr: Uint8Array;
+  /** Whether we begin by announcing an IPv4 address in 16 bytes; see `address_form.ts`. */
+  readonly mapsIpv4: boolean;
   readonly advertisePort: number;
   /** Used if a very old member does not announce its port. */
   readonly bindPort: number;
@@ -227,6 +229,7 @@ export function swimConfig(
 ): SwimConfig {
   const config: SwimConfig = {
     ...DEFAULTS,
+    mapsIpv4: false,
     bindPort: given.advertisePort,
     profile: LAN,
     protocolVersion: 2,

@@ -62,6 +62,8 @@ export type SwimEvent =
     readonly hasLeft: boolean;
   }
   | { readonly kind: "memberUpdate"; readonly member: SwimMember }
+  /** A live member announces the same IPv4 address in its other form; see `address_form.ts`. */
+  | { readonly kind: "memberAddressForm"; readonly member: SwimMember }
   /** A live member has become unreachable, or no longer is. */
   | { readonly kind: "reachability"; readonly name: string }
   | {

@@ -116,7 +116,7 @@ export class Node implements SwimHost {
   ackPayload(): Uint8Array {
     return new Uint8Array(0);
   }
-  refuseMember(): string | undefined {
+  refuseMember(_node: NodeDescriptor): string | undefined {
     return this.refusal;
   }
 }

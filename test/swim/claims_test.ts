@@ -195,7 +195,12 @@ Deno.test("a push/pull that we began is believed, whatever its incarnations", ()
   const pushPulls = new PushPullRules(core, claims, () => {});
   core.chores.start(pushPulls.merge(exchange));
   assert.equal(core.members.get("b"), undefined);
-  core.chores.start(pushPulls.merge(exchange, { isSingleJoin: false }));
+  core.chores.start(
+    pushPulls.merge(exchange, {
+      address: "10.9.9.9:7946",
+      isSingleJoin: false,
+    }),
+  );
   assert.equal(core.members.get("b")?.incarnation, state.incarnation);
 });
 

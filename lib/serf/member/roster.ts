@@ -379,6 +379,14 @@ export class Roster {
     this.#deliver("member-update", entry);
   }
 
+  /** Takes a description that differs only in the bytes of the same address. That is no event. */
+  replaceNode(node: NodeDescriptor): void {
+    const entry = this.#change(node.name);
+    if (entry === undefined) return;
+    entry.node = node;
+    this.#noteChange(entry);
+  }
+
   // --- Intents --------------------------------------------------------------
 
   /**

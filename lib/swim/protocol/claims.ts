@@ -9,8 +9,7 @@
  * Source: memberlist `state.go` (aliveNode, suspectNode, deadNode, refute).
  */
 
-import { equalBytes } from "../../kit/bytes.ts";
-import { isPacked, SharedBuffer } from "../../kit/small_bytes.ts";
+import { SharedBuffer } from "../../kit/small_bytes.ts";
 import { Memo } from "../../wire/message_codec.ts";
 import {
   type Alive,
@@ -276,8 +275,7 @@ export class Claims {
   #aliveAboutSelf(self: KnownMember, claim: Alive): void {
     const { node, incarnation } = claim;
     const isTrue = incarnation === this.#core.incarnation &&
-      isPacked(self.node.packedMeta, node.meta) &&
-      equalBytes(node.vsn, self.node.vsn);
+      self.node.isSame(node, this.#core.portOf(node.port));
     if (!isTrue) this.#refute(claim);
   }
 
@@ -293,6 +291,7 @@ export class Claims {
     this.#endSuspicion(member);
     const wasLive = member.isLive;
     const isMetaNew = member.node.packedMeta !== node.packedMeta;
+    const isFormNew = member.node.addr.length !== node.addr.length;
     core.members.setNode(member, node);
     member.incarnation = claim.incarnation;
     if (member.state !== "alive") {
@@ -301,6 +300,7 @@ export class Claims {
     this.#broadcastAlive(member, claim, onSpread);
     if (!wasLive) core.emit({ kind: "memberJoin", member });
     else if (isMetaNew) core.emit({ kind: "memberUpdate", member });
+    else if (isFormNew) core.emit({ kind: "memberAddressForm", member });
   }
 
   #broadcastAlive(

@@ -5,6 +5,7 @@
 
 import { FactKind } from "../../facts/kinds.ts";
 import { FactRing } from "../../facts/fact_ring.ts";
+import { mappedIp } from "../../kit/address.ts";
 import { Chores } from "../../kit/chores.ts";
 import { EngineCore, type Moment } from "../../kit/engine_core.ts";
 import { type Counter, Metrics } from "../../kit/metrics.ts";
@@ -112,6 +113,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   readonly chores = new Chores(this.deadlines, this.moment);
   /** Recent observations, for `serf why`; `undefined` if `factsMax` is 0. */
   readonly facts: FactRing | undefined;
+  /** Whether our alive messages have an IPv4 address in 16 bytes; see `address_form.ts`. */
+  mapsIpv4: boolean;
 
   readonly #dependencies: EngineSeeds;
   readonly #backlog = new Backlog();
@@ -130,6 +133,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     const ours = metrics.of(SWIM_METRICS);
     super("memberlist", config.logLevel, ours, moment);
     this.config = config;
+    this.mapsIpv4 = config.mapsIpv4;
     this.host = host;
     this.random = dependencies.random;
     this.#dependencies = dependencies;
@@ -214,7 +218,8 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
 
   /** Our own description, with the current meta from the layer above. */
   describeSelf(): Descriptor {
-    const { name, advertiseAddr: addr, advertisePort: port } = this.config;
+    const { name, advertiseAddr, advertisePort: port } = this.config;
+    const addr = this.mapsIpv4 ? mappedIp(advertiseAddr) : advertiseAddr;
     const meta = this.host.nodeMeta();
     return this.describe({ name, addr, port, meta, vsn: vsnOf(this.config) });
   }

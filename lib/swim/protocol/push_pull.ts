@@ -3,7 +3,7 @@
  * with whom, what we send, and how we merge the peer's state. `push_pull_streams.ts` runs it.
  *
  * Push/pull repairs what gossip has missed, and tells a joining node everything at once. Besides
- * the periodic ones and those of a join, we start one in four cases, in which we would otherwise
+ * the periodic ones and those of a join, we start one in five cases, in which we would otherwise
  * wait up to a minute:
  *
  * - **A resync.** A member's message only makes sense if we have missed many updates.
@@ -21,6 +21,7 @@
  *   dead at the old address. They refuse the new address until the name is free: our agents after
  *   `deadNodeReclaimMs`, HashiCorp's after more than 30 seconds. So we start a push/pull every 5
  *   seconds, until a minute after the last peer has listed us at the old address.
+ * - **We have restarted among HashiCorp's agents**, see `address_form.ts`.
  *
  * Source: memberlist `state.go` (pushPullTrigger, mergeState), `util.go` (pushPullScale).
  */
@@ -31,6 +32,7 @@ import type { Timer } from "../../kit/deadlines.ts";
 import type { NodeState, PushPull } from "../../wire/messages.ts";
 import { isUtf8 } from "../../wire/text.ts";
 import { stateProblem } from "./acceptance.ts";
+import { AddressForm } from "../refutation/address_form.ts";
 import type { Claims } from "./claims.ts";
 import type { SwimCore } from "./core.ts";
 import { promptRefutation } from "../refutation/restarted_members.ts";
@@ -92,6 +94,7 @@ export class PushPullRules {
   readonly #core: SwimCore;
   readonly #claims: Claims;
   readonly #startPushPull: (partner?: KnownMember) => void;
+  readonly #addressForm: AddressForm;
   readonly #resyncs = new Budget(RESYNCS);
   readonly #searches = new Budget(SEARCHES);
   readonly #introductions = new Budget(INTRODUCTIONS);
@@ -111,6 +114,7 @@ export class PushPullRules {
     this.#core = core;
     this.#claims = claims;
     this.#startPushPull = startPushPull;
+    this.#addressForm = new AddressForm(core, claims, startPushPull);
   }
 
   // --- Choosing a partner---------------------------------------------------
@@ -226,12 +230,13 @@ export class PushPullRules {
   /**
    * Merges the state of a peer into ours. This is a chore, which may pause after each member.
    *
-   * @param reply given if we started the push/pull; says whether the peer was a join's only target
+   * @param reply given if we started the push/pull: the address that we dialed, and whether the peer
+   * was a join's only target
    * @returns why the whole state was refused, in which case nothing has changed
    */
   *merge(
     remote: PushPull,
-    reply?: { readonly isSingleJoin: boolean },
+    reply?: { readonly address: string; readonly isSingleJoin: boolean },
   ): Chore<string | undefined> {
     const core = this.#core;
     const { states } = remote;
@@ -239,6 +244,7 @@ export class PushPullRules {
     const problem = stateProblem(core, remote);
     if (problem !== undefined) return problem;
 
+    const asksForm = this.#addressForm.beforeMerge(states, reply?.address);
     const isFirstContact = reply?.isSingleJoin && core.members.liveCount === 1;
     const spreadShare = isFirstContact
       ? FIRST_CONTACT_SPREAD / states.length
@@ -248,12 +254,14 @@ export class PushPullRules {
     for (const state of states) {
       const liveBefore = core.members.liveCount;
       const spread = spreadShare >= 1 || core.random.chance(spreadShare);
+      if (remote.join && !isReply) this.#addressForm.promptIfChanged(state);
       this.#mergeMember(state, { isReply, spread });
       const isNew = core.members.liveCount > liveBefore;
       if (isNew) learned++;
       if (this.#isShared(state)) shared++;
       yield isNew ? NEW_MEMBER : KNOWN_MEMBER;
     }
+    if (asksForm) this.#addressForm.ask();
     // Usually the peer already knows all our other members, and no introduction is needed.
     if (shared < core.members.liveCount - 1) {
       this.#introduce(remote, learned);

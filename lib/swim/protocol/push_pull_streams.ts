@@ -211,7 +211,8 @@ export class PushPullStreams {
 
   *#merge(attempt: Attempt, reply: PushPull): Chore {
     const isSingleJoin = attempt.join?.whole.targets.length === 1;
-    const problem = yield* this.#rules.merge(reply, { isSingleJoin });
+    const { address } = attempt.target;
+    const problem = yield* this.#rules.merge(reply, { address, isSingleJoin });
     if (problem === undefined) this.#ended(attempt);
     else this.#failed(attempt, problem);
   }

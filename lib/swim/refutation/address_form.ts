@@ -1,0 +1,124 @@
+/**
+ * Keeps the form of an IPv4 address, 4 or 16 bytes, from hiding a member after a restart.
+ *
+ * HashiCorp's agents compare addresses as bytes. They keep the form in which they first heard of a
+ * member until it leaves or they forget it, and ignore all that it announces in the other form.
+ * Our agents accept both forms, and pass on the newest one.
+ *
+ * A node starts with the form that HashiCorp's agent would use in its place (`mapsIpv4` in the
+ * settings). Its previous process may have used the other one, so:
+ *
+ * - **We take the form in which one of HashiCorp's agents lists us**, in its reply to a push/pull.
+ *   If our first peer is not such an agent, but knows our previous process, we ask one at once.
+ * - **We prompt a member that joins in another form than we know.** If it runs HashiCorp's agent,
+ *   it takes our record for a namesake, and would never overtake the incarnation of that record.
+ *
+ * Source: memberlist `state.go` (aliveNode), `net_transport.go` (FinalAdvertiseAddr).
+ */
+
+import { formatEndpoint, formatIp } from "../../kit/address.ts";
+import type { NodeDescriptor, NodeState } from "../../wire/messages.ts";
+import type { Claims } from "../protocol/claims.ts";
+import type { SwimCore } from "../protocol/core.ts";
+import { isNewer, type KnownMember } from "../protocol/member.ts";
+import { promptRefutation } from "./restarted_members.ts";
+
+/** Before our first push/pull; while we wait for the agent that we ask after it; from then on. */
+type Phase = "starting" | "asking" | "running";
+
+export class AddressForm {
+  readonly #core: SwimCore;
+  readonly #claims: Claims;
+  readonly #startPushPull: (partner: KnownMember) => void;
+  #phase: Phase = "starting";
+
+  constructor(
+    core: SwimCore,
+    claims: Claims,
+    startPushPull: (partner: KnownMember) => void,
+  ) {
+    this.#core = core;
+    this.#claims = claims;
+    this.#startPushPull = startPushPull;
+  }
+
+  /**
+   * Looks at our own entry in a peer's state. Call it before the merge, so that the members that we
+   * learn there hear the right form first.
+   *
+   * @param dialed `ip:port` of the peer, if we started the push/pull
+   * @returns whether to call `ask` after the merge
+   */
+  beforeMerge(states: readonly NodeState[], dialed?: string): boolean {
+    // The peer is alone, or is this node, which is often among its own seeds.
+    if (states.length < 2) return false;
+    const core = this.#core;
+    const phase = this.#phase;
+    const { self } = core;
+    if (phase === "starting") this.#phase = "running";
+    if (self === undefined || core.isLeaving) return false;
+    const listed = states.find(({ node }) => core.isSelf(node.name));
+    // A member that has left, or is unknown, may come in any form.
+    const isHeld = listed !== undefined && listed.state !== "left" &&
+      self.node.isAt(listed.node.addr, core.portOf(listed.node.port));
+    const differs = isHeld &&
+      listed.node.addr.length !== self.node.addr.length;
+    if (phase === "running" && !differs) return false;
+    if (!this.#isLegacyPeerAt(dialed, states)) {
+      return phase === "starting" && isHeld;
+    }
+    this.#phase = "running";
+    // A late record of our death is soon forgotten, while others already know our present form.
+    if (differs && (listed.state !== "dead" || phase !== "running")) {
+      this.#adopt(listed.node);
+    }
+    return false;
+  }
+
+  /** Starts a push/pull with one of HashiCorp's agents, if the cluster has any. */
+  ask(): void {
+    const { members, host, random, self } = this.#core;
+    const legacy = members.all().filter((member) =>
+      member !== self && member.state === "alive" && !host.echoes(member.node)
+    );
+    if (legacy.length === 0) return;
+    this.#phase = "asking";
+    this.#startPushPull(legacy[random.below(legacy.length)] as KnownMember);
+  }
+
+  /** Handles an entry in the state of a peer that joins us. Call it before the entry is merged. */
+  promptIfChanged({ node, state, incarnation }: NodeState): void {
+    const core = this.#core;
+    const known = core.members.get(node.name);
+    if (known === undefined || known.node.addr.length === node.addr.length) {
+      return;
+    }
+    const isOutdated = state === "alive" && !core.isSelf(node.name) &&
+      known.node.isAt(node.addr, core.portOf(node.port)) &&
+      !isNewer(incarnation, known.incarnation);
+    if (isOutdated) promptRefutation(core, node, known.incarnation);
+  }
+
+  #isLegacyPeerAt(
+    address: string | undefined,
+    states: readonly NodeState[],
+  ): boolean {
+    const core = this.#core;
+    return address !== undefined &&
+      states.some(({ node, state }) =>
+        state === "alive" && !core.host.echoes(node) &&
+        formatEndpoint(formatIp(node.addr), core.portOf(node.port)) === address
+      );
+  }
+
+  #adopt({ addr }: NodeDescriptor): void {
+    const core = this.#core;
+    core.mapsIpv4 = addr.length === 16;
+    core.logLimited(
+      "INFO",
+      `Announcing our address in ${addr.length} bytes, as HashiCorp's agents know it. ` +
+        "Leave before you replace this agent with HashiCorp's",
+    );
+    this.#claims.announce();
+  }
+}
