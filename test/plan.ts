@@ -22,6 +22,7 @@ const PROGRAM_FOLDERS = [
   "lab/bench/crowd",
   "lab/faults/compare_test.ts",
   "lab/faults/floods_test.ts",
+  "lab/faults/swaps_test.ts",
   "lab/operation/operation_test.ts",
   "test/build",
   "test/demo",

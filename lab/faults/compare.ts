@@ -10,6 +10,7 @@
  *     deno task faults:compare --at-once 2           fewer side by side, for a small machine
  *     deno task faults:compare --logs FOLDER         keeps the logs of all agents there
  *     deno task faults:compare --links               other tables: see `compare/links.ts`
+ *     deno task faults:compare --swaps               swaps of the binary: see `compare/swaps.ts`
  *
  * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how chance is dealt with, and
  * `compare/site.ts` has the vocabulary for a new situation. Each mistake is also described on
@@ -28,6 +29,7 @@ import { compare } from "./compare/rounds.ts";
 import { whatIsMissing } from "./compare/job.ts";
 import type { Situation } from "./compare/situation.ts";
 import { SITUATIONS } from "./compare/situations.ts";
+import { compareSwaps } from "./compare/swaps.ts";
 import { detailsOf, problemsOf, type Row, tableOf } from "./compare/verdict.ts";
 
 const OPTIONS = {
@@ -38,6 +40,8 @@ const OPTIONS = {
   "logs": { type: "string" },
   "links": { type: "boolean", default: false },
   "seconds": { type: "string" },
+  "swaps": { type: "boolean", default: false },
+  "earlier": { type: "string" },
 } as const;
 
 /** @throws {RangeError} if a word is in no name */
@@ -75,6 +79,32 @@ function report(row: Row): void {
   );
 }
 
+/**
+ * Plays with a new folder for the logs, which is kept if `play` answers no or `logs` is given.
+ *
+ * @returns the exit code
+ */
+async function withLogs(
+  logs: string | undefined,
+  play: (folder: string) => Promise<boolean>,
+): Promise<number> {
+  const missing = whatIsMissing();
+  if (missing !== undefined) throw new Error(`No comparison here: ${missing}`);
+  using _executable = await prepare();
+  // Always a new folder: the snapshots and runs of an earlier comparison would be counted.
+  const dir = logs === undefined ? undefined : resolve(logs);
+  if (dir !== undefined) Deno.mkdirSync(dir, { recursive: true });
+  const folder = Deno.makeTempDirSync({
+    prefix: "serf_compare_",
+    ...(dir && { dir }),
+  });
+  const isRight = await play(folder);
+  if (isRight && dir === undefined) {
+    Deno.removeSync(folder, { recursive: true });
+  } else console.error(`The logs are in ${folder}`);
+  return isRight ? 0 : 1;
+}
+
 /** @returns the exit code */
 async function main(args: string[]): Promise<number> {
   const { values } = parseArgs({ args, options: OPTIONS });
@@ -90,7 +120,15 @@ async function main(args: string[]): Promise<number> {
   if (!Number.isInteger(atOnce) || atOnce < 1) {
     throw new RangeError("--at-once takes a positive whole number");
   }
-  const situations = selected(values.only, values.quick);
+  const { only, earlier, logs } = values;
+  if (values.swaps) {
+    return await withLogs(
+      logs,
+      (folder) => compareSwaps({ only, earlier, atOnce, folder }),
+    );
+  }
+  if (earlier !== undefined) throw new RangeError("--earlier needs --swaps");
+  const situations = selected(only, values.quick);
   if (values.list) {
     console.log(
       tableText([
@@ -100,27 +138,16 @@ async function main(args: string[]): Promise<number> {
     );
     return 0;
   }
-  const missing = whatIsMissing();
-  if (missing !== undefined) throw new Error(`No comparison here: ${missing}`);
-
-  using _executable = await prepare();
-  // Always a new folder: the snapshots and runs of an earlier comparison would be counted.
-  const dir = values.logs === undefined ? undefined : resolve(values.logs);
-  if (dir !== undefined) Deno.mkdirSync(dir, { recursive: true });
-  const folder = Deno.makeTempDirSync({
-    prefix: "serf_compare_",
-    ...(dir && { dir }),
+  return await withLogs(logs, async (folder) => {
+    const rows = await compare(situations, { atOnce, folder, onRow: report });
+    console.log(tableOf(rows));
+    const worse = rows.filter((row) => problemsOf(row).length > 0)
+      .map(({ situation }) => situation.name);
+    if (worse.length > 0) {
+      console.error(`Ours is worse in: ${worse.join(", ")}`);
+    }
+    return worse.length === 0;
   });
-  const rows = await compare(situations, { atOnce, folder, onRow: report });
-  console.log(tableOf(rows));
-  const worse = rows.filter((row) => problemsOf(row).length > 0).map((
-    { situation },
-  ) => situation.name);
-  if (worse.length > 0) console.error(`Ours is worse in: ${worse.join(", ")}`);
-  if (worse.length > 0 || dir !== undefined) {
-    console.error(`The logs are in ${folder}`);
-  } else Deno.removeSync(folder, { recursive: true });
-  return worse.length > 0 ? 1 : 0;
 }
 
 if (import.meta.main) Deno.exit(await main(Deno.args));

@@ -6,6 +6,7 @@
  * the run begin with that name.
  */
 
+import { formatEndpoint } from "../../../lib/kit/address.ts";
 import type { Outcome } from "../../../test/tools/run.ts";
 import { eventually, execute, shell } from "./shell.ts";
 
@@ -43,6 +44,8 @@ export class Machine {
   readonly cluster: string;
   /** The address at which the others should list it. */
   ip: string;
+  /** The port at which they should list it. Another one also needs a flag. */
+  port = 7946;
   /** The name of its member. */
   node: string;
   /** What is run as `serf`. */
@@ -98,7 +101,7 @@ export class Machine {
   }
 
   get #address(): string {
-    return this.ip.includes(":") ? `[${this.ip}]:7946` : `${this.ip}:7946`;
+    return formatEndpoint(this.ip, this.port);
   }
 
   get #enter(): Command {
