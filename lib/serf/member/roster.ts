@@ -516,7 +516,9 @@ export class Roster {
       const timer = deadlines.add(nowMs + leaveMs, () => {
         this.#prunes.delete(name);
         const entry = this.#entries.get(name);
-        if (entry !== undefined) this.#pruneNow(entry);
+        if (entry === undefined) return;
+        if (entry.status === "leaving") this.gone(name);
+        this.#pruneNow(entry);
       });
       this.#prunes.set(name, timer);
     }

@@ -111,7 +111,8 @@ Deno.test("Roster erases a leaving member that was never reported gone", () => {
   parts.core.handleDue();
   assert.deepEqual(parts.takeEvents(), [
     "member-join: y(alive)",
-    "member-reap: y(leaving)",
+    "member-leave: y(left)",
+    "member-reap: y(left)",
   ]);
   assert.equal(parts.core.deadlines.size, 0);
 });
