@@ -7,8 +7,8 @@ import assert from "node:assert/strict";
 import {
   type Host,
   type Place,
+  RPC_EVERYWHERE,
   testLan,
-  UNBOUND,
 } from "../tools/faults/lan.ts";
 
 const DEADLINE_MS = 60_000;
@@ -17,9 +17,9 @@ const PLACES: readonly Place[] = [
   { kind: "ours", name: "a1" },
   { kind: "hashicorp", name: "b1" },
   { kind: "hashicorp", name: "b2" },
-  { kind: "ours", name: "free", args: UNBOUND },
-  { kind: "ours", name: "iface", args: [...UNBOUND, "-iface=eth0"] },
-  { kind: "ours", name: "told" },
+  { kind: "ours", name: "free", args: [RPC_EVERYWHERE] },
+  { kind: "ours", name: "iface", args: [RPC_EVERYWHERE, "-iface=eth0"] },
+  { kind: "ours", name: "told", isBound: true },
 ];
 
 testLan("machines that get another address", PLACES, async (lan, step) => {
@@ -55,6 +55,21 @@ testLan("machines that get another address", PLACES, async (lan, step) => {
     );
   };
 
+  // Some clients accept only the 16 bytes that HashiCorp's agent has with the default bind.
+  const assertAddressBytes = async () => {
+    for (const witness of [a1, b1]) {
+      const members = await witness.members();
+      assert.deepEqual(
+        Object.fromEntries(
+          members.map(({ Name, Addr }) => [Name, Addr.length]),
+        ),
+        { a1: 16, b1: 16, b2: 16, free: 16, iface: 4, told: 4 },
+      );
+    }
+  };
+
+  await step("clients get addresses in HashiCorp's form", assertAddressBytes);
+
   for (const host of [free, iface]) {
     await step(`an agent moves with its machine: ${host.name}`, async () => {
       await host.renumber(other(host));
@@ -62,6 +77,7 @@ testLan("machines that get another address", PLACES, async (lan, step) => {
       await lan.allSeeAll(DEADLINE_MS);
       await receives(b1, host);
       await receives(host, b2);
+      await assertAddressBytes();
     });
   }
 

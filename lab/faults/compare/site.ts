@@ -227,6 +227,13 @@ export class Site {
   }
 
   #onLine(observer: Machine, line: string): void {
+    // HashiCorp's agent then ignores the member, whose IPv4 address has two forms.
+    const twofold = /Conflicting address for (\S+)\. Mine: (\S+) Theirs: \2 /
+      .exec(line)?.[1];
+    this.check(
+      twofold === undefined,
+      `${observer.name} knows the address of ${twofold} in one form`,
+    );
     const node = /EventMemberFailed: (\S+)/.exec(line)?.[1];
     if (node === undefined || this.#areFailuresRight || !observer.isMember) {
       return;

@@ -40,15 +40,14 @@ export interface Place {
   readonly name: string;
   /** The command that starts the program, such as `unshare` with flags. */
   readonly through?: readonly string[];
+  /** Whether `-bind` names the address of its machine. Most people leave that flag out. */
+  readonly isBound?: boolean;
   /** Flags of this agent alone, which count more than those of all. */
   readonly args?: readonly string[];
 }
 
-/** Flags for an agent that is not bound to the address of its machine. */
-export const UNBOUND: readonly string[] = [
-  "-bind=0.0.0.0",
-  `-rpc-addr=0.0.0.0:${RPC_PORT}`,
-];
+/** The flag for an agent that the test must reach after its machine has got another address. */
+export const RPC_EVERYWHERE = `-rpc-addr=0.0.0.0:${RPC_PORT}`;
 
 /** One agent of the network, across restarts. */
 export class Host implements Placed {
@@ -110,9 +109,10 @@ export class Host implements Placed {
   }
 
   launch(args: readonly string[]): void {
+    const bind = this.place.isBound ? [`-bind=${this.ip}`] : [];
     const child = this.#namespaces.start(
       this,
-      [`-bind=${this.ip}`, ...args, ...this.place.args ?? []],
+      [...bind, ...args, ...this.place.args ?? []],
       this.place.through,
     );
     this.#child = child;
