@@ -144,23 +144,18 @@ const SWIM_RING = [...SWIM_BASE, "lib/swim/ring"];
  * Those files may import the inner rooms. Another test refuses cycles.
  */
 const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
-  "lib/swim/protocol": [
-    ...SWIM_RING,
-    "lib/swim/crashes",
-    "lib/swim/eager_push",
-    "lib/swim/refutation",
-    "lib/swim/round_trips",
-    "lib/swim/silence",
-  ],
+  "lib/swim/protocol": SWIM_BASE,
   "lib/swim/transport": SWIM_BASE,
   "lib/swim/cluster_name": SWIM_BASE,
-  "lib/swim/crashes": [...SWIM_RING, "lib/swim/silence"],
+  "lib/swim/crashes": [...SWIM_RING, "lib/swim/round_trips"],
   "lib/swim/eager_push": SWIM_RING,
+  "lib/swim/extra_push_pulls": SWIM_BASE,
+  "lib/swim/pauses": [],
   "lib/swim/receipts": SWIM_BASE,
   "lib/swim/refutation": SWIM_BASE,
   "lib/swim/ring": SWIM_BASE,
   "lib/swim/round_trips": SWIM_BASE,
-  "lib/swim/silence": [...SWIM_BASE, "lib/swim/crashes"],
+  "lib/swim/silence": [...SWIM_BASE, "lib/swim/round_trips"],
   "lib/swim/trials": SWIM_BASE,
   "lib/serf/member": [],
   "lib/serf/query": ["lib/serf/member"],
@@ -692,4 +687,20 @@ Deno.test("the checks of this file can fail", () => {
   assert.deepEqual(cyclesOf(circle), [
     ["lib/kit/a.ts", "lib/kit/b.ts", "lib/kit/c.ts"],
   ]);
+});
+
+Deno.test("plain SWIM reaches no addition, not even through another file", () => {
+  const files = new Map([...sourceFiles("lib/swim")].map((file) => [file.path, file]));
+  const isPlain = (path: string) => SWIM_BASE.includes(innerRoomOf(path));
+  const reached = new Set([...files.keys()].filter(isPlain));
+  for (const path of reached) {
+    for (const { specifier } of importsOf(files.get(path)?.code ?? "")) {
+      const target = targetOf(path, specifier);
+      if (files.has(target)) reached.add(target);
+    }
+  }
+  assert.deepEqual(
+    [...reached].filter((path) => !isPlain(path)).sort(),
+    ["config", "host", "limits", "metrics", "output"].map((name) => `lib/swim/${name}.ts`),
+  );
 });

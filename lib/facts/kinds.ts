@@ -65,7 +65,7 @@ export const FactKind = {
   labelDiffers: 23,
   /** The system dropped packets that were sent to us, because we did not read them. */
   missed: 24,
-  /** The machine of the member answered neither us nor our witnesses, not even a dial. */
+  /** The machine of a suspect answered none of our pings and dials, so it gets no traffic. */
   unreachable: 25,
 } as const;
 

@@ -69,7 +69,7 @@ export class SerfCore extends SerfBase {
     this.roster = new Roster(this, this.coordinates, dependencies.formedRows);
     this.swim = makeSwim(this.moment);
     this.queues = new Queues(this, this.swim.broadcastBytesMax);
-    const exchange = () => this.swim.startPushPull();
+    const exchange = () => this.swim.wantPushPull("gap");
     this.past = new Past(this, dependencies.formedRows !== undefined);
     this.userEvents = new UserEvents(this, this.past, exchange);
   }

@@ -8,6 +8,7 @@
 import { formatIp } from "../kit/address.ts";
 import { unreachable } from "../kit/assert.ts";
 import type { Sample } from "../kit/metrics.ts";
+import { keyOfMessage } from "../swim/protocol/broadcast_queue.ts";
 import { Memo } from "../wire/message_codec.ts";
 import {
   decodeSerfMessage,
@@ -31,8 +32,10 @@ import { datagramAddress } from "./query/answer.ts";
 interface Received {
   readonly message: SerfMessage;
   readonly body: Uint8Array;
-  /** The bytes that we gossip. They are made when an engine first finds the message new. */
+  /** The bytes that we gossip. They are made when they are first needed. */
   copy: Uint8Array | undefined;
+  /** The key of these bytes in the queues. */
+  key: string | undefined;
   logLine: string | undefined;
 }
 
@@ -44,7 +47,7 @@ interface ArrivedQuery {
 
 function receive(body: Uint8Array): Received {
   const message = decodeSerfMessage(body);
-  return { message, body, copy: undefined, logLine: undefined };
+  return { message, body, copy: undefined, key: undefined, logLine: undefined };
 }
 
 /** Recently decoded gossip: each message arrives many times. All engines of a process share it. */
@@ -166,7 +169,7 @@ export class Inbox {
     if (kind === "queryResponse" || kind === "relay") return false;
     const clock = core[CLOCKS[kind]];
     if (!core.refusesTime(clock, message.ltime, kind)) return false;
-    core.swim.pushPullWith(from);
+    core.swim.wantPushPull("farAhead", from);
     return true;
   }
 
@@ -200,13 +203,14 @@ export class Inbox {
   ): void {
     const { queues, swim } = this.#core;
     if (isNew && !mayPassOn(message)) return;
+    const bytes = passedOn(received);
+    const key = received.key ??= keyOfMessage(bytes);
     if (isNew && swim.hasGossipTargets) {
-      const bytes = passedOn(received);
-      if (message.kind === "query") queues.putQuery(bytes, "others", message);
-      else queues.put(queue, bytes, "others", { ltime: message.ltime });
+      if (message.kind === "query") {
+        queues.putQuery(bytes, "others", message, key);
+      } else queues.put(queue, bytes, "others", { ltime: message.ltime, key });
     }
-    const { copy } = received;
-    if (copy !== undefined) queues.heard(queue, copy, swim.sidesOf(from));
+    queues.heard(queue, key, swim.sidesOf(from));
   }
 
   /** Relays a message to a node that its sender may not reach. */

@@ -3,7 +3,7 @@
  *
  *     SwimEngine ──output──▶ roster, inbox, push_pull, joins, leave
  *         ▲                    │
- *         └───── SwimHost ─────┘  (meta, state, broadcasts)
+ *         └──── EngineHost ────┘  (meta, state, broadcasts)
  *
  * The rules are in the files of the mechanisms; `engine.ts` is what others may call.
  */
@@ -15,7 +15,7 @@ import type { Timer } from "../kit/deadlines.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { transient } from "../kit/small_bytes.ts";
 import { SwimEngine } from "../swim/engine.ts";
-import type { SwimHost } from "../swim/host.ts";
+import type { EngineHost } from "../swim/additions.ts";
 import type { SwimOutput } from "../swim/output.ts";
 import { clusterMarkOf } from "../wire/cluster_mark.ts";
 import { echoes, marksPackets } from "../wire/serf_messages.ts";
@@ -146,7 +146,7 @@ export class Node {
     this.snapshot?.watchClock();
   }
 
-  #host(config: SerfConfig): SwimHost {
+  #host(config: SerfConfig): EngineHost {
     return {
       nodeMeta: () => this.tags.meta,
       echoes: ({ meta }) => echoes(meta),
@@ -202,7 +202,7 @@ export class Node {
           this.core.coordinates.pingCompleted(event.member.name, event);
         }
         if (this.core.userEvents.isDifferent(event.payload)) {
-          this.core.swim.pushPullWith(event.member.address);
+          this.core.swim.wantPushPull("digest", event.member.address);
         }
         return;
       case "result":

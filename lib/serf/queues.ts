@@ -24,6 +24,7 @@ import { millisecondsOf } from "../kit/duration.ts";
 import {
   Backlog,
   BroadcastQueue,
+  keyOfMessage,
   type Origin,
   type QueueOptions,
   sizeInPacket,
@@ -85,7 +86,7 @@ export class Queues {
     const leaves = () => new BroadcastQueue(options);
     this.#leaves = { own: leaves(), others: leaves() };
     const queue = () =>
-      new BroadcastQueue({ ...options, implicitAcks: this.#implicitAcks });
+      new BroadcastQueue({ ...options, tracker: this.#implicitAcks });
     this.#named = { Intent: queue(), Query: queue(), Event: queue() };
     const { Query, Event } = this.#named;
     this.#priorityQueues = [...Object.values(this.#leaves), Query, Event];
@@ -127,25 +128,23 @@ export class Queues {
    * Queues a query until its deadline.
    *
    * @param message as for `put`
+   * @param key the result of `keyOfMessage`, if the caller has it already
    */
   putQuery(
     message: Uint8Array,
     origin: Origin,
     { ltime, timeoutNs }: Pick<QueryMessage, "ltime" | "timeoutNs">,
+    key?: string,
   ): void {
     const timeoutMs = millisecondsOf(timeoutNs);
     const lifetimeMs = Math.max(timeoutMs, QUERY_LIFETIME_MS_MIN);
     const expiresMs = this.#core.nowMs + lifetimeMs;
-    this.put("Query", message, origin, { ltime, expiresMs });
+    this.put("Query", message, origin, { ltime, expiresMs, key });
   }
 
-  /**
-   * Stops gossiping a query.
-   *
-   * @param message the same array that was queued, not a copy
-   */
+  /** Stops gossiping a query. */
   withdrawQuery(message: Uint8Array): void {
-    this.#named.Query.withdraw(message);
+    this.#named.Query.withdraw(keyOfMessage(message));
   }
 
   /** Drops the queries and events that have expired. Call it after each input. */
@@ -167,11 +166,12 @@ export class Queues {
   /**
    * Notes that another member has sent us a copy of a message that we gossip.
    *
+   * @param key the result of `keyOfMessage`
    * @param sides where that member is on the hash ring, seen from us
    */
-  heard(name: QueueName, message: Uint8Array, sides: RingSides): void {
-    this.#implicitAcks.heard(message, sides);
-    this.#named[name].heard(message);
+  heard(name: QueueName, key: string, sides: RingSides): void {
+    this.#implicitAcks.heard(key, sides);
+    this.#named[name].heard(key);
   }
 
   /**

@@ -15,7 +15,7 @@ import { type SerfConfig, serfConfig } from "../serf/config.ts";
 import { SerfEngine, type SerfSeeds } from "../serf/engine.ts";
 import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 import { memberOf } from "../serf/member/member.ts";
-import { type Descriptor, MemberPool } from "../swim/protocol/member.ts";
+import type { Descriptor } from "../swim/protocol/member.ts";
 import { Keyring } from "../wire/keyring.ts";
 import type { Action, Plan, StrangerKind } from "./actions.ts";
 import { SimAgents } from "./agents.ts";
@@ -32,6 +32,7 @@ import { deriveSeed, Fingerprint } from "./fingerprint.ts";
 import { type FormedSeeds, formedSeeds } from "./formed.ts";
 import { rotateKeys } from "./key_operator.ts";
 import { Machines } from "./machines.ts";
+import { MemberPool } from "./member_pool.ts";
 import { type Bridge, Network } from "./network.ts";
 import { SimNode } from "./node.ts";
 import type { SimEngine } from "./sim_engine.ts";
@@ -310,6 +311,8 @@ export class Cluster {
   /** Gives the machine of a node another address. A running engine has to be told. */
   changeAddress(node: SimNode): void {
     this.#byAddress.delete(node.address);
+    // Connections belong to the old address. Neither end learns that they are gone.
+    for (const { connection } of node.connections) connection.isSilent = true;
     const [net = 0, ...host] = node.addr;
     node.moveTo(Uint8Array.of(net + 1, ...host));
     node.hasMoved = true;

@@ -39,7 +39,7 @@ export interface LinkProfile {
   readonly chunkBytesMax: number;
 }
 
-/** The shortest latency between two nodes, ms; always the same, in both directions. */
+/** The shortest latency between two nodes, ms. It is asked for each packet, so it may vary. */
 export type PathMs = (from: number, to: number) => number;
 
 /** A good local network without faults. */

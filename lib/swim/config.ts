@@ -143,9 +143,8 @@ export interface SwimConfig {
    */
   readonly crashEvidence: boolean;
   /**
-   * Whether a member whose machine answers no other member counts as unreachable after about a
-   * second, so that views give it no traffic. This does not make it fail sooner. Needs
-   * `crashEvidence`.
+   * Whether a suspect whose machine answers none of our pings and dials counts as unreachable, so
+   * that views give it no traffic. This does not make it fail sooner. Needs `crashEvidence`.
    */
   readonly silenceEvidence: boolean;
   /** Lowest level of log lines that are emitted. */
@@ -180,7 +179,7 @@ export const SWIM_SETTINGS = {
     default: true,
     key: "silence_evidence",
     effect:
-      "Stops traffic to a member after about a second if no member can reach its machine. Needs `crash_evidence`",
+      "Stops traffic to a suspected member after about two seconds if its machine answers no ping and no dial. Needs `crash_evidence`",
     isReloaded: true,
   },
   label: {
@@ -264,7 +263,7 @@ export function swimConfig(
   return config;
 }
 
-/** Whether a node sends fresh broadcasts at once, ahead of the gossip rounds; see `gossip.ts`. */
+/** Whether a node sends fresh broadcasts at once, ahead of the gossip rounds; see `eager_push.ts`. */
 export function pushesEagerly({ profile, limits }: SwimConfig): boolean {
   const { gossipIntervalMs, gossipNodes } = profile;
   return gossipIntervalMs > 0 && gossipNodes >= 1 &&

@@ -1,6 +1,7 @@
 /**
  * The SWIM engine: membership and failure detection for one node. This file only routes inputs and
- * requests; the rules are in the other files of this folder.
+ * requests. The rules of plain SWIM are in `protocol/`, and `additions.ts` attaches all others.
+ * `docs/gossip.md` says in which order to read them.
  *
  * It follows the contract of `lib/kit/engine.ts`, except that its methods take no time argument:
  * the layer above (the host, which is Serf) sets the current time in the shared `Moment`.
@@ -22,34 +23,31 @@ import {
   type Suspect,
 } from "../wire/messages.ts";
 import { isKeyMismatch, WireError } from "../wire/wire_error.ts";
+import { Additions, type EngineHost } from "./additions.ts";
+import type { PushPullReason } from "./extra_push_pulls/extra_push_pulls.ts";
+import { ProbeReport } from "./protocol/probe_report.ts";
 import {
   AddressTrial,
   type AddressTrialListener,
 } from "./trials/address_trial.ts";
 import { Claims, decodePart } from "./protocol/claims.ts";
-import { ClusterGuard } from "./cluster_name/cluster_guard.ts";
 import type { SwimConfig } from "./config.ts";
 import { type EngineSeeds, SwimCore } from "./protocol/core.ts";
-import { CrashEvidence } from "./crashes/crash_evidence.ts";
 import {
   type JoinListener,
   PushPullStreams,
 } from "./protocol/push_pull_streams.ts";
 import type { SwimView } from "./engine_view.ts";
 import { Gossiper } from "./protocol/gossip.ts";
-import type { SwimHost } from "./host.ts";
-import { Inquiries } from "./crashes/inquiry.ts";
 import type { JoinTarget } from "./protocol/join.ts";
 import type { SwimMember } from "./protocol/member.ts";
 import type { SwimMetrics } from "./metrics.ts";
 import type { DialFailure, StreamId, SwimOutput } from "./output.ts";
-import { WatchConnections } from "./crashes/watch_connections.ts";
 import { Prober } from "./protocol/probe.ts";
 import { type ReceiptListener, Receipts } from "./receipts/receipt.ts";
 import { Relays } from "./protocol/relays.ts";
 import type { HostReply, NamedAddress } from "./transport/replies.ts";
 import type { RingSides } from "./ring/hash_ring.ts";
-import { SilenceEvidence } from "./silence/silence_evidence.ts";
 import { Streams } from "./transport/streams.ts";
 import { type TrialListener, Trials } from "./trials/trial.ts";
 
@@ -76,16 +74,12 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   #heardMs = -Infinity;
   readonly #core: SwimCore;
   readonly #claims: Claims;
-  readonly #guard: ClusterGuard;
   readonly #gossiper: Gossiper;
   readonly #prober: Prober;
   readonly #relays: Relays;
-  readonly #crashes: CrashEvidence;
-  readonly #silence: SilenceEvidence;
-  readonly #inquiries: Inquiries;
   readonly #streams: Streams;
   readonly #pushPulls: PushPullStreams;
-  readonly #watches: WatchConnections;
+  readonly #additions: Additions;
   readonly #receipts: Receipts;
   readonly #trials: Trials;
   readonly facts: FactRing | undefined;
@@ -96,7 +90,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   constructor(
     config: SwimConfig,
-    host: SwimHost,
+    host: EngineHost,
     dependencies: EngineSeeds,
     moment: Moment,
     metrics?: Metrics,
@@ -104,36 +98,32 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     const core = new SwimCore(config, host, dependencies, moment, metrics);
     const claims = new Claims(core);
     const streams = new Streams(core, {
-      onDial: (member, outcome) => {
-        this.#silence.dialEnded(member, outcome);
-        this.#crashes.dialEnded(member, outcome);
-      },
-      onKeepOpen: (stream, ping) => this.#watches.accept(stream, ping),
-      acceptsUnmarked: (message) => this.#guard.acceptsUnmarked(message),
+      onDial: (member, outcome) =>
+        this.#additions.crashes.dialEnded(member, outcome),
+      onKeepOpen: (stream, ping) =>
+        this.#additions.watches.accept(stream, ping),
+      acceptsUnmarked: (message) =>
+        this.#additions.guard.acceptsUnmarked(message),
       onState: (stream, state, from) =>
         this.#pushPulls.answer(stream, state, from),
     });
-    const inquiries = new Inquiries(core, streams);
-    const crashes = new CrashEvidence(core, claims, inquiries, {
-      isOpenTo: (member) => this.#watches.isOpenTo(member),
-      watchersOf: (member) => this.#watches.watchersOf(member),
-    });
+    const gossiper = new Gossiper(core);
+    const pushPulls = new PushPullStreams(core, claims, streams);
+    const report = new ProbeReport(core);
+    const protocol = { core, claims, gossiper, pushPulls, report, streams };
+    this.#additions = new Additions(protocol, host, dependencies.without);
+    core.hooks = this.#additions;
     this.#core = core;
     this.facts = core.facts;
     this.metrics = core.metrics;
     this.#packetsReceived = core.metrics.packetsReceived;
     this.#udpReceived = core.metrics.udpReceived;
     this.#claims = claims;
-    this.#guard = new ClusterGuard(core);
-    this.#gossiper = new Gossiper(core);
+    this.#gossiper = gossiper;
     this.#streams = streams;
-    this.#pushPulls = new PushPullStreams(core, claims, streams);
+    this.#pushPulls = pushPulls;
     this.#trials = new Trials(core, streams);
-    this.#crashes = crashes;
-    this.#watches = new WatchConnections(core, streams, crashes);
-    this.#inquiries = inquiries;
-    this.#silence = new SilenceEvidence(core, inquiries, this.#watches);
-    this.#prober = new Prober(core, claims, streams, inquiries, this.#silence);
+    this.#prober = new Prober(core, claims, streams, report);
     this.#relays = new Relays(core);
     this.#receipts = new Receipts(core);
   }
@@ -151,7 +141,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   /** Stops without announcing a leave. Later inputs are ignored. */
   shutdown(): void {
     this.#isRunning = false;
-    this.#watches.close();
+    this.#additions.watches.close();
     this.#streams.closeAll();
     this.#core.deadlines.close();
   }
@@ -168,7 +158,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     core.replies.beginPacket();
     try {
       const { parts, errors, clusterMark } = core.codec.open(bytes);
-      if (this.#guard.refusesPacket(clusterMark, from)) return;
+      if (this.#additions.guard.refusesPacket(clusterMark, from)) return;
       const isMarked = clusterMark !== undefined;
       core.otherKeys.recordKey(from, core.codec.otherKey);
       for (const error of errors) this.#refuse(error, from);
@@ -286,7 +276,9 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   comeBack(): void {
     this.#core.endLeave();
     this.#claims.announce();
-    this.#pushPulls.noteMoved();
+    // The connections of the old address would look open for ever, and hide a neighbour's crash.
+    this.#additions.watches.close();
+    this.#additions.extraPushPulls.moved();
     this.#afterInput();
   }
 
@@ -300,16 +292,14 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   /**
-   * Starts a push/pull with the live member at this address, if there is one, at a limited rate.
-   * Call this when a peer's message only makes sense if we have missed many updates.
+   * Asks for a push/pull in addition to the periodic ones; see `extra_push_pulls.ts`.
+   *
+   * @param address that of the member to ask; by default a random member
    */
-  pushPullWith(address: string): void {
-    if (this.#isRunning) this.#pushPulls.startWith(address);
-  }
-
-  /** Starts a push/pull with a random member now, in addition to the periodic ones. */
-  startPushPull(): void {
-    if (this.#isRunning) this.#pushPulls.start();
+  wantPushPull(reason: PushPullReason, address?: string): void {
+    if (this.#isRunning) {
+      this.#additions.extraPushPulls.wantPushPull(reason, address);
+    }
   }
 
   /** Sends a message of the layer above to an address, once, without an ack. */
@@ -352,12 +342,14 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Schedules gossip. The layer above calls this after it has queued a broadcast. */
   wakeGossip(): void {
-    if (this.#isRunning) this.#gossiper.wake();
+    if (!this.#isRunning) return;
+    this.#gossiper.wake();
+    this.#additions.eagerPush?.wake();
   }
 
-  /** From now on, marks members whose machines are silent; see `unreachable.ts`. */
+  /** From now on, marks members whose machines are silent; see `silence_evidence.ts`. */
   watchReachability(): void {
-    this.#silence.watch();
+    this.#additions.silence.watch();
   }
 
   // --- Views ----------------------------------------------------------------
@@ -373,8 +365,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
 
   /** Returns on which sides of the hash ring the member at this address is our neighbour, or 0. */
   sidesOf(address: string): RingSides {
-    const { self, members } = this.#core;
-    return self === undefined ? 0 : members.hashRing.sidesOf(address, self);
+    return this.#additions.eagerPush?.sidesOf(address) ?? 0;
   }
 
   members(): readonly SwimMember[] {
@@ -441,25 +432,20 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   stalledInquiries(): string[] {
-    return this.#inquiries.stalled();
+    return this.#additions.crashes.stalled();
   }
 
   isUnreachable(name: string): boolean {
-    return this.#silence.marks.has(name);
-  }
-
-  isOnProbation(name: string): boolean {
-    return this.#silence.marks.isOnProbation(name);
+    return this.#additions.silence.marks.has(name);
   }
 
   unreachableNames(): string[] {
-    return this.#silence.marks.names();
+    return [...this.#additions.silence.marks];
   }
 
   /** How long the current input may have waited while our process was paused, ms; usually 0. */
   get inputWaitedMs(): number {
-    const { pauses, nowMs } = this.#core;
-    return pauses.waitedMs(nowMs);
+    return this.#additions.pauses.waitedMs(this.#core.nowMs);
   }
 
   /** Records the current depth of the broadcast queue as a metric. */
@@ -477,7 +463,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
       this.#refuse(error, from);
       return;
     }
-    if (!isMarked && !this.#guard.acceptsUnmarked(message)) {
+    if (!isMarked && !this.#additions.guard.acceptsUnmarked(message)) {
       // After a restart our table is empty, so the accuser may still be a member of our cluster.
       if (message.kind === "suspect" || message.kind === "dead") {
         this.#noteAccuser(message, from);
@@ -486,34 +472,29 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     }
     this.#heardMs = this.#core.nowMs;
     if (this.#isFarAhead(message)) {
-      this.#pushPulls.startWith(from);
+      this.wantPushPull("farAhead", from);
       return;
     }
     switch (message.kind) {
       case "ping":
         if (this.#prober.ping(message, from)) {
-          this.#pushPulls.heardFrom(message.sourceNode, from);
+          this.#additions.extraPushPulls.heardFrom(message.sourceNode, from);
         }
         return;
       case "indirectPing":
-        if (message.watched) {
-          this.#watches.answer(message, from);
-          return;
-        }
-        if (message.dial && this.#silence.testify(message, from)) return;
-        this.#relays.ping(message, from);
+        if (message.watched) this.#additions.watches.answer(message, from);
+        else this.#relays.ping(message, from);
         return;
       case "ack":
         this.#core.acks.arrived(message);
         return;
       case "nack":
-        this.#silence.handleNack(message, from);
         this.#prober.nack(message, from);
         return;
       case "suspect":
         this.#noteAccuser(message, from);
         if (this.#claims.suspect(message, from)) {
-          this.#crashes.verify(message.node);
+          this.#additions.crashes.verify(message.node);
         }
         return;
       case "alive":
@@ -536,7 +517,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   /** A node that accuses us knows us, perhaps from before our restart. We may not know it yet. */
   #noteAccuser(claim: Suspect | Dead, from: string): void {
     if (!this.#core.isSelf(claim.node)) return;
-    this.#pushPulls.heardFrom(claim.from, from);
+    this.#additions.extraPushPulls.heardFrom(claim.from, from);
   }
 
   /** Returns whether the message is a claim with an implausible incarnation, and logs it if so. */
@@ -552,8 +533,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     for (const end of this.#core.departures.drainFinished()) end();
     for (const end of this.#core.broadcasts.drainFinished()) end();
     this.#gossiper.wake();
-    this.#watches.wake();
-    this.#silence.marks.dropGone();
+    this.#additions.afterInput();
   }
 
   /** Records a fact if our timers are late, because the process was paused or is overloaded. */
@@ -565,8 +545,7 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
   }
 
   #detectPause(): void {
-    const { pauses, nowMs } = this.#core;
-    if (pauses.detect(nowMs, this.#overdueMs())) this.#silence.handlePause();
+    this.#additions.pauses.detect(this.#core.nowMs, this.#overdueMs());
   }
 
   /** How long ago the earliest timer should have fired, ms; negative if it is not due yet. */

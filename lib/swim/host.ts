@@ -5,8 +5,7 @@
  */
 
 import type { NodeDescriptor, NodeState } from "../wire/messages.ts";
-import type { Origin, TakeOptions } from "./protocol/broadcast_queue.ts";
-import type { RingSides } from "./ring/hash_ring.ts";
+import type { TakeOptions } from "./protocol/broadcast_queue.ts";
 
 export interface SwimHost {
   /**
@@ -16,18 +15,6 @@ export interface SwimHost {
 
   /** Whether `takeBroadcasts` or `takeUrgent` might return something. */
   hasBroadcasts(): boolean;
-
-  /** Whether a message of this origin waits for its first transmission. */
-  hasFresh(origin: Origin): boolean;
-
-  /** Whether a member announces that it forwards new broadcasts at once, see `hash_ring.ts`. */
-  echoes(node: NodeDescriptor): boolean;
-
-  /** The sides of the hash ring that may lack a message that we sent, see `implicit_acks.ts`. */
-  unackedSides(): RingSides;
-
-  /** Whether an event, a query or a leave waits for its first transmission. These have priority. */
-  hasFreshPriority(): boolean;
 
   /** Takes messages for one packet, type byte included, and counts them as transmitted. */
   takeBroadcasts(options: TakeOptions): Uint8Array[];
@@ -48,18 +35,6 @@ export interface SwimHost {
   /** Returns why a node may not become a member, or `undefined` if it may. */
   refuseMember(node: NodeDescriptor): string | undefined;
 
-  /** Whether an operator has pruned a member, so that old gossip must not bring it back. */
-  isPruned(name: string): boolean;
-
-  /** Returns why a peer that lists these members belongs to another cluster, or `undefined`. */
-  refuseCluster(nodes: readonly NodeDescriptor[]): string | undefined;
-
-  /**
-   * The mark of our cluster if it has a name, see `cluster_guard.ts`. Joins then begin with a
-   * handshake that checks the peer's cluster.
-   */
+  /** The mark that our packets carry if our cluster has a name. Joins then begin with a handshake. */
   readonly clusterMark: number | undefined;
-
-  /** Whether a member announces that it adds a cluster mark to its packets. */
-  marksPackets(node: NodeDescriptor): boolean;
 }

@@ -57,7 +57,7 @@ export interface SwimLimits {
   readonly strangerReplies: ReplyRates;
   /** Answers to internal queries, for addresses that the named member has not announced. */
   readonly strangerInternalReplies: ReplyRates;
-  /** Packets of the eager push, see `gossip.ts`. With a burst of 0, broadcasts wait for a round. */
+  /** Packets of the eager push, see `eager_push.ts`. With a burst of 0, broadcasts wait for a round. */
   readonly news: BudgetRate;
   /** An incarnation at or above this value is only accepted if it is close to the known one. */
   readonly farIncarnation: number;
@@ -147,22 +147,17 @@ export const SWIM_LIMITS: SwimLimits = {
 };
 
 /**
- * Limits the requests to act as a witness (`silence_evidence.ts`), by the member that may be
- * silent. Each request costs at most three dials. A member is probed once a second, and the prober
- * asks five witnesses. If half of a cluster goes silent, each survivor is asked about 10 times a
- * second.
+ * Limits the checks for a silent machine (`silence_evidence.ts`), by the suspect. Anyone can forge a
+ * suspicion, and a check costs at most nine pings and five dials. The burst covers a fifth of a
+ * cluster of a thousand members.
  */
-export const WITNESS_REQUESTS: ReplyRates = {
-  perDestination: { perSecond: 2, burst: 4 },
-  overAll: { perSecond: 20, burst: 60 },
-};
-
-/**
- * Limits the notices of silence that we forward and check, by the member that they are about.
- * Checking one costs at most two pings and a dial. A silent member is announced at most every 3 s,
- * and the burst covers a fifth of a cluster of a thousand members.
- */
-export const SILENCE_NOTICES: ReplyRates = {
+export const SILENCE_CHECKS: ReplyRates = {
   perDestination: { perSecond: 0.5, burst: 3 },
   overAll: { perSecond: 20, burst: 256 },
 };
+
+/**
+ * Limits the push/pulls beyond the periodic ones and those of a join (`extra_push_pulls.ts`). Any
+ * peer can give us a reason for one. The burst covers two introductions of another group.
+ */
+export const EXTRA_PUSH_PULLS: BudgetRate = { perSecond: 0.2, burst: 6 };

@@ -191,11 +191,11 @@ export const SWIM_METRICS = new MetricSet({
   ),
   silenceFound: counter(
     "memberlist.silence.found",
-    "Times that a machine answered neither this node nor its witnesses, so that it sent a notice",
+    "Failed probes of this node in which the machine did not answer a dial either",
   ),
   silenceNoticesRefused: counter(
     "memberlist.silence.refused",
-    "Notices of silent machines beyond the budget. If it rises, hundreds of machines are silent, or notices are forged",
+    "Checks for a silent machine beyond the budget. If it rises, this node is cut off, hundreds of machines are silent, or suspicions are forged",
   ),
   unreachable: counter(
     "memberlist.silence.unreachable",

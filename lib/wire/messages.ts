@@ -88,10 +88,8 @@ const INDIRECT_PING = message("indirectPing", {
   nack: ["Nack", bool],
   ...SOURCE,
 }, {
-  /** Asks for an ack if the receiver holds a line to `node`, and for no ping. */
+  /** Asks for an ack if the receiver holds a watch connection to `node`, and for no ping. */
   watched: ["Watched", bool],
-  /** Asks the receiver to dial `node` too, see `swim/silence/silence_evidence.ts`. */
-  dial: ["Dial", bool],
 });
 export type IndirectPing = Of<typeof INDIRECT_PING>;
 
@@ -105,16 +103,7 @@ export const ACK = message("ack", {
 });
 export type Ack = Of<typeof ACK>;
 
-const NACK = message("nack", { seqNo: ["SeqNo", u32] }, {
-  /** Whether the sender has also dialed the target in vain. */
-  dialed: ["Dialed", bool],
-  /** Makes it a notice that the machine of this member is silent, see `swim/silence_notices.ts`. */
-  silent: ["Silent", anyName],
-  /** The address that was found silent, as `host:port`. */
-  silentAt: ["Address", anyName],
-  /** Tells a new notice from a copy. */
-  noticeId: ["Notice", u32],
-});
+const NACK = message("nack", { seqNo: ["SeqNo", u32] });
 export type Nack = Of<typeof NACK>;
 
 const ACCUSATION = {
@@ -124,7 +113,10 @@ const ACCUSATION = {
 } as const;
 
 /** `from` got no answer from `node`. */
-const SUSPECT = message("suspect", ACCUSATION);
+const SUSPECT = message("suspect", ACCUSATION, {
+  /** Whether the accuser's dial was neither accepted nor refused, see `silence_evidence.ts`. */
+  isSilent: ["Silent", bool],
+});
 export type Suspect = Of<typeof SUSPECT>;
 
 /** `node` is dead, or left when `from` is `node` itself. */

@@ -6,9 +6,8 @@ import { VERSION } from "../../lib/kit/version.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import {
   type ReplyRates,
-  SILENCE_NOTICES,
+  SILENCE_CHECKS,
   SWIM_LIMITS,
-  WITNESS_REQUESTS,
 } from "../../lib/swim/limits.ts";
 import { type Table, tablesOf } from "../../build/markdown.ts";
 import { anchorsOf, filesBelow, read } from "./tools.ts";
@@ -334,8 +333,7 @@ const BUDGETS: Readonly<Record<string, ReplyRates>> = {
   "Pings for other members": SWIM_LIMITS.relayedPings,
   "Refutations sent": SWIM_LIMITS.staleClaims,
   "Checks of a member": SWIM_LIMITS.verifications,
-  "Inquiries as a witness": WITNESS_REQUESTS,
-  "Notices that the machine": SILENCE_NOTICES,
+  "Checks for a silent machine": SILENCE_CHECKS,
   "Acks and answers": SWIM_LIMITS.queryReplies,
   "[Queries between members]": SWIM_LIMITS.internalReplies,
   "Copies of answers": SWIM_LIMITS.queryCopies,

@@ -24,14 +24,14 @@ class Bench extends Parts {
       SwimEngine,
       | "sendUserMessage"
       | "mayReply"
-      | "pushPullWith"
+      | "wantPushPull"
       | "sidesOf"
       | "hasGossipTargets"
     > = {
       hasGossipTargets: others.length > 0,
       sidesOf: () => 0,
       mayReply: (kind) => !this.refusedReplies.has(kind),
-      pushPullWith: (address) => this.doubted.push(address),
+      wantPushPull: (_, address = "") => this.doubted.push(address),
       sendUserMessage: (address, body) => this.sent.push([address, body]),
     };
     const { core, queries, intents } = this;

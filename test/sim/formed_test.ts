@@ -8,7 +8,8 @@ import { disagreements, wrongLists } from "../../lib/sim/check/agreement.ts";
 import { Checkers } from "../../lib/sim/check/checkers.ts";
 import { Views } from "../../lib/sim/check/views.ts";
 import { Cluster } from "../../lib/sim/cluster.ts";
-import { Member, MemberPool } from "../../lib/swim/protocol/member.ts";
+import { MemberPool } from "../../lib/sim/member_pool.ts";
+import { Member } from "../../lib/swim/protocol/member.ts";
 
 const NODES = 40;
 const SETTLED = 36;
@@ -88,8 +89,8 @@ Deno.test("MemberPool.share() gives nodes one row as long as they know a member 
     const name = "web1";
     const [addr, meta, vsn] = [4, 0, 6].map((size) => new Uint8Array(size));
     assert.ok(addr && meta && vsn);
-    const row = new Member(pool.intern({ name, addr, port: 1, meta, vsn }));
-    return pool.share(Object.assign(row, { state: "alive", incarnation }));
+    const node = pool.intern({ name, addr, port: 1, meta, vsn });
+    return pool.share(new Member(node, incarnation));
   };
   const first = appeared(1);
   assert.ok(Object.isFrozen(first));

@@ -18,7 +18,7 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { type SwimConfig, swimConfig } from "../../lib/swim/config.ts";
 import { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { SwimEngine } from "../../lib/swim/engine.ts";
-import type { SwimHost } from "../../lib/swim/host.ts";
+import type { EngineHost } from "../../lib/swim/additions.ts";
 import type {
   JoinOutcome,
   StreamId,
@@ -36,7 +36,7 @@ export interface Link {
 }
 
 /** One node and everything it said. */
-export class Node implements SwimHost {
+export class Node implements EngineHost {
   readonly engine: SwimEngine;
   readonly metrics = new Metrics();
   readonly events: SwimEvent[] = [];

@@ -7,6 +7,7 @@ import assert from "node:assert/strict";
 import {
   Backlog,
   BroadcastQueue,
+  keyOfMessage,
   retransmitLimit,
   type TakeOptions,
 } from "../../lib/swim/protocol/broadcast_queue.ts";
@@ -159,14 +160,14 @@ Deno.test("heard() counts a copy as a transmission, once a message was sent", ()
   const queue = new BroadcastQueue<number>({ retransmitMult: 4, depthMax: 9 });
   const message = Uint8Array.of(1);
   queue.queue(message, "others", { token: 7 });
-  for (let copy = 0; copy < 100; copy++) queue.heard(message);
+  for (let copy = 0; copy < 100; copy++) queue.heard(keyOfMessage(message));
   assert.equal(queue.size, 1, "it has yet to be sent");
   // Four transmissions in a cluster of nine.
   assert.deepEqual(queue.take(room(100, 9)), [message]);
-  queue.heard(message.slice());
-  for (let copy = 0; copy < 2; copy++) queue.heard(message);
+  queue.heard(keyOfMessage(Uint8Array.of(99)));
+  for (let copy = 0; copy < 2; copy++) queue.heard(keyOfMessage(message));
   assert.equal(queue.size, 1);
-  queue.heard(message);
+  queue.heard(keyOfMessage(message));
   assert.equal(queue.size, 0);
   assert.deepEqual(queue.drainFinished(), [7]);
 });
@@ -177,11 +178,11 @@ function echoedQueue() {
   const queue = new BroadcastQueue<number>({
     retransmitMult: 4,
     depthMax: 9,
-    implicitAcks,
+    tracker: implicitAcks,
   });
   const hear = (message: Uint8Array, sides: RingSides) => {
-    implicitAcks.heard(message, sides);
-    queue.heard(message);
+    implicitAcks.heard(keyOfMessage(message), sides);
+    queue.heard(keyOfMessage(message));
   };
   const silent = () => implicitAcks.unackedSides;
   return { queue, implicitAcks, hear, silent };
@@ -211,7 +212,7 @@ Deno.test("copies from both neighbours finish a message, once it was sent", () =
   hear(late, 1);
   assert.deepEqual(queue.drainFinished(), [3, 2]);
   assert.equal(queue.size, 0);
-  assert.equal(implicitAcks.isAcked(late), false, "nothing is kept of it");
+  assert.equal(implicitAcks.isAcked(keyOfMessage(late)), false, "nothing is kept of it");
 });
 
 Deno.test("members that do not echo get a message twice before copies finish it", () => {
@@ -247,7 +248,7 @@ Deno.test("BroadcastQueue.queue() of a message that waits already changes nothin
   const queue = new BroadcastQueue<number>({ retransmitMult: 1, depthMax: 8 });
   const message = Uint8Array.of(1);
   queue.queue(message, "others");
-  queue.queue(message, "others");
+  queue.queue(message.slice(), "others");
   assert.deepEqual(queue.take(room(100, 2)), [message]);
   assert.equal(queue.size, 0);
   assert.equal(queue.hasFresh, false);

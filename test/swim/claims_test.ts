@@ -25,27 +25,6 @@ Deno.test("confirmations by others shorten a suspicion", () => {
   assert.equal(arena.nowMs - startedMs, shortestMs);
 });
 
-Deno.test("who missed a refutation asks before it calls a member dead", () => {
-  const arena = new Arena();
-  const [a, b] = arena.cluster(["a", "b", "c", "d", "e", "f"]) as [Node, Node];
-  const alone = (isAlone: boolean) => {
-    arena.block = ({ from, to }) =>
-      isAlone && (from === a.address || to === a.address);
-  };
-  arena.runUntil(() => a.engine.queueDepth === 0, 10_000);
-  // Everybody but a hears that b refutes.
-  alone(true);
-  feed(arena, b, { kind: "suspect", incarnation: 1, node: "b", from: "c" });
-  arena.advance(700);
-  assert.equal(b.engine.local?.incarnation, 2);
-  alone(false);
-  feed(arena, a, { kind: "suspect", incarnation: 1, node: "b", from: "c" });
-  arena.block = ({ from, to, kind }) =>
-    kind === "stream" || (from !== b.address && to === a.address);
-  arena.runUntil(() => a.stateOf("b") === "alive", 24_000);
-  assert.ok(!a.story.includes("memberLeave b"));
-});
-
 Deno.test("a suspicion of a newer incarnation starts anew", () => {
   const arena = new Arena();
   const [a] = arena.cluster(["a", "b", "c", "d", "e", "f"]) as [Node];
@@ -192,7 +171,7 @@ Deno.test("a push/pull that we began is believed, whatever its incarnations", ()
     states: [state],
     userState: new Uint8Array(0),
   } as const;
-  const pushPulls = new PushPullRules(core, claims, () => {});
+  const pushPulls = new PushPullRules(core, claims);
   core.chores.start(pushPulls.merge(exchange));
   assert.equal(core.members.get("b"), undefined);
   core.chores.start(

@@ -2,33 +2,26 @@
 
 import assert from "node:assert/strict";
 import { Random } from "../../lib/kit/random.ts";
-import {
-  Descriptor,
-  type KnownMember,
-  Member,
-} from "../../lib/swim/protocol/member.ts";
-import { Membership } from "../../lib/swim/protocol/membership.ts";
+import { Descriptor } from "../../lib/swim/protocol/member.ts";
 import { BOTH_SIDES, HashRing } from "../../lib/swim/ring/hash_ring.ts";
 
 /** Makes a hash ring. The indexes of its members say which of them echo. */
 function ringOf(count: number, echoes: (index: number) => boolean) {
-  const members: KnownMember[] = Array.from(
+  const members: Descriptor[] = Array.from(
     { length: count },
     (_, i) =>
-      new Member(
-        new Descriptor({
+      new Descriptor({
           name: `n${i}`,
           addr: Uint8Array.of(10, 0, 0, i),
           port: 7946,
           meta: new Uint8Array(0),
           vsn: new Uint8Array(6),
         }),
-      ),
-  ).sort((a, b) => a.node.nameHash - b.node.nameHash);
+  ).sort((a, b) => a.nameHash - b.nameHash);
   const ring = new HashRing((member) => echoes(members.indexOf(member)));
   for (const member of members) ring.add(member);
   /** The indexes of members on the ring. */
-  const indexes = (some: readonly KnownMember[]) =>
+  const indexes = (some: readonly Descriptor[]) =>
     some.map((member) => members.indexOf(member)).sort((a, b) => a - b);
   return { ring, members, indexes };
 }
@@ -47,34 +40,34 @@ Deno.test("neighbours are the nearest members that echo, and those between are l
     8,
     (index) => [0, 1, 4].includes(index),
   );
-  const [first, second] = members as [KnownMember, KnownMember];
+  const [first, second] = members as [Descriptor, Descriptor];
   assert.deepEqual(indexes(ring.neighbours(first)), [1, 4]);
   assert.deepEqual(indexes(ring.legacyPeers(first)), [5, 6, 7]);
   assert.deepEqual(indexes(ring.legacyPeers(second)), [2, 3]);
-  assert.deepEqual(indexes(ring.legacyPeers(members[4] as KnownMember)), [
+  assert.deepEqual(indexes(ring.legacyPeers(members[4] as Descriptor)), [
     2,
     3,
     5,
     6,
     7,
   ]);
-  const order = ring.legacyPeers(members[4] as KnownMember);
+  const order = ring.legacyPeers(members[4] as Descriptor);
   const distances = order.map((member) =>
     Math.abs(members.indexOf(member) - 4)
   );
   assert.deepEqual(distances, [1, 1, 2, 2, 3]);
   const sidesOf = (index: number) =>
-    ring.sidesOf((members[index] as KnownMember).address, first);
+    ring.sidesOf((members[index] as Descriptor).address, first);
   assert.deepEqual([1, 4, 7, 2].map(sidesOf), [1, 2, 0, 0]);
 });
 
 Deno.test("two members that echo are neighbours on both sides, and one has none", () => {
   const pair = ringOf(6, (index) => index < 2);
-  const [first, second] = pair.members as [KnownMember, KnownMember];
+  const [first, second] = pair.members as [Descriptor, Descriptor];
   assert.deepEqual(pair.ring.neighbours(first), [second]);
   assert.equal(pair.ring.sidesOf(second.address, first), BOTH_SIDES);
   const single = ringOf(6, (index) => index === 0);
-  const [only] = single.members as [KnownMember];
+  const [only] = single.members as [Descriptor];
   assert.deepEqual(single.ring.neighbours(only), []);
   assert.deepEqual(single.indexes(single.ring.legacyPeers(only)), [
     1,
@@ -86,8 +79,7 @@ Deno.test("two members that echo are neighbours on both sides, and one has none"
 });
 
 Deno.test("a member with another meta keeps its position, and is a neighbour if it echoes now", () => {
-  const echoes = ({ node }: KnownMember) => node.meta.length > 0;
-  const members = new Membership(new Random(1), "a", echoes);
+  const ring = new HashRing(({ meta }) => meta.length > 0);
   const nodeOf = (name: string, metaBytes: number) =>
     new Descriptor({
       name,
@@ -96,38 +88,33 @@ Deno.test("a member with another meta keeps its position, and is a neighbour if 
       meta: new Uint8Array(metaBytes),
       vsn: new Uint8Array(6),
     });
-  const [a, b] = ["a", "b"].map((name) => {
-    const member = new Member(nodeOf(name, 1));
-    members.add(member);
-    members.setState(member, "alive", 0);
-    return member;
-  }) as [Member, Member];
+  const a = nodeOf("a", 1);
+  let b = nodeOf("b", 1);
+  for (const node of [a, b]) ring.update(undefined, node);
   for (const [metaBytes, neighbours] of [[2, 1], [0, 0], [0, 0], [3, 1]]) {
-    members.setNode(b, nodeOf("b", metaBytes as number));
-    assert.equal(members.hashRing.neighbours(a).length, neighbours);
-    assert.equal(members.hashRing.successor(a), b);
-    assert.equal(members.liveCount, 2);
+    ring.update(b, b = nodeOf("b", metaBytes as number));
+    assert.deepEqual(ring.neighbours(a), neighbours ? [b] : []);
+    assert.equal(ring.successor(a), b);
+    assert.equal(ring.size, 2);
   }
 });
 
 Deno.test("a ring that has changed gives the answers of a new one", () => {
   const random = new Random(1);
-  const isEchoing = new Map<KnownMember, boolean>();
-  const echoes = (member: KnownMember) => isEchoing.get(member) as boolean;
+  const isEchoing = new Map<Descriptor, boolean>();
+  const echoes = (member: Descriptor) => isEchoing.get(member) as boolean;
   const { members } = ringOf(40, () => true);
   const ring = new HashRing(echoes);
-  const here = new Set<KnownMember>();
-  const [self] = members as [KnownMember];
+  const here = new Set<Descriptor>();
+  const [self] = members as [Descriptor];
   for (let step = 0; step < 2_000; step++) {
-    const member = members[step === 0 ? 0 : random.below(40)] as Member;
+    const member = members[step === 0 ? 0 : random.below(40)] as Descriptor;
     // At first all echo, as in most clusters.
     if (!here.has(member)) {
       isEchoing.set(member, step < 500 || random.chance(0.7));
-      member.state = "alive";
       ring.add(member);
       here.add(member);
     } else {
-      member.state = "left";
       ring.delete(member);
       here.delete(member);
     }
@@ -152,7 +139,7 @@ Deno.test("a member that has left looks after the same members as before", () =>
         const echoes = (index: number) =>
           index === leaver || (echoing >> index) % 2 === 1;
         const { ring, members } = ringOf(count, echoes);
-        const member = members[leaver] as KnownMember;
+        const member = members[leaver] as Descriptor;
         const before = [ring.legacyPeers(member), ring.neighbours(member)];
         ring.delete(member);
         assert.deepEqual(

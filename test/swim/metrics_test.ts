@@ -291,13 +291,13 @@ const SITUATIONS: readonly Situation[] = [
     },
   ],
   [
-    "more notices about one member than the budget allows",
-    "packets.received=4 udp.received+ silence.refused",
+    "more suspicions of one member than we may check",
+    "packets.received+ udp.received+ packets.sent+ udp.sent+ msg.suspect=4 silence.refused",
     (s) => {
       s.know(4);
-      const silentAt = s.a.engine.member("m0")?.address ?? "";
-      for (const noticeId of [1, 2, 3, 4]) {
-        s.hear({ kind: "nack", seqNo: 0, silent: "m0", silentAt, noticeId });
+      s.a.engine.watchReachability();
+      for (const incarnation of [1, 2, 3, 4]) {
+        s.hear({ kind: "suspect", incarnation, node: "m0", from: "x" });
       }
     },
   ],

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
 import type { SwimCore } from "../../lib/swim/protocol/core.ts";
 import { SWIM_LIMITS, type SwimLimits } from "../../lib/swim/limits.ts";
-import { Descriptor, Member } from "../../lib/swim/protocol/member.ts";
+import { Descriptor } from "../../lib/swim/protocol/member.ts";
 import type { Replies } from "../../lib/swim/transport/replies.ts";
 import { aliveOf, coreOf } from "./arena.ts";
 import { NO_SWIM_LIMITS } from "../tools/swim/no_limits.ts";
@@ -20,7 +20,7 @@ function coreWithMembers(limits?: SwimLimits): SwimCore {
   const { core } = coreOf("a", limits && { limits });
   for (const [i, name] of ["a", "b", "c"].entries()) {
     const { node } = aliveOf(name, 1, [10, 0, 0, i + 1]);
-    core.members.add(new Member(new Descriptor(node)));
+    core.members.add(new Descriptor(node), 1);
   }
   return core;
 }

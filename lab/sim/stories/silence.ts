@@ -22,8 +22,12 @@ export interface SilenceTimes {
   readonly failedMs: number;
 }
 
-/** Until all nodes have measured round trips and hold their lines, ms. */
+/** Until the nodes hold their watch connections, ms. */
 const SETTLING_MS = 15_000;
+/** Each node needs this long for each member to measure its round trip, ms. */
+const MEASURING_MS = 4_000;
+/** Larger clusters are not given that time, so their figures are those of a young cluster. */
+const MEASURED_NODES_MAX = 30;
 /** Longest wait for anything, ms. */
 const LIMIT_MS = 60_000;
 
@@ -51,6 +55,7 @@ export class SilenceRun {
     else for (const node of nodes) cluster.start(node, nodes.slice(0, 1));
     // Otherwise all nodes would probe at the same instants.
     for (const node of nodes) cluster.jumpClock(node, random.below(1_000));
+    if (nodes.length <= MEASURED_NODES_MAX) this.wait(MEASURING_MS * nodes.length);
     this.wait(SETTLING_MS + random.below(4_000));
     for (const node of this.readers) {
       cluster.call(node, (engine, nowMs) => {

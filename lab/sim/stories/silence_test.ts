@@ -31,9 +31,9 @@ function sent(
 }
 
 /** @returns the time from the end of the cut until the member is back everywhere, ms */
-function cutFor3s(run: SilenceRun, node: SimNode): number {
+function cutBriefly(run: SilenceRun, node: SimNode): number {
   run.cut([node]);
-  run.wait(3_000);
+  run.wait(3_500);
   assert.equal(run.outCount(node), run.readers.length - 1);
   run.cluster.heal();
   const { nowMs } = run.cluster;
@@ -42,7 +42,7 @@ function cutFor3s(run: SilenceRun, node: SimNode): number {
 }
 
 for (const loss of [0, 0.2]) {
-  Deno.test(`a silent machine is out in 1.5 s, and in 3.5 s at worst, with a loss of ${loss}`, () => {
+  Deno.test(`a silent machine is out in 2.2 s, and in 4 s at worst, with a loss of ${loss}`, () => {
     const times = seeds(21).map((seed) => {
       const [run, victim] = runOf({ seed, nodes: 15, link: { loss } });
       const { outMs, failedMs } = run.silence([victim]);
@@ -51,15 +51,15 @@ for (const loss of [0, 0.2]) {
       assert.ok(failedMs > 4_700, `seed ${seed}: failed after ${failedMs} ms`);
       return outMs;
     }).sort((a, b) => a - b);
-    assert.ok((times[10] as number) <= 1_500, `${times}`);
-    assert.ok((times[20] as number) <= 3_500, `${times}`);
+    assert.ok((times[10] as number) <= 2_200, `${times}`);
+    assert.ok((times[20] as number) <= 4_000, `${times}`);
   });
 }
 
 Deno.test("a fifth of the machines at once is out long before they fail", () => {
   const [run] = runOf({ nodes: 30 });
   const { outMs } = run.silence(run.pick(6));
-  assert.ok(outMs <= 3_500, `${outMs}`);
+  assert.ok(outMs <= 5_000, `${outMs}`);
   assert.equal(run.removedNames.length, 6);
 });
 
@@ -97,36 +97,12 @@ Deno.test("a paused process gets no more dials than probes", () => {
   assert.ok(dials <= 16, `${dials}`);
 });
 
-Deno.test("a member is back at once after two cuts, and then waits for longer each time", () => {
+Deno.test("a member is back within a second, however often it was cut off", () => {
   const [run, node] = runOf();
-  const times = seeds(4).map(() => {
-    const backMs = cutFor3s(run, node);
+  for (const _ of seeds(5)) {
+    const backMs = cutBriefly(run, node);
+    assert.ok(backMs < 1_000, `${backMs}`);
     run.wait(8_000);
-    return Math.floor(backMs / 500) / 2;
-  });
-  assert.deepEqual(times, [0, 0, 2, 4]);
-  run.wait(60_000);
-  assert.ok(cutFor3s(run, node) < 500);
-});
-
-Deno.test("a member that only waits is back when another one is lost", () => {
-  for (const kind of ["silence", "crash"]) {
-    const [run] = runOf();
-    const [node, other] = run.pick(2) as [SimNode, SimNode];
-    for (const _ of seeds(5)) {
-      cutFor3s(run, node);
-      run.wait(8_000);
-    }
-    run.cut([node]);
-    run.wait(3_000);
-    run.cluster.heal();
-    run.wait(3_000);
-    assert.ok(run.outCount(node) > 0, "it waits for 16 s");
-    if (kind === "silence") run.cut([other]);
-    else run.cluster.crash(other);
-    run.wait(4_000);
-    // A member that is cut off learns nothing new.
-    assert.ok(run.outCount(node) <= 1, kind);
   }
 });
 
@@ -135,9 +111,9 @@ Deno.test("a cut between halves costs no member its traffic on its own side", ()
     const [run] = runOf({ seed, nodes: 20 });
     const half = run.pick(10);
     run.cut(half);
-    run.wait(2_000);
+    run.wait(3_000);
     run.cluster.heal();
-    run.wait(1_000);
+    run.wait(2_000);
     assert.ok(run.removals.length > 0);
     for (const { reader, member } of run.removals) {
       assert.notEqual(half.includes(reader), half.includes(member));
@@ -146,18 +122,7 @@ Deno.test("a cut between halves costs no member its traffic on its own side", ()
   }
 });
 
-Deno.test("a reader marks fewer than half of the members", () => {
-  const [run] = runOf({ nodes: 12 });
-  const few = run.pick(4);
-  run.cut(few);
-  run.wait(4_000);
-  const counts = few.map(({ engine }) =>
-    engine?.swim.unreachableNames?.().length ?? 0
-  );
-  assert.equal(Math.max(...counts), 5);
-});
-
-Deno.test("three members have a witness, and two have none", () => {
+Deno.test("a reader needs a third member to know that it is not cut off itself", () => {
   for (const [nodes, isEarly] of [[3, true], [2, false]] as const) {
     const [run, victim] = runOf({ nodes });
     const { outMs, failedMs } = run.silence([victim]);
@@ -182,46 +147,16 @@ Deno.test("members of both kinds are out early in a mixed cluster", () => {
   }
 });
 
-function noticeAbout({ name, address }: SimNode, noticeId: number): Uint8Array {
-  return encodeMessage({
-    kind: "nack",
-    seqNo: 0,
-    silent: name,
-    silentAt: address,
-    noticeId,
-  });
-}
-
-Deno.test("a member that was paused passes on no notices from that time", () => {
-  for (const seed of seeds(5)) {
-    const [run] = runOf({ seed });
-    const [paused, reader, node] = run.pick(3) as [SimNode, SimNode, SimNode];
-    const { cluster } = run;
-    cluster.pause(paused);
-    const bytes = noticeAbout(node, 1);
-    run.wait(3_000);
-    // This reader's own check of the member fails, so it would believe a notice.
-    cluster.block(reader, node);
-    cluster.resume(paused);
-    cluster.call(
-      paused,
-      (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
-    );
-    run.wait(4_000);
-    assert.deepEqual(run.removedNames, []);
-  }
-});
-
-Deno.test("a finder that is paused during an inquiry does not finish it afterwards", () => {
-  // In some of these runs, the paused member has just asked its witnesses.
+Deno.test("a reader that is paused during a check does not finish it afterwards", () => {
+  // In some of these runs, the paused member is in the middle of its check.
   for (let seed = 1; seed <= 100; seed++) {
     const [run] = runOf({ seed, nodes: 6 });
     const { cluster } = run;
     const [node, paused] = run.pick(2) as [SimNode, SimNode];
     run.cut([node]);
-    run.wait(400 + 10 * seed);
+    run.wait(1_000 + 10 * seed);
     cluster.pause(paused);
-    run.wait(2_000);
+    run.wait(1_500);
     cluster.heal();
     const before = run.removals.length;
     cluster.resume(paused);
@@ -231,40 +166,27 @@ Deno.test("a finder that is paused during an inquiry does not finish it afterwar
   }
 });
 
-/** Gives a node a thousand forged notices in ten seconds. */
-function forgeNotices(run: SilenceRun, to: SimNode, about: SimNode): void {
-  for (let noticeId = 1; noticeId <= 1_000; noticeId++) {
-    const bytes = noticeAbout(about, noticeId);
-    run.cluster.call(
-      to,
-      (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
-    );
-    run.wait(10);
+/** Tells every other node ten times a second, for ten seconds, that a member's machine is silent. */
+function forgeSuspicions(run: SilenceRun, victim: SimNode): void {
+  for (const _ of seeds(100)) {
+    for (const node of run.cluster.nodes.filter((node) => node !== victim)) {
+      const bytes = encodeMessage({
+        kind: "suspect",
+        incarnation: node.engine?.swim.member(victim.name)?.incarnation ?? 0,
+        node: victim.name,
+        from: "nobody",
+        isSilent: true,
+      });
+      run.cluster.call(node, (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs));
+    }
+    run.wait(100);
   }
 }
 
-Deno.test("forged notices take no traffic away, and cost only readers a few pings", () => {
-  const [withReaders, without] = [true, false].map((hasReaders) => {
-    const [run] = runOf({ hasReaders: () => hasReaders });
-    const victim = run.cluster.node(1);
-    const before = victim.traffic.packetsOut;
-    forgeNotices(run, run.cluster.node(0), victim);
-    assert.deepEqual(run.removedNames, []);
-    return victim.traffic.packetsOut - before;
-  }) as [number, number];
-  // Ten probes and their acks, and 8 notices within the budget for each of 6 readers.
-  assert.ok(without <= 25, `${without}`);
-  assert.ok(
-    withReaders > without && withReaders <= without + 50,
-    `${withReaders}`,
-  );
-});
-
-Deno.test("a forged notice about a paused member takes no traffic away", () => {
-  const [run] = runOf();
-  const victim = run.cluster.node(1);
+Deno.test("forged suspicions take no traffic away, not even from a paused member", () => {
+  const [run, victim] = runOf();
   run.cluster.pause(victim);
   run.cluster.after(3_000, () => run.cluster.resume(victim));
-  forgeNotices(run, run.cluster.node(0), victim);
+  forgeSuspicions(run, victim);
   assert.deepEqual(run.removedNames, []);
 });

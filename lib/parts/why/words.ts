@@ -397,5 +397,5 @@ export const FACT_WORDS: Readonly<
   labelDiffers: (_, other) => `refused ${other}, which has another label`,
   missed: () => "lost packets that it did not read in time",
   unreachable: (who) =>
-    `found the machine of ${who} silent, as did its witnesses`,
+    `found the machine of ${who} silent, and took it out of its lists`,
 };

@@ -1,32 +1,32 @@
 /**
- * Makes every node mark unreachable members (`lib/swim/unreachable.ts`), as an agent does for
+ * Makes every node mark unreachable members (`silence_evidence.ts`), as an agent does for
  * its load balancers, and checks that no healthy member loses its traffic by such a mark.
  *
  * A member is healthy while its process exists, paused and slow ones included, and at most one
  * other running member is cut off from it. Lost, late and repeated packets are no excuse.
  *
- * 1. *healthy keeps traffic*: a member is only marked if it was not healthy a moment ago.
- * 2. *traffic returns*: a mark ends within the longest wait after its member is healthy again.
+ * 1. *healthy keeps traffic*: a node only marks a member that was not healthy, or was cut off from
+ *    this node, a moment ago.
+ * 2. *traffic returns*: a member is only marked while it is suspect.
  *
  * Unlike the other checkers it changes the run, because nodes that mark members send extra
  * pings.
  */
 
-import { UNREACHABLE_WAIT_MS_MAX } from "../../swim/unreachable.ts";
 import type { Cluster, ClusterObserver, Lifecycle } from "../cluster.ts";
 import type { SimNode } from "../node.ts";
 import type { Report } from "./violation.ts";
 
-/** How long a notice may be on its way, ms. The tail of a noisy network takes 5 s. */
-const NOTICE_MS = 7_000;
-/** How long a mark may outlast its cause, besides the wait, ms: a suspicion must end first. */
-const RETURN_MS = 30_000;
+/** How long a check may rest on what has ended, ms. The tail of a noisy network takes 5 s. */
+const OUTDATED_MS = 7_000;
 
 export class TrafficChecker implements ClusterObserver {
   readonly #cluster: Cluster;
   readonly #report: Report;
   /** Since when each node is healthy, ms; absent while it is not. */
   readonly #healthyMs = new Map<SimNode, number>();
+  /** Until when two nodes were cut off from each other, ms, by `pairOf`; infinite while they are. */
+  readonly #cutMs = new Map<string, number>();
   /** The marks of each node at its last input. */
   readonly #marked = new Map<SimNode, readonly string[]>();
 
@@ -58,10 +58,13 @@ export class TrafficChecker implements ClusterObserver {
   onTopology(): void {
     const { nodes, network, nowMs } = this.#cluster;
     const running = nodes.filter(({ isUp }) => isUp);
+    for (const [pair, untilMs] of this.#cutMs) this.#cutMs.set(pair, Math.min(untilMs, nowMs));
     for (const node of nodes) {
       const cuts = running.filter((other) =>
         other !== node && !network.isLinked(node.index, other.index)
       );
+      // With more cuts, the node is not healthy anyway.
+      if (cuts.length === 1) this.#cutMs.set(pairOf(cuts[0] as SimNode, node), Infinity);
       if (!node.isUp || cuts.length > 1) this.#healthyMs.delete(node);
       else if (!this.#healthyMs.has(node)) this.#healthyMs.set(node, nowMs);
     }
@@ -75,17 +78,25 @@ export class TrafficChecker implements ClusterObserver {
     this.#marked.set(node, names);
     for (const name of names) {
       const subject = this.#cluster.byName(name);
+      const member = swim?.member(name);
+      const text = `${node.name} has ${name} marked as unreachable`;
+      if (member?.state !== "suspect") {
+        this.#report("traffic returns", `${text}, which is ${member?.state}`);
+      }
       // A member may still be listed at an address that it has given up.
-      if (subject?.address !== swim?.member(name)?.address) continue;
-      const sinceMs = subject && this.#healthyMs.get(subject);
-      const forMs = this.#cluster.nowMs - (sinceMs ?? Infinity);
-      const text = `${node.name} has ${name} marked as unreachable, ` +
-        `which has been healthy for ${Math.round(forMs)} ms`;
-      if (!before.includes(name) && forMs > NOTICE_MS) {
-        this.#report("healthy keeps traffic", text);
-      } else if (forMs > UNREACHABLE_WAIT_MS_MAX + RETURN_MS) {
-        this.#report("traffic returns", text);
+      if (subject === undefined || subject.address !== member?.address) continue;
+      const sinceMs = Math.max(
+        this.#healthyMs.get(subject) ?? Infinity,
+        this.#cutMs.get(pairOf(node, subject)) ?? -Infinity,
+      );
+      const forMs = Math.round(this.#cluster.nowMs - sinceMs);
+      if (!before.includes(name) && forMs > OUTDATED_MS) {
+        this.#report("healthy keeps traffic", `${text}, which has been healthy for ${forMs} ms`);
       }
     }
   }
+}
+
+function pairOf(reader: SimNode, subject: SimNode): string {
+  return `${reader.index}>${subject.index}`;
 }

@@ -14,11 +14,25 @@
  * Until then, they answer its pings, but ignore its claims about other members.
  */
 
-import type { Message } from "../../wire/messages.ts";
+import type { Message, NodeDescriptor, PushPull } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
+
+/**
+ * Outside of a join, we check the cluster name of only this many of a peer's members. Peers list
+ * their members in random order, so the first ones are a fair sample.
+ */
+const SAMPLE_MAX = 64;
+
+export interface ClusterNameHost {
+  /** Returns why a peer that lists these members belongs to another cluster, or `undefined`. */
+  refuseCluster(nodes: readonly NodeDescriptor[]): string | undefined;
+  /** Whether a member announces that it adds a cluster mark to its packets. */
+  marksPackets(node: NodeDescriptor): boolean;
+}
 
 export class ClusterGuard {
   readonly #core: SwimCore;
+  readonly #host: ClusterNameHost;
   /** The name of the member that we last found not to mark its packets; it is checked first. */
   #unmarkedName = "";
   /**
@@ -26,8 +40,28 @@ export class ClusterGuard {
    */
   #allMarkedAt = -1;
 
-  constructor(core: SwimCore) {
+  constructor(core: SwimCore, host: ClusterNameHost) {
     this.#core = core;
+    this.#host = host;
+  }
+
+  /**
+   * Returns why the peer belongs to another cluster, or `undefined` if it does not or our cluster
+   * has no name. Periodic push/pulls are checked too, because either side may have dialed the
+   * address of a dead member that now belongs to another cluster.
+   */
+  refusesPeer({ join, states }: PushPull): string | undefined {
+    const { host, members } = this.#core;
+    if (host.clusterMark === undefined) return undefined;
+    const live = states.filter(({ state, incarnation }) =>
+      state === "alive" || incarnation === 0
+    );
+    const asked = join ? live : live.slice(0, SAMPLE_MAX);
+    const problem = this.#host.refuseCluster(asked.map(({ node }) => node));
+    if (problem !== undefined || join) return problem;
+    // Nodes without a cluster name may join on purpose, but must not be merged by accident.
+    const isKnown = states.some(({ node }) => members.get(node.name));
+    return isKnown ? undefined : "the peer knows no member of our cluster";
   }
 
   /** Returns whether a packet has the mark of another cluster, and logs it if so. */
@@ -47,9 +81,8 @@ export class ClusterGuard {
       case "ping":
       case "indirectPing":
       case "ack":
-        return true;
       case "nack":
-        return message.silent === undefined || this.#hasUnmarked();
+        return true;
       case "alive": {
         // A known member may have restarted without the cluster name, or as HashiCorp's agent.
         const { name, addr, port } = message.node;
@@ -63,7 +96,8 @@ export class ClusterGuard {
 
   /** Whether any member sends unmarked packets. Dead members count, as they may only be cut off. */
   #hasUnmarked(): boolean {
-    const { config, host, members } = this.#core;
+    const { config, members } = this.#core;
+    const host = this.#host;
     if (members.nodeChanges === this.#allMarkedAt) return false;
     const last = members.get(this.#unmarkedName);
     if (last !== undefined && !host.marksPackets(last.node)) return true;

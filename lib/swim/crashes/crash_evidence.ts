@@ -3,8 +3,7 @@
  *
  * When a process dies and its machine keeps running, the machine closes the connections of the
  * process and refuses new ones. A paused process, a dead machine and a cut cable do neither. So
- * silence is never evidence of a death; it only takes traffic away (`silence_evidence.ts`). Both
- * mechanisms send their pings and dials through `inquiry.ts`.
+ * silence is never evidence of a death; it only takes traffic away (`silence_evidence.ts`).
  *
  * A firewall refuses connections too, and it refuses every member alike, so more witnesses prove
  * nothing. The independent evidence is the idle watch connection between neighbours
@@ -41,13 +40,17 @@
  * Source: our own.
  */
 
-import { FactKind } from "../../facts/kinds.ts";
+import { putNewest } from "../../kit/newest.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import type { Inquiries, Inquiry, InquiryEnd } from "./inquiry.ts";
-import type { KnownMember, Member } from "../protocol/member.ts";
+import type { Descriptor, Member } from "../protocol/member.ts";
+import type { ProbeReport } from "../protocol/probe_report.ts";
+import type { HashRing } from "../ring/hash_ring.ts";
+import type { RoundTrips } from "../round_trips/round_trips.ts";
 import { RateBudget } from "../transport/replies.ts";
 import type { DialOutcome } from "../transport/stream.ts";
+import type { Streams } from "../transport/streams.ts";
+import { Inquiry, type InquiryEnd } from "./inquiry.ts";
 
 /** Refusals after which we accuse the member, and after which we may declare it dead. */
 const REFUSALS_TO_ACCUSE = 2;
@@ -63,8 +66,8 @@ const CONFIRMATIONS_MAX = 2;
  * firewall or proxy that is restarting refuses them for a second or two.
  */
 const UNCONFIRMED_MS = 2_500;
-/** Longest inquiry, ms. Without enough accusers by then, the suspicion decides. */
-const INQUIRY_MS_MAX = 5_000;
+/** Longest inquiry, in probe intervals. Without enough accusers by then, the suspicion decides. */
+const INQUIRY_INTERVALS_MAX = 5;
 /** The wait between two dials is at least this share of the time since the first refusal. */
 const WAIT_SHARE = 1 / 8;
 /** How many members on each side of a suspect on the hash ring verify a suspicion of it. */
@@ -82,12 +85,8 @@ const SILENCES_AFTER_CLOSE = 2;
 const INQUIRIES_MAX = 256;
 /** Most members that have their own budget for inquiries. */
 const SUSPECTS_MAX = 64;
-
-const DIAL_FACTS = {
-  connected: FactKind.connected,
-  refused: FactKind.refused,
-  failed: FactKind.undialable,
-} as const;
+/** Most members of which we remember our evidence; beyond this, the oldest is dropped. */
+const CRASHED_MAX = 1_024;
 
 /**
  * What began an inquiry: a refused dial, another member's accusation, or a closed watch connection.
@@ -97,15 +96,14 @@ type Trigger = "refusal" | "accusation" | "watchClosed";
 /** What this file needs to know about watch connections. */
 export interface WatchStatus {
   /** Whether we have an open watch connection to the member, whichever side opened it. */
-  isOpenTo(member: KnownMember): boolean;
+  isOpenTo(member: Member): boolean;
   /** The members that should have a watch connection to this member. */
-  watchersOf(member: KnownMember): KnownMember[];
+  watchersOf(member: Member): Descriptor[];
 }
 
 /** The evidence that one inquiry has collected about a member that may have crashed. */
 interface Case {
   readonly inquiry: Inquiry;
-  readonly member: Member;
   readonly name: string;
   /** The member's incarnation when the inquiry began. A newer one is a sign of life. */
   readonly incarnation: number;
@@ -121,25 +119,29 @@ interface Case {
   latestMs: number;
 }
 
+/** The mechanisms that crash detection works with. */
+export interface CrashEvidenceParts {
+  readonly claims: Claims;
+  readonly streams: Streams;
+  readonly report: ProbeReport;
+  readonly ring: HashRing;
+  readonly roundTrips: RoundTrips;
+  readonly watches: WatchStatus;
+}
+
 export class CrashEvidence {
   readonly #core: SwimCore;
-  readonly #claims: Claims;
-  readonly #inquiries: Inquiries;
-  readonly #watches: WatchStatus;
-  readonly #cases = new Map<KnownMember, Case>();
+  readonly #parts: CrashEvidenceParts;
+  /** The running inquiries, by the member's name. */
+  readonly #cases = new Map<string, Case>();
+  /** By name, the incarnation for which we have our own evidence of a crash. */
+  readonly #crashed = new Map<string, number>();
   /** Limits the inquiries that forged accusations and watch connections can cause. */
   readonly #budget: RateBudget;
 
-  constructor(
-    core: SwimCore,
-    claims: Claims,
-    inquiries: Inquiries,
-    watches: WatchStatus,
-  ) {
-    this.#watches = watches;
+  constructor(core: SwimCore, parts: CrashEvidenceParts) {
     this.#core = core;
-    this.#claims = claims;
-    this.#inquiries = inquiries;
+    this.#parts = parts;
     const { verifications } = core.config.limits;
     this.#budget = new RateBudget(verifications, SUSPECTS_MAX);
   }
@@ -150,17 +152,35 @@ export class CrashEvidence {
     return config.crashEvidence && config.streamPings && !isLeaving;
   }
 
+  /** Whether we have our own evidence that the member's present incarnation has crashed. */
+  hasCrashed({ name, incarnation }: Member): boolean {
+    return this.#crashed.get(name) === incarnation;
+  }
+
+  /** Names the members whose inquiry has neither a timer nor a dial. The simulator expects none. */
+  stalled(): string[] {
+    if (this.#cases.size === 0) return [];
+    return [...this.#cases.values()].filter(({ inquiry }) => inquiry.isStalled)
+      .map(({ name }) => name);
+  }
+
   // --- Inputs ---------------------------------------------------------------
+
+  /** The member has shown that it lives. Even a firewall that rejects all may let its pings out. */
+  answered(name: string): void {
+    this.#cases.get(name)?.inquiry.end("answered");
+  }
 
   /** Checks a member that another member suspects, if we are near it on the hash ring. */
   verify(name: string): void {
     const { members, nowMs, self } = this.#core;
     const suspect = members.get(name);
     if (self === undefined || suspect === undefined) return;
-    if (suspect.state !== "suspect" || this.#cases.has(suspect)) return;
-    if (!this.#verifiersOf(suspect).includes(self)) return;
+    if (suspect.state !== "suspect" || this.#cases.has(name)) return;
+    if (!this.#verifiersOf(suspect).includes(self.node)) return;
     if (!this.#budget.take(suspect.address, nowMs)) return;
-    this.#open(suspect, "accusation")?.inquiry.dial();
+    const found = this.#open(suspect, "accusation");
+    if (found !== undefined) this.#dial(found);
   }
 
   /** Begins an inquiry because a watch connection to the member has closed. */
@@ -168,7 +188,7 @@ export class CrashEvidence {
     const core = this.#core;
     const member = core.members.get(name);
     if (!member?.isLive || this.#isWatched(member)) return;
-    const running = this.#cases.get(member);
+    const running = this.#cases.get(member.name);
     if (running !== undefined) {
       running.hasLostWatch = true;
       return;
@@ -186,34 +206,37 @@ export class CrashEvidence {
    * @param dialer the case whose inquiry made the dial, if any
    */
   dialEnded(
-    member: KnownMember | undefined,
+    member: Member | undefined,
     outcome: DialOutcome,
     dialer?: Case,
   ): void {
     if (member === undefined) return;
-    const { facts, nowMs, roundTrips } = this.#core;
-    const found = this.#cases.get(member);
-    // A successful dial is only worth recording while the member's acks are overdue.
-    if (outcome !== "connected" || member.isOverdue) {
-      facts?.add(DIAL_FACTS[outcome], nowMs, member.name);
-    }
+    const { nowMs } = this.#core;
+    const { report, roundTrips } = this.#parts;
+    const found = this.#cases.get(member.name);
+    report.dialEnded(member, outcome);
     switch (outcome) {
       case "connected":
         // After a watch connection has closed, the port may linger, so only an ack proves life.
         if (!found?.hasLostWatch) {
-          this.#inquiries.answered(member);
+          this.answered(member.name);
           return;
         }
         if (found !== dialer || this.#countSilence(found)) return;
-        found.inquiry.timer.set(nowMs + roundTrips.overdueMs(member));
+        found.inquiry.timer.set(nowMs + roundTrips.waitMs(member.name));
         return;
       case "refused":
         this.#refused(member, found);
         return;
       case "failed":
         if (found === undefined || found !== dialer) return;
-        if (!this.#countSilence(found)) found.inquiry.dial();
+        if (!this.#countSilence(found)) this.#dial(found);
     }
+  }
+
+  /** The wait covers two round trips: the dial, and the ping over the stream. */
+  #dial({ inquiry, name }: Case): void {
+    inquiry.dial(2 * this.#parts.roundTrips.waitMs(name));
   }
 
   /**
@@ -231,21 +254,21 @@ export class CrashEvidence {
   }
 
   /** Begins an inquiry, unless it is not allowed or an open watch connection makes it needless. */
-  #open(known: KnownMember, trigger: Trigger): Case | undefined {
+  #open(known: Member, trigger: Trigger): Case | undefined {
     const core = this.#core;
     const isWanted = this.isOn && known.isLive && !core.isSelf(known.name);
     if (!isWanted || this.#cases.size >= INQUIRIES_MAX) return undefined;
     if (this.#isWatched(known)) return undefined;
-    const inquiry: Inquiry = this.#inquiries.open(known, {
-      onDue: () => inquiry.dial(),
+    const { name, incarnation } = known;
+    const inquiry = new Inquiry(core, this.#parts.streams, known, {
+      onDue: () => this.#dial(found),
       onDial: (dialed, outcome) => this.dialEnded(dialed, outcome, found),
+      onAnswer: () => this.answered(name),
       onEnd: (how) => this.#ended(found, how),
     });
-    const { member, incarnation } = inquiry;
     const found: Case = {
       inquiry,
-      member,
-      name: member.name,
+      name,
       incarnation,
       trigger,
       hasLostWatch: trigger === "watchClosed",
@@ -256,12 +279,12 @@ export class CrashEvidence {
       latestMs: Number.NEGATIVE_INFINITY,
     };
     if (trigger === "accusation") core.metrics.verifications.add();
-    this.#cases.set(member, found);
+    this.#cases.set(name, found);
     return found;
   }
 
   /** Counts a refused dial, and takes the next step in the drawing at the top of this file. */
-  #refused(member: KnownMember, known: Case | undefined): void {
+  #refused(member: Member, known: Case | undefined): void {
     const found = known ?? this.#open(member, "refusal");
     if (found === undefined) return;
     const { inquiry } = found;
@@ -271,7 +294,7 @@ export class CrashEvidence {
     }
     const core = this.#core;
     const { nowMs } = core;
-    const overdueMs = core.roundTrips.overdueMs(member);
+    const overdueMs = this.#parts.roundTrips.waitMs(member.name);
     // Concurrent dials count as one refusal. The inquiry's own dial may also be too early, if
     // `overdueMs` has grown since the last one; the timer then repeats it.
     const countsFromMs = found.latestMs + overdueMs;
@@ -285,17 +308,17 @@ export class CrashEvidence {
     const mayAccuse = hasLostWatch || member.state === "suspect";
     if (refusals >= REFUSALS_TO_ACCUSE && mayAccuse) this.#accuse(found);
     if (hasLostWatch && REFUSALS_TO_ASK.includes(refusals)) {
-      this.#askWatchers(inquiry);
+      this.#askWatchers(member, inquiry);
     }
     if (refusals >= REFUSALS_TO_DECLARE && found.hasAccused) {
-      if (hasLostWatch && this.#isConfirmed(found)) {
+      if (hasLostWatch && this.#isConfirmed(member, found)) {
         this.#declareDead(found);
         return;
       }
-      this.#askVerifier(found);
+      this.#askVerifier(member, found);
     }
     const sinceMs = nowMs - found.firstMs;
-    if (sinceMs > INQUIRY_MS_MAX) {
+    if (sinceMs > INQUIRY_INTERVALS_MAX * core.config.profile.probeIntervalMs) {
       inquiry.end("unclear");
       return;
     }
@@ -305,14 +328,14 @@ export class CrashEvidence {
   }
 
   /** An open watch connection shows that the process still runs, even if dials are refused. */
-  #isWatched(member: KnownMember): boolean {
-    return this.#watches.isOpenTo(member);
+  #isWatched(member: Member): boolean {
+    return this.#parts.watches.isOpenTo(member);
   }
 
   /** Asks the other watchers. If one has an open connection, its ack ends the inquiry. */
-  #askWatchers({ member, seqNo }: Inquiry): void {
+  #askWatchers(member: Member, { seqNo }: Inquiry): void {
     const core = this.#core;
-    for (const { name, address } of this.#watches.watchersOf(member)) {
+    for (const { name, address } of this.#parts.watches.watchersOf(member)) {
       if (core.isSelf(name)) continue;
       core.sendAlone(address, {
         kind: "indirectPing",
@@ -331,22 +354,25 @@ export class CrashEvidence {
     if (found.hasAccused) return;
     found.hasAccused = true;
     this.#core.metrics.crashEvidence.add();
-    found.member.crashedIncarnation = found.incarnation;
-    this.#claims.accuse(found);
+    putNewest(this.#crashed, found.name, found.incarnation, CRASHED_MAX);
+    this.#parts.claims.accuse(this.#core.claim("suspect", found));
   }
 
   /** The members that verify a suspicion of this one. */
-  #verifiersOf(member: KnownMember): KnownMember[] {
-    return this.#core.hashRing.nearestAlive(member, VERIFIERS_PER_SIDE);
+  #verifiersOf(member: Member): Descriptor[] {
+    const { members } = this.#core;
+    const isAlive = ({ name }: Descriptor) =>
+      members.get(name)?.state === "alive";
+    return this.#parts.ring.nearest(member.node, VERIFIERS_PER_SIDE, isAlive);
   }
 
   /**
    * Sends our accusation to another verifier, in case we have missed the dead message. A verifier
    * with its own evidence of the crash answers with that message.
    */
-  #askVerifier(found: Case): void {
+  #askVerifier(member: Member, found: Case): void {
     const core = this.#core;
-    const others = this.#verifiersOf(found.member)
+    const others = this.#verifiersOf(member)
       .filter(({ name }) => !core.isSelf(name));
     const other = others[found.refusals % others.length];
     if (other === undefined) return;
@@ -357,13 +383,13 @@ export class CrashEvidence {
    * Whether enough other members accuse the member: two, or all of them if there are fewer. Members
    * that seem to have crashed as well are not expected to confirm.
    */
-  #isConfirmed({ member, firstMs, latestMs }: Case): boolean {
+  #isConfirmed(member: Member, { firstMs, latestMs }: Case): boolean {
     const { config, members } = this.#core;
     if (members.liveCount === 2) return latestMs - firstMs >= UNCONFIRMED_MS;
     let others = members.liveCount - 2;
     for (const found of this.#cases.values()) {
       const isCrashed = found.refusals >= REFUSALS_TO_ACCUSE;
-      if (isCrashed && found.member !== member) others--;
+      if (isCrashed && found.name !== member.name) others--;
     }
     // At least one accuser is needed: if all others seem to have crashed, we are probably cut off.
     const wanted = Math.min(
@@ -382,13 +408,13 @@ export class CrashEvidence {
       "INFO",
       `Marking ${found.name} as failed, it does not answer and its machine refuses connections`,
     );
-    this.#claims.dead(core.claim("dead", found));
+    this.#parts.claims.dead(core.claim("dead", found));
   }
 
   /** Forgets a case, and counts its outcome if it was the verification of an accusation. */
-  #ended({ member, trigger, refusals }: Case, how: InquiryEnd): void {
+  #ended({ name, trigger, refusals }: Case, how: InquiryEnd): void {
     const { metrics } = this.#core;
-    this.#cases.delete(member);
+    this.#cases.delete(name);
     if (trigger !== "accusation") return;
     if (how === "answered") metrics.verificationsAnswered.add();
     else if (refusals >= REFUSALS_TO_ACCUSE) {

@@ -22,6 +22,8 @@
  * - A member that closes a connection on purpose, because the hash ring has changed or it shuts
  *   down, first sends a goodbye (the message `released`). If it is still our neighbour a moment
  *   later, we begin the inquiry then.
+ * - Both ends measure their round trip when the connection opens, so that an inquiry knows how long
+ *   to wait.
  * - A firewall that closes idle connections causes an inquiry and a new dial each time, but the
  *   backoff between the dials grows.
  *
@@ -33,8 +35,9 @@ import type { Timer } from "../../kit/deadlines.ts";
 import type { IndirectPing, Ping } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import type { CrashEvidence, WatchStatus } from "./crash_evidence.ts";
-import type { KnownMember } from "../protocol/member.ts";
-import type { DialHistory } from "../silence/silence_evidence.ts";
+import type { Descriptor, Member } from "../protocol/member.ts";
+import type { HashRing } from "../ring/hash_ring.ts";
+import type { RoundTrips } from "../round_trips/round_trips.ts";
 import type { Stream } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
 
@@ -69,17 +72,17 @@ interface OutboundWatch extends Watch {
   readonly name: string;
   /** The member's incarnation when we last dialed it. */
   incarnation: number;
-  /** Whether our last dial did not get through. */
-  isUndialable: boolean;
   backoffMs: number;
   /** Fires at the end of the backoff. It is closed when we no longer want the connection. */
   readonly timer: Timer;
 }
 
-export class WatchConnections implements WatchStatus, DialHistory {
+export class WatchConnections implements WatchStatus {
   readonly #core: SwimCore;
   readonly #streams: Streams;
   readonly #evidence: CrashEvidence;
+  readonly #ring: HashRing;
+  readonly #roundTrips: RoundTrips;
   /** The connections that we open, and those that others have opened, by the member's name. */
   readonly #outbound = new Map<string, OutboundWatch>();
   readonly #inbound = new Map<string, Watch>();
@@ -91,18 +94,26 @@ export class WatchConnections implements WatchStatus, DialHistory {
   /** The earliest time for the next `#reconcile`, ms. */
   #reconcileFromMs = Number.NEGATIVE_INFINITY;
 
-  constructor(core: SwimCore, streams: Streams, evidence: CrashEvidence) {
+  constructor(
+    core: SwimCore,
+    streams: Streams,
+    evidence: CrashEvidence,
+    ring: HashRing,
+    roundTrips: RoundTrips,
+  ) {
     this.#core = core;
     this.#streams = streams;
     this.#evidence = evidence;
+    this.#ring = ring;
+    this.#roundTrips = roundTrips;
   }
 
   /**
    * Schedules an update of our connections if the hash ring has changed or a connection is stale.
    */
   wake(): void {
-    const { deadlines, members, nowMs } = this.#core;
-    const ringChanges = this.#evidence.isOn ? members.hashRing.changes : 0;
+    const { deadlines, nowMs } = this.#core;
+    const ringChanges = this.#evidence.isOn ? this.#ring.changes : 0;
     if (ringChanges === this.#ringChanges && !this.#hasStale()) return;
     this.#ringChanges = ringChanges;
     if (this.#isReconcileScheduled) return;
@@ -111,25 +122,17 @@ export class WatchConnections implements WatchStatus, DialHistory {
     deadlines.add(atMs, () => this.#reconcile());
   }
 
-  isOpenTo({ name, address }: KnownMember): boolean {
+  isOpenTo({ name, address }: Member): boolean {
     return [this.#outbound.get(name), this.#inbound.get(name)].some((watch) =>
       watch?.stream !== undefined && watch.address === address
     );
   }
 
   /** Returns the members that should have a watch connection to a member, in either direction. */
-  watchersOf(member: KnownMember): KnownMember[] {
-    const after = this.#core.hashRing.nextEchoing(member, OUTBOUND_WATCHES);
-    return [...new Set([...after, ...this.dialersOf(member)])];
-  }
-
-  /** Returns the members that should open a watch connection to a member. */
-  dialersOf(member: KnownMember): KnownMember[] {
-    return this.#core.hashRing.nextEchoing(member, OUTBOUND_WATCHES, -1);
-  }
-
-  isUndialable({ name }: KnownMember): boolean {
-    return this.#outbound.get(name)?.isUndialable ?? false;
+  watchersOf({ node }: Member): Descriptor[] {
+    const after = this.#ring.nextEchoing(node, OUTBOUND_WATCHES);
+    const before = this.#ring.nextEchoing(node, OUTBOUND_WATCHES, -1);
+    return [...new Set([...after, ...before])];
   }
 
   /**
@@ -161,6 +164,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
     if (former !== undefined) this.#streams.endWithGoodbye(former);
     const { address } = member;
     inbound.set(name, { address, stream });
+    this.#roundTrips.measure(member);
     this.#streams.keepOpen(stream, (hasSaidGoodbye) => {
       inbound.delete(name);
       this.#ended(name, hasSaidGoodbye);
@@ -191,7 +195,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
       const member = members.get(name);
       const { self } = this.#core;
       if (member === undefined || self === undefined) return;
-      if (this.watchersOf(member).includes(self)) {
+      if (this.watchersOf(member).includes(self.node)) {
         this.#evidence.watchClosed(name);
       }
     });
@@ -220,7 +224,8 @@ export class WatchConnections implements WatchStatus, DialHistory {
       this.close();
       return;
     }
-    const neighbours = members.hashRing.nextEchoing(self, OUTBOUND_WATCHES);
+    const neighbours = this.#ring.nextEchoing(self.node, OUTBOUND_WATCHES)
+      .map(({ name }) => members.get(name) as Member);
     this.#closeUnwanted(
       this.#outbound,
       (member, watch) => neighbours.includes(member) && !this.#isStale(watch),
@@ -234,7 +239,6 @@ export class WatchConnections implements WatchStatus, DialHistory {
         address,
         stream: undefined,
         incarnation,
-        isUndialable: false,
         backoffMs: BACKOFF_MS,
         timer: deadlines.add(Infinity, () => this.#dial(watch)),
       };
@@ -247,7 +251,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
   /** Closes the connections to members that have moved, are forgotten, or fail `isWanted`. */
   #closeUnwanted<Kind extends Watch & Partial<OutboundWatch>>(
     watches: Map<string, Kind>,
-    isWanted: (member: KnownMember, watch: Kind) => boolean,
+    isWanted: (member: Member, watch: Kind) => boolean,
   ): void {
     const { members } = this.#core;
     for (const [name, watch] of watches) {
@@ -266,10 +270,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
     const ping = this.#core.pingTo(watch.name, acks.nextSeqNo());
     this.#streams.open({
       target: watch,
-      begin: (stream) => {
-        watch.isUndialable = false;
-        this.#streams.write(stream, { ...ping, hold: true });
-      },
+      begin: (stream) => this.#streams.write(stream, { ...ping, hold: true }),
       answered: (stream, message) => {
         const isKeptOpen = message.kind === "ack" && message.held === true;
         if (isKeptOpen) {
@@ -279,10 +280,7 @@ export class WatchConnections implements WatchStatus, DialHistory {
         this.#streams.end(stream);
         this.#redialAfterBackoff(watch);
       },
-      failed: ({ isDialed }) => {
-        watch.isUndialable = !isDialed;
-        this.#redialAfterBackoff(watch);
-      },
+      failed: () => this.#redialAfterBackoff(watch),
     }, nowMs + config.profile.streamTimeoutMs);
   }
 
@@ -293,6 +291,8 @@ export class WatchConnections implements WatchStatus, DialHistory {
     }
     const openedMs = this.#core.nowMs;
     watch.stream = stream;
+    const member = this.#core.members.get(watch.name);
+    if (member !== undefined) this.#roundTrips.measure(member);
     this.#streams.keepOpen(stream, (hasSaidGoodbye) => {
       watch.stream = undefined;
       this.#ended(watch.name, hasSaidGoodbye);

@@ -2,11 +2,12 @@
  * Tracks which neighbours have a message that we gossip, so that we can stop sending it early.
  *
  * Our two neighbours on the hash ring forward each new broadcast to us, as we do to them
- * (`gossip.ts`). A copy from a neighbour therefore serves as its ack. A message is finished when we
+ * (`eager_push.ts`). A copy from a neighbour therefore serves as its ack. A message is finished when we
  * have sent it once and both neighbours have acked it. Every other member has neighbours of its own
  * that do the same for it. Legacy peers send no such copies, so they always get the message twice.
  */
 
+import type { DeliveryTracker } from "../protocol/broadcast_queue.ts";
 import { BOTH_SIDES, LEGACY_PEERS, type RingSides } from "../ring/hash_ring.ts";
 
 interface AckState {
@@ -18,21 +19,21 @@ interface AckState {
   owesLegacyPeers: boolean;
 }
 
-export class ImplicitAcks {
-  /** The key is the queued array itself, compared by identity. */
-  readonly #states = new Map<Uint8Array, AckState>();
+export class ImplicitAcks implements DeliveryTracker {
+  /** By the result of `keyOfMessage`. */
+  readonly #states = new Map<string, AckState>();
 
   /** Starts to track a message that was just queued. */
-  begin(message: Uint8Array): void {
-    this.#states.set(message, {
+  begin(key: string): void {
+    this.#states.set(key, {
       heardFrom: 0,
       packets: 0,
       owesLegacyPeers: false,
     });
   }
 
-  end(message: Uint8Array): void {
-    this.#states.delete(message);
+  end(key: string): void {
+    this.#states.delete(key);
   }
 
   /**
@@ -40,8 +41,8 @@ export class ImplicitAcks {
    *
    * @param sides the sides on which the sender is our neighbour; 0 if it is not a neighbour
    */
-  heard(message: Uint8Array, sides: RingSides): void {
-    const state = this.#states.get(message);
+  heard(key: string, sides: RingSides): void {
+    const state = this.#states.get(key);
     if (state !== undefined) state.heardFrom |= sides;
   }
 
@@ -50,16 +51,16 @@ export class ImplicitAcks {
    *
    * @param reachesLegacyPeers whether the packet also goes to our legacy peers
    */
-  sent(message: Uint8Array, reachesLegacyPeers: boolean): void {
-    const state = this.#states.get(message);
+  sent(key: string, reachesLegacyPeers: boolean): void {
+    const state = this.#states.get(key);
     if (state === undefined) return;
     state.packets++;
     if (reachesLegacyPeers) state.owesLegacyPeers = state.packets === 1;
   }
 
   /** Whether both neighbours have the message, and the legacy peers need no further copy. */
-  isAcked(message: Uint8Array): boolean {
-    const state = this.#states.get(message);
+  isAcked(key: string): boolean {
+    const state = this.#states.get(key);
     return state?.heardFrom === BOTH_SIDES && !state.owesLegacyPeers;
   }
 

@@ -13,7 +13,7 @@ import type { Ack } from "../../wire/messages.ts";
 
 /**
  * Most handlers at a time. This covers 1,024 relayed pings, 256 trials with two numbers each, 256
- * inquiries into crashes and 560 into silence, 512 unreachable members, our own probes, and 17 s of
+ * inquiries into crashes, 512 checks for silence with two numbers each, our own probes, and 17 s of
  * a leave that waits for acks.
  */
 const AWAITED_MAX = 3_328;

@@ -15,15 +15,15 @@
  * expired. `drainFinished` then returns the token with which it was queued.
  *
  * A copy that comes back from another member counts as a transmission, because it shows that the
- * message spreads without us. Copies from both neighbours can finish a message early, see
- * `implicit_acks.ts`. Source: counter-based rumor spreading (Demers et al. 1987, section 1.4).
+ * message spreads without us. Source: counter-based rumor spreading (Demers et al. 1987, section
+ * 1.4). A `DeliveryTracker` may finish a message even earlier.
  *
  * Source of everything else: memberlist `queue.go` (TransmitLimitedQueue).
  */
 
+import { packBytes } from "../../kit/small_bytes.ts";
 import { SortedList } from "../../kit/sorted_list.ts";
 import { COMPOUND_PART_BYTES } from "../../wire/compound.ts";
-import type { ImplicitAcks } from "../eager_push/implicit_acks.ts";
 
 /**
  * How many times a broadcast is gossiped before it is dropped.
@@ -60,7 +60,7 @@ export interface TakeOptions {
   readonly copies: number;
   /** Cluster size including ourselves, for the transmission limit. */
   readonly members: number;
-  /** Whether the packet also goes to our legacy peers, see `hash_ring.ts`. */
+  /** Passed on to `DeliveryTracker.sent`. */
   readonly reachesLegacyPeers?: boolean;
 }
 
@@ -72,9 +72,22 @@ export function sizeInPacket(messages: readonly Uint8Array[]): number {
   );
 }
 
+/** Returns the key of an unnamed broadcast. Messages with equal bytes have the same key. */
+export function keyOfMessage(bytes: Uint8Array): string {
+  return packBytes(bytes);
+}
+
+/** Follows unnamed broadcasts by their keys, and says when one needs no further transmission. */
+export interface DeliveryTracker {
+  begin(key: string): void;
+  sent(key: string, reachesLegacyPeers: boolean): void;
+  isAcked(key: string): boolean;
+  end(key: string): void;
+}
+
 interface Entry<Token> {
-  /** The name of a named broadcast, or else its array, which is compared by identity. */
-  readonly key: string | Uint8Array;
+  /** The name of a named broadcast, or else the result of `keyOfMessage`. */
+  readonly key: string;
   readonly bytes: Uint8Array;
   /** The length of `bytes`, cached for sorting. */
   readonly length: number;
@@ -116,8 +129,7 @@ export interface BroadcastQueueOptions {
   readonly messageBytesMax?: number;
   /** Broadcasts under this name are our own. */
   readonly ownName?: string;
-  /** Finishes a message early when both neighbours have shown that they have it. */
-  readonly implicitAcks?: ImplicitAcks;
+  readonly tracker?: DeliveryTracker;
   /** The totals to which this queue adds its messages. */
   readonly backlog?: Backlog;
 }
@@ -141,6 +153,8 @@ export interface QueueOptions<Token = () => void> {
   /** From this instant on, `expire` drops the message, ms. By default it never expires. */
   readonly expiresMs?: number;
   readonly ltime?: bigint;
+  /** The result of `keyOfMessage`, if the caller has it already. */
+  readonly key?: string | undefined;
 }
 
 /** @typeParam Token what to do once a message is finished */
@@ -149,7 +163,7 @@ export class BroadcastQueue<Token = () => void> {
   readonly #backlog: Backlog;
   /** Sorted by priority; the entry to send next comes last. */
   readonly #sorted = new SortedList<Entry<Token>>(hasLowerPriority);
-  readonly #byKey = new Map<string | Uint8Array, Entry<Token>>();
+  readonly #byKey = new Map<string, Entry<Token>>();
   #size = 0;
   #nextOrder = 0;
   /** The transmission limit, as computed for the latest packet. */
@@ -182,15 +196,15 @@ export class BroadcastQueue<Token = () => void> {
   /**
    * Finishes a broadcast if it is still queued.
    *
-   * @param key its name, or the same array object that was queued
+   * @param key its name, or the result of `keyOfMessage`
    */
-  withdraw(key: string | Uint8Array): void {
+  withdraw(key: string): void {
     const entry = this.#byKey.get(key);
     if (entry !== undefined) this.#finish(this.#remove(entry));
   }
 
   /**
-   * Queues an unnamed message. Does nothing if the same array object is already queued.
+   * Queues an unnamed message. Does nothing if an equal message is already queued.
    *
    * @param bytes the message; the queue keeps this array, so it must not change
    */
@@ -199,19 +213,20 @@ export class BroadcastQueue<Token = () => void> {
     origin: Origin,
     options: QueueOptions<Token> = {},
   ): void {
-    if (this.#byKey.has(bytes)) return;
-    this.#options.implicitAcks?.begin(bytes);
-    this.#queue(bytes, bytes, origin, options);
+    const { key = keyOfMessage(bytes) } = options;
+    if (this.#byKey.has(key)) return;
+    this.#options.tracker?.begin(key);
+    this.#queue(key, bytes, origin, options);
   }
 
   /**
    * Counts a copy that came from another member as one transmission.
    *
-   * @param bytes the same array object that was queued
+   * @param key the result of `keyOfMessage`
    */
-  heard(bytes: Uint8Array): void {
-    const entry = this.#byKey.get(bytes);
-    // A fresh message must still be forwarded once, because our neighbours rely on it.
+  heard(key: string): void {
+    const entry = this.#byKey.get(key);
+    // A fresh message must still be forwarded once, because other members may rely on us for it.
     if (entry === undefined || entry.transmits <= 0) return;
     this.#transmitted(this.#remove(entry), 1);
   }
@@ -221,7 +236,7 @@ export class BroadcastQueue<Token = () => void> {
     if (this.#size === 0) return [];
     const { which, roomBytes, copies, members, reachesLegacyPeers = false } =
       options;
-    const { retransmitMult, extraTransmits = 0, implicitAcks } = this.#options;
+    const { retransmitMult, extraTransmits = 0, tracker } = this.#options;
     this.#limit = retransmitLimit(members, retransmitMult) + extraTransmits;
     const taken: Entry<Token>[] = [];
     let freeBytes = roomBytes - COMPOUND_PART_BYTES;
@@ -239,7 +254,7 @@ export class BroadcastQueue<Token = () => void> {
     }
     // The entries are queued again only now, so that the loop above takes no message twice.
     for (const entry of taken) {
-      implicitAcks?.sent(entry.bytes, reachesLegacyPeers);
+      tracker?.sent(entry.key, reachesLegacyPeers);
       this.#transmitted(entry, copies);
     }
     return taken.sort(compareTimes).map(({ bytes }) => bytes);
@@ -270,7 +285,7 @@ export class BroadcastQueue<Token = () => void> {
   }
 
   #queue(
-    key: string | Uint8Array,
+    key: string,
     bytes: Uint8Array,
     origin: Origin,
     { token, expiresMs = Infinity, ltime = 0n }: QueueOptions<Token>,
@@ -302,7 +317,7 @@ export class BroadcastQueue<Token = () => void> {
   /** Counts transmissions of a removed entry, and either queues it again or finishes it. */
   #transmitted(entry: Entry<Token>, copies: number): void {
     entry.transmits = Math.max(entry.transmits, 0) + copies;
-    const isAcked = this.#options.implicitAcks?.isAcked(entry.bytes) ?? false;
+    const isAcked = this.#options.tracker?.isAcked(entry.key) ?? false;
     if (entry.transmits < this.#limit && !isAcked) this.#insert(entry);
     else this.#finish(entry);
   }
@@ -326,9 +341,9 @@ export class BroadcastQueue<Token = () => void> {
   }
 
   /** Forgets an entry that was removed. */
-  #finish({ key, bytes, token }: Entry<Token>): void {
+  #finish({ key, token }: Entry<Token>): void {
     this.#byKey.delete(key);
-    this.#options.implicitAcks?.end(bytes);
+    this.#options.tracker?.end(key);
     if (token !== undefined) (this.#finished ??= []).push(token);
   }
 }

@@ -7,7 +7,7 @@ import { FactKind } from "../../facts/kinds.ts";
 import type { Alive, Dead, Suspect } from "../../wire/messages.ts";
 import { NAME_LENGTH_MAX } from "../config.ts";
 import type { SwimCore } from "./core.ts";
-import type { KnownMember } from "./member.ts";
+import type { Member } from "./member.ts";
 import type { Suspicion } from "./suspicion.ts";
 
 /** Numbers of the states in memberlist's log lines. */
@@ -42,7 +42,7 @@ export class ClaimReport {
   }
 
   /** Reports a false claim about this node, which we are about to refute. */
-  contradicted({ address }: KnownMember, claim: Alive | Suspect | Dead): void {
+  contradicted({ address }: Member, claim: Alive | Suspect | Dead): void {
     const { facts, metrics, nowMs } = this.#core;
     if (claim.kind === "alive") {
       this.#core.logLimited(
@@ -60,7 +60,7 @@ export class ClaimReport {
   }
 
   /** Reports that a dead or left member has come back at another address. */
-  moved({ name, address }: KnownMember, toAddress: string): void {
+  moved({ name, address }: Member, toAddress: string): void {
     this.#core.log(
       "INFO",
       `Updating address for left or failed node ${name} from ${address} to ${toAddress}`,
@@ -69,7 +69,7 @@ export class ClaimReport {
   }
 
   /** Reports that a node at another address claims the name of a member. */
-  conflict({ name, address, state }: KnownMember, otherAddress: string): void {
+  conflict({ name, address, state }: Member, otherAddress: string): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.conflicts.add();
     facts?.addForgeable(FactKind.claimed, nowMs, name, otherAddress);
@@ -83,15 +83,19 @@ export class ClaimReport {
   /**
    * Reports an accepted alive message.
    *
-   * @param member the member in its state before the claim
+   * @param state the member's state before the claim; `undefined` if it was unknown
    */
-  alive({ name, state, isLive }: KnownMember, incarnation: number): void {
+  alive(
+    name: string,
+    state: Member["state"] | undefined,
+    incarnation: number,
+  ): void {
     const { facts, metrics, nowMs } = this.#core;
     metrics.msgAlive.add();
     if (state === "suspect") {
       metrics.suspicionRefuted.add();
       facts?.add(FactKind.refuted, nowMs, name);
-    } else if (!isLive && !this.#core.isSelf(name)) {
+    } else if (state !== "alive" && !this.#core.isSelf(name)) {
       facts?.add(FactKind.joined, nowMs, name, "", incarnation);
     }
   }

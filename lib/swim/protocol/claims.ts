@@ -4,7 +4,7 @@
  *
  * `precedence` in `member.ts` decides whether a claim counts. This file then changes the member
  * table, gossips the claim, starts or ends a suspicion, and notifies the layer above. Claims come
- * from packets, push/pulls, our own probes, expired suspicions and evidence of a crash.
+ * from packets, push/pulls, our own probes and expired suspicions.
  *
  * Source: memberlist `state.go` (aliveNode, suspectNode, deadNode, refute).
  */
@@ -25,27 +25,17 @@ import { problemOf } from "./acceptance.ts";
 import { ClaimReport } from "./claim_report.ts";
 import type { SwimCore } from "./core.ts";
 import {
-  promptIfDeparted,
-  refusesPrunedMember,
-} from "../refutation/restarted_members.ts";
-import {
   type Descriptor,
   INCARNATION_MAX,
   isNearEnd,
   isNewer,
   isOlder,
-  type KnownMember,
-  Member,
+  type Member,
+  type MemberFields,
   precedence,
 } from "./member.ts";
 import { Suspicion, suspicionTimeoutMs } from "./suspicion.ts";
 
-/**
- * How long we must have suspected a member before we accept another member's dead message, as a
- * share of the probe timeout. A slow member may declare a healthy one dead, and its message could
- * otherwise arrive before the refutation.
- */
-const REFUTATION_SHARE = 0.5;
 /** From `farIncarnation` on, an incarnation may exceed the known one by this much. */
 const FAR_WINDOW = 1_024;
 
@@ -107,9 +97,8 @@ export class Claims {
     core.raiseIncarnation();
     const node = core.describeSelf();
     const claim: Alive = { kind: "alive", incarnation: core.incarnation, node };
-    const self = core.self ?? new Member(node);
-    if (core.self === undefined) core.members.add(self);
-    this.#becomeAlive(self, claim, node, onSpread);
+    if (core.self === undefined) this.#join(claim, node, true, onSpread);
+    else this.#becomeAlive(core.self, claim, node, onSpread);
   }
 
   /** Gossips that we leave. Call `SwimCore.beginLeave` first. */
@@ -136,17 +125,11 @@ export class Claims {
     core.raiseIncarnation(
       isNewer(claimed, core.incarnation) ? claimed : core.incarnation,
     );
-    const self = core.members.writable(core.self);
-    self.incarnation = core.incarnation;
+    const { incarnation } = core;
+    const self = this.#become(core.self, "alive", { incarnation });
     core.awareness.apply(1);
     core.metrics.refuted.add();
-    this.#broadcastAlive(self, {
-      kind: "alive",
-      incarnation: core.incarnation,
-      node: self.node,
-    });
-    this.#endSuspicion(self);
-    if (!self.isLive) core.members.setState(self, "alive", core.nowMs);
+    this.#broadcastAlive(self, { kind: "alive", incarnation, node: self.node });
   }
 
   /**
@@ -164,28 +147,6 @@ export class Claims {
     if (incarnation <= known + FAR_WINDOW) return false;
     this.#report.tooFarAhead({ name, incarnation }, known);
     return true;
-  }
-
-  /**
-   * Corrects a peer that gossips an outdated accusation, by sending it the newer state directly. We
-   * do so in two cases: the accusation is about us and we have refuted it, or we have our own
-   * evidence that the suspect has crashed, so that no other member would confirm the peer's
-   * suspicion any more. Any other death may be false, so we do not help to spread it.
-   */
-  #answerStaleClaim(
-    { kind }: Suspect | Dead,
-    member: KnownMember,
-    from: string | undefined,
-  ): void {
-    const core = this.#core;
-    const { name, node, state, incarnation, crashedIncarnation } = member;
-    const isOurs = core.isSelf(name) && !core.isLeaving;
-    const isProven = kind === "suspect" && state === "dead" &&
-      incarnation === crashedIncarnation;
-    if (from === undefined || !(isOurs || isProven)) return;
-    if (!core.replies.admitStaleClaim(from)) return;
-    const alive = { kind: "alive", incarnation, node } as const;
-    core.sendAlone(from, isOurs ? alive : core.claim("dead", member));
   }
 
   // --- Alive ----------------------------------------------------------------
@@ -208,12 +169,12 @@ export class Claims {
     if (
       isAddressKnown && !isSelf && !isNewer(incarnation, member.incarnation)
     ) {
-      promptIfDeparted(core, member);
+      core.hooks.onStaleClaim(member, claim);
       return;
     }
     if (isSelf && isOlder(incarnation, core.incarnation)) return;
     const problem = problemOf(node) ?? core.host.refuseMember(node) ??
-      core.host.refuseCluster([node]);
+      core.hooks.refusesNode(node);
     if (problem !== undefined) {
       this.#report.ignored(node.name, problem);
       return;
@@ -235,19 +196,26 @@ export class Claims {
     const { node, incarnation } = claim;
     // No member announces incarnation 0.
     if (incarnation === 0) return;
-    if (refusesPrunedMember(core, claim)) return;
+    if (core.hooks.ignoresNewMember(claim)) return;
     const { membersMax } = core.config;
     if (core.members.size >= membersMax) {
       const problem = `the member table is full (${membersMax})`;
       this.#report.ignored(node.name, problem);
       return;
     }
-    const record = new Member(core.describe(node));
-    this.#report.alive(record, incarnation);
-    record.state = "alive";
-    record.incarnation = incarnation;
-    const member = core.addMember(record);
-    if (spread) this.#broadcastAlive(member, claim);
+    this.#join(claim, core.describe(node), spread);
+  }
+
+  #join(
+    claim: Alive,
+    node: Descriptor,
+    spread: boolean,
+    onSpread?: () => void,
+  ): void {
+    const core = this.#core;
+    this.#report.alive(node.name, undefined, claim.incarnation);
+    const member = core.members.add(node, claim.incarnation);
+    if (spread) this.#broadcastAlive(member, claim, onSpread);
     core.emit({ kind: "memberJoin", member });
   }
 
@@ -255,7 +223,7 @@ export class Claims {
    * Handles a known name at another address. This is a conflict, unless the member has left or has
    * been dead for `deadNodeReclaimMs`.
    */
-  #aliveElsewhere(member: KnownMember, claim: Alive): void {
+  #aliveElsewhere(member: Member, claim: Alive): void {
     const core = this.#core;
     const { deadNodeReclaimMs } = core.config;
     const described = core.describe(claim.node);
@@ -272,7 +240,7 @@ export class Claims {
   }
 
   /** Refutes an alive message about this node unless it matches what we have announced. */
-  #aliveAboutSelf(self: KnownMember, claim: Alive): void {
+  #aliveAboutSelf(self: Member, claim: Alive): void {
     const { node, incarnation } = claim;
     const isTrue = incarnation === this.#core.incarnation &&
       self.node.isSame(node, this.#core.portOf(node.port));
@@ -280,23 +248,18 @@ export class Claims {
   }
 
   #becomeAlive(
-    known: KnownMember,
+    known: Member,
     claim: Alive,
     node: Descriptor,
     onSpread?: () => void,
   ): void {
     const core = this.#core;
-    const member = core.members.writable(known);
-    this.#report.alive(member, claim.incarnation);
-    this.#endSuspicion(member);
-    const wasLive = member.isLive;
-    const isMetaNew = member.node.packedMeta !== node.packedMeta;
-    const isFormNew = member.node.addr.length !== node.addr.length;
-    core.members.setNode(member, node);
-    member.incarnation = claim.incarnation;
-    if (member.state !== "alive") {
-      core.members.setState(member, "alive", core.nowMs);
-    }
+    const { incarnation } = claim;
+    const { isLive: wasLive, node: before } = known;
+    const isMetaNew = before.packedMeta !== node.packedMeta;
+    const isFormNew = before.addr.length !== node.addr.length;
+    this.#report.alive(known.name, known.state, incarnation);
+    const member = this.#become(known, "alive", { incarnation, node });
     this.#broadcastAlive(member, claim, onSpread);
     if (!wasLive) core.emit({ kind: "memberJoin", member });
     else if (isMetaNew) core.emit({ kind: "memberUpdate", member });
@@ -304,7 +267,7 @@ export class Claims {
   }
 
   #broadcastAlive(
-    member: KnownMember,
+    member: Member,
     claim: Alive,
     onSpread?: () => void,
   ): void {
@@ -321,7 +284,7 @@ export class Claims {
   }
 
   /** Returns the member's stored descriptor if the claim matches it, to avoid a copy. */
-  #describe(member: KnownMember, node: NodeDescriptor): Descriptor {
+  #describe(member: Member, node: NodeDescriptor): Descriptor {
     const core = this.#core;
     return member.node.isSame(node, core.portOf(node.port))
       ? member.node
@@ -330,34 +293,12 @@ export class Claims {
 
   // --- Suspect --------------------------------------------------------------
 
-  /**
-   * Suspects a member because of what we have seen ourselves. If that begins a suspicion, we
-   * repeat it to the member once per probe timeout until the suspicion ends.
-   *
-   * Gossip is not enough. If this node is cut off, it uses up its transmissions while no member
-   * hears them, so the suspect never refutes. Confirmations from a later, short outage would then
-   * make the old suspicion expire at once.
-   */
-  accuse(accused: Pick<KnownMember, "name" | "incarnation">): void {
-    const core = this.#core;
-    if (!this.suspect(core.claim("suspect", accused))) return;
-    const member = core.members.get(accused.name);
-    if (member?.suspicion !== undefined) this.#remind(member, member.suspicion);
-  }
-
-  #remind(member: KnownMember, suspicion: Suspicion): void {
-    const { config, deadlines, nowMs } = this.#core;
-    deadlines.add(nowMs + config.profile.probeTimeoutMs, () => {
-      if (suspicion.timer.isClosed) return;
-      this.#askToRefute(member);
-      this.#remind(member, suspicion);
-    });
-  }
-
-  /** Pings a suspect. `sendPing` adds the suspect message; the ack does not matter. */
-  #askToRefute(member: KnownMember): void {
-    const core = this.#core;
-    core.sendPing(member, core.pingTo(member.name, core.acks.nextSeqNo()));
+  /** Suspects a member because of what we have seen ourselves. */
+  accuse(claim: Suspect): void {
+    const { hooks, members } = this.#core;
+    if (this.suspect(claim)) {
+      hooks.onOwnSuspicion(members.get(claim.node) as Member);
+    }
   }
 
   /**
@@ -372,7 +313,7 @@ export class Claims {
     if (member === undefined) return false;
     switch (precedence(member, claim)) {
       case "ignore":
-        this.#answerStaleClaim(claim, member, from);
+        core.hooks.onStaleClaim(member, claim, from);
         return false;
       case "confirm":
         this.#confirmSuspicion(member, claim);
@@ -387,17 +328,10 @@ export class Claims {
     }
   }
 
-  #becomeSuspect(known: KnownMember, claim: Suspect): void {
+  #becomeSuspect(known: Member, claim: Suspect): void {
     const core = this.#core;
-    const member = core.members.writable(known);
     const { profile } = core.config;
-    this.#report.accused(claim, true);
-    // A suspicion of an older incarnation has been refuted.
-    this.#endSuspicion(member);
-    core.broadcasts.queueNamed(member.name, encodeOnce(claim));
-    member.incarnation = claim.incarnation;
-    core.members.setState(member, "suspect", core.nowMs);
-
+    const { node: name, incarnation } = claim;
     const others = core.members.size - 2;
     const wanted = profile.suspicionMult - 2;
     const minMs = suspicionTimeoutMs(
@@ -405,66 +339,41 @@ export class Claims {
       core.members.size,
       profile.probeIntervalMs,
     );
-    member.suspicion = new Suspicion(
+    const expire = () => {
+      this.#report.expired(name, suspicion);
+      this.#becomeDead(core.claim("dead", { name, incarnation }));
+    };
+    const suspicion: Suspicion = new Suspicion(
       // With too few members to confirm it, start with the shortest timeout.
       others < wanted ? 0 : wanted,
       minMs,
       minMs * profile.suspicionMaxTimeoutMult,
       core.nowMs,
       claim.from,
-      core.deadlines.add(Infinity, () => this.#suspicionDue(member)),
+      core.deadlines.add(Infinity, expire),
     );
-    this.#planStep(member.suspicion);
+    suspicion.timer.set(suspicion.deadlineMs(core.nowMs));
+    this.#report.accused(claim, true);
+    const member = this.#become(known, "suspect", { incarnation, suspicion });
+    this.gossip(claim);
+    core.hooks.onAccused(member, claim);
   }
 
-  /**
-   * Sets the timer of a suspicion to its next step.
-   *
-   * @returns the instant of that step, ms
-   */
-  #planStep(suspicion: Suspicion): number {
-    const { config, nowMs } = this.#core;
-    const { probeTimeoutMs } = config.profile;
-    const atMs = suspicion.nextStepMs(probeTimeoutMs, nowMs);
-    suspicion.timer.set(atMs);
-    return atMs;
-  }
-
-  #confirmSuspicion(member: KnownMember, claim: Suspect): void {
-    const { suspicion } = member;
-    if (!suspicion?.confirm(claim.from)) return;
-    this.#report.accused(claim, false);
-    this.#core.broadcasts.queueNamed(member.name, encodeOnce(claim));
-    this.#planStep(suspicion);
-  }
-
-  /**
-   * Runs when a suspicion is about to expire, or has expired. If too few members have confirmed it,
-   * we may only have missed the refutation, so we first ping the suspect a few times. A fully
-   * confirmed suspicion gets no pings, because after a real failure every member would send them.
-   */
-  #suspicionDue(member: Member): void {
-    const core = this.#core;
-    const { nowMs } = core;
-    const { suspicion } = member;
-    if (suspicion === undefined || member.state !== "suspect") return;
-    if (suspicion.deathMs <= nowMs) {
-      this.#becomeDead(core.claim("dead", member));
-      return;
+  /** A further accuser shortens the suspicion, and only then is its message gossiped on. */
+  #confirmSuspicion(member: Member, claim: Suspect): void {
+    const { hooks, nowMs } = this.#core;
+    const suspicion = member.suspicion as Suspicion;
+    if (suspicion.confirm(claim.from)) {
+      this.#report.accused(claim, false);
+      this.gossip(claim);
+      suspicion.timer.set(suspicion.deadlineMs(nowMs));
     }
-    const isAsked = suspicion.takeLastChance(nowMs);
-    const isOver = this.#planStep(suspicion) <= nowMs;
-    if (isAsked) this.#askToRefute(member);
-    else if (isOver) {
-      this.#report.expired(member.name, suspicion);
-      this.#becomeDead(core.claim("dead", member));
-    }
+    hooks.onAccused(member, claim);
   }
 
-  #endSuspicion(member: Member): void {
-    if (member.suspicion === undefined) return;
-    member.suspicion.timer.close();
-    member.suspicion = undefined;
+  /** Queues a claim about another member. It replaces any older claim about that member. */
+  gossip(claim: Suspect | Dead): void {
+    this.#core.broadcasts.queueNamed(claim.node, encodeOnce(claim));
   }
 
   // --- Dead -----------------------------------------------------------------
@@ -479,55 +388,55 @@ export class Claims {
     const member = core.members.get(claim.node);
     if (member === undefined) return;
     if (precedence(member, claim) === "ignore") {
-      this.#answerStaleClaim(claim, member, from);
+      core.hooks.onStaleClaim(member, claim, from);
       return;
     }
     if (core.isSelf(claim.node) && !core.isLeaving) {
       this.#refute(claim);
       return;
     }
-    const isHearsay = from !== undefined && claim.from !== claim.node;
-    if (isHearsay && this.#mayRefute(member, claim)) return;
+    if (from !== undefined && core.hooks.postponesDeath(member, claim)) return;
     this.#becomeDead(claim);
-  }
-
-  /**
-   * Gives a member that another member calls dead a moment to refute, by suspecting it first.
-   *
-   * @returns whether that moment is still running; the suspicion's timer then declares the death
-   */
-  #mayRefute(member: KnownMember, claim: Dead): boolean {
-    const { config, members, nowMs } = this.#core;
-    if (
-      member.state !== "suspect" ||
-      isNewer(claim.incarnation, member.incarnation)
-    ) {
-      this.#becomeSuspect(member, { ...claim, kind: "suspect" });
-    }
-    const suspicion = members.get(claim.node)?.suspicion;
-    if (suspicion === undefined) return false;
-    const deathMs = suspicion.startedMs +
-      REFUTATION_SHARE * config.profile.probeTimeoutMs;
-    if (deathMs <= nowMs) return false;
-    suspicion.acceptDeathAt(deathMs);
-    return true;
   }
 
   #becomeDead(claim: Dead, onSpread?: () => void): void {
     const core = this.#core;
-    const known = core.members.get(claim.node);
+    const { node: name, incarnation } = claim;
+    const known = core.members.get(name);
     if (known === undefined) return;
-    const member = core.members.writable(known);
     this.#report.dead(claim);
-    this.#endSuspicion(member);
-    if (core.isSelf(member.name)) {
+    if (core.isSelf(name)) {
       // Our own departure has a separate queue, so that it does not wait behind other claims.
-      core.broadcasts.withdraw(member.name);
-      core.departures.queueNamed(member.name, encodeOnce(claim), onSpread);
-    } else core.broadcasts.queueNamed(member.name, encodeOnce(claim), onSpread);
-    member.incarnation = claim.incarnation;
-    const hasLeft = claim.node === claim.from;
-    core.members.setState(member, hasLeft ? "left" : "dead", core.nowMs);
+      core.broadcasts.withdraw(name);
+      core.departures.queueNamed(name, encodeOnce(claim), onSpread);
+    } else this.gossip(claim);
+    const hasLeft = name === claim.from;
+    const member = this.#become(known, hasLeft ? "left" : "dead", {
+      incarnation,
+    });
     core.emit({ kind: "memberLeave", member, hasLeft });
+  }
+
+  // --- All three --------------------------------------------------------------
+
+  /** Changes the state of a member, which ends a running suspicion. Returns the current record. */
+  #become(
+    known: Member,
+    state: Member["state"],
+    change: Partial<MemberFields>,
+  ): Member {
+    const { hooks, members, nowMs } = this.#core;
+    const { suspicion: ended } = known;
+    const member = members.update(known.name, {
+      state,
+      stateChangedMs: nowMs,
+      suspicion: undefined,
+      ...change,
+    });
+    if (ended !== undefined) {
+      ended.timer.close();
+      hooks.onSuspicionEnd(member);
+    }
+    return member;
   }
 }

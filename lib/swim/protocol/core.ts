@@ -34,60 +34,43 @@ import {
   sizeInPacket,
   type TakeOptions,
 } from "./broadcast_queue.ts";
-import { pushesEagerly, type SwimConfig, vsnOf } from "../config.ts";
-import type { ReadonlyHashRing } from "../ring/hash_ring.ts";
+import { type SwimConfig, vsnOf } from "../config.ts";
 import type { SwimHost } from "../host.ts";
+import { type Hooks, PLAIN_SWIM } from "./hooks.ts";
 import {
-  Descriptor,
-  type KnownMember,
+  type Descriptor,
   type Member,
   nextIncarnation,
   type SwimMember,
 } from "./member.ts";
-import { Membership } from "./membership.ts";
+import { Membership, type SharedMembers } from "./membership.ts";
 import { SWIM_METRICS, type SwimMetrics } from "../metrics.ts";
 import { OtherKeys } from "../transport/other_keys.ts";
 import type { SwimOutput } from "../output.ts";
 import { Replies } from "../transport/replies.ts";
-import { OwnPauses } from "../own_pauses.ts";
-import { RoundTrips } from "../round_trips/round_trips.ts";
 
 /**
  * The dependencies of an engine, mainly its randomness. Apart from them, an engine is a pure
  * function of its inputs. They are not related to the seed addresses that a node joins.
  */
-export interface EngineSeeds {
+export interface EngineSeeds extends SharedMembers {
   /** Makes every random choice. */
   readonly random: Random;
   /** Returns 12 bytes for one encryption; they must never repeat under one key. */
   nextNonce(): Uint8Array;
   /**
-   * Shares descriptors between the engines of a process; see `MemberPool`.
+   * Additions that are switched off, so that the simulator can measure what each is good for.
    *
    * @internal
    */
-  internNode?(node: NodeDescriptor, port: number): Descriptor;
-  /**
-   * Shares the records of new members between the engines of a process; see `MemberPool`.
-   *
-   * @internal
-   */
-  shareRow?(record: Member): KnownMember;
-  /**
-   * Lets the simulator start with a formed cluster: the members that are alive from the start, this
-   * node included, in the order of the hash ring. The engine changes the map, but never a frozen
-   * record, so engines may share the records.
-   *
-   * @internal
-   */
-  readonly formed?: Map<string, KnownMember>;
+  readonly without?: ReadonlySet<string>;
 }
 
 /**
- * Extra transmissions for claims. The first two go to our neighbours on the hash ring. When half of
- * the members have just died, the neighbours may be dead too, so these two do not count.
+ * Transmissions of a claim beyond memberlist's limit. The first two go to the same two members each
+ * time, which may be dead when half of the cluster has just died, so these two do not count.
  */
-const RING_TRANSMITS = 2;
+const EXTRA_TRANSMITS = 2;
 /** First protocol version with packet checksums. */
 const CRC_VERSION = 5;
 
@@ -100,14 +83,10 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** Peers that do not use our primary key. */
   readonly otherKeys: OtherKeys;
   readonly members: Membership;
-  /** The live members in the order of a hash of their names. */
-  readonly hashRing: ReadonlyHashRing;
   readonly broadcasts: BroadcastQueue;
   /** The announcement of our leave; sent before `broadcasts`. */
   readonly departures: BroadcastQueue;
   readonly awareness: Awareness;
-  readonly roundTrips: RoundTrips;
-  readonly pauses = new OwnPauses();
   readonly replies: Replies;
   readonly acks = new Acks();
   readonly chores = new Chores(this.deadlines, this.moment);
@@ -116,7 +95,9 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   /** Whether our alive messages have an IPv4 address in 16 bytes; see `address_form.ts`. */
   mapsIpv4: boolean;
 
-  readonly #dependencies: EngineSeeds;
+  /** Set once, by the engine that attaches additions. */
+  hooks: Hooks = PLAIN_SWIM;
+
   readonly #backlog = new Backlog();
   readonly #packetsSent: Counter;
   readonly #udpSent: Counter;
@@ -136,7 +117,6 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     this.mapsIpv4 = config.mapsIpv4;
     this.host = host;
     this.random = dependencies.random;
-    this.#dependencies = dependencies;
     this.#packetsSent = ours.packetsSent;
     this.#udpSent = ours.udpSent;
     const nextNonce = () => dependencies.nextNonce();
@@ -149,23 +129,19 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     };
     this.codec = new PacketCodec(this.codecConfig);
     this.otherKeys = new OtherKeys(this.codecConfig);
-    this.members = new Membership(
-      dependencies.random,
-      config.name,
-      ({ node }) => host.echoes(node),
-      dependencies.formed,
-    );
-    this.hashRing = this.members.hashRing;
+    this.members = new Membership(dependencies.random, config.name, {
+      onLiveChange: (before, after) => this.hooks.onLiveChange(before, after),
+      onForgotten: (member) => this.hooks.onForgotten(member),
+    }, dependencies);
     this.awareness = new Awareness(
       config.profile.awarenessMaxMultiplier,
       this.metrics.healthScore,
     );
-    this.roundTrips = new RoundTrips(config, this.awareness);
     const queueOptions = {
       retransmitMult: config.profile.retransmitMult,
-      extraTransmits: RING_TRANSMITS,
-      // One claim and one notice of silence per member, so the table limits the queue.
-      depthMax: 2 * config.membersMax,
+      extraTransmits: EXTRA_TRANSMITS,
+      // There is one claim per member, so the table limits the queue.
+      depthMax: config.membersMax,
       messageBytesMax: this.broadcastBytesMax,
       ownName: config.name,
       backlog: this.#backlog,
@@ -178,7 +154,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   }
 
   /** Our own record in the member table; `undefined` before the engine has started. */
-  get self(): KnownMember | undefined {
+  get self(): Member | undefined {
     return this.members.self;
   }
 
@@ -226,22 +202,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
 
   /** Copies a description whose bytes may be views into a packet. */
   describe(node: NodeDescriptor): Descriptor {
-    const port = this.portOf(node.port);
-    const { internNode } = this.#dependencies;
-    return internNode === undefined
-      ? new Descriptor(node, port)
-      : internNode(node, port);
-  }
-
-  /**
-   * Adds a new member to the table.
-   *
-   * @returns the record in the table, which in a simulation may be a shared, frozen one
-   */
-  addMember(record: Member): KnownMember {
-    const shared = this.#dependencies.shareRow?.(record) ?? record;
-    this.members.add(shared);
-    return shared;
+    return this.members.describe(node, this.portOf(node.port));
   }
 
   /** Returns the port of a peer. Very old peers send no port, and are assumed to use ours. */
@@ -279,8 +240,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
   sendWithBroadcasts(to: string, message: Message): void {
     const bytes = encodeMessage(message);
     const broadcasts = this.takeBroadcasts({
-      // Fresh broadcasts are left to the eager push, which reaches our neighbours; see `gossip.ts`.
-      which: this.pushesEagerly ? "sent" : "any",
+      which: this.hooks.sendsFreshBroadcasts ? "sent" : "any",
       roomBytes: this.codec.piggybackRoomBytes(
         bytes.length,
         this.config.packetBytesMax,
@@ -296,7 +256,7 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
    * message in the same packet, so that it can refute at once. Source: Lifeguard (arXiv
    * 1707.00788), section IV-C, the buddy system.
    */
-  sendPing(target: KnownMember, ping: Ping): void {
+  sendPing(target: Member, ping: Ping): void {
     if (target.state !== "suspect") {
       this.sendWithBroadcasts(target.address, ping);
       return;
@@ -370,23 +330,13 @@ export class SwimCore extends EngineCore<SwimOutput, SwimMetrics> {
     return (member.node.vsn[1] ?? 0) >= CRC_VERSION;
   }
 
-  /** Whether we take part in finding silent machines, see `silence_evidence.ts`. */
-  get looksForSilence(): boolean {
-    const { silenceEvidence, crashEvidence, streamPings } = this.config;
-    return silenceEvidence && crashEvidence && streamPings && !this.isLeaving;
-  }
-
-  get pushesEagerly(): boolean {
-    return pushesEagerly(this.config);
-  }
-
   get hasBroadcasts(): boolean {
     return this.#backlog.size > 0 || this.host.hasBroadcasts();
   }
 
-  /** Whether a broadcast of this origin, in either layer, waits for its first transmission. */
-  hasFresh(origin: Origin): boolean {
-    return this.#backlog[origin] > 0 || this.host.hasFresh(origin);
+  /** Whether a claim of this origin waits for its first transmission. */
+  hasFreshClaim(origin: Origin): boolean {
+    return this.#backlog[origin] > 0;
   }
 
   /**

@@ -58,7 +58,7 @@ export class Descriptor implements NodeDescriptor {
   readonly vsn: Uint8Array;
   readonly ip: string;
   readonly address: string;
-  /** The hash of the name, which orders the members on the hash ring; see `hash_ring.ts`. */
+  /** A hash of the name, by which all members can sort each other in the same order. */
   readonly nameHash: number;
 
   /** Copies the bytes, which may be views into a packet. */
@@ -93,55 +93,27 @@ export class Descriptor implements NodeDescriptor {
   }
 }
 
-/**
- * Shares descriptors and member records between the engines of a process. A thousand simulated
- * engines hold a million records, but only a thousand different descriptors. The pool keeps the
- * newest of each name.
- */
-export class MemberPool {
-  readonly #byName = new Map<string, Descriptor>();
-  readonly #records = new Map<string, KnownMember>();
-
-  /** Returns the shared descriptor that equals the given description, and creates it if needed. */
-  intern(node: NodeDescriptor, port = node.port): Descriptor {
-    const known = this.#byName.get(node.name);
-    if (known !== undefined && known.isSame(node, port)) return known;
-    const made = new Descriptor(node, port);
-    this.#byName.set(node.name, made);
-    return made;
-  }
-
-  /** Returns a shared, frozen record that equals the record of a member that was just added. */
-  share(record: Member): KnownMember {
-    const known = this.#records.get(record.name);
-    const isSame = known?.node === record.node &&
-      known.incarnation === record.incarnation;
-    if (isSame) return known;
-    this.#records.set(record.name, Object.freeze(record));
-    return record;
-  }
+/** The fields of a member's record that change. */
+export interface MemberFields {
+  readonly node: Descriptor;
+  readonly state: NodeStateName;
+  readonly incarnation: number;
+  /** When the state last changed, ms. It is only used for members that are dead or have left. */
+  readonly stateChangedMs: number;
+  /** Present exactly while the state is `suspect`. */
+  readonly suspicion: Suspicion | undefined;
 }
 
 /**
- * The writable record of a member, as returned by `Membership.writable`. Change `state` and `node`
- * only through `Membership`, which keeps its counts and the hash ring consistent with them.
+ * The record of a member. Only `Membership.update` changes it, and may replace it in doing so. Code
+ * that follows a member over time therefore keeps its name, and looks the record up again.
  */
-export class Member implements SwimMember {
-  /** A type brand, so that a read-only `KnownMember` cannot be passed as a writable `Member`. */
-  declare protected readonly isOwn: true;
-  state: NodeStateName = "dead";
-  incarnation = 0;
-  /** When the state last changed, ms. It is only used for members that are dead or have left. */
-  stateChangedMs = Number.NEGATIVE_INFINITY;
-  suspicion: Suspicion | undefined = undefined;
-  /** The incarnation for which we have our own evidence of a crash; 0 for none. */
-  crashedIncarnation = 0;
-  /** Latest round trip of a ping that we sent it, ms; 0 before the first. */
-  rttMs = 0;
-  /** Whether the latest ping that we sent it in a probe was not answered in time. */
-  isOverdue = false;
+export class Member implements SwimMember, MemberFields {
+  readonly state: NodeStateName = "alive";
+  readonly stateChangedMs: number = Number.NEGATIVE_INFINITY;
+  readonly suspicion: Suspicion | undefined = undefined;
 
-  constructor(public node: Descriptor) {}
+  constructor(readonly node: Descriptor, readonly incarnation: number) {}
 
   get name(): string {
     return this.node.name;
@@ -165,9 +137,6 @@ export class Member implements SwimMember {
     return this.state === "alive" || this.state === "suspect";
   }
 }
-
-/** The read-only view of a member's record. In a simulation it may be frozen and shared. */
-export type KnownMember = Readonly<Member>;
 
 // --- Which claims count -----------------------------------------------------
 
@@ -207,8 +176,7 @@ export function isOlder(claimed: number, held: number): boolean {
 export type Verdict = "apply" | "confirm" | "ignore";
 
 /**
- * Decides whether a claim replaces the state that we hold. Even if a dead message applies,
- * `claims.ts` first gives the member a moment to refute it.
+ * Decides whether a claim replaces the state that we hold.
  *
  * | we hold        | alive  | suspect | dead   | claim's incarnation     |
  * |----------------|--------|---------|--------|-------------------------|

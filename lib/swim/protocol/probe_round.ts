@@ -22,8 +22,8 @@ import type { Member } from "./member.ts";
 
 /** How a round has ended. */
 export type ProbeOutcome =
-  /** The target answered directly. `isLate` says that it took much longer than usual. */
-  | { readonly kind: "answered"; readonly isLate: boolean }
+  /** The target answered directly. */
+  | { readonly kind: "answered" }
   /** Another member relayed an ack for an indirect ping. */
   | { readonly kind: "answeredAround" }
   | { readonly kind: "answeredByStream" }

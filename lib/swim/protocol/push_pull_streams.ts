@@ -21,6 +21,7 @@ import type { SwimCore } from "./core.ts";
 import { Join, type JoinTarget, LEAD_MS } from "./join.ts";
 import type { JoinOutcome } from "../output.ts";
 import { pushPullIntervalMs, PushPullRules } from "./push_pull.ts";
+import type { NamedAddress } from "../transport/replies.ts";
 import type { Stream } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
 
@@ -50,11 +51,7 @@ export class PushPullStreams {
   constructor(core: SwimCore, claims: Claims, streams: Streams) {
     this.#core = core;
     this.#streams = streams;
-    this.#rules = new PushPullRules(
-      core,
-      claims,
-      (partner) => this.start(partner),
-    );
+    this.#rules = new PushPullRules(core, claims);
   }
 
   // --- When and with whom ---------------------------------------------------
@@ -76,28 +73,16 @@ export class PushPullStreams {
     });
   }
 
-  /** Starts a push/pull with the given member, or else with a random one. */
-  start(partner = this.#rules.pickPartner()): void {
+  /** Starts a push/pull with the given node, or else with a random member. */
+  start(partner: NamedAddress | undefined = this.#rules.pickPartner()): void {
     if (partner === undefined) return;
     const { name, address } = partner;
-    this.#dial({ name, address });
-  }
-
-  /** Starts a push/pull with the live member at this address, within the budget for resyncs. */
-  startWith(address: string): void {
-    const partner = this.#rules.resyncPartner(address);
-    if (partner !== undefined) this.start(partner);
-  }
-
-  /** Handles a ping or an accusation: starts a push/pull with its sender if we do not know it. */
-  heardFrom(name: string, address: string): void {
-    if (!this.#rules.isStranger(name, address)) return;
-    this.#dial({ name, address }, undefined, this.#isNamedCluster);
-  }
-
-  /** We have a new address; see `PushPullRules.noteMoved`. */
-  noteMoved(): void {
-    this.#rules.noteMoved();
+    const isStranger = this.#core.members.get(name) === undefined;
+    this.#dial(
+      { name, address },
+      undefined,
+      isStranger && this.#isNamedCluster,
+    );
   }
 
   join(targets: readonly JoinTarget[], onEnd: JoinListener): void {
@@ -181,7 +166,7 @@ export class PushPullStreams {
       streams.fail(stream, why);
     } else if (isHandshake) {
       const asked = { ...message, join: true };
-      const problem = this.#rules.clusterProblem(asked);
+      const problem = this.#core.hooks.refusesPeer(asked);
       if (problem !== undefined) {
         streams.refuse("ERR", `Refused to join: ${problem}`);
         streams.fail(stream, problem);
@@ -198,7 +183,7 @@ export class PushPullStreams {
     } else {
       // For a join, the handshake has already checked the peer's cluster.
       const problem = join === undefined
-        ? this.#rules.clusterProblem(message)
+        ? this.#core.hooks.refusesPeer(message)
         : undefined;
       if (problem !== undefined) {
         streams.fail(stream, problem);
@@ -239,7 +224,7 @@ export class PushPullStreams {
 
   /** Answers a peer's push/pull with our state, and then merges the peer's state. */
   answer(stream: Stream, state: PushPull, from: string): void {
-    const problem = this.#rules.clusterProblem(state);
+    const problem = this.#core.hooks.refusesPeer(state);
     if (problem === undefined) {
       const chore = this.#answerAndMerge(stream, state, from);
       this.#core.chores.start(chore);

@@ -6,10 +6,6 @@
  * accuser cannot get a healthy member declared dead quickly, while a real failure,
  * seen by many, is settled fast.
  *
- * The timeout always counts from the start of the suspicion. So if the suspect never heard of an
- * old suspicion, late confirmations could end it at once. To prevent that, the member that began a
- * suspicion repeats it to the suspect (`Claims.accuse`).
- *
  * Source: Lifeguard (arXiv 1707.00788), section IV-B, local health aware
  * suspicion and dogpile; memberlist `suspicion.go` and `util.go`.
  */
@@ -48,25 +44,16 @@ export function remainingSuspicionMs(
   return totalMs - elapsedMs;
 }
 
-/**
- * How often we ping a suspect that lacks confirmations before we declare it dead, one probe timeout
- * apart. With 20 % packet loss, 5 tries all fail once in 160 cases.
- */
-const LAST_CHANCES = 5;
-/** How many accusers we remember even if the timeout needs fewer; crash detection counts them. */
+/** How many accusers we remember even if the timeout needs fewer; see `accusersOtherThan`. */
 const ACCUSERS_KEPT = 4;
 
 export class Suspicion {
   readonly #accusers: Set<string>;
   #confirmations = 0;
-  /** How many of the `LAST_CHANCES` pings we have sent, and when we sent the last one. */
-  #asks = 0;
-  #lastAskMs: number;
-  #deathMs = Infinity;
 
   /**
    * @param expected how many confirmations shorten the timeout to `minMs`; with 0 it starts there
-   * @param timer fires at the next step; the caller sets and closes it
+   * @param timer fires at the deadline; the caller sets and closes it
    */
   constructor(
     readonly expected: number,
@@ -77,17 +64,16 @@ export class Suspicion {
     readonly timer: Timer,
   ) {
     this.#accusers = new Set([accuser]);
-    this.#lastAskMs = startedMs;
+  }
+
+  /** Whether the member has refuted the suspicion, or is dead. */
+  get isOver(): boolean {
+    return this.timer.isClosed;
   }
 
   /** How many independent accusers have followed the first one, up to `expected`. */
   get confirmations(): number {
     return this.#confirmations;
-  }
-
-  /** When we accept another member's dead message, ms; infinite if none has arrived. */
-  get deathMs(): number {
-    return this.#deathMs;
   }
 
   /**
@@ -104,40 +90,9 @@ export class Suspicion {
     return isNeeded;
   }
 
-  /** Ends the suspicion at the given instant, because another member has declared the death. */
-  acceptDeathAt(deathMs: number): void {
-    this.#deathMs = deathMs;
-    this.timer.set(deathMs);
-  }
-
   /** Number of accusers other than the given one, counted up to a small limit. */
   accusersOtherThan(name: string): number {
     return this.#accusers.size - (this.#accusers.has(name) ? 1 : 0);
-  }
-
-  /** Whether fewer members than expected have confirmed it. */
-  get #lacksConfirmations(): boolean {
-    return this.expected === 0 || this.#confirmations < this.expected;
-  }
-
-  /** Returns whether to ping the suspect once more before its death, and counts the ping if so. */
-  takeLastChance(nowMs: number): boolean {
-    if (!this.#lacksConfirmations || this.#asks >= LAST_CHANCES) return false;
-    this.#asks++;
-    this.#lastAskMs = nowMs;
-    return true;
-  }
-
-  /** Returns when to send the next of the last pings or, if none is left, to declare the death. */
-  nextStepMs(probeTimeoutMs: number, nowMs: number): number {
-    if (this.#deathMs < Infinity) return this.#deathMs;
-    const deadlineMs = this.deadlineMs(nowMs);
-    if (!this.#lacksConfirmations) return Math.max(deadlineMs, nowMs);
-    const earliestMs = this.#asks === 0
-      ? nowMs
-      : this.#lastAskMs + probeTimeoutMs;
-    const asksLeft = LAST_CHANCES - this.#asks;
-    return Math.max(deadlineMs - asksLeft * probeTimeoutMs, earliestMs);
   }
 
   /** The instant at which we call the member dead unless it has refuted. */

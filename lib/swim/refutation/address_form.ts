@@ -17,39 +17,54 @@
  */
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
-import type { NodeDescriptor, NodeState } from "../../wire/messages.ts";
+import type { NodeDescriptor, NodeState, PushPull } from "../../wire/messages.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import { isNewer, type KnownMember } from "../protocol/member.ts";
-import { promptRefutation } from "./restarted_members.ts";
+import { isNewer, type Member } from "../protocol/member.ts";
 
 /** Before our first push/pull; while we wait for the agent that we ask after it; from then on. */
 type Phase = "starting" | "asking" | "running";
 
+/** What this file needs of other additions and of the layer above. */
+export interface AddressFormParts {
+  /** Whether a member runs our agent, and not HashiCorp's. */
+  isOurs(node: NodeDescriptor): boolean;
+  prompt(node: NodeDescriptor, incarnation: number): void;
+  wantPushPull(address: string): void;
+}
+
 export class AddressForm {
   readonly #core: SwimCore;
   readonly #claims: Claims;
-  readonly #startPushPull: (partner: KnownMember) => void;
+  readonly #parts: AddressFormParts;
   #phase: Phase = "starting";
+  /** Whether to ask one of HashiCorp's agents when the present merge is over. */
+  #shouldAsk = false;
 
-  constructor(
-    core: SwimCore,
-    claims: Claims,
-    startPushPull: (partner: KnownMember) => void,
-  ) {
+  constructor(core: SwimCore, claims: Claims, parts: AddressFormParts) {
     this.#core = core;
     this.#claims = claims;
-    this.#startPushPull = startPushPull;
+    this.#parts = parts;
   }
 
   /**
-   * Looks at our own entry in a peer's state. Call it before the merge, so that the members that we
-   * learn there hear the right form first.
+   * Call this before a merge, so that the members that we learn there hear the right form first.
    *
    * @param dialed `ip:port` of the peer, if we started the push/pull
-   * @returns whether to call `ask` after the merge
    */
-  beforeMerge(states: readonly NodeState[], dialed?: string): boolean {
+  beforeMerge({ states, join }: PushPull, dialed?: string): void {
+    if (this.#checkOwnEntry(states, dialed)) this.#shouldAsk = true;
+    if (!join || dialed !== undefined) return;
+    for (const state of states) this.#promptIfChanged(state);
+  }
+
+  afterMerge(): void {
+    if (this.#shouldAsk) this.#ask();
+    this.#shouldAsk = false;
+  }
+
+  /** @returns whether we have to ask one of HashiCorp's agents how it lists us */
+  #checkOwnEntry(states: readonly NodeState[], dialed?: string): boolean {
     // The peer is alone, or is this node, which is often among its own seeds.
     if (states.length < 2) return false;
     const core = this.#core;
@@ -76,18 +91,19 @@ export class AddressForm {
   }
 
   /** Starts a push/pull with one of HashiCorp's agents, if the cluster has any. */
-  ask(): void {
-    const { members, host, random, self } = this.#core;
+  #ask(): void {
+    const { members, random, self } = this.#core;
     const legacy = members.all().filter((member) =>
-      member !== self && member.state === "alive" && !host.echoes(member.node)
+      member !== self && member.state === "alive" && !this.#parts.isOurs(member.node)
     );
     if (legacy.length === 0) return;
     this.#phase = "asking";
-    this.#startPushPull(legacy[random.below(legacy.length)] as KnownMember);
+    const { address } = legacy[random.below(legacy.length)] as Member;
+    this.#parts.wantPushPull(address);
   }
 
   /** Handles an entry in the state of a peer that joins us. Call it before the entry is merged. */
-  promptIfChanged({ node, state, incarnation }: NodeState): void {
+  #promptIfChanged({ node, state, incarnation }: NodeState): void {
     const core = this.#core;
     const known = core.members.get(node.name);
     if (known === undefined || known.node.addr.length === node.addr.length) {
@@ -96,7 +112,7 @@ export class AddressForm {
     const isOutdated = state === "alive" && !core.isSelf(node.name) &&
       known.node.isAt(node.addr, core.portOf(node.port)) &&
       !isNewer(incarnation, known.incarnation);
-    if (isOutdated) promptRefutation(core, node, known.incarnation);
+    if (isOutdated) this.#parts.prompt(node, known.incarnation);
   }
 
   #isLegacyPeerAt(
@@ -106,7 +122,7 @@ export class AddressForm {
     const core = this.#core;
     return address !== undefined &&
       states.some(({ node, state }) =>
-        state === "alive" && !core.host.echoes(node) &&
+        state === "alive" && !this.#parts.isOurs(node) &&
         formatEndpoint(formatIp(node.addr), core.portOf(node.port)) === address
       );
   }

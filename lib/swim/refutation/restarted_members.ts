@@ -9,66 +9,119 @@
  *     alive(1) ──▶ we know that it left with incarnation 1 ──▶ suspect(1) to the member itself
  *     alive(2) from the member ──▶ it is back
  *
- * A prompt is one packet, and `membership.ts` limits their rate. Dead members are also prompted
+ * A prompt is one packet, and a budget limits their rate. Dead members are also prompted
  * regularly. Such a member may be running again without knowing any peer, as happens when all seeds
  * restart together. The prompt makes it start a push/pull with us.
  */
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
-import type { Alive, NodeDescriptor } from "../../wire/messages.ts";
+import { Budget } from "../../kit/budget.ts";
+import { putNewest } from "../../kit/newest.ts";
+import type { Alive, NodeDescriptor, NodeState } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import { isNewer, type KnownMember } from "../protocol/member.ts";
+import { isNewer, type Member } from "../protocol/member.ts";
 
+/** Limits prompts. If one is skipped, a later push/pull causes another. */
+const PROMPTS = { perSecond: 32, burst: 64 };
+/** Most forgotten members whose incarnation we keep. Beyond this, the oldest is dropped. */
+const FORGOTTEN_MAX = 8_192;
 /**
  * Alive messages that arrive this soon after a departure were still in flight, ms. No process
  * restarts that fast.
  */
 const IN_FLIGHT_MS = 100;
 
-/** Sends a node a suspect message about itself, so that it refutes with a higher incarnation. */
-export function promptRefutation(
-  core: SwimCore,
-  node: NodeDescriptor,
-  incarnation: number,
-): void {
-  if (!core.members.mayPrompt(core.nowMs)) return;
-  const address = formatEndpoint(formatIp(node.addr), core.portOf(node.port));
-  const { name } = node;
-  core.sendAlone(address, core.claim("suspect", { name, incarnation }));
+export interface RestartsHost {
+  /** Whether an operator has pruned a member, so that old gossip must not bring it back. */
+  isPruned(name: string): boolean;
 }
 
-/**
- * Sometimes prompts a random dead member. Call this once per probe interval. The probability is
- * chosen so that the whole cluster prompts each dead member about once per interval.
- */
-export function promptDeadMember(core: SwimCore): void {
-  const { members, random } = core;
-  const { liveCount } = members;
-  const departedCount = members.size - liveCount;
-  if (departedCount === 0 || !random.chance(departedCount / liveCount)) return;
-  const [member] = members.pick(1, ({ state }) => state === "dead");
-  if (member === undefined) return;
-  promptRefutation(core, member.node, member.incarnation);
-}
+export class RestartedMembers {
+  readonly #core: SwimCore;
+  readonly #host: RestartsHost;
+  readonly #budget = new Budget(PROMPTS);
+  /**
+   * The last incarnation of each member that was removed from the table. Other members may still
+   * remember the departure of a member that rejoins through us. And an alive message about a pruned
+   * member may be very old, from a part of the cluster that was cut off.
+   */
+  readonly #forgotten = new Map<string, number>();
 
-/** Handles an outdated alive message: if the member is dead or has left, it may have restarted. */
-export function promptIfDeparted(core: SwimCore, member: KnownMember): void {
-  const isInFlight = core.nowMs - member.stateChangedMs < IN_FLIGHT_MS;
-  if (member.isLive || isInFlight) return;
-  promptRefutation(core, member.node, member.incarnation);
-}
+  constructor(core: SwimCore, host: RestartsHost) {
+    this.#core = core;
+    this.#host = host;
+  }
 
-/**
- * Returns whether an alive message must be ignored because an operator has pruned the member and
- * the message is no newer than that. If so, prompts the member, in case it really is running.
- */
-export function refusesPrunedMember(
-  core: SwimCore,
-  { node, incarnation }: Alive,
-): boolean {
-  const { host, members } = core;
-  const known = members.forgottenIncarnation(node.name);
-  if (isNewer(incarnation, known) || !host.isPruned(node.name)) return false;
-  promptRefutation(core, node, known);
-  return true;
+  forgotten({ name, incarnation }: Member): void {
+    putNewest(this.#forgotten, name, incarnation, FORGOTTEN_MAX);
+  }
+
+  /**
+   * Sometimes prompts a random dead member. Call this once per probe interval. The probability is
+   * chosen so that the whole cluster prompts each dead member about once per interval.
+   */
+  promptDeadMember(): void {
+    const { members, random } = this.#core;
+    const { liveCount } = members;
+    const departedCount = members.size - liveCount;
+    if (departedCount === 0 || !random.chance(departedCount / liveCount)) {
+      return;
+    }
+    const [member] = members.pick(1, ({ state }) => state === "dead");
+    if (member !== undefined) this.prompt(member.node, member.incarnation);
+  }
+
+  /** Handles an outdated alive message: if the member is dead or has left, it may have restarted. */
+  staleAlive(member: Member): void {
+    const isInFlight = this.#core.nowMs - member.stateChangedMs < IN_FLIGHT_MS;
+    if (member.isLive || isInFlight) return;
+    this.prompt(member.node, member.incarnation);
+  }
+
+  /**
+   * Handles one member of a peer's state, after the merge. We check these cases only in a
+   * push/pull: if gossip did it too, every member would send a prompt.
+   */
+  merged(
+    { node, state, incarnation }: NodeState,
+    stateBefore: Member["state"] | undefined,
+  ): void {
+    const { members } = this.#core;
+    if (state === "alive" && stateBefore === undefined) {
+      // The member has returned after we forgot it, but others may still list it as gone.
+      const known = this.#forgotten.get(node.name) ?? 0;
+      const isBack = incarnation <= known &&
+        members.get(node.name) !== undefined;
+      if (isBack) this.prompt(node, known);
+    } else if (
+      state === "left" && (stateBefore === "alive" || stateBefore === "suspect")
+    ) {
+      // The leave may be that of a previous process of a member that has just rejoined.
+      if (members.get(node.name)?.state === "left") {
+        this.prompt(node, incarnation);
+      }
+    }
+  }
+
+  /**
+   * Returns whether an alive message must be ignored because an operator has pruned the member and
+   * the message is no newer than that. If so, prompts the member, in case it really is running.
+   */
+  isPruned({ node, incarnation }: Alive): boolean {
+    const known = this.#forgotten.get(node.name) ?? 0;
+    if (isNewer(incarnation, known) || !this.#host.isPruned(node.name)) {
+      return false;
+    }
+    this.prompt(node, known);
+    return true;
+  }
+
+  /** Sends a node a suspect message about itself, so that it refutes with a higher incarnation. */
+  prompt(node: NodeDescriptor, incarnation: number): void {
+    const core = this.#core;
+    if (!this.#budget.take(1, core.nowMs)) return;
+    const address = formatEndpoint(formatIp(node.addr), core.portOf(node.port));
+    const { name } = node;
+    core.sendAlone(address, core.claim("suspect", { name, incarnation }));
+  }
 }

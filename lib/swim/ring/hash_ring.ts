@@ -19,7 +19,7 @@
  */
 
 import type { Random } from "../../kit/random.ts";
-import type { KnownMember } from "../protocol/member.ts";
+import type { Descriptor } from "../protocol/member.ts";
 
 /** A bit mask of the constants below. It selects a member's two neighbours and its legacy peers. */
 export type RingSides = number;
@@ -30,16 +30,15 @@ export const LEGACY_PEERS: RingSides = 4;
 
 /** The neighbours and the legacy peers of one member. */
 interface Neighbourhood {
-  readonly member: KnownMember;
+  readonly member: Descriptor;
+  /** False for our own node after it has left. */
+  readonly isOnRing: boolean;
   /** The neighbours; `undefined` when there is no other member that echoes. */
-  readonly successor: KnownMember | undefined;
-  readonly predecessor: KnownMember | undefined;
+  readonly successor: Descriptor | undefined;
+  readonly predecessor: Descriptor | undefined;
   /** How many legacy peers lie before the successor, and how many after the predecessor. */
   readonly legacyCounts: readonly [ahead: number, behind: number];
 }
-
-/** The hash ring without the methods that change it. Only `Membership` calls those. */
-export type ReadonlyHashRing = Omit<HashRing, "add" | "delete" | "replace">;
 
 export class HashRing {
   readonly #all = new SortedCircle();
@@ -51,11 +50,11 @@ export class HashRing {
    * The last result of `#neighbourhoodOf`. A node mostly asks about itself, so one entry is enough.
    */
   #cached: Neighbourhood | undefined;
-  readonly echoes: (member: KnownMember) => boolean;
+  readonly #echoes: (member: Descriptor) => boolean;
   #changes = 0;
 
-  constructor(echoes: (member: KnownMember) => boolean = () => true) {
-    this.echoes = echoes;
+  constructor(echoes: (member: Descriptor) => boolean = () => true) {
+    this.#echoes = echoes;
   }
 
   /** How often a member was added or deleted. Users compare it to detect a change cheaply. */
@@ -67,9 +66,9 @@ export class HashRing {
     return this.#all.size;
   }
 
-  add(member: KnownMember): void {
+  add(member: Descriptor): void {
     this.#noteChange(member);
-    const echoes = this.echoes(member);
+    const echoes = this.#echoes(member);
     if (!echoes && this.#echoing === this.#all) {
       this.#echoing = this.#all.copy();
     }
@@ -77,7 +76,7 @@ export class HashRing {
     if (echoes && this.#echoing !== this.#all) this.#echoing.add(member);
   }
 
-  delete(member: KnownMember): void {
+  delete(member: Descriptor): void {
     this.#noteChange(member);
     this.#all.delete(member);
     if (this.#echoing !== this.#all) this.#echoing.delete(member);
@@ -88,23 +87,29 @@ export class HashRing {
    * arc between the cached neighbours. The neighbourhood of a member that has left is always
    * dropped.
    */
-  #noteChange(member: KnownMember): void {
+  #noteChange(member: Descriptor): void {
     this.#changes++;
-    const { member: centre, successor, predecessor } = this.#cached ?? {};
-    const isElsewhere = centre?.isLive && predecessor && successor &&
+    const { isOnRing, successor, predecessor } = this.#cached ?? {};
+    const isElsewhere = isOnRing && predecessor && successor &&
       !isWithin(predecessor, member, successor);
     if (!isElsewhere) this.#cached = undefined;
   }
 
-  /** Replaces a member's record by another record of the same member. */
-  replace(member: KnownMember, replacement: KnownMember): void {
-    this.#cached = undefined;
-    this.#all.replace(member, replacement);
-    this.#echoing.replace(member, replacement);
+  /** Follows a change of the member table; see `Hooks.onLiveChange`. */
+  update(before: Descriptor | undefined, after: Descriptor | undefined): void {
+    // The meta says whether a member echoes, which decides whose neighbour it is.
+    if (before && after && this.#echoes(before) === this.#echoes(after)) {
+      this.#cached = undefined;
+      this.#all.replace(before, after);
+      this.#echoing.replace(before, after);
+      return;
+    }
+    if (before !== undefined) this.delete(before);
+    if (after !== undefined) this.add(after);
   }
 
   /** Returns the next member, whether or not it echoes; `undefined` if there is no other member. */
-  successor(member: KnownMember): KnownMember | undefined {
+  successor(member: Descriptor): Descriptor | undefined {
     return this.#all.adjacent(member, 1);
   }
 
@@ -114,12 +119,12 @@ export class HashRing {
    * @param direction -1 for the members before it
    */
   nextEchoing(
-    member: KnownMember,
+    member: Descriptor,
     count: number,
     direction: 1 | -1 = 1,
-  ): KnownMember[] {
-    const found = new Set<KnownMember>();
-    let next: KnownMember | undefined = member;
+  ): Descriptor[] {
+    const found = new Set<Descriptor>();
+    let next: Descriptor | undefined = member;
     while (found.size < count) {
       next = this.#echoing.adjacent(next, direction);
       if (next === undefined || next === member || found.has(next)) break;
@@ -129,7 +134,7 @@ export class HashRing {
   }
 
   /** Returns a member's neighbours on the given sides, without duplicates. */
-  neighbours(member: KnownMember, sides = BOTH_SIDES): KnownMember[] {
+  neighbours(member: Descriptor, sides = BOTH_SIDES): Descriptor[] {
     const around = this.#neighbourhoodOf(member);
     const found = sides & SUCCESSOR && around.successor
       ? [around.successor]
@@ -147,9 +152,9 @@ export class HashRing {
    * @param sample limits the result to the two adjacent members and about `count` random ones
    */
   legacyPeers(
-    member: KnownMember,
+    member: Descriptor,
     sample?: { readonly count: number; readonly random: Random },
-  ): KnownMember[] {
+  ): Descriptor[] {
     const [ahead, behind] = this.#neighbourhoodOf(member).legacyCounts;
     if (ahead <= 0 && behind <= 0) return [];
     const total = ahead + behind;
@@ -170,18 +175,25 @@ export class HashRing {
     return [...offsets].map((steps) => this.#all.atOffset(member, steps));
   }
 
-  #neighbourhoodOf(member: KnownMember): Neighbourhood {
+  #neighbourhoodOf(member: Descriptor): Neighbourhood {
     if (this.#cached?.member === member) return this.#cached;
     const successor = this.#echoing.adjacent(member, 1);
     const predecessor = this.#echoing.adjacent(member, -1);
     const legacyCounts = this.#countLegacyPeers(member, successor, predecessor);
-    return this.#cached = { member, successor, predecessor, legacyCounts };
+    const isOnRing = this.#all.has(member);
+    return this.#cached = {
+      member,
+      isOnRing,
+      successor,
+      predecessor,
+      legacyCounts,
+    };
   }
 
   #countLegacyPeers(
-    member: KnownMember,
-    successor: KnownMember | undefined,
-    predecessor: KnownMember | undefined,
+    member: Descriptor,
+    successor: Descriptor | undefined,
+    predecessor: Descriptor | undefined,
   ): [number, number] {
     if (successor === undefined) {
       // No other member echoes, so all others are legacy peers, half of them on each side.
@@ -198,22 +210,24 @@ export class HashRing {
    * Returns on which sides of `member` the member at `address` is its neighbour: 0 if it is no
    * neighbour, and both sides if only these two members echo.
    */
-  sidesOf(address: string, member: KnownMember): RingSides {
+  sidesOf(address: string, member: Descriptor): RingSides {
     const { successor, predecessor } = this.#neighbourhoodOf(member);
     return (successor?.address === address ? SUCCESSOR : 0) |
       (predecessor?.address === address ? PREDECESSOR : 0);
   }
 
-  /**
-   * Returns up to `perSide` members on each side of a member, echoing or not, skipping suspects.
-   */
-  nearestAlive(member: KnownMember, perSide: number): KnownMember[] {
-    const near = new Set<KnownMember>();
+  /** Returns up to `perSide` members on each side of a member, echoing or not, that pass a filter. */
+  nearest(
+    member: Descriptor,
+    perSide: number,
+    accept: (other: Descriptor) => boolean,
+  ): Descriptor[] {
+    const near = new Set<Descriptor>();
     for (const direction of [1, -1]) {
       const wanted = near.size + perSide;
       for (let steps = 1; steps < this.size && near.size < wanted; steps++) {
         const other = this.#all.atOffset(member, direction * steps);
-        if (other.state === "alive") near.add(other);
+        if (accept(other)) near.add(other);
       }
     }
     return [...near];
@@ -229,11 +243,11 @@ const INSERTED_MAX = 64;
  * An array of members in ring order. It is sorted lazily, so adding many members at once is cheap.
  */
 class SortedCircle {
-  readonly #members: KnownMember[];
+  readonly #members: Descriptor[];
   /** How many members at the end of the array have not been sorted in yet. */
   #unsorted: number;
 
-  constructor(members: readonly KnownMember[] = []) {
+  constructor(members: readonly Descriptor[] = []) {
     this.#members = [...members];
     this.#unsorted = members.length;
   }
@@ -246,28 +260,28 @@ class SortedCircle {
     return new SortedCircle(this.#members);
   }
 
-  add(member: KnownMember): void {
+  add(member: Descriptor): void {
     this.#members.push(member);
     this.#unsorted++;
   }
 
-  delete(member: KnownMember): void {
+  delete(member: Descriptor): void {
     const index = this.#indexOf(member);
     if (this.#members[index] === member) this.#members.splice(index, 1);
   }
 
-  replace(member: KnownMember, replacement: KnownMember): void {
+  replace(member: Descriptor, replacement: Descriptor): void {
     const index = this.#indexOf(member);
     if (this.#members[index] === member) this.#members[index] = replacement;
   }
 
-  has(member: KnownMember): boolean {
+  has(member: Descriptor): boolean {
     const index = this.#indexOf(member);
     return this.#members[index] === member;
   }
 
   /** Returns the next (1) or the previous (-1) other member. `member` need not be in the circle. */
-  adjacent(member: KnownMember, direction: 1 | -1): KnownMember | undefined {
+  adjacent(member: Descriptor, direction: 1 | -1): Descriptor | undefined {
     const other = this.atOffset(member, direction);
     return other === member ? undefined : other;
   }
@@ -276,29 +290,29 @@ class SortedCircle {
    * Returns the member at a positive or negative offset. If `member` is not in the circle, the
    * offset counts from the gap where it would be.
    */
-  atOffset(member: KnownMember, steps: number): KnownMember {
+  atOffset(member: Descriptor, steps: number): Descriptor {
     const index = this.#indexOf(member);
     const isInGap = steps > 0 && this.#members[index] !== member;
-    return this.#at(index + steps - Number(isInGap)) as KnownMember;
+    return this.#at(index + steps - Number(isInGap)) as Descriptor;
   }
 
   /**
    * Returns the distance forwards from one member to another. One of them may not be in the circle.
    */
-  steps(from: KnownMember, to: KnownMember): number {
+  steps(from: Descriptor, to: Descriptor): number {
     const steps = this.#indexOf(to) - this.#indexOf(from) +
       Number(!this.has(from));
     return compareOnRing(from, to) < 0 ? steps : steps + this.#members.length;
   }
 
   /** Returns the member at an index, wrapping around in both directions. */
-  #at(index: number): KnownMember | undefined {
+  #at(index: number): Descriptor | undefined {
     const { length } = this.#members;
     return this.#members[((index % length) + length) % length];
   }
 
   /** Returns the index of a member, or the index at which it would be inserted. */
-  #indexOf(member: KnownMember): number {
+  #indexOf(member: Descriptor): number {
     if (this.#unsorted > 0) this.#sort();
     return this.#search(member);
   }
@@ -314,13 +328,13 @@ class SortedCircle {
     this.#unsorted = 0;
   }
 
-  #search(member: KnownMember): number {
+  #search(member: Descriptor): number {
     const members = this.#members;
     let low = 0;
     let high = members.length;
     while (low < high) {
       const middle = (low + high) >> 1;
-      if (compareOnRing(members[middle] as KnownMember, member) < 0) {
+      if (compareOnRing(members[middle] as Descriptor, member) < 0) {
         low = middle + 1;
       } else high = middle;
     }
@@ -328,15 +342,15 @@ class SortedCircle {
   }
 }
 
-function compareOnRing(a: KnownMember, b: KnownMember): number {
-  return a.node.nameHash - b.node.nameHash || (a.name < b.name ? -1 : 1);
+function compareOnRing(a: Descriptor, b: Descriptor): number {
+  return a.nameHash - b.nameHash || (a.name < b.name ? -1 : 1);
 }
 
 /** Whether `member` lies on the arc that leads forwards from `from` to `to`, both ends included. */
 function isWithin(
-  from: KnownMember,
-  member: KnownMember,
-  to: KnownMember,
+  from: Descriptor,
+  member: Descriptor,
+  to: Descriptor,
 ): boolean {
   const isBefore = compareOnRing(member, from) < 0;
   const isAfter = compareOnRing(to, member) < 0;

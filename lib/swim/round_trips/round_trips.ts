@@ -1,71 +1,91 @@
 /**
- * When an answer is overdue, based on measured round trips.
+ * How long to wait for the answer of a member, from its measured round trip.
  *
- * The estimate is that of TCP's retransmission timeout: the smoothed mean plus four deviations,
- * over all members. It includes delays of this machine, so a loaded one waits longer. For a
- * member that is farther away, its own latest round trip counts. Source: RFC 6298, section 2.
+ *     wait = 1.5 * the member's latest round trip + 4 * deviation
+ *
+ * The deviation is the smoothed change between two round trips of the same member, over all
+ * members. So it grows when the network or this machine is unsteady, but a member that is steadily
+ * far away lengthens only its own wait. No wait assumes that a member is near:
+ *
+ * - A member that we have not measured gets the probe timeout of the profile.
+ * - An ack that comes after its timeout still teaches the round trip.
+ * - The lower limit is a share of the probe timeout.
+ *
+ * Source of the deviation: RFC 6298, section 2.
  */
 
-import type { Awareness } from "../protocol/awareness.ts";
-import type { SwimConfig } from "../config.ts";
-import type { KnownMember, Member } from "../protocol/member.ts";
+import type { SwimCore } from "../protocol/core.ts";
+import type { Member } from "../protocol/member.ts";
 
-/** Lower limit, ms. On a busy machine, processes often wait for tens of milliseconds. */
-const OVERDUE_MS_MIN = 100;
-/** Weight of a new value in the mean and in the deviation. */
-const MEAN_GAIN = 1 / 8;
-const DEVIATION_GAIN = 1 / 4;
+/** The lower limit of a wait, as a share of the probe timeout: 100 ms with `lan`, 600 with `wan`. */
+const WAIT_SHARE_MIN = 0.2;
+/** The lower limit in every profile, ms. On a busy machine, processes wait for tens of ms. */
+const WAIT_MS_MIN = 100;
+const ROUND_TRIPS = 1.5;
 const DEVIATIONS = 4;
-/** This many samples have probably included the members that are far away. */
-const SAMPLES_MIN = 4;
-/** An answer counts as late if it takes at least this long, ms, and this many times the mean. */
-const LATE_MS = 30;
-const LATE_MEANS = 4;
+/** Weight of a new change in the deviation. */
+const DEVIATION_GAIN = 1 / 4;
 
 export class RoundTrips {
-  readonly #config: SwimConfig;
-  readonly #awareness: Awareness;
-  #meanMs: number | undefined;
+  readonly #core: SwimCore;
+  readonly #isOn: boolean;
+  /** The latest round trip of each live member that has one, ms, by name. */
+  readonly #latestMs = new Map<string, number>();
   #deviationMs = 0;
-  #samples = 0;
 
-  constructor(config: SwimConfig, awareness: Awareness) {
-    this.#config = config;
-    this.#awareness = awareness;
+  /** @param isOn if false, no member counts as measured; only the simulator does that */
+  constructor(core: SwimCore, isOn = true) {
+    this.#core = core;
+    this.#isOn = isOn;
   }
 
-  record(member: Member, rttMs: number): void {
-    member.rttMs = rttMs;
-    this.#samples++;
-    if (this.#meanMs === undefined) {
-      this.#meanMs = rttMs;
-      this.#deviationMs = rttMs / 2;
-      return;
-    }
-    const error = rttMs - this.#meanMs;
-    this.#deviationMs += DEVIATION_GAIN * (Math.abs(error) - this.#deviationMs);
-    this.#meanMs += MEAN_GAIN * error;
+  record(name: string, measuredMs: number): void {
+    const { config, members } = this.#core;
+    const { probeIntervalMs, probeTimeoutMs } = config.profile;
+    if (!this.#isOn || !members.get(name)?.isLive) return;
+    // The ack of a paused process takes as long as the pause, which says nothing about its distance.
+    const rttMs = Math.min(measuredMs, probeIntervalMs);
+    const beforeMs = this.#latestMs.get(name) ?? rttMs;
+    this.#latestMs.set(name, rttMs);
+    // For the same reason, a late ack does not lengthen the waits for other members.
+    if (Math.max(rttMs, beforeMs) > probeTimeoutMs) return;
+    const changeMs = Math.abs(rttMs - beforeMs);
+    this.#deviationMs += DEVIATION_GAIN * (changeMs - this.#deviationMs);
   }
 
-  /** Whether we have measured too little to know how far away a member is. */
-  isGuessFor(member: KnownMember): boolean {
-    return member.rttMs === 0 && this.#samples < SAMPLES_MIN;
-  }
-
-  /** Whether an answer took so much longer than others that it is worth noting. */
-  isLate(rttMs: number): boolean {
-    return rttMs >= Math.max(LATE_MS, LATE_MEANS * (this.#meanMs ?? rttMs));
-  }
-
-  /** How long to wait for an answer, ms. The probe timeout is the limit, and applies without samples. */
-  overdueMs(member: KnownMember): number {
-    const { crashEvidence, profile: { probeTimeoutMs } } = this.#config;
-    if (!crashEvidence || this.#meanMs === undefined) return probeTimeoutMs;
-    const usualMs = Math.max(
-      OVERDUE_MS_MIN,
-      Math.max(this.#meanMs, member.rttMs) + DEVIATIONS * this.#deviationMs,
-      2 * member.rttMs,
+  /** Pings a member that we have not measured yet. Its first probe may be minutes away. */
+  measure({ name, address }: Member): void {
+    if (this.#latestMs.has(name)) return;
+    const core = this.#core;
+    const { acks, config, deadlines, nowMs: sentMs } = core;
+    const seqNo = acks.expect(() => this.record(name, core.nowMs - sentMs));
+    deadlines.add(
+      sentMs + config.profile.probeIntervalMs,
+      () => acks.forget(seqNo),
     );
-    return Math.min(this.#awareness.scaleMs(usualMs), probeTimeoutMs);
+    core.sendAlone(address, core.pingTo(name, seqNo));
+  }
+
+  /** Call this when a member has failed or left. It may come back at another place. */
+  forget(name: string): void {
+    this.#latestMs.delete(name);
+  }
+
+  /** How long to wait for an answer, ms. It exceeds the probe timeout only for a far member. */
+  waitMs(name: string): number {
+    const { awareness, config: { profile: { probeTimeoutMs } } } = this.#core;
+    const rttMs = this.#latestMs.get(name);
+    if (rttMs === undefined) return probeTimeoutMs;
+    const leastMs = Math.max(WAIT_MS_MIN, WAIT_SHARE_MIN * probeTimeoutMs);
+    const distanceMs = ROUND_TRIPS * rttMs;
+    const usualMs = Math.max(
+      leastMs,
+      distanceMs + DEVIATIONS * this.#deviationMs,
+    );
+    // While we seem unhealthy ourselves, we wait longer (Lifeguard).
+    return Math.max(
+      distanceMs,
+      Math.min(awareness.scaleMs(usualMs), probeTimeoutMs),
+    );
   }
 }

@@ -5,7 +5,7 @@ import type { StreamMessage } from "../../wire/messages.ts";
 import type { StreamReader } from "../../wire/stream_frame.ts";
 import type { InboundStream } from "./inbound_streams.ts";
 import type { JoinTarget } from "../protocol/join.ts";
-import type { KnownMember } from "../protocol/member.ts";
+import type { Member } from "../protocol/member.ts";
 import type { StreamId } from "../output.ts";
 
 /**
@@ -15,14 +15,14 @@ export type DialOutcome = "connected" | "refused" | "failed";
 
 /** @param member the dialed member; `undefined` if no member has both its name and its address */
 export type DialListener = (
-  member: KnownMember | undefined,
+  member: Member | undefined,
   outcome: DialOutcome,
 ) => void;
 
 /** A request for which we open a stream, with the callbacks for each stage. */
 export interface OutboundRequest {
   readonly target: JoinTarget;
-  /** Receives the outcome of the dial, which otherwise goes to crash and silence detection. */
+  /** Receives the outcome of the dial, which otherwise goes to `StreamsHost.onDial`. */
   readonly onDial?: DialListener | undefined;
   /** The key that encrypts the request; by default the key that the peer is known to use. */
   readonly key?: Uint8Array;

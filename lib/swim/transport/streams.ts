@@ -42,8 +42,9 @@ import {
   streamDeadlineMs,
 } from "./inbound_streams.ts";
 import { startKeySearch } from "./key_search.ts";
-import type { KnownMember } from "../protocol/member.ts";
+import type { Member } from "../protocol/member.ts";
 import type { DialFailure, StreamId } from "../output.ts";
+import type { NamedAddress } from "./replies.ts";
 import type {
   DialListener,
   DialOutcome,
@@ -95,7 +96,7 @@ export class Streams {
 
   /** Pings a member over a new stream, and waits for the ack until `endMs`. */
   ping(
-    target: KnownMember,
+    target: NamedAddress,
     ping: Ping,
     endMs: number,
     listeners: {
@@ -169,7 +170,7 @@ export class Streams {
     const stream = this.#streams.get(id);
     if (stream?.outbound === undefined || stream.isDialed) return;
     stream.isDialed = true;
-    this.#reportDial(stream.outbound, "connected");
+    this.#dialEnded(stream.outbound, "connected");
     stream.outbound.begin(stream);
   }
 
@@ -177,11 +178,16 @@ export class Streams {
     const stream = this.#streams.get(id);
     if (stream?.outbound === undefined) return;
     const outcome = failure.isRefused ? "refused" : "failed";
-    this.#reportDial(stream.outbound, outcome);
+    this.#dialEnded(stream.outbound, outcome);
     this.fail(stream, failure.why);
   }
 
-  #reportDial(
+  /** Tells the host how a dial has ended. This is the default for `OutboundRequest.onDial`. */
+  reportDial(member: Member | undefined, outcome: DialOutcome): void {
+    this.#host.onDial(member, outcome);
+  }
+
+  #dialEnded(
     { target: { name = "", address }, onDial = this.#host.onDial }:
       OutboundRequest,
     outcome: DialOutcome,
@@ -292,7 +298,7 @@ export class Streams {
       this.#giveUpInbound(inbound, "failed to receive: i/o timeout");
       return;
     }
-    if (!isDialed) this.#reportDial(outbound, "failed");
+    if (!isDialed) this.#dialEnded(outbound, "failed");
     const step = isDialed ? "read" : "dial";
     this.fail(stream, `${step} tcp ${outbound.target.address}: i/o timeout`);
   }

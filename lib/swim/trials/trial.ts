@@ -18,7 +18,7 @@
 import type { Timer } from "../../kit/deadlines.ts";
 import { encodeMessage, type NodeDescriptor } from "../../wire/messages.ts";
 import type { SwimCore } from "../protocol/core.ts";
-import { Descriptor, Member } from "../protocol/member.ts";
+import { Descriptor } from "../protocol/member.ts";
 import type { TrialResult } from "../output.ts";
 import type { DialOutcome } from "../transport/stream.ts";
 import type { Streams } from "../transport/streams.ts";
@@ -52,7 +52,7 @@ export type TrialListener = (result?: TrialResult) => void;
 
 interface Trial {
   readonly onEnd: TrialListener;
-  readonly member: Member;
+  readonly member: Descriptor;
   readonly seqNos: { readonly short: number; readonly long: number };
   tries: number;
   /** How many short pings were sent, and how many were answered. */
@@ -100,7 +100,7 @@ export class Trials {
       });
     const trial: Trial = {
       onEnd,
-      member: new Member(new Descriptor(node)),
+      member: new Descriptor(node),
       seqNos: { short: expect("shortMs"), long: expect("longMs") },
       tries: 0,
       sent: 0,

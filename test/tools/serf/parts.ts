@@ -116,7 +116,7 @@ export class Parts {
       ...(config.swim.keyring && { keyring: config.swim.keyring }),
       member: () => undefined,
       members: () => [],
-      startPushPull: () => {},
+      wantPushPull: () => {},
       mayReply: (kind) => !this.refusedReplies.has(kind),
       sendUserMessage: (to, body) => this.answersSent.push({ to, body }),
     };

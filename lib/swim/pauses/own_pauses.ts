@@ -18,13 +18,11 @@ export class OwnPauses {
    * Call this before each input, because packets may be read before the overdue timer fires.
    *
    * @param overdueMs how long ago the earliest timer should have fired
-   * @returns whether that shows a pause
    */
-  detect(nowMs: number, overdueMs: number): boolean {
-    if (overdueMs < PAUSE_MS) return false;
+  detect(nowMs: number, overdueMs: number): void {
+    if (overdueMs < PAUSE_MS) return;
     this.#lengthMs = Math.max(overdueMs, this.waitedMs(nowMs));
     this.#endMs = nowMs;
-    return true;
   }
 
   /** How long the current input may have waited for us, ms; 0 except right after a pause. */

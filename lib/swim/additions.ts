@@ -1,0 +1,284 @@
+/**
+ * Attaches our additions to plain SWIM. This is the only file that knows both sides: the protocol
+ * calls the hooks (`protocol/hooks.ts`), and each hook here calls the additions that need it.
+ *
+ * `docs/gossip.md` explains each addition, and shows what gets worse without it.
+ */
+
+import type {
+  Alive,
+  Dead,
+  NodeDescriptor,
+  NodeState,
+  PushPull,
+  Suspect,
+} from "../wire/messages.ts";
+import {
+  ClusterGuard,
+  type ClusterNameHost,
+} from "./cluster_name/cluster_guard.ts";
+import { pushesEagerly } from "./config.ts";
+import { CrashEvidence } from "./crashes/crash_evidence.ts";
+import { WatchConnections } from "./crashes/watch_connections.ts";
+import { EagerPush, type EagerPushHost } from "./eager_push/eager_push.ts";
+import {
+  ExtraPushPulls,
+  type PushPullReason,
+} from "./extra_push_pulls/extra_push_pulls.ts";
+import type { SwimHost } from "./host.ts";
+import { OwnPauses } from "./pauses/own_pauses.ts";
+import type { Claims } from "./protocol/claims.ts";
+import type { SwimCore } from "./protocol/core.ts";
+import type { Gossiper } from "./protocol/gossip.ts";
+import type { GossipTargets, Hooks } from "./protocol/hooks.ts";
+import type { Descriptor, Member } from "./protocol/member.ts";
+import type { ProbeReport } from "./protocol/probe_report.ts";
+import type { PushPullStreams } from "./protocol/push_pull_streams.ts";
+import { AddressForm } from "./refutation/address_form.ts";
+import { remindSuspect } from "./refutation/reminders.ts";
+import { ReportedDeaths } from "./refutation/reported_deaths.ts";
+import {
+  RestartedMembers,
+  type RestartsHost,
+} from "./refutation/restarted_members.ts";
+import { answerStaleClaim } from "./refutation/stale_claims.ts";
+import { HashRing } from "./ring/hash_ring.ts";
+import { RingProbes } from "./ring/ring_probes.ts";
+import { RoundTrips } from "./round_trips/round_trips.ts";
+import { SilenceEvidence } from "./silence/silence_evidence.ts";
+import type { Streams } from "./transport/streams.ts";
+
+/**
+ * The names by which the simulator switches additions off (`EngineSeeds.without`). The evidence of
+ * crashes and of silence have settings instead.
+ */
+export type Addition =
+  | "eagerPush"
+  | "neighbours"
+  | "legacyPeers"
+  | "implicitAcks"
+  | "roundTrips"
+  | "ringProbes"
+  | "reminders"
+  | "staleClaims"
+  | "reportedDeaths"
+  | "prompts"
+  | PushPullReason;
+
+/** All that the protocol and the additions ask of the layer above. */
+export interface EngineHost
+  extends SwimHost, EagerPushHost, ClusterNameHost, RestartsHost {
+  /** Whether a member announces that it forwards new broadcasts at once, see `hash_ring.ts`. */
+  echoes(node: NodeDescriptor): boolean;
+}
+
+/** The mechanisms of the protocol that additions call. */
+export interface Protocol {
+  readonly core: SwimCore;
+  readonly claims: Claims;
+  readonly gossiper: Gossiper;
+  readonly pushPulls: PushPullStreams;
+  readonly report: ProbeReport;
+  readonly streams: Streams;
+}
+
+export class Additions implements Hooks {
+  readonly pauses = new OwnPauses();
+  readonly guard: ClusterGuard;
+  readonly eagerPush: EagerPush | undefined;
+  readonly crashes: CrashEvidence;
+  readonly watches: WatchConnections;
+  readonly silence: SilenceEvidence;
+  readonly extraPushPulls: ExtraPushPulls;
+  readonly sendsFreshBroadcasts: boolean;
+  readonly #core: SwimCore;
+  readonly #host: EngineHost;
+  readonly #has: (addition: Addition) => boolean;
+  readonly #ring: HashRing;
+  readonly #ringProbes: RingProbes;
+  readonly #roundTrips: RoundTrips;
+  readonly #addressForm: AddressForm;
+  readonly #reportedDeaths: ReportedDeaths;
+  readonly #restarts: RestartedMembers | undefined;
+
+  constructor(
+    { core, claims, gossiper, pushPulls, report, streams }: Protocol,
+    host: EngineHost,
+    without?: ReadonlySet<string>,
+  ) {
+    const has = this.#has = (addition: Addition) => !without?.has(addition);
+    const ring = this.#ring = new HashRing((node) => host.echoes(node));
+    for (const { node } of core.members.all()) ring.add(node);
+    const roundTrips = this.#roundTrips = new RoundTrips(
+      core,
+      has("roundTrips"),
+    );
+    this.#core = core;
+    this.#host = host;
+    this.#ringProbes = new RingProbes(core, ring);
+    this.#reportedDeaths = new ReportedDeaths(core, claims);
+    this.#restarts = has("prompts")
+      ? new RestartedMembers(core, host)
+      : undefined;
+    this.guard = new ClusterGuard(core, host);
+    this.sendsFreshBroadcasts = has("eagerPush") && pushesEagerly(core.config);
+    this.eagerPush = this.sendsFreshBroadcasts
+      ? new EagerPush(core, gossiper, ring, host, {
+        hasNeighbours: has("neighbours"),
+        hasLegacyPeers: has("legacyPeers"),
+        hasImplicitAcks: has("implicitAcks"),
+      })
+      : undefined;
+    this.crashes = new CrashEvidence(core, {
+      claims,
+      streams,
+      report,
+      ring,
+      roundTrips,
+      watches: {
+        isOpenTo: (member) => this.watches.isOpenTo(member),
+        watchersOf: (member) => this.watches.watchersOf(member),
+      },
+    });
+    this.watches = new WatchConnections(
+      core,
+      streams,
+      this.crashes,
+      ring,
+      roundTrips,
+    );
+    const hasJustPaused = () => this.pauses.waitedMs(core.nowMs) > 0;
+    this.silence = new SilenceEvidence(
+      core,
+      claims,
+      streams,
+      roundTrips,
+      hasJustPaused,
+    );
+    this.extraPushPulls = new ExtraPushPulls(core, pushPulls, has);
+    this.#addressForm = new AddressForm(core, claims, {
+      isOurs: (node) => host.echoes(node),
+      prompt: (node, incarnation) => this.#restarts?.prompt(node, incarnation),
+      wantPushPull: (address) => this.extraPushPulls.wantPushPull("addressForm", address),
+    });
+  }
+
+  /** Schedules the work that an input has caused. */
+  afterInput(): void {
+    this.eagerPush?.wake();
+    this.watches.wake();
+    this.silence.wake();
+  }
+
+  // --- The table --------------------------------------------------------------
+
+  onLiveChange(
+    before: Descriptor | undefined,
+    after: Descriptor | undefined,
+  ): void {
+    this.#ring.update(before, after);
+    if (before && !after) this.#roundTrips.forget(before.name);
+  }
+
+  onForgotten(member: Member): void {
+    this.#restarts?.forgotten(member);
+  }
+
+  // --- Probes -----------------------------------------------------------------
+
+  onProbeTurn(): Member | undefined {
+    this.#restarts?.promptDeadMember();
+    // Without the setting, the timing of probes is memberlist's.
+    const isOn = this.#core.config.crashEvidence && this.#has("ringProbes");
+    return isOn ? this.#ringProbes.nextTarget() : undefined;
+  }
+
+  ackWaitMs({ name }: Member): number {
+    return this.#core.config.crashEvidence
+      ? this.#roundTrips.waitMs(name)
+      : Infinity;
+  }
+
+  onRoundTrip(name: string, rttMs: number): void {
+    this.#roundTrips.record(name, rttMs);
+  }
+
+  onSignOfLife(name: string): void {
+    this.crashes.answered(name);
+  }
+
+  accusation(claim: Suspect, isMachineSilent: boolean | undefined): Suspect {
+    return this.silence.accusation(claim, isMachineSilent);
+  }
+
+  // --- Claims -----------------------------------------------------------------
+
+  refusesNode(node: NodeDescriptor): string | undefined {
+    return this.#host.refuseCluster([node]);
+  }
+
+  ignoresNewMember(claim: Alive): boolean {
+    return this.#restarts?.isPruned(claim) ?? false;
+  }
+
+  onStaleClaim(
+    member: Member,
+    claim: Alive | Suspect | Dead,
+    from?: string,
+  ): void {
+    if (claim.kind === "alive") this.#restarts?.staleAlive(member);
+    else if (from !== undefined && this.#has("staleClaims")) {
+      const hasCrashed = this.crashes.hasCrashed(member);
+      answerStaleClaim(this.#core, { member, claim, from, hasCrashed });
+    }
+  }
+
+  onAccused(member: Member, claim: Suspect): void {
+    this.silence.accused(member, claim);
+  }
+
+  onOwnSuspicion(member: Member): void {
+    if (this.#has("reminders")) remindSuspect(this.#core, member);
+  }
+
+  onSuspicionEnd(member: Member): void {
+    this.silence.unmark(member);
+  }
+
+  postponesDeath(member: Member, claim: Dead): boolean {
+    return this.#has("reportedDeaths") &&
+      this.#reportedDeaths.postpones(member, claim);
+  }
+
+  // --- Gossip -----------------------------------------------------------------
+
+  roundTargets(): GossipTargets | undefined {
+    return this.eagerPush?.roundTargets();
+  }
+
+  // --- Push/pull --------------------------------------------------------------
+
+  refusesPeer(remote: PushPull): string | undefined {
+    return this.guard.refusesPeer(remote);
+  }
+
+  onStateArrived(remote: PushPull, dialed: string | undefined): void {
+    this.#addressForm.beforeMerge(remote, dialed);
+  }
+
+  onMemberMerged(
+    remote: NodeState,
+    stateBefore: Member["state"] | undefined,
+    isReply: boolean,
+  ): void {
+    this.#restarts?.merged(remote, stateBefore);
+    if (isReply && this.#core.isSelf(remote.node.name)) {
+      this.extraPushPulls.heardOfSelf(remote);
+    }
+  }
+
+  onStateMerged(remote: PushPull, learned: number): void {
+    this.#addressForm.afterMerge();
+    this.extraPushPulls.stateMerged(remote, learned);
+  }
+}

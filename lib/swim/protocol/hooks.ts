@@ -1,0 +1,136 @@
+/**
+ * Every point at which an addition can observe the protocol or change a decision of it.
+ *
+ * With `PLAIN_SWIM`, the files of this folder are SWIM with Lifeguard as memberlist runs it.
+ * `additions.ts` implements the same interface, and is the only file that connects the two sides.
+ */
+
+import type {
+  Alive,
+  Dead,
+  NodeDescriptor,
+  NodeState,
+  PushPull,
+  Suspect,
+} from "../../wire/messages.ts";
+import type { Descriptor, Member } from "./member.ts";
+
+/** The members that get one packet of gossip. */
+export interface GossipTargets {
+  readonly members: readonly Member[];
+  /** Passed on to the queues; see `TakeOptions`. */
+  readonly reachesLegacyPeers?: boolean;
+}
+
+export interface Hooks {
+  // --- The table --------------------------------------------------------------
+
+  /**
+   * The live members have changed. `before` is `undefined` for a member that was not live, and
+   * `after` for a member that no longer is.
+   */
+  onLiveChange(
+    before: Descriptor | undefined,
+    after: Descriptor | undefined,
+  ): void;
+  /** A dead or left member was removed from the table. */
+  onForgotten(member: Member): void;
+
+  // --- Probes -----------------------------------------------------------------
+
+  /** Called once per probe interval. Returns a member to probe instead of the next in order. */
+  onProbeTurn(): Member | undefined;
+  /** How long to wait for a direct ack, ms, if less than the probe timeout may be enough. */
+  ackWaitMs(target: Member): number;
+  /** The first direct ack of a probe has arrived, perhaps after the end of the probe. */
+  onRoundTrip(name: string, rttMs: number): void;
+  /** A member has answered a probe, or has pinged us. */
+  onSignOfLife(name: string): void;
+  /**
+   * Returns the suspect message that follows a failed probe.
+   *
+   * @param isMachineSilent whether the probe's dial was neither accepted nor refused; `undefined`
+   * if the probe did not dial
+   */
+  accusation(claim: Suspect, isMachineSilent: boolean | undefined): Suspect;
+
+  // --- Claims -----------------------------------------------------------------
+
+  /** Returns why an alive message must be ignored, or `undefined`. */
+  refusesNode(node: NodeDescriptor): string | undefined;
+  /** Whether to ignore an alive message about a member that is not in the table. */
+  ignoresNewMember(claim: Alive): boolean;
+  /**
+   * A claim was ignored, because we hold the same or newer state.
+   *
+   * @param from source address of the packet, if the claim came in one
+   */
+  onStaleClaim(
+    member: Member,
+    claim: Alive | Suspect | Dead,
+    from?: string,
+  ): void;
+  /** A suspect message has begun a suspicion, or concerns the one that is running. */
+  onAccused(member: Member, claim: Suspect): void;
+  /** A suspicion has begun because of what we have seen ourselves. */
+  onOwnSuspicion(member: Member): void;
+  /** A suspicion has ended. The table has the member's new state. */
+  onSuspicionEnd(member: Member): void;
+  /** Whether an addition takes over a dead message that another member has gossiped. */
+  postponesDeath(member: Member, claim: Dead): boolean;
+
+  // --- Gossip -----------------------------------------------------------------
+
+  /** Whether an addition sends each broadcast first, so that pings and acks only repeat it. */
+  readonly sendsFreshBroadcasts: boolean;
+  /** Returns the targets of a gossip round, or `undefined` for random members. */
+  roundTargets(): GossipTargets | undefined;
+
+  // --- Push/pull --------------------------------------------------------------
+
+  /** Returns why we must not exchange state with the peer that sent this, or `undefined`. */
+  refusesPeer(remote: PushPull): string | undefined;
+  /**
+   * A peer's state was accepted, and is about to be merged.
+   *
+   * @param dialed `ip:port` of the peer, if we have started the push/pull
+   */
+  onStateArrived(remote: PushPull, dialed: string | undefined): void;
+  /**
+   * One member of a peer's state was merged.
+   *
+   * @param stateBefore the state that we held; `undefined` if we did not know the member
+   * @param isReply whether we have started the push/pull
+   */
+  onMemberMerged(
+    remote: NodeState,
+    stateBefore: Member["state"] | undefined,
+    isReply: boolean,
+  ): void;
+  /** All members of a peer's state were merged, and `learned` of them were new to us. */
+  onStateMerged(remote: PushPull, learned: number): void;
+}
+
+/** The hooks of a node without any addition. */
+export const PLAIN_SWIM: Hooks = {
+  onLiveChange: () => {},
+  onForgotten: () => {},
+  onProbeTurn: () => undefined,
+  ackWaitMs: () => Infinity,
+  onRoundTrip: () => {},
+  onSignOfLife: () => {},
+  accusation: (claim) => claim,
+  refusesNode: () => undefined,
+  ignoresNewMember: () => false,
+  onStaleClaim: () => {},
+  onAccused: () => {},
+  onOwnSuspicion: () => {},
+  onSuspicionEnd: () => {},
+  postponesDeath: () => false,
+  sendsFreshBroadcasts: false,
+  roundTargets: () => undefined,
+  refusesPeer: () => undefined,
+  onStateArrived: () => {},
+  onMemberMerged: () => {},
+  onStateMerged: () => {},
+};

@@ -1,0 +1,20 @@
+/**
+ * The member that begins a suspicion repeats it to the suspect, once per probe timeout.
+ *
+ * Gossip is not enough. If the accuser is cut off, it uses up its transmissions while no member
+ * hears them, so the suspect never refutes. The timeout of a suspicion counts from its start, so
+ * confirmations from a later, short outage would make that old suspicion expire at once.
+ */
+
+import type { SwimCore } from "../protocol/core.ts";
+import type { Member } from "../protocol/member.ts";
+
+/** Pings a suspect until its present suspicion ends. `sendPing` adds the suspect message. */
+export function remindSuspect(core: SwimCore, suspect: Member): void {
+  const { name, suspicion } = suspect;
+  core.deadlines.add(core.nowMs + core.config.profile.probeTimeoutMs, () => {
+    if (suspicion?.isOver !== false) return;
+    core.sendPing(suspect, core.pingTo(name, core.acks.nextSeqNo()));
+    remindSuspect(core, suspect);
+  });
+}
