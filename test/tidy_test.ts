@@ -690,7 +690,9 @@ Deno.test("the checks of this file can fail", () => {
 });
 
 Deno.test("plain SWIM reaches no addition, not even through another file", () => {
-  const files = new Map([...sourceFiles("lib/swim")].map((file) => [file.path, file]));
+  const files = new Map(
+    [...sourceFiles("lib/swim")].map((file) => [file.path, file]),
+  );
   const isPlain = (path: string) => SWIM_BASE.includes(innerRoomOf(path));
   const reached = new Set([...files.keys()].filter(isPlain));
   for (const path of reached) {
@@ -701,6 +703,8 @@ Deno.test("plain SWIM reaches no addition, not even through another file", () =>
   }
   assert.deepEqual(
     [...reached].filter((path) => !isPlain(path)).sort(),
-    ["config", "host", "limits", "metrics", "output"].map((name) => `lib/swim/${name}.ts`),
+    ["config", "host", "limits", "metrics", "output"].map((name) =>
+      `lib/swim/${name}.ts`
+    ),
   );
 });

@@ -159,7 +159,8 @@ export class Additions implements Hooks {
     this.#addressForm = new AddressForm(core, claims, {
       isOurs: (node) => host.echoes(node),
       prompt: (node, incarnation) => this.#restarts?.prompt(node, incarnation),
-      wantPushPull: (address) => this.extraPushPulls.wantPushPull("addressForm", address),
+      wantPushPull: (address) =>
+        this.extraPushPulls.wantPushPull("addressForm", address),
     });
   }
 

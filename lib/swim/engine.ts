@@ -439,6 +439,10 @@ export class SwimEngine implements Engine<SwimOutput>, SwimView {
     return this.#additions.silence.marks.has(name);
   }
 
+  isOnProbation(): boolean {
+    return false;
+  }
+
   unreachableNames(): string[] {
     return [...this.#additions.silence.marks];
   }

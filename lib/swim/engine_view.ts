@@ -27,6 +27,8 @@ export interface SwimView {
   isLine(id: StreamId): boolean;
   /** Whether the machine of a live member is silent; false unless reachability is watched. */
   isUnreachable(name: string): boolean;
+  /** Always false: a mark ends with its suspicion. */
+  isOnProbation(name: string): boolean;
   /** The names of all such members, in no particular order. */
   unreachableNames(): string[];
   /** Names of the members whose inquiry has neither a timer nor a dial; that is a bug. */

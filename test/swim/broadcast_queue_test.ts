@@ -212,7 +212,11 @@ Deno.test("copies from both neighbours finish a message, once it was sent", () =
   hear(late, 1);
   assert.deepEqual(queue.drainFinished(), [3, 2]);
   assert.equal(queue.size, 0);
-  assert.equal(implicitAcks.isAcked(keyOfMessage(late)), false, "nothing is kept of it");
+  assert.equal(
+    implicitAcks.isAcked(keyOfMessage(late)),
+    false,
+    "nothing is kept of it",
+  );
 });
 
 Deno.test("members that do not echo get a message twice before copies finish it", () => {

@@ -11,12 +11,12 @@ function ringOf(count: number, echoes: (index: number) => boolean) {
     { length: count },
     (_, i) =>
       new Descriptor({
-          name: `n${i}`,
-          addr: Uint8Array.of(10, 0, 0, i),
-          port: 7946,
-          meta: new Uint8Array(0),
-          vsn: new Uint8Array(6),
-        }),
+        name: `n${i}`,
+        addr: Uint8Array.of(10, 0, 0, i),
+        port: 7946,
+        meta: new Uint8Array(0),
+        vsn: new Uint8Array(6),
+      }),
   ).sort((a, b) => a.nameHash - b.nameHash);
   const ring = new HashRing((member) => echoes(members.indexOf(member)));
   for (const member of members) ring.add(member);

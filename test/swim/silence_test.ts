@@ -13,9 +13,16 @@ function readerAndOther(names = NAMES) {
   reader.engine.watchReachability();
   arena.advance(15_000);
   const accuse = (more: { isSilent?: boolean } = {}) =>
-    feed(arena, reader, { kind: "suspect", incarnation: 1, node: other.name, from: "x", ...more });
+    feed(arena, reader, {
+      kind: "suspect",
+      incarnation: 1,
+      node: other.name,
+      from: "x",
+      ...more,
+    });
   const cutOff = () => {
-    arena.block = ({ from, to }) => from === other.address || to === other.address;
+    arena.block = ({ from, to }) =>
+      from === other.address || to === other.address;
   };
   const isMarked = () => reader.engine.isUnreachable(other.name);
   return { arena, nodes, reader, other, accuse, cutOff, isMarked };
@@ -35,7 +42,8 @@ Deno.test("a silent member is unreachable from its check until its suspicion end
 
 Deno.test("a member that only the reader cannot reach is never unreachable", () => {
   const { arena, reader, other, isMarked } = readerAndOther();
-  arena.block = ({ from, to }) => from === reader.address && to === other.address;
+  arena.block = ({ from, to }) =>
+    from === reader.address && to === other.address;
   assert.throws(() => arena.runUntil(isMarked, 30_000));
 });
 
@@ -87,16 +95,26 @@ Deno.test("the accuser's own dial decides who checks; without it, only small clu
     cutOff();
     accuse(more);
     arena.advance(800);
-    assert.equal(isMarked(), isChecked, `${names.length} ${JSON.stringify(more)}`);
+    assert.equal(
+      isMarked(),
+      isChecked,
+      `${names.length} ${JSON.stringify(more)}`,
+    );
   }
 });
 
 Deno.test("the word of a late accuser reaches readers, although the suspicion needs no more", () => {
   const { arena, nodes, other, cutOff, isMarked } = readerAndOther();
-  const suspect = { kind: "suspect", incarnation: 1, node: other.name } as const;
+  const suspect = {
+    kind: "suspect",
+    incarnation: 1,
+    node: other.name,
+  } as const;
   const relay = nodes[2] as Node;
   cutOff();
-  for (const from of ["x", "y", "z"]) feed(arena, relay, { ...suspect, from, isSilent: false });
+  for (const from of ["x", "y", "z"]) {
+    feed(arena, relay, { ...suspect, from, isSilent: false });
+  }
   arena.advance(300);
   assert.ok(!isMarked());
   feed(arena, relay, { ...suspect, from: "late", isSilent: true });

@@ -55,7 +55,9 @@ export class SilenceRun {
     else for (const node of nodes) cluster.start(node, nodes.slice(0, 1));
     // Otherwise all nodes would probe at the same instants.
     for (const node of nodes) cluster.jumpClock(node, random.below(1_000));
-    if (nodes.length <= MEASURED_NODES_MAX) this.wait(MEASURING_MS * nodes.length);
+    if (nodes.length <= MEASURED_NODES_MAX) {
+      this.wait(MEASURING_MS * nodes.length);
+    }
     this.wait(SETTLING_MS + random.below(4_000));
     for (const node of this.readers) {
       cluster.call(node, (engine, nowMs) => {

@@ -177,7 +177,10 @@ function forgeSuspicions(run: SilenceRun, victim: SimNode): void {
         from: "nobody",
         isSilent: true,
       });
-      run.cluster.call(node, (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs));
+      run.cluster.call(
+        node,
+        (engine, nowMs) => engine.handlePacket("10.9.9.9:7946", bytes, nowMs),
+      );
     }
     run.wait(100);
   }

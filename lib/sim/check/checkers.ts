@@ -393,11 +393,11 @@ class NumberChecker {
     const depths = [
       ["intent", intents, INTENT_QUEUES * queueDepthMax],
       ["event", events, queueDepthMax],
-      // A member has one claim and one notice at most. A node that has moved also has its departure.
+      // A member has one claim at most. A node that has moved also has its departure.
       [
         "swim",
         engine.swim.queueDepth,
-        2 * this.#cluster.nodes.length + Number(node.hasLeft),
+        this.#cluster.nodes.length + Number(node.hasLeft),
       ],
     ] as const;
     for (const [queue, depth, limit] of depths) {

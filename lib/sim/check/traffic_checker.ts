@@ -58,13 +58,17 @@ export class TrafficChecker implements ClusterObserver {
   onTopology(): void {
     const { nodes, network, nowMs } = this.#cluster;
     const running = nodes.filter(({ isUp }) => isUp);
-    for (const [pair, untilMs] of this.#cutMs) this.#cutMs.set(pair, Math.min(untilMs, nowMs));
+    for (const [pair, untilMs] of this.#cutMs) {
+      this.#cutMs.set(pair, Math.min(untilMs, nowMs));
+    }
     for (const node of nodes) {
       const cuts = running.filter((other) =>
         other !== node && !network.isLinked(node.index, other.index)
       );
       // With more cuts, the node is not healthy anyway.
-      if (cuts.length === 1) this.#cutMs.set(pairOf(cuts[0] as SimNode, node), Infinity);
+      if (cuts.length === 1) {
+        this.#cutMs.set(pairOf(cuts[0] as SimNode, node), Infinity);
+      }
       if (!node.isUp || cuts.length > 1) this.#healthyMs.delete(node);
       else if (!this.#healthyMs.has(node)) this.#healthyMs.set(node, nowMs);
     }
@@ -84,14 +88,19 @@ export class TrafficChecker implements ClusterObserver {
         this.#report("traffic returns", `${text}, which is ${member?.state}`);
       }
       // A member may still be listed at an address that it has given up.
-      if (subject === undefined || subject.address !== member?.address) continue;
+      if (subject === undefined || subject.address !== member?.address) {
+        continue;
+      }
       const sinceMs = Math.max(
         this.#healthyMs.get(subject) ?? Infinity,
         this.#cutMs.get(pairOf(node, subject)) ?? -Infinity,
       );
       const forMs = Math.round(this.#cluster.nowMs - sinceMs);
       if (!before.includes(name) && forMs > OUTDATED_MS) {
-        this.#report("healthy keeps traffic", `${text}, which has been healthy for ${forMs} ms`);
+        this.#report(
+          "healthy keeps traffic",
+          `${text}, which has been healthy for ${forMs} ms`,
+        );
       }
     }
   }

@@ -17,7 +17,11 @@
  */
 
 import { formatEndpoint, formatIp } from "../../kit/address.ts";
-import type { NodeDescriptor, NodeState, PushPull } from "../../wire/messages.ts";
+import type {
+  NodeDescriptor,
+  NodeState,
+  PushPull,
+} from "../../wire/messages.ts";
 import type { Claims } from "../protocol/claims.ts";
 import type { SwimCore } from "../protocol/core.ts";
 import { isNewer, type Member } from "../protocol/member.ts";
@@ -94,7 +98,8 @@ export class AddressForm {
   #ask(): void {
     const { members, random, self } = this.#core;
     const legacy = members.all().filter((member) =>
-      member !== self && member.state === "alive" && !this.#parts.isOurs(member.node)
+      member !== self && member.state === "alive" &&
+      !this.#parts.isOurs(member.node)
     );
     if (legacy.length === 0) return;
     this.#phase = "asking";
