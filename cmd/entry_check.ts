@@ -54,5 +54,5 @@ async function checkPlugins(
   const { checkEntries } = await import("../lib/parts/plugins/entry.ts");
   const settings = Object.assign({}, DEFAULT_SETTINGS, ...layers);
   const plugins = await checkEntries(entries);
-  checkFilesApart({ ...settings, plugins }, configPaths, layers);
+  await checkFilesApart({ ...settings, plugins }, configPaths, layers);
 }

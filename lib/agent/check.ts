@@ -93,7 +93,7 @@ export async function checkConfiguration(
   const settled = await resolveSettings(merged, noted, add);
   if (settled !== undefined) {
     try {
-      checkFilesApart(settled, paths, layers);
+      await checkFilesApart(settled, paths, layers);
     } catch (error) {
       add(error as ConfigError);
     }

@@ -60,7 +60,10 @@ type LockSettings = Pick<
 export class FileLocks implements FileClaims, AsyncDisposable {
   readonly #settings: LockSettings;
   readonly #warn: (text: string) => void;
-  /** The locks that we hold, by the paths of their lock files. */
+  /**
+   * The locks that we hold. The key of an exclusive lock is its path at the start. That of a shared
+   * file is the setting's text, because its lock moves with it, as when its folder is renamed.
+   */
   readonly #held = new Map<string, Lock>();
   /** Why a lock is missing, by its path. The same reason is logged only once. */
   readonly #problems = new Map<string, string>();
@@ -93,7 +96,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
         await Deno.mkdir(path, { recursive: true, mode: FOLDER_MODE })
           .catch(() => {});
       }
-      const result = await this.#take(lockPath, RELEASE_WAIT_MS);
+      const result = await this.#take(lockPath, lockPath, RELEASE_WAIT_MS);
       let holder = result.is === "held" ? result.holder : undefined;
       if (!isFolder) holder ??= await legacyHolderOf(path);
       if (holder !== undefined) {
@@ -126,8 +129,8 @@ export class FileLocks implements FileClaims, AsyncDisposable {
    */
   async claim(path: string): Promise<string | undefined> {
     const lockPath = await lockPathOfFile(path);
-    if (await this.#holds(lockPath)) return undefined;
-    const result = await this.#take(lockPath, 0);
+    if (await this.#held.get(path)?.isAt(lockPath)) return undefined;
+    const result = await this.#take(path, lockPath, 0);
     return result.is === "held" ? inUseText(path, result.holder) : undefined;
   }
 
@@ -152,7 +155,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     for (const lock of locks) await lock[Symbol.asyncDispose]();
   }
 
-  async #take(lockPath: string, waitMs: number): Promise<LockResult> {
+  async #take(
+    key: string,
+    lockPath: string,
+    waitMs: number,
+  ): Promise<LockResult> {
     const name = quoteText(this.#settings.nodeName);
     const holder = `the agent ${name} (process ${Deno.pid})`;
     const result = await takeLock(lockPath, { holder, waitMs });
@@ -160,16 +167,11 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     if (this.#released.signal.aborted) {
       await result.lock[Symbol.asyncDispose]();
     } else {
-      const lost = this.#held.get(lockPath);
-      this.#held.set(lockPath, result.lock);
+      const lost = this.#held.get(key);
+      this.#held.set(key, result.lock);
       await lost?.[Symbol.asyncDispose]();
     }
     return result;
-  }
-
-  async #holds(lockPath: string): Promise<boolean> {
-    const lock = this.#held.get(lockPath);
-    return lock !== undefined && !await lock.isLost();
   }
 
   /** Takes missing locks again, until all are released. */
@@ -177,12 +179,12 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     while (await pause(RENEW_EVERY_MS, this.#released.signal)) {
       for (const target of targets) {
         const { path, lockPath, isFolder } = target;
-        if (await this.#holds(lockPath)) continue;
+        if (await this.#held.get(lockPath)?.isAt(lockPath)) continue;
         if (isFolder) {
           // The folder may still exist. If it cannot be created, the failed lock is reported.
           await Deno.mkdir(path, { mode: FOLDER_MODE }).catch(() => {});
         }
-        this.#report(target, await this.#take(lockPath, 0));
+        this.#report(target, await this.#take(lockPath, lockPath, 0));
       }
     }
   }

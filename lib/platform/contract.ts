@@ -160,6 +160,8 @@ export interface Platform {
   hasMandatoryLocks(): boolean;
   openFile(path: string, options: OpenOptions): Promise<OpenFile>;
   readFile(path: string): Promise<Uint8Array>;
+  /** Returns the text of a symbolic link. */
+  readLink(path: string): Promise<string>;
   realPath(path: string): Promise<string>;
   rename(from: string, to: string): Promise<void>;
   removeFile(path: string): Promise<void>;

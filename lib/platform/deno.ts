@@ -206,7 +206,7 @@ export function systemMessage(error: unknown): string | undefined {
 
 // --- Files ---------------------------------------------------------------------
 
-export const { readFile, realPath, rename, stat } = Deno;
+export const { readFile, readLink, realPath, rename, stat } = Deno;
 export const { open: openFile, remove: removeFile } = Deno;
 
 export function makeTempFile(folder: string, prefix: string): Promise<string> {

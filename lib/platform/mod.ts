@@ -30,6 +30,7 @@ export const hasMandatoryLocks: Platform["hasMandatoryLocks"] =
   here.hasMandatoryLocks;
 export const openFile: Platform["openFile"] = here.openFile;
 export const readFile: Platform["readFile"] = here.readFile;
+export const readLink: Platform["readLink"] = here.readLink;
 export const realPath: Platform["realPath"] = here.realPath;
 export const rename: Platform["rename"] = here.rename;
 export const removeFile: Platform["removeFile"] = here.removeFile;

@@ -139,6 +139,7 @@ for (const [name, platform] of Object.entries(PLATFORMS)) {
       await platform.realPath(`${folder}/link`),
       await platform.realPath(path),
     );
+    assert.equal(await platform.readLink(`${folder}/link`), path);
     await platform.removeFile(path);
     await assert.rejects(platform.stat(path), { code: "ENOENT" });
   });

@@ -179,6 +179,28 @@ Deno.test("nagios: a member with the name of another host gets another one", {
   );
 });
 
+Deno.test("nagios knows its own file if Nagios names it in another way", {
+  ignore: lacks("nagios4"),
+}, async () => {
+  await using stage = new Stage();
+  const nagios = new Nagios(stage);
+  Deno.symlinkSync(stage.folder, `${stage.folder}/link`);
+  const file = nagios.file.replace(stage.folder, `${stage.folder}/link`);
+  for (const names of [["a"], ["a", "b"]]) {
+    await using plugin = await PluginBench.start(
+      entryFor(nagios, { file }),
+      names.map((name) => viewMember(name, {}, local)),
+    );
+    const hosts = () => Deno.readTextFileSync(file).match(/host_name \S+/g);
+    await until("the hosts", () => new Set(hosts()).size === names.length);
+    assert.deepEqual(
+      [...new Set(hosts())],
+      names.map((name) => `host_name ${name}`),
+    );
+    assert.doesNotMatch(plugin.log.join("\n"), /other hosts|refuse/);
+  }
+});
+
 Deno.test("nagios writes its file before Nagios is told to read it", {
   ignore: lacks("nagios4"),
 }, async () => {

@@ -1,8 +1,14 @@
 import assert from "node:assert/strict";
-import { writeTarget } from "../../lib/parts/plugins/target_file.ts";
+import { checkEntries } from "../../lib/parts/plugins/entry.ts";
+import {
+  removeTarget,
+  runExclusive,
+  writeTarget,
+} from "../../lib/parts/plugins/target_file.ts";
 import { concatBytes, utf8Bytes } from "../../lib/kit/bytes.ts";
 import { lacks, lacksAbility } from "../tools/programs.ts";
-import { PluginBench } from "../tools/plugins/harness.ts";
+import { tempFolder } from "../tools/folder.ts";
+import { PluginBench, rawEntry } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
@@ -12,6 +18,35 @@ Deno.test("several files can be the first ones of a new folder", async () => {
   const names = Array.from({ length: 20 }, (_, i) => `${folder}/${i}`);
   await Promise.all(names.map((name) => writeTarget(name, name, {})));
   for (const name of names) assert.equal(await Deno.readTextFile(name), name);
+});
+
+Deno.test("a link stays a link, also while its file does not exist", async () => {
+  using folder = tempFolder();
+  const link = folder.at("link");
+  Deno.symlinkSync("data/file", link);
+  for (const text of ["one", "two"]) {
+    await writeTarget(link, text, {});
+    assert.equal(folder.read("data/file"), text);
+  }
+  await removeTarget(link);
+  assert.deepEqual([...Deno.readDirSync(folder.at("data"))], []);
+  assert.ok(Deno.lstatSync(link).isSymlink);
+});
+
+Deno.test("plug-ins that name one file in two ways take turns, and may not share a block", async () => {
+  using folder = tempFolder({ "hosts": "" });
+  const paths = [folder.at("hosts"), folder.at("link")] as const;
+  Deno.symlinkSync(...paths);
+  await Promise.all(paths.map((path) =>
+    runExclusive(path, async () => {
+      await writeTarget(path, `${await Deno.readTextFile(path)}x`, {});
+    })
+  ));
+  assert.equal(folder.read("hosts"), "xx");
+  const entries = paths.map((file, n) =>
+    rawEntry({ use: "hosts", name: `h${n}`, file })
+  );
+  await assert.rejects(checkEntries(entries), /h1: h0 writes block members/);
 });
 
 Deno.test("the lines of others stay as they are, in whatever encoding", async () => {

@@ -7,6 +7,7 @@
 
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
+import { relative } from "node:path";
 import { readTokensFile } from "../../lib/access/access_file.ts";
 import { PushedFileKeeper } from "../../lib/parts/pushed_files/pushed_files.ts";
 import { ResumedHandlers } from "../../lib/parts/handlers/resumed_handlers.ts";
@@ -28,6 +29,8 @@ import { until } from "../tools/until.ts";
 const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060"];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
+const SPELLINGS = ["absolute", "relative", "linked"] as const;
+type Spelling = typeof SPELLINGS[number];
 const SEGMENT = "events/000000000001.jsonl";
 const RUNS = "events/runs";
 const POSITION = "events/handler-deploy";
@@ -183,12 +186,22 @@ const ROWS: Readonly<Record<string, Row>> = {
 
 /** An agent's folder with the files of a release. */
 class Folder implements AsyncDisposable {
-  readonly path = Deno.makeTempDirSync({ prefix: "serf_stored_" });
+  readonly #root = Deno.makeTempDirSync({ prefix: "serf_stored_" });
+  /** The folder, as the agent is given it. */
+  readonly path: string;
   readonly said: string[] = [];
   /** The cursor after the event e1. */
   readonly #since: string;
 
-  constructor(release: string) {
+  constructor(release: string, spelling: Spelling = "absolute") {
+    const real = `${this.#root}/files`;
+    Deno.mkdirSync(real);
+    Deno.symlinkSync(real, `${this.#root}/link`);
+    this.path = {
+      absolute: real,
+      relative: relative(".", real),
+      linked: `${this.#root}/link`,
+    }[spelling];
     const from = new URL(`${release}/stored/`, import.meta.url).pathname;
     for (const folder of ["", "events", "bodies"]) {
       Deno.mkdirSync(`${this.path}/${folder}`, { recursive: true });
@@ -306,31 +319,33 @@ class Folder implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    await Deno.remove(this.path, { recursive: true });
+    await Deno.remove(this.#root, { recursive: true });
   }
 }
 
 for (const release of RELEASES) {
-  Deno.test(`an agent finds everything that ${release} has stored, twice`, async () => {
-    await using folder = new Folder(release);
-    const { path, said } = folder;
-    assert.deepEqual(await folder.open(), WHOLE);
-    assert.equal((await readKeyringFile(`${path}/keyring`)).length, 1);
-    const tags = await readTagsFile(`${path}/tags`);
-    assert.deepEqual([...tags ?? []], [["role", "web"]]);
-    const { disk, restored } = await openSnapshotFile(`${path}/snapshot`, {
-      rejoinAfterLeave: false,
+  for (const spelling of SPELLINGS) {
+    Deno.test(`an agent finds everything that ${release} has stored, twice, by ${spelling} paths`, async () => {
+      await using folder = new Folder(release, spelling);
+      const { path, said } = folder;
+      assert.deepEqual(await folder.open(), WHOLE);
+      assert.equal((await readKeyringFile(`${path}/keyring`)).length, 1);
+      const tags = await readTagsFile(`${path}/tags`);
+      assert.deepEqual([...tags ?? []], [["role", "web"]]);
+      const { disk, restored } = await openSnapshotFile(`${path}/snapshot`, {
+        rejoinAfterLeave: false,
+      });
+      disk.close();
+      assert.deepEqual([...restored.members.keys()], ["n1"]);
+      // The files now have the form of this release. The handler is done.
+      assert.deepEqual(await folder.open(), {
+        ...WHOLE,
+        consumer: "e2 e3 last",
+        handler: "",
+      });
+      assert.deepEqual(said, []);
     });
-    disk.close();
-    assert.deepEqual([...restored.members.keys()], ["n1"]);
-    // The files now have the form of this release. The handler is done.
-    assert.deepEqual(await folder.open(), {
-      ...WHOLE,
-      consumer: "e2 e3 last",
-      handler: "",
-    });
-    assert.deepEqual(said, []);
-  });
+  }
 
   for (
     const [name, { file, now, found, said = /^$/ }] of Object.entries(ROWS)

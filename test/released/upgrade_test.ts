@@ -1,7 +1,8 @@
 /**
  * An upgrade from each release and the way back, with data. One agent lives on in the same
  * files, as the release, as the program under test, and as the release again; each is
- * killed, so that nothing is tidied up for the next.
+ * killed, so that nothing is tidied up for the next. The paths are relative, and those of
+ * folders lead through a link.
  */
 
 import assert from "node:assert/strict";
@@ -32,17 +33,18 @@ class Home implements AsyncDisposable {
     const key = crypto.getRandomValues(new Uint8Array(32)).toBase64();
     Deno.writeTextFileSync(`${folder}/keyring`, JSON.stringify([key]));
     Deno.writeTextFileSync(`${folder}/heard`, "");
+    Deno.symlinkSync(".", `${folder}/link`);
     const script = `echo $SERF_USER_EVENT >> ${folder}/heard`;
     const canResume = known.includes("resume");
     const settings = {
       node_name: "a",
       bind: this.#ports.take("127.0.0.1").text,
       rpc_addr: this.#rpc,
-      snapshot_path: `${folder}/snapshot`,
-      tags_file: `${folder}/tags`,
-      keyring_file: `${folder}/keyring`,
-      event_log: `${folder}/events`,
-      bodies_dir: `${folder}/bodies`,
+      snapshot_path: "snapshot",
+      tags_file: "tags",
+      keyring_file: "keyring",
+      event_log: "link/events",
+      bodies_dir: "link/bodies",
       bodies_port: this.#ports.take("127.0.0.1").port,
       event_handlers: canResume
         ? [{ filter: "user", script, resume: "heard" }]
@@ -63,6 +65,7 @@ class Home implements AsyncDisposable {
     const [program, ...args] = command;
     this.#child = new Deno.Command(program, {
       args: [...args, "agent", `-config-file=${this.#config}`],
+      cwd: this.folder,
       stdout: "null",
     }).spawn();
     await until("the agent answers", async () => {
@@ -147,6 +150,8 @@ for (
         await home.call("keys", `-use=${key}`);
         keys.push(key);
         await home.call("tags", `-set=t${life}=x`);
+        // 0.2.1 refuses a second change of a tags file that it has created.
+        if (life > 0) await home.call("tags", `-set=again=${life}`);
         if ("config" in flags) {
           Deno.writeTextFileSync(`${home.folder}/app.conf`, `life ${life}`);
           await home.call("config", "push", "app", `${home.folder}/app.conf`);

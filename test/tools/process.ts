@@ -8,6 +8,8 @@ export interface SerfProcessOptions {
   /** The program and its first arguments; by default `SERF`. */
   readonly program?: readonly string[];
   readonly env?: Readonly<Record<string, string>>;
+  /** By default that of the test. */
+  readonly cwd?: string;
   /** Whether its standard output is read from the start; by default true. */
   readonly isRead?: boolean;
 }
@@ -26,6 +28,7 @@ export class SerfProcess implements AsyncDisposable {
     this.child = new Deno.Command(path, {
       args: [...first, ...args],
       env: { NO_COLOR: "1", ...env },
+      cwd: options.cwd ?? Deno.cwd(),
       stdin: "null",
       stdout: "piped",
       stderr: "piped",

@@ -13,6 +13,7 @@
  */
 
 import { compareText } from "../../kit/json_writer.ts";
+import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { pathIn } from "../../net/disk/paths.ts";
 import { readLimited } from "../../net/disk/read_saved.ts";
 import { fileErrorText } from "../../net/system_error.ts";
@@ -58,17 +59,19 @@ export async function* configFiles(
       continue;
     }
     // Loaded only here, since most agents have no directory of files.
-    const { join, resolve } = await import("node:path");
+    const { join } = await import("node:path");
     for (const name of names.read) {
       const file = await readFile(join(path, name), { mayBePipe: false });
       // A command may have removed it since the directory was listed.
       if (file.error !== undefined && await isGone(join(path, name))) continue;
       yield file;
     }
-    const named = paths.map((each) => resolve(each));
-    const others = names.others.filter((name) =>
-      !named.includes(resolve(path, name))
-    );
+    const named = await Promise.all(paths.map(pathWithoutLinks));
+    const others: string[] = [];
+    for (const name of names.others) {
+      const real = await pathWithoutLinks(join(path, name));
+      if (!named.includes(real)) others.push(name);
+    }
     yield* reportUnread(path, { ...names, others });
   }
 }

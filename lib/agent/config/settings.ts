@@ -130,7 +130,7 @@ export class SettingsSources {
     world = this.given.world,
   ): Promise<AgentSettings> {
     const settings = await resolveSettings(merged, world) as AgentSettings;
-    checkFilesApart(settings, this.given.paths, this.layers);
+    await checkFilesApart(settings, this.given.paths, this.layers);
     return settings;
   }
 

@@ -9,7 +9,7 @@
  * settings are distributed.
  */
 
-import { folderOf } from "../../net/disk/paths.ts";
+import { fileNameOf, folderOf } from "../../net/disk/paths.ts";
 import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
@@ -20,6 +20,8 @@ import { type SettingName, SETTINGS, type SettingsLayer } from "./table.ts";
 interface UsedPath {
   /** The path with all links resolved. */
   readonly path: string;
+  /** The resolved folders in which it appears as a `*.json` file or link. */
+  readonly jsonIn: readonly string[];
   /** Its user, for messages: "'keyring_file'". */
   readonly owner: string;
   /** The setting that writes there, or `undefined` if the path is only read. */
@@ -35,22 +37,21 @@ const CONFIGURATION = "the configuration";
  * @param layers the layers from which `settings` were merged
  * @throws {ConfigError} for the first conflict
  */
-export function checkFilesApart(
+export async function checkFilesApart(
   settings: AgentSettings,
   configPaths: readonly string[],
   layers: readonly SettingsLayer[],
-): void {
-  const usedPaths: UsedPath[] = configPaths.map((path) => ({
-    path: pathWithoutLinks(path),
-    owner: CONFIGURATION,
-  }));
-  const add = (
+): Promise<void> {
+  const usedPaths = await Promise.all(
+    configPaths.map((path) => usedPathOf(path, CONFIGURATION)),
+  );
+  const add = async (
     path: string,
     owner: string,
     setting: SettingName | undefined,
     others: readonly UsedPath[] = usedPaths,
   ) => {
-    const next = { path: pathWithoutLinks(path), owner, setting };
+    const next = { ...await usedPathOf(path, owner), setting };
     const other = others.find((each) =>
       (each.setting ?? setting) !== undefined && isConflict(each, next)
     );
@@ -69,7 +70,7 @@ export function checkFilesApart(
   for (const { name, key, takes, needs = [] } of SETTINGS) {
     const path = values[name];
     if (takes !== PATH || typeof path !== "string" || path === "") continue;
-    add(path, `'${key}'`, needs.includes("write") ? name : undefined);
+    await add(path, `'${key}'`, needs.includes("write") ? name : undefined);
   }
   const origins = layers.flatMap(({ plugins = [], origin }) =>
     plugins.map(() => origin)
@@ -82,13 +83,24 @@ export function checkFilesApart(
     // A plug-in that replaces the file that declares it would remove itself.
     const declaring = origin === undefined
       ? []
-      : [{ path: pathWithoutLinks(origin), owner: CONFIGURATION }];
+      : [await usedPathOf(origin, CONFIGURATION)];
     const others = usedPaths.filter((used) => !mayWrite(kind.name, used));
-    add(plugin.file, `the plug-in ${name}`, "plugins", [
+    await add(plugin.file, `the plug-in ${name}`, "plugins", [
       ...others,
       ...declaring,
     ]);
   }
+}
+
+async function usedPathOf(typed: string, owner: string): Promise<UsedPath> {
+  // The name of a missing directory keeps a separator at its end.
+  const real = await pathWithoutLinks(typed);
+  const path = fileNameOf(real) === "" ? folderOf(real) : real;
+  const jsonIn = await Promise.all(
+    [typed, path].filter((each) => each.endsWith(".json"))
+      .map((each) => pathWithoutLinks(folderOf(each))),
+  );
+  return { path, jsonIn, owner };
 }
 
 /**
@@ -108,5 +120,5 @@ function mayWrite(kind: string, { owner, setting }: UsedPath): boolean {
 function isConflict(a: UsedPath, b: UsedPath): boolean {
   return a.path === b.path ||
     a.owner === CONFIGURATION && b.setting !== undefined &&
-      b.path.endsWith(".json") && folderOf(b.path) === a.path;
+      b.jsonIn.includes(a.path);
 }

@@ -4,7 +4,7 @@
  *
  * The new contents are written to a temporary file beside the old one, flushed to
  * disk, and renamed. A leftover of an earlier crash is overwritten. If the path
- * is a symbolic link, its target is replaced.
+ * is a symbolic link, its target is replaced or created.
  *
  * Some files can only be written, not replaced: those that are mounted one by one, as into
  * a container, and those in a folder that we may not change. They are written in place, and
@@ -14,18 +14,22 @@
 import {
   openFile,
   readFile,
+  readLink,
   realPath,
   removeFile,
   rename,
 } from "../../platform/mod.ts";
 import { writeAll } from "../conn.ts";
 import { isSystemError } from "../system_error.ts";
-import { folderOf } from "./paths.ts";
+import { fileNameOf, folderOf, isAbsolute, pathIn } from "./paths.ts";
 
 export { writeAll };
 
 /** Errors for a bind-mounted file, and for a folder that is another user's or is read-only. */
 const ONLY_WRITABLE = ["EBUSY", "EACCES", "EPERM", "EROFS"];
+
+/** How many links to missing files are followed in a row; the limit of Linux. */
+const LINKS_MAX = 40;
 
 export const TEMPORARY_SUFFIX = ".new";
 
@@ -109,14 +113,31 @@ async function overwrite(
   }
 }
 
-/** Resolves symbolic links. Returns the path unchanged if the file does not exist. */
-export async function targetOf(path: string): Promise<string> {
+/**
+ * Returns the real path of a file: absolute, and without symbolic links. The file and its folders
+ * need not exist, and the result stays the same when they are created.
+ *
+ * @throws {Error} the system's error, such as for a folder that we may not enter
+ */
+export async function targetOf(
+  path: string,
+  linksLeft: number = LINKS_MAX,
+): Promise<string> {
   try {
     return await realPath(path);
   } catch (error) {
-    if (isSystemError(error, "ENOENT")) return path;
-    throw error;
+    if (!isSystemError(error, "ENOENT") || linksLeft === 0) throw error;
   }
+  // Even the working directory or a drive may be missing.
+  const [parent, name] = [folderOf(path), fileNameOf(path)];
+  if (parent === path) return path;
+  const folder = await targetOf(parent, linksLeft);
+  if (name === ".") return folder;
+  const target = pathIn(folder, name);
+  const link = await readLink(target).catch(() => undefined);
+  if (link === undefined) return target;
+  const next = isAbsolute(link) ? link : pathIn(folder, link);
+  return await targetOf(next, linksLeft - 1);
 }
 
 async function writeAndSync(

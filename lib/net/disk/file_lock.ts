@@ -21,6 +21,7 @@ import { writeAll } from "../conn.ts";
 import { fileErrorText, isSystemError } from "../system_error.ts";
 import { targetOf } from "./atomic_file.ts";
 import { changeOf } from "./file_change.ts";
+import { pathWithoutLinks } from "./path_info.ts";
 import { pathIn } from "./paths.ts";
 
 /**
@@ -37,8 +38,11 @@ const RETRY_MS = 20;
 const ATTEMPTS_MAX = 100;
 
 export interface Lock extends AsyncDisposable {
-  /** Whether its file was deleted or replaced, so that it no longer keeps others out. */
-  isLost(): Promise<boolean>;
+  /**
+   * Whether the file at this path is the one that we have locked, by its device and inode. If it
+   * was deleted or replaced, the lock no longer keeps others out.
+   */
+  isAt(path: string): Promise<boolean>;
 }
 
 export type LockResult =
@@ -69,7 +73,7 @@ export interface FileClaims {
  * share its lock.
  */
 export async function lockPathOfFile(path: string): Promise<string> {
-  return await targetOf(path).catch(() => path) + SUFFIX;
+  return await pathWithoutLinks(path) + SUFFIX;
 }
 
 /**
@@ -152,9 +156,11 @@ async function create(
     // On a full disk, the lock works without the holder's name.
     await writeAll(file, utf8Bytes(`${holder}\n`)).catch(() => {});
     if (await file.tryLock(false) && await isAt(path, file)) {
-      const isLost = async (): Promise<boolean> =>
-        await changeOf(path, file) !== undefined;
-      return { is: "ours", lock: { isLost, [Symbol.asyncDispose]: release } };
+      const lock: Lock = {
+        isAt: async (now) => await changeOf(now, file) === undefined,
+        [Symbol.asyncDispose]: release,
+      };
+      return { is: "ours", lock };
     }
   } catch (error) {
     await release();

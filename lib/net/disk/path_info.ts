@@ -1,18 +1,18 @@
 /** Looks up the real location and the permissions of a path. */
 
-import { fileNameOf, folderOf, pathIn } from "./paths.ts";
+import { targetOf } from "./atomic_file.ts";
 
-/** Resolves symbolic links. For a missing file, it resolves those of the folder. */
-export function pathWithoutLinks(path: string): string {
-  try {
-    return Deno.realPathSync(path);
-  } catch {
-    try {
-      return pathIn(Deno.realPathSync(folderOf(path)), fileNameOf(path));
-    } catch {
-      return path;
-    }
-  }
+/**
+ * Returns the one path by which a file is compared, however it was typed; see `targetOf`. A path
+ * that cannot be resolved stays as it is.
+ */
+export function pathWithoutLinks(path: string): Promise<string> {
+  return targetOf(path).catch(() => path);
+}
+
+/** Whether two paths name the same file, which need not exist. */
+export async function isSameFile(a: string, b: string): Promise<boolean> {
+  return a === b || await pathWithoutLinks(a) === await pathWithoutLinks(b);
 }
 
 /** Returns the permission bits of a file, or `undefined` if it is missing, and on Windows. */

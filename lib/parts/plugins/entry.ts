@@ -5,6 +5,7 @@
  *      └──── the same for all kinds ───────────────────────────┘  └─ options ─────┘
  */
 
+import { isSameFile } from "../../net/disk/path_info.ts";
 import type { JsonRead } from "../../kit/json_reader.ts";
 import {
   compileSelection,
@@ -56,7 +57,7 @@ export async function checkEntries(
   for (const [i, each] of raw.entries()) {
     try {
       const next = await checkEntry(each);
-      checkNoConflict(next, checked);
+      await checkNoConflict(next, checked);
       checked.push(next);
     } catch (cause) {
       if (!(cause instanceof SyntaxError)) throw cause;
@@ -73,22 +74,24 @@ export async function checkEntries(
  *
  * @throws {SyntaxError} if another entry has the same name, or would write the same lines
  */
-function checkNoConflict(
+async function checkNoConflict(
   { name, plugin: { file, part } }: CheckedEntry,
   others: readonly CheckedEntry[],
-): void {
+): Promise<void> {
   if (others.some((other) => other.name === name)) {
     throw new SyntaxError(
       'two plug-ins have this name; give one another "name"',
     );
   }
-  const rival = others.find(({ plugin: other }) =>
-    file !== undefined && other.file === file &&
-    (part === undefined || other.part === undefined || other.part === part)
-  );
-  if (rival === undefined) return;
-  const what = [part, file].filter(Boolean).join(" of ");
-  throw new SyntaxError(`${rival.name} writes ${what}, too`);
+  if (file === undefined) return;
+  for (const { name: rival, plugin: other } of others) {
+    const isApart = part !== undefined && other.part !== undefined &&
+      other.part !== part;
+    if (isApart || other.file === undefined) continue;
+    if (!await isSameFile(other.file, file)) continue;
+    const what = [part, file].filter(Boolean).join(" of ");
+    throw new SyntaxError(`${rival} writes ${what}, too`);
+  }
 }
 
 async function checkEntry(raw: RawEntry): Promise<CheckedEntry> {

@@ -12,6 +12,7 @@
  * `cycle.ts` decides what is written, and when a failed write is retried.
  */
 
+import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { readTarget, runExclusive } from "./target_file.ts";
 
 /** The files with a write in progress or queued, across all plug-ins. */
@@ -19,12 +20,14 @@ const beingWritten = new Set<LiveFile>();
 
 export class LiveFile {
   readonly path: string;
+  /** The real path at the last read. Another plug-in may name the file in another way. */
+  #realPath: string;
   /** The content when it was last read or written; absent before that. */
   #known: { readonly text: string | undefined } | undefined;
   #writing: Promise<void> | undefined;
 
   constructor(path: string) {
-    this.path = path;
+    this.path = this.#realPath = path;
   }
 
   get isWriting(): boolean {
@@ -38,7 +41,9 @@ export class LiveFile {
    * @throws {PluginError} as `readTarget`
    */
   async read(): Promise<string | undefined> {
-    const isBusy = beingWritten.values().some(({ path }) => path === this.path);
+    this.#realPath = await pathWithoutLinks(this.path);
+    const isBusy = beingWritten.values()
+      .some((other) => other.#realPath === this.#realPath);
     if (isBusy && this.#known !== undefined) return this.#known.text;
     const read = () => readTarget(this.path);
     const text = await (isBusy ? runExclusive(this.path, read) : read());

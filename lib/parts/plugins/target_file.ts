@@ -7,7 +7,8 @@
 
 import { foreignBytes, foreignText } from "../../kit/foreign_text.ts";
 import { encodingOf } from "../../kit/saved_text.ts";
-import { replaceFile } from "../../net/disk/atomic_file.ts";
+import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
+import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { fileNameOf, folderOf, pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import { PluginError } from "./plugin.ts";
@@ -65,24 +66,25 @@ export async function readTargetBytes(
 /** Text that was rendered from the members, or the bytes of a pushed file. */
 export type FileContent = string | Uint8Array;
 
-/** The last queued task for each path. */
+/** The last queued task for each file, by its real path. */
 const queues = new Map<string, Promise<unknown>>();
 
 /**
- * Runs a task after all earlier tasks of this process for the same path. Several plug-ins may own
+ * Runs a task after all earlier tasks of this process for the same file. Several plug-ins may own
  * blocks of one file, and overlapping read-modify-write steps would lose a block.
  */
 export async function runExclusive<T>(
   path: string,
   task: () => Promise<T>,
 ): Promise<T> {
-  const earlier = queues.get(path) ?? Promise.resolve();
+  const real = await pathWithoutLinks(path);
+  const earlier = queues.get(real) ?? Promise.resolve();
   const own = earlier.then(task, task);
-  queues.set(path, own);
+  queues.set(real, own);
   try {
     return await own;
   } finally {
-    if (queues.get(path) === own) queues.delete(path);
+    if (queues.get(real) === own) queues.delete(real);
   }
 }
 
@@ -110,9 +112,9 @@ export async function writeTarget(
   const bytes = bytesToWrite(path, content);
   try {
     const old = await statIfThere(path);
+    const real = await targetOf(path);
     // Some programs want a folder for our file alone.
-    if (old === undefined) await makeFolder(folderOf(path));
-    const real = old === undefined ? path : await Deno.realPath(path);
+    if (old === undefined) await makeFolder(folderOf(real));
     const model = like === undefined ? old : await statIfThere(like);
     const oldMode = model?.mode ?? undefined;
     const permissions = oldMode === undefined ? mode ?? MODE : oldMode & 0o777;
@@ -169,13 +171,13 @@ export function bytesOf(content: FileContent): Uint8Array {
 }
 
 /**
- * Removes the file if it exists.
+ * Removes the file if it exists, but not a symbolic link to it.
  *
  * @throws {PluginError} if it cannot be removed
  */
 export async function removeTarget(path: string): Promise<void> {
   try {
-    await Deno.remove(path);
+    await Deno.remove(await targetOf(path));
   } catch (cause) {
     if (cause instanceof Deno.errors.NotFound) return;
     throw new PluginError(fileErrorText("remove", path, cause), { cause });

@@ -88,7 +88,8 @@ export async function readFile(path: string): Promise<Uint8Array> {
   return new Uint8Array(buffer, byteOffset, length);
 }
 
-export const { realpath: realPath, rename, unlink: removeFile } = fs;
+export const { readlink: readLink, realpath: realPath } = fs;
+export const { rename, unlink: removeFile } = fs;
 
 export async function stat(path: string): Promise<FileInfo> {
   return infoOf(await fs.stat(path));

@@ -257,3 +257,12 @@ Deno.test(
     assert.deepEqual(layers.map(({ startJoin }) => startJoin), [["piped"]]);
   },
 );
+
+Deno.test("a file that is named through a link is not among the unread ones of its directory", async () => {
+  const settings = '{"rpc_auth": "secret"}';
+  using folder = tempFolder({ "d/a.json": "{}", "d/auth.conf": settings });
+  Deno.symlinkSync("d", folder.at("link"));
+  const paths = [folder.at("d"), folder.at("link/auth.conf")];
+  const layers = await readConfigPaths(paths);
+  assert.deepEqual(layers.flatMap(({ unread = [] }) => unread), []);
+});

@@ -61,3 +61,19 @@ Deno.test("no file serves two settings if the agent writes it", async () => {
   await resolve({ tlsKeyFile: keys, tlsCertFile: keys });
   await resolve(plugin(folder.at("etc/servers.txt")));
 });
+
+Deno.test("files that do not exist yet are compared by where they will be", async () => {
+  using folder = tempFolder({ "etc/serf.json": "{}" });
+  const { at, path } = folder;
+  Deno.symlinkSync("new/tags", at("link"));
+  Deno.symlinkSync("../elsewhere", at("etc/tags.json"));
+  Deno.writeTextFileSync(at("elsewhere"), "{}");
+  for (
+    const flags of [
+      { tagsFile: at("new/tags"), snapshotPath: at("link") },
+      { tagsFile: at("new/tags"), snapshotPath: `${path}/etc/../new/./tags` },
+      { tagsFile: at("new"), bodiesDir: `${path}/new/` },
+      { tagsFile: at("etc/tags.json") },
+    ]
+  ) await assert.rejects(resolveIn(folder, flags), /belongs to/);
+});

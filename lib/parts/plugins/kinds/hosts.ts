@@ -11,6 +11,7 @@
  *     # END serf members
  */
 
+import { isSameFile } from "../../../net/disk/path_info.ts";
 import { lookupHost } from "../../../net/resolve.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import {
@@ -69,7 +70,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       render: (members, current = "") =>
         text = renderHosts(members, { current, block, names }),
       verify: async () =>
-        file === SYSTEM_FILE
+        await isSameFile(file, SYSTEM_FILE)
           ? await lookUp(readBlock(text, block).lines)
           : { is: "unknown" },
     };

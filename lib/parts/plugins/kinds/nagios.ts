@@ -16,6 +16,7 @@
  */
 
 import { wallMs } from "../../../net/clock.ts";
+import { isSameFile } from "../../../net/disk/path_info.ts";
 import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../../views/member.ts";
@@ -279,19 +280,24 @@ class Nagios implements OwnFilePlugin {
     return `cfg_file=${this.file}`;
   }
 
-  /** The lines of the main configuration, with absolute paths. */
+  /** The lines of the main configuration, with absolute paths, and ours as `#ownLine`. */
   async #readConfig(): Promise<string[]> {
     const { config } = this.#options;
     const text = await readTarget(config);
     if (text === undefined) throw new PluginError(`There is no ${config}`);
     const folder = folderOf(config);
-    return text.split("\n").map((line) =>
+    const lines = text.split("\n").map((line) =>
       line.replace(
         /^\s*(cfg_file|cfg_dir|resource_file)\s*=\s*(.*?)\s*$/,
         (_, key, path) =>
           `${key}=${isAbsolute(path) ? path : pathIn(folder, path)}`,
       )
     );
+    return await Promise.all(lines.map(async (line) => {
+      const path = /^cfg_file=(.*)$/.exec(line)?.[1];
+      const isOurs = path !== undefined && await isSameFile(path, this.file);
+      return isOurs ? this.#ownLine : line;
+    }));
   }
 
   /** Reads a setting of the main configuration whose value is an absolute path. */
@@ -455,7 +461,7 @@ async function hostsOfOthers(
     const [, key, path = ""] = /^cfg_(file|dir)=(.*)$/.exec(line) ?? [];
     if (key === undefined) continue;
     for (const file of key === "file" ? [path] : await filesIn(path)) {
-      if (file === own) continue;
+      if (await isSameFile(file, own)) continue;
       const text = await Deno.readTextFile(file).catch(() => "");
       const hosts = text.matchAll(/^\s*define\s+host\s*\{([^}]*)\}/gm);
       for (const [, fields = ""] of hosts) {

@@ -17,7 +17,6 @@
 
 import { Liquid, type LiquidError, type Template } from "liquidjs";
 import { savedText, TextMistake } from "../../../kit/saved_text.ts";
-import { pathWithoutLinks } from "../../../net/disk/path_info.ts";
 import { fileErrorText } from "../../../net/system_error.ts";
 import { type ViewMember, viewMemberOf } from "../../../views/member.ts";
 import { memberJson } from "../../../views/member_json.ts";
@@ -84,7 +83,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         `"format" must be one of ${Object.keys(ESCAPES).join(", ")}`,
       );
     }
-    if (pathWithoutLinks(file) === pathWithoutLinks(template)) {
+    if (isTemplateItself(file, template)) {
       throw new SyntaxError('"file" must not be the template itself');
     }
     const liquid = new Liquid({
@@ -343,3 +342,12 @@ const REMEDIES: readonly (readonly [message: RegExp, remedy: string])[] = [
     "it makes too much text, or takes longer than a second; has a loop no end?",
   ],
 ];
+
+/** Compares without waiting, as `open` must. A template that does not exist yet writes nothing. */
+function isTemplateItself(file: string, template: string): boolean {
+  try {
+    return Deno.realPathSync(file) === Deno.realPathSync(template);
+  } catch {
+    return file === template;
+  }
+}
