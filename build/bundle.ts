@@ -131,7 +131,8 @@ export async function bundle(options: BundleOptions): Promise<string> {
     tsconfig: false,
     preserveEntrySignatures: "allow-extension",
     experimental: { importAttributes: true },
-    checks: { ineffectiveDynamicImport: false },
+    // Every warning fails the build, and a slow disk would cause one about timings.
+    checks: { ineffectiveDynamicImport: false, bundlerTimings: false },
     plugins: [
       resolver,
       esmExternalRequirePlugin({ external: [/^node:/] }),
