@@ -10,6 +10,7 @@
 
 import { join } from "node:path";
 import { VERSION } from "../lib/kit/version.ts";
+import { uuidOfName } from "../lib/net/name_uuid.ts";
 import { runDeno } from "./run_deno.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
@@ -107,11 +108,7 @@ export async function billOfMaterials(): Promise<string> {
       };
     }),
   ];
-  const document = {
-    $schema: "http://cyclonedx.org/schema/bom-1.6.schema.json",
-    bomFormat: "CycloneDX",
-    specVersion: "1.6",
-    version: 1,
+  const contents = {
     metadata: { component: program },
     components: parts,
     dependencies: [
@@ -121,6 +118,15 @@ export async function billOfMaterials(): Promise<string> {
         dependsOn: dependencies.map(npmUrl),
       })),
     ],
+  };
+  const document = {
+    $schema: "http://cyclonedx.org/schema/bom-1.6.schema.json",
+    bomFormat: "CycloneDX",
+    specVersion: "1.6",
+    // The format does not demand it, but actions/attest-sbom refuses a file without it.
+    serialNumber: `urn:uuid:${uuidOfName(JSON.stringify(contents))}`,
+    version: 1,
+    ...contents,
   };
   return `${JSON.stringify(document, undefined, 2)}\n`;
 }
