@@ -2,14 +2,17 @@
  * Builds executables. The product is the file of `deno compile` (`native.ts`), which needs a
  * download of Deno's small run-time. A self-extracting file (`self_extracting.ts`) carries the same
  * bundle and flags with a complete Deno: the running one, or for other systems one from npm.
+ *
+ * A file for this system takes the place of an older one only after its trial (`trial.ts`).
  */
 
 import { rmSync } from "node:fs";
-import { basename, dirname, join } from "node:path";
+import { basename, dirname, join, resolve } from "node:path";
 import { bundle, commitOf } from "./bundle.ts";
 import { denoFor, MissingDenoError } from "./deno_for.ts";
 import { compile, DownloadError, TARGETS } from "./native.ts";
 import { buildSelfExtracting } from "./self_extracting.ts";
+import { TrialError, tryExecutable } from "./trial.ts";
 import { buildUnpacked } from "./unpacked.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "..");
@@ -36,16 +39,21 @@ function isForWindows(target: string): boolean {
   return target.startsWith("windows");
 }
 
-/** `any` is a compiled file where that can be built, and elsewhere a self-extracting one. */
+/** `any` is a compiled file where that can be built and works, and elsewhere a self-extracting one. */
 export type WantedKind = "compiled" | "self-extracting" | "any";
 
 export class Builder implements Disposable {
   readonly #scratch = Deno.makeTempDirSync({ prefix: "serf_build_" });
   readonly #say: (line: string) => void;
+  readonly #skipsTrial: boolean;
   #bundled: Promise<string> | undefined;
 
   /** @param say gets the name and size of each file, and the reason for a fallback */
-  constructor(say: (line: string) => void = console.info) {
+  constructor(
+    say: (line: string) => void = console.info,
+    { skipsTrial = false }: { readonly skipsTrial?: boolean } = {},
+  ) {
+    this.#skipsTrial = skipsTrial;
     this.#say = say;
   }
 
@@ -58,6 +66,7 @@ export class Builder implements Disposable {
    * @throws {DownloadError} if a compiled file is wanted and its runtime cannot
    *   be downloaded
    * @throws {MissingDenoError} if npm cannot install Deno for another system
+   * @throws {TrialError} if the last kind of file that may be built does not work
    */
   async build(output: string, kind: WantedKind, target = HERE): Promise<void> {
     if (kind === "self-extracting") {
@@ -68,32 +77,42 @@ export class Builder implements Disposable {
     try {
       await this.#replace(
         output,
+        target,
         (path) => compile({ program, output: path, target: compilerTarget }),
       );
     } catch (error) {
-      if (!(error instanceof DownloadError) || kind === "compiled") throw error;
-      this.#say(`${error.message}; building a self-extracting file instead`);
+      if (kind === "compiled") throw error;
+      if (error instanceof DownloadError) {
+        this.#say(`${error.message}; building a self-extracting file instead`);
+      } else if (error instanceof TrialError) {
+        this.#say(`The file of deno compile does not work: ${error.message}`);
+        this.#say("Building a self-extracting file instead");
+      } else throw error;
       await this.#buildSelfExtracting(output, target);
     }
   }
 
   /**
-   * Builds the executables of all targets, and returns the reason for each
+   * Builds the executables of several targets, and returns the reason for each
    * target that failed.
    */
   async buildAll(
     prefix: string,
     kind: WantedKind,
+    targets: readonly string[] = Object.keys(TARGETS),
   ): Promise<Map<string, string>> {
     const reasons = new Map<string, string>();
-    for (const target of Object.keys(TARGETS)) {
+    for (const target of targets) {
       try {
         await this.build(pathFor(target, prefix), kind, target);
       } catch (error) {
-        const lacksRuntime = error instanceof MissingDenoError ||
-          error instanceof DownloadError;
-        if (!lacksRuntime) throw error;
-        reasons.set(target, error.message);
+        if (error instanceof TrialError) {
+          this.#say(`The file for ${target} does not work: ${error.message}`);
+          reasons.set(target, "its file does not work");
+        } else if (
+          error instanceof MissingDenoError || error instanceof DownloadError
+        ) reasons.set(target, error.message);
+        else throw error;
       }
     }
     return reasons;
@@ -117,6 +136,7 @@ export class Builder implements Disposable {
       : await denoFor(target);
     await this.#replace(
       selfExtractingPath(output),
+      target,
       (path) => buildSelfExtracting({ program, output: path, target, runtime }),
     );
   }
@@ -127,23 +147,29 @@ export class Builder implements Disposable {
   }
 
   /**
-   * Lets `make` write a temporary file, and renames it to `output`. The old
+   * Lets `make` write a temporary file, tries it, and renames it to `output`. The old
    * file may be running, so it cannot be overwritten in place.
    */
   async #replace(
     output: string,
+    target: string,
     make: (path: string) => Promise<void>,
   ): Promise<void> {
     const folder = Deno.makeTempDirSync({ dir: dirname(output) });
+    let verdict: string | undefined;
     try {
       const path = join(folder, basename(output));
       await make(path);
+      if (target === HERE && !this.#skipsTrial) {
+        verdict = await tryExecutable(resolve(path));
+      }
       Deno.renameSync(path, output);
     } finally {
       Deno.removeSync(folder, { recursive: true });
     }
     const megabytes = (Deno.statSync(output).size / 1e6).toFixed(1);
     this.#say(`${output}: ${megabytes} MB`);
+    if (verdict !== undefined) this.#say(verdict);
   }
 
   [Symbol.dispose](): void {

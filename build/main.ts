@@ -3,8 +3,9 @@
  *
  *     deno task compile                      dist/serf for this machine
  *     deno task compile --all                dist/serf-OS-ARCH for all systems
- *     deno task compile --compiled           fails if the run-time cannot be downloaded
+ *     deno task compile --compiled           fails if that file cannot be built, or does not work
  *     deno task compile --self-extracting    without a download; see `executables.ts`
+ *     deno task compile --no-trial           does not try the file; see `trial.ts`
  *     deno task compile --unpacked           also dist/unpacked/serf; see `unpacked.ts`
  */
 
@@ -12,6 +13,7 @@ import { dirname, join } from "node:path";
 import { booleanFlag, textFlag } from "../cmd/flags.ts";
 import { Builder, type WantedKind } from "./executables.ts";
 import { taskFlags } from "./task_flags.ts";
+import { TrialError } from "./trial.ts";
 
 const SUFFIX = Deno.build.os === "windows" ? ".exe" : "";
 const DEFAULT = join(import.meta.dirname ?? "", `../dist/serf${SUFFIX}`);
@@ -20,19 +22,21 @@ const UNPACKED = join(dirname(DEFAULT), "unpacked");
 
 const flags = taskFlags(
   "compile",
-  "Builds serf as one executable file.",
+  "Builds serf as one executable file, and tries it with two agents.",
   {
     "all": booleanFlag("Builds for Linux, macOS and Windows."),
     "compiled": booleanFlag(`
-      Fails if Deno's run-time cannot be downloaded,
-      instead of building a file that extracts itself.`),
+      Fails if the file of deno compile cannot be built
+      or does not work, instead of building a file that
+      extracts itself.`),
+    "no-trial": booleanFlag("Does not try the file for this system."),
     "output": textFlag(
       `output=dist/serf
       Where to put it; with -all, what the names begin with.`,
       DEFAULT,
     ),
     "self-extracting": booleanFlag(
-      "Builds a file that extracts itself, see docs/executable.md.",
+      "Builds a file that extracts itself.",
     ),
     "unpacked": booleanFlag(`
       Also makes dist/unpacked/serf, which runs the output
@@ -49,7 +53,7 @@ if (flags.compiled) kind = "compiled";
 if (flags["self-extracting"]) kind = "self-extracting";
 
 console.info("Building takes about 20 seconds for each system");
-using builder = new Builder();
+using builder = new Builder(console.info, { skipsTrial: flags["no-trial"] });
 try {
   Deno.mkdirSync(dirname(output), { recursive: true });
   if (all) {
@@ -65,6 +69,11 @@ try {
     console.info(await builder.buildUnpacked(UNPACKED));
   }
 } catch (error) {
-  console.error((error as Error).message);
+  console.error(
+    error instanceof TrialError
+      ? `The new file does not work: ${error.message}\n` +
+        `${output} was not written. To get the file all the same, add -no-trial`
+      : (error as Error).message,
+  );
   Deno.exitCode = 1;
 }

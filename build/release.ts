@@ -2,17 +2,19 @@
  * Makes a release: `deno task release`.
  *
  *     deno task release                     build all, pack all: dist/release/
+ *     deno task release -target=linux-x64   only for one system
  *     deno task release -executables=DIR    pack what was built elsewhere
  *
  * Packs an archive for each system that has an executable, and packages for Linux
  * (`linux_packages.ts`), lists what is in them (`contents.ts`), and writes SHA256SUMS. If an
  * executable or a tool for packages is missing, the release is packed without it, the
- * reason is printed, for a tool also at the start, and the exit code is 1.
+ * reason is printed, for a tool also at the start, and the exit code is 1. With `-target`,
+ * a missing tool is no failure: people who build for one system need one kind of package.
  *
  * A release has executables of `deno compile`. Self-extracting files count as missing, unless
  * `-self-extracting` asks for them, and all other files always do.
  *
- * Only a complete release removes what earlier ones have left in the directory.
+ * Only a complete release for all systems removes what earlier ones have left in the directory.
  */
 
 import { existsSync as exists } from "node:fs";
@@ -33,26 +35,32 @@ const SUMS = "SHA256SUMS";
 /** Matches the files of an earlier release. */
 const OURS = /^serf[_-].*\.(tar\.gz|zip|deb|rpm|cdx\.json)$/;
 
-const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
-  taskFlags(
-    "release",
-    "Packs serf for all systems, with sums.",
-    {
-      "executables": textFlag(`executables=DIRECTORY
+const flags = taskFlags(
+  "release",
+  "Packs serf for all systems, with sums.",
+  {
+    "executables": textFlag(`executables=DIRECTORY
       Packs the executables in this directory, named
       serf-OS-ARCH, instead of building them.`),
-      "output": textFlag(
-        `output=dist/release
+    "output": textFlag(
+      `output=dist/release
       Directory for the archives.`,
-        join(ROOT, "dist", "release"),
-      ),
-      "self-extracting": booleanFlag(`
+      join(ROOT, "dist", "release"),
+    ),
+    "self-extracting": booleanFlag(`
       Builds or accepts files that extract themselves,
       instead of those of deno compile.`),
-      "tag": textFlag(`tag=vVERSION
+    "tag": textFlag(`tag=vVERSION
       Fails unless this is the tag for the version.`),
-    },
-  );
+    "target": textFlag(`target=OS-ARCH
+      Only for this system: linux, macos or windows, and
+      x64 or arm64, such as linux-x64.`),
+  },
+);
+const { executables, output, tag, "self-extracting": wantsSelfExtracting } =
+  flags;
+const isForAll = flags.target === "";
+const targets = isForAll ? Object.keys(TARGETS).sort() : [flags.target];
 
 /** @param reasons why executables are missing, by target */
 async function pack(
@@ -65,7 +73,7 @@ async function pack(
   const list = new TextEncoder().encode(await billOfMaterials());
   const sums = [await put({ name: `serf_${VERSION}.cdx.json`, bytes: list })];
   const missing: string[] = [];
-  for (const target of Object.keys(TARGETS).sort()) {
+  for (const target of targets) {
     const path = pathFor(target, join(folder, "serf"));
     const found = [path, selfExtractingPath(path)].find(exists);
     if (found === undefined) {
@@ -86,15 +94,16 @@ async function pack(
     }
     sums.push(await put(await packRelease(target, executable, release)));
     for await (const made of linuxPackages(target, executable, release)) {
-      if ("lacks" in made) {
+      if (!("lacks" in made)) sums.push(await put(made));
+      else if (isForAll) {
         missing.push(`${made.name} (${made.lacks} is not installed)`);
-      } else sums.push(await put(made));
+      }
     }
   }
   const written = new Set(sums.map(nameIn));
   const earlier = [...Deno.readDirSync(output)].map(({ name }) => name)
     .filter((name) => OURS.test(name) && !written.has(name));
-  if (missing.length === 0) {
+  if (isForAll && missing.length === 0) {
     for (const name of earlier) Deno.removeSync(join(output, name));
   } else {
     sums.push(
@@ -132,14 +141,22 @@ if (tag !== "" && tag !== `v${VERSION}`) {
   console.error(`The tag ${tag} is not that of version ${VERSION}`);
   Deno.exit(1);
 }
-for (const line of await missingTools()) console.error(line);
+if (!isForAll && !Object.hasOwn(TARGETS, flags.target)) {
+  const known = Object.keys(TARGETS).sort().join(", ");
+  console.error(`Unknown target "${flags.target}". The targets are ${known}`);
+  Deno.exit(1);
+}
+if (targets.some((target) => target.startsWith("linux"))) {
+  for (const line of await missingTools()) console.error(line);
+}
 if (executables !== "") await pack(executables, new Map());
 else {
   const folder = Deno.makeTempDirSync({ prefix: "serf_release_" });
   try {
     using builder = new Builder();
     const kind = wantsSelfExtracting ? "self-extracting" : "compiled";
-    await pack(folder, await builder.buildAll(join(folder, "serf"), kind));
+    const prefix = join(folder, "serf");
+    await pack(folder, await builder.buildAll(prefix, kind, targets));
   } finally {
     Deno.removeSync(folder, { recursive: true });
   }

@@ -1,5 +1,5 @@
 /**
- * An agent of the journey (the smoke test in `main.ts`), with its folder,
+ * An agent of the journey (`main.ts`) or of the trial of a build, with its folder,
  * settings and processes.
  */
 
@@ -50,11 +50,21 @@ export class Agent implements AsyncDisposable {
   readonly #rpcAddress: string = freeAddress();
   readonly #program: readonly string[];
   readonly #folder: string;
+  readonly #env: Readonly<Record<string, string>>;
   /** All processes of this agent so far. The last is the current process. */
   readonly #processes: Process[] = [];
 
-  /** @param parent the folder in which it gets its own */
-  constructor(program: readonly string[], parent: string, name: string) {
+  /**
+   * @param parent the folder in which it gets its own
+   * @param env variables for the agent and its commands
+   */
+  constructor(
+    program: readonly string[],
+    parent: string,
+    name: string,
+    env: Readonly<Record<string, string>> = {},
+  ) {
+    this.#env = env;
     this.name = name;
     this.#program = program;
     this.#folder = join(parent, name);
@@ -107,7 +117,7 @@ export class Agent implements AsyncDisposable {
 
   /** Starts it, and waits until it lists itself. */
   async start(...flags: readonly string[]): Promise<void> {
-    this.#processes.push(new Process([...this.command, ...flags]));
+    this.#processes.push(new Process([...this.command, ...flags], this.#env));
     await this.sees(this, "alive");
   }
 
@@ -120,6 +130,7 @@ export class Agent implements AsyncDisposable {
   async ask(command: string, ...args: readonly string[]): Promise<string> {
     const { code, text } = await new Process(
       [...this.#program, command, `-rpc-addr=${this.#rpcAddress}`, ...args],
+      this.#env,
     ).outcome();
     assert.ok(code === 0, `serf ${command} exits with ${code}:\n${text}`);
     return text;

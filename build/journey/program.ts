@@ -20,10 +20,17 @@ export class Process implements AsyncDisposable {
   readonly #reading = new AbortController();
   #hasEnded = false;
 
-  /** @param command the executable and all arguments */
-  constructor([path = "", ...args]: readonly string[]) {
+  /**
+   * @param command the executable and all arguments
+   * @param env variables besides those of this process
+   */
+  constructor(
+    [path = "", ...args]: readonly string[],
+    env: Readonly<Record<string, string>> = {},
+  ) {
     this.#child = new Deno.Command(path, {
       args,
+      env,
       stdin: "null",
       stdout: "piped",
       stderr: "piped",

@@ -19,6 +19,7 @@ Deno.test("a build puts the bundle behind the run-time, in the place of an older
   const output = folder.at("serf");
   const { code, stderr } = await run([
     ...[Deno.execPath(), "run", "-A", "build/main.ts", `-output=${output}`],
+    "-no-trial",
   ], { env: { DENORT_BIN: Deno.execPath() } });
   assert.equal(code, 0, stderr);
   const { entry, files, flags } = readEmbedded(Deno.readFileSync(output));
@@ -54,7 +55,7 @@ Deno.test("-compiled never builds another kind of file", async () => {
   const output = folder.at("serf");
   const { code, stderr } = await run([
     ...[Deno.execPath(), "run", "-A", "build/main.ts"],
-    ...["-compiled", `-output=${output}`],
+    ...["-compiled", "-no-trial", `-output=${output}`],
   ]);
   // Whether the run-time can be downloaded depends on the machine.
   if (code === 0) return assert.ok(!isSelfExtracting(output));

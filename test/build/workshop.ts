@@ -54,7 +54,7 @@ export class Workshop implements Disposable {
     }
     const { code, stderr } = await run([
       ...[Deno.execPath(), "run", "--quiet", "-A", join(ROOT, "build/main.ts")],
-      ...["--self-extracting", `--output=${shop.executable}`],
+      ...["--self-extracting", "--no-trial", `--output=${shop.executable}`],
     ]);
     if (code !== 0) throw new Error(stderr);
     return shop;

@@ -109,6 +109,12 @@ Deno.test({
     const list = JSON.parse(
       Deno.readTextFileSync(`${folder.path}/serf_${VERSION}.cdx.json`),
     );
+    // actions/attest-sbom demands these three. The pattern is that of CycloneDX's schema.
+    assert.deepEqual([list.bomFormat, list.specVersion], ["CycloneDX", "1.6"]);
+    assert.match(
+      list.serialNumber ?? "",
+      /^urn:uuid:[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}$/,
+    );
     const parts: { name: string; purl: string; hashes?: unknown[] }[] =
       list.components;
     assert.deepEqual(parts.map(({ name }) => name), ["deno", ...BUNDLED]);
@@ -263,6 +269,37 @@ Deno.test("release refuses other files, and then keeps earlier packages", async 
   }
   const listed = Deno.readTextFileSync(folder.at("SHA256SUMS"));
   for (const line of sums) assert.ok(listed.includes(line), line);
+});
+
+Deno.test("release for one system needs no other, and keeps their files", async () => {
+  const earlier = `${"0".repeat(64)}  ${WINDOWS}.zip\n`;
+  using folder = tempFolder({ [`${WINDOWS}.zip`]: "old", SHA256SUMS: earlier });
+  const from = executables(folder.path, ["serf-linux-x64", "serf-macos-x64"]);
+  const flags = [`-executables=${from}`, `-output=${folder.path}`];
+  // A machine without the tools for packages.
+  const { code, stderr } = await run(
+    [
+      ...[Deno.execPath(), "run", "--quiet", "-A", "build/release.ts"],
+      ...[...flags, "-target=linux-x64"],
+    ],
+    { env: { PATH: folder.path } },
+  );
+  assert.equal(code, 0, stderr);
+  assert.match(stderr, /^rpmbuild is not installed/m);
+  assert.deepEqual(
+    Deno.readTextFileSync(folder.at("SHA256SUMS")).match(/serf_.*/g),
+    [`serf_${VERSION}.cdx.json`, `${LINUX}.tar.gz`, `${WINDOWS}.zip`],
+  );
+  assert.equal(Deno.readTextFileSync(folder.at(`${WINDOWS}.zip`)), "old");
+
+  const absent = await release(...flags, "-target=macos-arm64");
+  assert.deepEqual([absent.code, absent.stderr], [
+    1,
+    "Not in this release: macos-arm64 (there is no executable)\n",
+  ]);
+  const unknown = await release(...flags, "-target=linux");
+  assert.deepEqual([unknown.code, unknown.stdout], [1, ""]);
+  assert.match(unknown.stderr, /^Unknown target "linux"\. .* linux-x64, /);
 });
 
 Deno.test("release refuses the tag of another version", async () => {

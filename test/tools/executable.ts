@@ -103,7 +103,8 @@ async function build(): Promise<void> {
   const sources = await hashOfSources();
   if (sources + hashOfBuild() === readNote()) return;
   const compile = [Deno.execPath(), "run", "--quiet", "-A", "build/main.ts"];
-  await run([...compile, "-unpacked"]);
+  // After a failed trial, the tests would get another kind of file and pass.
+  await run([...compile, "-unpacked", "-no-trial"]);
   Deno.writeTextFileSync(NOTE, sources + hashOfBuild());
 }
 
