@@ -9,7 +9,7 @@ import { VERSION } from "../../lib/kit/version.ts";
 import { until } from "../tools/until.ts";
 import { noteSkipped } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
-import { DebianMachine, lacksDebianMachine } from "./debian_machine.ts";
+import { DebianMachine, lacksDebianMachine } from "../tools/debian_machine.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 

@@ -5,7 +5,7 @@ import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
 import { until } from "../tools/until.ts";
 import { lacks, noteSkipped } from "../tools/programs.ts";
 import { SERF_FILE } from "../tools/serf.ts";
-import { DebianMachine, lacksDebianMachine } from "./debian_machine.ts";
+import { DebianMachine, lacksDebianMachine } from "../tools/debian_machine.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { until } from "../tools/until.ts";
 import { lacks } from "../tools/programs.ts";
 import { SERF } from "../tools/serf.ts";
-import { DebianMachine, lacksDebianMachine } from "./debian_machine.ts";
+import { DebianMachine, lacksDebianMachine } from "../tools/debian_machine.ts";
 
 /** The agent of the package, and two members with tags. */
 const CLUSTER = `

@@ -10,7 +10,7 @@ import { ROOT, run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { testAtOnce } from "../../tools/steps.ts";
 import { filesBelow, read } from "../../packaging/tools.ts";
-import { lacksDebianMachine } from "../../packaging/debian_machine.ts";
+import { lacksDebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import { type Note, type Page, PAGES } from "./notes.ts";

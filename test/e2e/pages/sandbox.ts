@@ -17,7 +17,7 @@
 import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
-import { DebianMachine } from "../../packaging/debian_machine.ts";
+import { DebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");

@@ -10,10 +10,10 @@ import assert from "node:assert/strict";
 import { linuxPackages } from "../../build/linux_packages.ts";
 import { commonFiles } from "../../build/package.ts";
 import { VERSION } from "../../lib/kit/version.ts";
-import { lacks, lacksAbility, lacksOwnMounts } from "../tools/programs.ts";
-import { type Outcome, run } from "../tools/run.ts";
-import { SERF_FILE } from "../tools/serf.ts";
-import { until } from "../tools/until.ts";
+import { lacks, lacksAbility, lacksOwnMounts } from "./programs.ts";
+import { type Outcome, run } from "./run.ts";
+import { SERF_FILE } from "./serf.ts";
+import { until } from "./until.ts";
 
 const TARGET = Deno.build.arch === "aarch64" ? "linux-arm64" : "linux-x64";
 
