@@ -35,7 +35,8 @@ async function obstacleIn(folder: string): Promise<string | undefined> {
   try {
     using listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
     // Linux lets us listen although the loopback is down.
-    (await Deno.connect(listener.addr)).close();
+    const { hostname, port } = listener.addr;
+    (await Deno.connect({ hostname, port })).close();
   } catch (error) {
     return `no port of 127.0.0.1 can be used: ${(error as Error).message}`;
   }
