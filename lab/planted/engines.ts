@@ -33,7 +33,8 @@ const MEMBERS: readonly Mistake[] = [
   {
     effect: "a stranger with another cluster name runs our events",
     file: "lib/swim/engine.ts",
-    right: "if (this.#guard.refusesPacket(clusterMark, from)) return;",
+    right:
+      "if (this.#additions.guard.refusesPacket(clusterMark, from)) return;",
     wrong: "",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
@@ -46,8 +47,8 @@ const MEMBERS: readonly Mistake[] = [
   },
   {
     effect: "a suspicion that nobody has heard fails a healthy member later",
-    file: "lib/swim/protocol/claims.ts",
-    right: "if (suspicion.timer.isClosed) return;",
+    file: "lib/swim/refutation/reminders.ts",
+    right: "if (suspicion?.isOver !== false) return;",
     wrong: "return;",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
@@ -345,9 +346,9 @@ const SWIM: readonly Mistake[] = [
   },
   {
     effect: "a member fails as soon as any other says so",
-    file: "lib/swim/protocol/claims.ts",
-    right: "if (isHearsay && this.#mayRefute(member, claim)) return;",
-    wrong: "if (isHearsay) this.#mayRefute(member, claim);",
+    file: "lib/swim/refutation/reported_deaths.ts",
+    right: "if (deathMs <= core.nowMs) return false;",
+    wrong: "if (deathMs > 0) return false;",
     tests: ["test/swim/claims_test.ts"],
   },
   {
@@ -360,9 +361,8 @@ const SWIM: readonly Mistake[] = [
   {
     effect: "others that confirm a failure make it known no sooner",
     file: "lib/swim/protocol/claims.ts",
-    right: `encodeOnce(claim));
-    this.#planStep(suspicion);`,
-    wrong: "encodeOnce(claim));",
+    right: "suspicion.timer.set(suspicion.deadlineMs(nowMs));",
+    wrong: "",
     tests: ["test/swim/claims_test.ts"],
   },
   {
@@ -382,10 +382,10 @@ const SWIM: readonly Mistake[] = [
   },
   {
     effect: "an event reaches half of the members only after a round of gossip",
-    file: "lib/swim/protocol/gossip.ts",
-    right: `if (core.hasFresh("others")) {
+    file: "lib/swim/eager_push/eager_push.ts",
+    right: `if (this.#hasFresh("others")) {
       // In a large`,
-    wrong: `if (core.hasFresh("others") && core.members.size < 3) {
+    wrong: `if (this.#hasFresh("others") && core.members.size < 3) {
       // In a large`,
     tests: ["test/swim/gossip_test.ts"],
   },

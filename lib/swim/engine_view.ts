@@ -27,7 +27,7 @@ export interface SwimView {
   isLine(id: StreamId): boolean;
   /** Whether the machine of a live member is silent; false unless reachability is watched. */
   isUnreachable(name: string): boolean;
-  /** Always false: a mark ends with its suspicion. */
+  /** @deprecated Always false. A member is reachable again as soon as its suspicion ends. */
   isOnProbation(name: string): boolean;
   /** The names of all such members, in no particular order. */
   unreachableNames(): string[];

@@ -78,7 +78,7 @@ class Stage extends Parts {
   /** Queues one message more than the queue holds. */
   overflow(name: QueueName): void {
     for (let i = 0; i <= this.core.config.queueDepthMax; i++) {
-      this.queues.put(name, userMessage(Uint8Array.of(1)), "own");
+      this.queues.put(name, userMessage(Uint8Array.of(1, i, i >> 8)), "own");
     }
   }
 

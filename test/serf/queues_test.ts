@@ -5,17 +5,18 @@ import { bodyOf, Parts, room } from "../tools/serf/parts.ts";
 /** What a packet spends on each part. */
 const OVERHEAD_BYTES = 2;
 
-function message(bodyBytes: number, mark: number): Uint8Array {
-  return userMessage(new Uint8Array(bodyBytes).fill(mark));
+/** @param number makes messages with one mark differ, since equal ones are queued once */
+function message(bodyBytes: number, mark: number, number = mark): Uint8Array {
+  return userMessage(new Uint8Array(bodyBytes).fill(mark).fill(number, -1));
 }
 
 Deno.test("Queues fills a packet with queries, then events, and keeps a quarter for intents", () => {
   const { queues } = new Parts();
   // Each takes 13 bytes in a packet.
   for (let i = 0; i < 20; i++) {
-    queues.put("Event", message(10, 3), "own");
-    queues.put("Query", message(10, 2), "own");
-    queues.put("Intent", message(10, 1), "own");
+    queues.put("Event", message(10, 3, i), "own");
+    queues.put("Query", message(10, 2, i), "own");
+    queues.put("Intent", message(10, 1, i), "own");
   }
   const countsIn = (messages: number) => {
     const marks = queues.take(room(messages * 13)).map((bytes) =>
@@ -53,8 +54,8 @@ Deno.test("Queues returns leaves separately, our own before those of others", ()
 Deno.test("Queues.takeUrgent() limits leaves of others to a quarter of the room", () => {
   const { queues } = new Parts();
   for (let i = 0; i < 100; i++) {
-    queues.putLeave("own", message(47, 1));
-    queues.putLeave("others", message(47, 2));
+    queues.putLeave("own", message(47, 1, i));
+    queues.putLeave("others", message(47, 2, i));
   }
   const countsIn = (roomBytes: number) => {
     const marks = queues.takeUrgent(room(roomBytes))

@@ -73,8 +73,9 @@ for (const vector of vectorsOf<QueueVector>("queue")) {
         const name = operation.name ??
           (operation.invalidation_group &&
             `group ${operation.invalidation_group}`);
-        if (name === undefined) queue.queue(bytes, "others", { token });
-        else queue.queueNamed(name, bytes, token);
+        if (name === undefined) {
+          queue.queue(bytes, "others", { token, key: `${token}` });
+        } else queue.queueNamed(name, bytes, token);
       } else if (operation.op === "get") {
         const taken = queue.take(room(operation.limit ?? 0, vector.num_nodes));
         assert.deepEqual(
@@ -98,7 +99,7 @@ for (const vector of vectorsOf<QueueVector>("queue")) {
 
 Deno.test("BroadcastQueue loses no message where the original reuses an id", () => {
   const queue = new BroadcastQueue<number>({ retransmitMult: 3, depthMax: 10 });
-  const [a, b] = [new Uint8Array(10), new Uint8Array(10)];
+  const [a, b] = [new Uint8Array(10), new Uint8Array(10).fill(1)];
   queue.queue(a, "own");
   assert.deepEqual(queue.take(room(12, 10)), [a]);
   queue.queue(b, "own");

@@ -152,7 +152,7 @@ const SITUATIONS: readonly Situation[] = [
       s.arena.block = () => true;
       s.know(1).accuse("suspect", "m0", "x").arena.advance(1_000);
     },
-    { profile: { ...PROFILES.lan, probeIntervalMs: 0 } },
+    { profile: { ...PROFILES.lan, probeIntervalMs: 60_000 } },
   ],
   [
     "a suspicion of a member whose machine refuses dials",
@@ -251,7 +251,7 @@ const SITUATIONS: readonly Situation[] = [
   [
     "a failed probe with one helper",
     `${MANY_OUT} degraded.probe probe.indirect probeNode probe.failed
-      msg.suspect health.score=3`,
+      msg.suspect health.score=3 silence.found`,
     (s) => s.joinedBy("b", "c", "d").cutOff().awaitProbe(),
   ],
   [
@@ -292,7 +292,7 @@ const SITUATIONS: readonly Situation[] = [
   ],
   [
     "more suspicions of one member than we may check",
-    "packets.received+ udp.received+ packets.sent+ udp.sent+ msg.suspect=4 silence.refused",
+    "packets.received+ udp.received+ packets.sent+ udp.sent+ msg.suspect=4 silence.refused verification.started",
     (s) => {
       s.know(4);
       s.a.engine.watchReachability();
@@ -304,7 +304,7 @@ const SITUATIONS: readonly Situation[] = [
   [
     "a silent machine that we find",
     `${MANY_OUT} packets.received+ udp.received+ probe.indirect silence.found
-      silence.unreachable`,
+      silence.unreachable msg.suspect probe.failed probe.rtt probeNode=2`,
     (s) => {
       const { a, arena } = s.joinedBy("b", "c");
       a.engine.watchReachability();

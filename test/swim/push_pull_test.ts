@@ -1,6 +1,7 @@
 /** Tests for push/pulls: what they repair, and when they are refused. */
 
 import assert from "node:assert/strict";
+import { EXTRA_PUSH_PULLS } from "../../lib/swim/limits.ts";
 import { Arena, feed, type Node } from "./arena.ts";
 
 Deno.test("a push/pull with an incompatible member is refused as a whole", () => {
@@ -79,6 +80,10 @@ Deno.test("strangers cannot make a node dial without limit", () => {
     arena.advance(100);
   }
   const dials = arena.dials.length;
-  assert.ok(dials > 0 && dials < 20, `${dials} dials in 100 s`);
+  const { burst, perSecond } = EXTRA_PUSH_PULLS;
+  assert.ok(
+    dials > 0 && dials <= burst + 100 * perSecond,
+    `${dials} dials in 100 s`,
+  );
   assert.ok(arena.dials.every(({ to }) => to === "10.9.9.9:7946"));
 });

@@ -66,8 +66,11 @@ const CONFIRMATIONS_MAX = 2;
  * firewall or proxy that is restarting refuses them for a second or two.
  */
 const UNCONFIRMED_MS = 2_500;
-/** Longest inquiry, in probe intervals. Without enough accusers by then, the suspicion decides. */
-const INQUIRY_INTERVALS_MAX = 5;
+/**
+ * Longest inquiry, in probe timeouts, but at least twice `UNCONFIRMED_MS`. Without enough accusers
+ * by then, the suspicion decides.
+ */
+const INQUIRY_TIMEOUTS_MAX = 10;
 /** The wait between two dials is at least this share of the time since the first refusal. */
 const WAIT_SHARE = 1 / 8;
 /** How many members on each side of a suspect on the hash ring verify a suspicion of it. */
@@ -318,7 +321,8 @@ export class CrashEvidence {
       this.#askVerifier(member, found);
     }
     const sinceMs = nowMs - found.firstMs;
-    if (sinceMs > INQUIRY_INTERVALS_MAX * core.config.profile.probeIntervalMs) {
+    const longestMs = INQUIRY_TIMEOUTS_MAX * core.config.profile.probeTimeoutMs;
+    if (sinceMs > Math.max(longestMs, 2 * UNCONFIRMED_MS)) {
       inquiry.end("unclear");
       return;
     }

@@ -165,10 +165,10 @@ Deno.test("NameConflicts holds one vote at a time, and pauses after it", () => {
   parts.core.handleDue();
   parts.nowMs = 33_199;
   parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
-  assert.equal(parts.queues.depth("Query"), 1);
+  assert.equal(parts.queues.take(room(1_400)).length, 0);
   parts.nowMs = 33_200;
   parts.queries.handleConflict(SELF_VIEW, nodeOf(SELF, 9));
-  assert.equal(parts.queues.depth("Query"), 2);
+  assert.equal(parts.queues.take(room(1_400)).length, 1);
 });
 
 Deno.test("NameConflicts limits its log lines during a flood of conflicts", () => {
