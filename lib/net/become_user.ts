@@ -55,12 +55,12 @@ export async function accountOf(name: string): Promise<Account> {
 
 /** Runs the program `id`, which also knows the users of directory services such as LDAP. */
 async function askId(...args: readonly string[]): Promise<number> {
-  const { end, output, errorOutput = EMPTY_BYTES } = await runProgram(
+  const { end, output, isCut, errorOutput = EMPTY_BYTES } = await runProgram(
     { path: "id", args },
     { env: { LC_ALL: "C" }, isErrorApart: true },
   );
   const text = utf8Text(output).trim();
-  if (/^\d+$/.test(text)) return Number(text);
+  if (!isCut && /^\d+$/.test(text)) return Number(text);
   const complaint = utf8Text(errorOutput).trim().replace(/^\S*id: /, "");
   throw new Error(complaint || (failureText(end) ?? "id gives no number"));
 }

@@ -191,6 +191,8 @@ export interface ProgramResult {
   readonly output: Uint8Array;
   /** The end of standard error; only with `isErrorApart`. */
   readonly errorOutput?: Uint8Array;
+  /** Whether the beginning of an output is missing. A caller that parses it must look at this. */
+  readonly isCut: boolean;
   /** Whether a background job still holds its output open. */
   readonly isHeld: boolean;
 }
@@ -214,18 +216,18 @@ export async function runProgram(
       kind: "notStarted",
       error: error as ProgramStartError,
     } as const;
-    return { end, output: EMPTY_BYTES, isHeld: false };
+    return { end, output: EMPTY_BYTES, isCut: false, isHeld: false };
   }
   const startMs = monotonicMs();
   const output = new ProgramOutput(program, options);
   const stopFeeding = input && feedProgram(program.stdin, input);
   const end = await awaitEnd(program, options);
   stopFeeding?.();
-  const isCut = ["timedOut", "killed", "abandoned"].includes(end.kind);
-  if (isCut) program.abandon();
+  const isGivenUp = ["timedOut", "killed", "abandoned"].includes(end.kind);
+  if (isGivenUp) program.abandon();
   else await output.settled();
   const outputs = output.take();
-  const isHeld = !isCut && output.isOpen;
+  const isHeld = !isGivenUp && output.isOpen;
   if (!isHeld || leftovers === undefined) {
     // A process that still writes gets a broken pipe.
     output.cancel();

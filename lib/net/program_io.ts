@@ -102,9 +102,11 @@ export class ProgramOutput {
   }
 
   /** The end of the output so far. Later output is discarded. */
-  take(): { output: Uint8Array; errorOutput?: Uint8Array } {
+  take(): { output: Uint8Array; errorOutput?: Uint8Array; isCut: boolean } {
     this.#isTaken = true;
     return {
+      isCut: [this.#tail, this.#errorTail]
+        .some((tail) => (tail?.bytesTotal ?? 0) > this.#bytesMax),
       output: this.#tail.toBytes(),
       ...(this.#errorTail && { errorOutput: this.#errorTail.toBytes() }),
     };

@@ -38,10 +38,12 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
     );
   }
 
-  async run(): Promise<void> {
+  /** @param files the files and folders that it reads, which may be relative to `folder` */
+  async run(files: readonly string[] = [this.file]): Promise<void> {
     const master = `${this.folder}/master.sock`;
     this.#process = new Deno.Command("haproxy", {
-      args: ["-W", "-S", master, "-f", this.file],
+      args: ["-W", "-S", master, ...files.flatMap((each) => ["-f", each])],
+      cwd: this.folder,
       // Memory that was given back is overwritten, so that using it does harm.
       env: { ...PATH, MALLOC_PERTURB_: "165" },
       stdout: "null",

@@ -1,11 +1,9 @@
 import assert from "node:assert/strict";
 import {
   haproxyServer,
-  isListedByHand,
   lineOf,
-  readBackend,
-  wordsOf,
 } from "../../lib/parts/plugins/kinds/haproxy_config.ts";
+import { wordsOf } from "../../lib/parts/plugins/kinds/haproxy_grammar.ts";
 import {
   type Comparison,
   differences,
@@ -183,66 +181,4 @@ Deno.test("readRunningServers() throws what HAProxy says instead", () => {
     name: "SyntaxError",
     message: "\nCan't find backend.".trim(),
   });
-});
-
-Deno.test("readBackend() reads one backend and what it inherits", () => {
-  const lines = `defaults first
-    default-server maxconn 9
-defaults
-    default-server maxconn 50 # each
-    cookie ID insert
-backend api
-    server a 10.0.0.1:80
-backend web
-    mode http
-    default-server ssl
-    server b 10.0.0.2:80 check
-    server-template c 3 example.com:80
-    default-server inter 1s
-
-listen stats from first
-    server d 10.0.0.3:80`.split("\n");
-  const web = readBackend(lines, "web", 10);
-  assert.deepEqual(web, {
-    servers: [{ name: "b", address: "10.0.0.2:80" }],
-    templates: ["c"],
-    defaults: ["maxconn", "50", "ssl"],
-    hasLateDefaults: true,
-    cookies: "named",
-    redispatches: false,
-    insertAfter: 12,
-  });
-  const names = ["a", "b", "c", "c3", "c3x", "d", "http"];
-  assert.deepEqual(names.filter((name) => isListedByHand(web, name)), [
-    "b",
-    "c3",
-  ]);
-  assert.deepEqual(readBackend(lines, "stats")?.defaults, ["maxconn", "9"]);
-  assert.equal(readBackend(lines, "none"), undefined);
-});
-
-Deno.test("readBackend() knows whether a request is tried at another server", () => {
-  for (
-    const [defaults, own, expected] of [
-      ["", "option redispatch 1", true],
-      ["option\tredispatch", "", true],
-      ["retries 0", "option redispatch -1\nretries 2", true],
-      ["", "# option redispatch", false],
-      ["option redispatch", "no option redispatch", false],
-      ["option redispatch", "option redispatch 0", false],
-      ["option redispatch", "retries 0", false],
-    ] as const
-  ) {
-    const text = `defaults\n${defaults}\nbackend web\n${own}`;
-    assert.equal(
-      readBackend(text.split("\n"), "web")?.redispatches,
-      expected,
-      text,
-    );
-  }
-});
-
-Deno.test("wordsOf() reads a line as HAProxy does", () => {
-  const line = `  a "b \\"c\\" # d"e 'f\\'g h\\ i\\#\t# j`;
-  assert.deepEqual(wordsOf(line), ["a", 'b "c" # de', "f\\g", "h i#"]);
 });

@@ -227,6 +227,8 @@ testWithHaproxy(
     assert.deepEqual(await statuses("GET"), [200]);
     assert.deepEqual(await statuses("POST"), [200, 502]);
   },
+  // Newer versions choose at random by default, and may miss a server in six requests.
+  ["balance roundrobin"],
 );
 
 testWithHaproxy(

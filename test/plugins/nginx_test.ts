@@ -1,7 +1,9 @@
 /** The plug-in for nginx against a real one. */
 
 import assert from "node:assert/strict";
+import { oldestWorkerMs } from "../../lib/parts/plugins/kinds/nginx_workers.ts";
 import { lacks } from "../tools/programs.ts";
+import { run } from "../tools/run.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
@@ -184,4 +186,76 @@ test("it has to include the file, and to list no member itself", async (nginx) =
     plugin.status.warnings?.join() ?? "",
     /^The upstream lists 127\.0\.0\.1:\d+ a second time\. Delete the line/,
   );
+});
+
+test("an untidy configuration is understood", async (nginx) => {
+  await nginx.stop();
+  const { folder } = nginx;
+  const port = nginx.serve("a");
+  const config = `${folder}/nginx.conf`;
+  const text = await Deno.readTextFile(config);
+  await Deno.mkdir(`${folder}/conf.d`);
+  await Deno.writeTextFile(
+    `${folder}/conf.d/a.main`,
+    `"pid"\n"${folder}/a b";`,
+  );
+  await Deno.writeTextFile(`${folder}/by hand`, `server '127.0.0.1:${port}';`);
+  await Deno.writeTextFile(
+    config,
+    `# configuration file ${config}:\n` + text
+      .replace("pid nginx.pid;", "include conf.d/*.main;")
+      .replace("http {", 'http { map $uri $x { pid /no; "~a{2}#" "}"; }')
+      .replace("web {", '"web"{ # }\n include "by hand";'),
+  );
+  await nginx.run();
+  const a = viewMember("a", { port }, { ip: "127.0.0.1" });
+  await using plugin = await PluginBench.start(entryFor(nginx), [a]);
+  await plugin.verified();
+  plugin.set([{ ...a }]);
+  await until("the warning", () => plugin.status.warnings?.length === 1);
+  assert.match(plugin.status.warnings?.join() ?? "", / a second time\./);
+});
+
+test("another file with the same name is not its file", async (nginx) => {
+  await Deno.mkdir(`${nginx.folder}/other`);
+  const file = `${nginx.folder}/other/web.servers`;
+  await using plugin = await PluginBench.start(entryFor(nginx, { file }), [
+    viewMember("a", { port: "80" }),
+  ]);
+  assert.match(await plugin.failure(), /^nginx does not read .*other/);
+});
+
+Deno.test("nginx: the oldest of many workers counts", {
+  ignore: lacks("nginx") || Deno.build.os !== "linux",
+}, async () => {
+  await using nginx = await NginxBench.start();
+  await nginx.stop();
+  await Deno.writeTextFile(
+    `${nginx.folder}/nginx.conf`,
+    "worker_processes 24;\n",
+    { append: true },
+  );
+  const beforeMs = Date.now();
+  await nginx.run();
+  const pid = Number(await Deno.readTextFile(`${nginx.folder}/nginx.pid`));
+  const children = async () =>
+    (await run(["pgrep", "-P", `${pid}`])).stdout.trim().split("\n");
+  await until("all workers", async () => (await children()).length === 24);
+  const startedMs = await oldestWorkerMs(pid) ?? 0;
+  assert.ok(startedMs > beforeMs - 100 && startedMs <= Date.now());
+  // The first worker lies at the beginning of what is read, and all others start anew.
+  const [, ...others] = await children();
+  const seenMs = Date.now();
+  await until("a later tick", () => Date.now() > seenMs + 300);
+  for (const each of others) Deno.kill(Number(each), "SIGKILL");
+  await until("new workers", async () => {
+    const now = await children();
+    return now.length === 24 && !now.some((each) => others.includes(each));
+  });
+  assert.ok((await oldestWorkerMs(pid) ?? Infinity) <= seenMs);
+
+  const a = viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" });
+  await using plugin = await PluginBench.start(entryFor(nginx), [a]);
+  await plugin.verified();
+  assert.equal(await nginx.get(), "a");
 });

@@ -49,6 +49,8 @@ export interface RootEnd {
   readonly code: number | undefined;
   /** The output of the command, or root's reason for a refusal. It may be empty. */
   readonly output: string;
+  /** Set if the beginning of the output is missing. */
+  readonly isCut?: true;
 }
 
 const ROOT_UNAVAILABLE: RootEnd = { code: undefined, output: "" };
@@ -79,6 +81,7 @@ export async function runAsRoot(
   }
   const timer = setTimeout(() => closeQuietly(conn), timeoutMs);
   let text = "";
+  let isCut = false;
   try {
     await writeAll(conn, utf8Bytes(`${line}\n`));
     if (content !== undefined) await writeAll(conn, content);
@@ -94,6 +97,7 @@ export async function runAsRoot(
       const count = await conn.read(buffer);
       if (count === null) break;
       text += decoder.decode(buffer.subarray(0, count), { stream: true });
+      isCut ||= text.length > outputBytesMax + END_CHARS_MAX;
       text = text.slice(-outputBytesMax - END_CHARS_MAX);
     }
   } catch {
@@ -104,5 +108,9 @@ export async function runAsRoot(
   const [end = "", code = KILLED] = END.exec(text) ?? [];
   // The beginning may have been cut in the middle of a character.
   const output = text.slice(0, text.length - end.length).trim().toWellFormed();
-  return { code: code === "refused" ? undefined : Number(code), output };
+  const result = {
+    code: code === "refused" ? undefined : Number(code),
+    output,
+  };
+  return isCut ? { ...result, isCut } : result;
 }

@@ -21,6 +21,8 @@ import { PluginError } from "./plugin.ts";
 
 /** How much of the end of the output is kept by default, bytes. */
 const OUTPUT_BYTES_MAX = 4_096;
+/** The most output that is read in order to parse it, bytes. */
+const PARSED_BYTES_MAX = 16 * 1_024 * 1_024;
 /** The default time limit of a command, ms. */
 const TIMEOUT_MS = 30_000;
 /** Debian installs HAProxy, nginx and others here, outside the `PATH` of ordinary users. */
@@ -33,8 +35,11 @@ export interface CommandOptions {
   readonly timeoutMs?: number;
   /** Standard input; empty unless given. The program need not read it. */
   readonly input?: string;
-  /** How much of the end of the output is kept, bytes; 4 KiB unless given. */
-  readonly outputBytesMax?: number;
+  /**
+   * Whether the caller parses the output. Then 16 MiB of it are kept instead of 4 KiB, and standard
+   * error comes first, so that no message lands in the middle of a line.
+   */
+  readonly isParsed?: boolean;
 }
 
 export interface CommandEnd {
@@ -42,6 +47,8 @@ export interface CommandEnd {
   readonly code: number;
   /** The end of standard output and standard error, without white space around it. */
   readonly output: string;
+  /** Set if the beginning of the output is missing. The output then begins with "...". */
+  readonly isCut?: true;
 }
 
 /**
@@ -75,36 +82,64 @@ export async function tryCommand(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandEnd> {
-  const { input, ...limits } = options;
-  const end = await runAsAgent(command, options);
+  const { input, isParsed = false, timeoutMs = TIMEOUT_MS } = options;
+  const outputBytesMax = isParsed ? PARSED_BYTES_MAX : OUTPUT_BYTES_MAX;
+  const limits = { timeoutMs, outputBytesMax };
+  const end = await runAsAgent(command, { input, isParsed, ...limits });
   if (end.code === 0 || input !== undefined) return end;
-  const { code, output } = await runAsRoot(command, limits);
-  if (code !== undefined) return { code, output };
-  return { code: end.code, output: `${end.output}\n${output}`.trim() };
+  const root = await runAsRoot(command, limits);
+  if (root.code !== undefined) return endOf(root.code, root.output, root.isCut);
+  return { ...end, output: `${end.output}\n${root.output}`.trim() };
+}
+
+/**
+ * Runs a program like `tryCommand`, for a caller that needs its whole output.
+ *
+ * @throws {PluginError} also if the output is too long
+ */
+export async function askCommand(
+  command: readonly string[],
+): Promise<CommandEnd> {
+  const end = await tryCommand(command, { isParsed: true });
+  if (!end.isCut) return end;
+  throw new PluginError(cutOutputText(command));
+}
+
+/** Says that a command has printed more than is parsed. */
+export function cutOutputText([program]: readonly string[]): string {
+  return `${program} prints more than ${PARSED_BYTES_MAX} bytes`;
+}
+
+function endOf(code: number, output: string, isCut = false): CommandEnd {
+  return isCut ? { code, output: `...${output}`, isCut } : { code, output };
 }
 
 async function runAsAgent(
   command: readonly string[],
-  {
-    timeoutMs = TIMEOUT_MS,
-    input,
-    outputBytesMax = OUTPUT_BYTES_MAX,
-  }: CommandOptions,
+  { input, isParsed, timeoutMs, outputBytesMax }: {
+    readonly input: string | undefined;
+    readonly isParsed: boolean;
+    readonly timeoutMs: number;
+    readonly outputBytesMax: number;
+  },
 ): Promise<CommandEnd> {
   const line = lineOf(command);
-  const { end, output } = await runProgram(line, {
+  const { end, output, errorOutput, isCut } = await runProgram(line, {
     input: input === undefined ? undefined : utf8Bytes(input),
     timeoutMs,
     outputBytesMax,
+    isErrorApart: isParsed,
     leftovers,
   });
   if (end.kind === "notStarted") throw startError(line, end.error);
-  const text = utf8Text(output).trim();
-  if ("code" in end) return { code: end.code, output: text };
+  const errors = errorOutput === undefined ? "" : utf8Text(errorOutput).trim();
+  const text = `${errors}\n${utf8Text(output)}`.trim();
+  if ("code" in end) return endOf(end.code, text, isCut);
   const failure = end.kind === "timedOut" && end.killError === undefined
     ? `killed after ${formatDuration(timeoutMs)}`
     : failureText(end);
-  throw new PluginError(`${line.path}: ${failure}` + (text && `: ${text}`));
+  const said = text.slice(-OUTPUT_BYTES_MAX).toWellFormed();
+  throw new PluginError(`${line.path}: ${failure}` + (said && `: ${said}`));
 }
 
 /**

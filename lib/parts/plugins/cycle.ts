@@ -215,6 +215,8 @@ export class Cycle {
     outcome: CycleOutcome,
   ): Promise<void> {
     const file = this.#liveFile ??= new LiveFile(plugin.file);
+    await plugin.prepare?.(await file.read());
+    // A background write may have ended meanwhile, so the file is read again.
     const before = await file.read();
     const ended = this.#endedWrite;
     this.#endedWrite = undefined;

@@ -2,7 +2,7 @@
 
 import { pathIn } from "../../net/disk/paths.ts";
 import { fileErrorText } from "../../net/system_error.ts";
-import { tryCommand } from "./command.ts";
+import { askCommand } from "./command.ts";
 import type { Finding } from "./plugin.ts";
 
 /**
@@ -17,7 +17,7 @@ export async function programFinding(
 ): Promise<Finding> {
   const [program = ""] = command;
   try {
-    const { output } = await tryCommand(command);
+    const { output } = await askCommand(command);
     const [line = ""] = output.split("\n");
     return { isGood: true, text: line === "" ? program : line };
   } catch (error) {

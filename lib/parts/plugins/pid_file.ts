@@ -49,8 +49,7 @@ export async function readPid(path: string): Promise<number> {
 /** Whether a process has certainly ended. A process of another user counts as running. */
 export function hasEnded(pid: number): boolean {
   try {
-    // Deno cannot send signal 0. Programs ignore SIGURG unless they install a handler for it.
-    Deno.kill(pid, "SIGURG");
+    Deno.kill(pid, 0);
     return false;
   } catch (error) {
     return error instanceof Deno.errors.NotFound;

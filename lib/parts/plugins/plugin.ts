@@ -172,6 +172,11 @@ export interface LivePlugin extends BasePlugin, Renders, WritesFile {
   readonly mode: "live";
   /** Names the block, such as "backend web". No two plug-ins may own the same block. */
   readonly part: string;
+  /**
+   * Reads what `render` needs besides the file, at the beginning of each cycle. It never rejects.
+   * Previews call `render` without it.
+   */
+  prepare?(current: string | undefined): Promise<void>;
   apply(members: readonly ViewMember[]): Promise<void>;
   /**
    * Puts the block of the last `render` into the present content of the file. It must not change
@@ -210,6 +215,11 @@ interface BasePlugin {
   readonly likelyMistakes?: readonly string[];
   /** Warnings for the status, such as a member without a port. They do not fail a cycle. */
   readonly warnings?: readonly string[];
+  /**
+   * What the plug-in has not understood in the other program's configuration, if that may change
+   * how members are served. Cycles go on, but the status has it as its error, and is not in step.
+   */
+  readonly doubt?: string | undefined;
   /** The time between two cycles while nothing changes, ms. The default is a minute. */
   readonly pollMs?: number;
   /** The shortest time between two calls of `apply`, ms, for programs whose reload is costly. */

@@ -16,15 +16,17 @@
  * deleted as if the member had left, so no request is lost. Afterwards the member gets its original
  * name back in the same way, because the user's rules may refer to that name.
  *
- * `haproxy_config.ts` parses the file, `haproxy_process.ts` uses the runtime API, and
- * `haproxy_health.ts` reports the results of HAProxy's own health checks.
+ * `haproxy_config.ts` reads the backend, `haproxy_surroundings.ts` the other files and the
+ * variables, `haproxy_process.ts` uses the runtime API, and `haproxy_health.ts` reports the results
+ * of HAProxy's own health checks.
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
+import { shortText } from "../../../kit/short_text.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { SERVER_ARGS } from "../as_root.ts";
-import { tryCommand } from "../command.ts";
+import { askCommand } from "../command.ts";
 import {
   commandOption,
   numberOption,
@@ -57,8 +59,9 @@ import {
   lineOf,
   readBackend,
   slotsOf,
-  wordsOf,
+  withoutArguments,
 } from "./haproxy_config.ts";
+import { wordsOf } from "./haproxy_grammar.ts";
 import { askForHealth } from "./haproxy_health.ts";
 import { fileFindings, processFindings } from "./haproxy_inspect.ts";
 import {
@@ -73,6 +76,7 @@ import {
   retirementCommands,
   type RunningServer,
 } from "./haproxy_process.ts";
+import { NO_SURROUNDINGS, SurroundingsReader } from "./haproxy_surroundings.ts";
 
 /** The upper limit of the option `slots`. Each slot costs HAProxy some memory. */
 const SLOTS_MAX = 10_000;
@@ -82,6 +86,19 @@ const WEIGHT_MAX = 256;
 const NAMES_MAX = 10;
 /** The most differences or servers that one message names. */
 const SHOWN_MAX = 5;
+/** The most characters of HAProxy's complaint that the status shows. */
+const COMPLAINT_MAX = 4_096;
+/**
+ * Arguments without which a server still serves, each with the number of its values. If this
+ * HAProxy takes one only from its file, we add servers without it.
+ */
+const TUNING_ARGS: ReadonlyMap<string, number> = new Map([
+  ["cookie", 1],
+  ["log-proto", 1],
+  ["max-reuse", 1],
+  ["non-stick", 0],
+  ["tcp-ut", 1],
+]);
 
 const OPTIONS = {
   backend: textOption("Name of the backend, as in haproxy.cfg"),
@@ -161,6 +178,10 @@ class Haproxy implements LivePlugin {
   /** The last content of the file, for which `#backend` caches the parsed backend. */
   #text: string | undefined;
   #backend: Backend | undefined;
+  readonly #reader: SurroundingsReader;
+  #surroundings = NO_SURROUNDINGS;
+  /** The `TUNING_ARGS` of `default-server` that the running HAProxy has refused. */
+  readonly #refusedArgs = new Map<string, number>();
   /** HAProxy's process id at the last comparison; empty before the first. */
   #processId = "";
   /** The fixed arguments of each server in the running HAProxy, by the server's name. */
@@ -173,6 +194,7 @@ class Haproxy implements LivePlugin {
   constructor(options: Options) {
     const { file, backend, slots, server_args: args } = options;
     this.#options = options;
+    this.#reader = new SurroundingsReader(options);
     this.file = file;
     this.part = `backend ${backend}`;
     this.rootWrite = {
@@ -197,13 +219,26 @@ class Haproxy implements LivePlugin {
     return this.#warnings;
   }
 
+  get doubt(): string | undefined {
+    const reason = this.#backend?.doubt;
+    // Slots get their arguments from the file, which HAProxy has read itself.
+    if (reason === undefined || this.#options.slots > 0) return undefined;
+    return `Added servers may lack what "default-server" says: ${reason}`;
+  }
+
+  async prepare(current = ""): Promise<void> {
+    const surroundings = await this.#reader.read(current);
+    if (surroundings !== this.#surroundings) this.#text = undefined;
+    this.#surroundings = surroundings;
+  }
+
   render(members: readonly ViewMember[], current?: string): string {
     const { backend: name, port, slots: count, server_args: args } =
       this.#options;
     const text = current ?? `backend ${name}\n`;
     const block = readBlock(text, name);
     if (text !== this.#text) {
-      this.#backend = readBackend(block.others, name, block.at);
+      this.#backend = readBackend(this.file, block, this.#surroundings);
       this.#text = text;
     }
     const backend = this.#backend;
@@ -214,7 +249,12 @@ class Haproxy implements LivePlugin {
       isTaken: (name) => isListedByHand(backend, name),
     });
     const weightOf = scaledWeights(WEIGHT_MAX, servers);
-    const words = [...backend.defaults, ...wordsOf(args)];
+    // Each line of ours has its own weight, which overrides that of `default-server`.
+    const omitted = new Map([...this.#refusedArgs, ["weight", 1]]);
+    const words = [
+      ...withoutArguments(backend.defaults, omitted),
+      ...wordsOf(args),
+    ];
     const serverOf = (name: string, server: Server | undefined) => {
       const weight = server === undefined ? 1 : weightOf(server);
       return haproxyServer(name, server, { args, words, weight });
@@ -259,7 +299,7 @@ class Haproxy implements LivePlugin {
   renderAgain(current?: string): string {
     const { backend: name } = this.#options;
     const block = readBlock(current ?? `backend ${name}\n`, name);
-    const backend = readBackend(block.others, name, block.at);
+    const backend = readBackend(this.file, block, this.#surroundings);
     if (backend === undefined) throw this.#noBackend();
     return writeBlock(
       block,
@@ -317,6 +357,16 @@ class Haproxy implements LivePlugin {
           "members. Move the block below it",
         ]
         : []),
+      ...(backend.isBlockMisplaced
+        ? [
+          `${file} has our block where HAProxy does not read it as part of ${this.part}, ` +
+          "so each reload loses the members for a moment. Move the block",
+        ]
+        : []),
+      ...this.#refusedArgs.keys().map((name) =>
+        `This HAProxy cannot add servers with "${name}" of "default-server". ` +
+        "They get it at its next reload"
+      ),
       ...(backend.cookies === "named" && !args.includes("cookie")
         ? [
           `"cookie" in ${this.part} has no effect on the members without "dynamic" and ` +
@@ -327,7 +377,7 @@ class Haproxy implements LivePlugin {
   }
 
   async check(candidate: string): Promise<void> {
-    const { code, output } = await tryCommand(
+    const { code, output } = await askCommand(
       checkOf(this.#options, candidate),
     );
     if (code !== 0) throw new PluginError(reasonIn(output));
@@ -339,6 +389,7 @@ class Haproxy implements LivePlugin {
     for (const { server, commands } of found) {
       if (commands.length === 0) continue;
       const answer = await askHaproxy(this.#options.socket, commands);
+      if (this.#omitRefusedArgument(answer)) return await this.apply();
       const lines = answer.split("\n");
       this.#hasStaticWeights ||= lines.some((line) =>
         STATIC_WEIGHTS.test(line)
@@ -362,6 +413,22 @@ class Haproxy implements LivePlugin {
     throw new PluginError(
       `HAProxy refuses ${texts.join("; ")}${adviceFor(texts)}`,
     );
+  }
+
+  /** Takes a refused tuning argument out of the wanted servers. Returns whether there was one. */
+  #omitRefusedArgument(answer: string): boolean {
+    const name = NOT_DYNAMIC.exec(answer)?.[1] ?? "";
+    const count = TUNING_ARGS.get(name);
+    const isInherited = !wordsOf(this.#options.server_args).includes(name);
+    if (count === undefined || !isInherited || this.#refusedArgs.has(name)) {
+      return false;
+    }
+    this.#refusedArgs.set(name, count);
+    this.#wanted = this.#wanted.map((server) => ({
+      ...server,
+      allArgs: withoutArguments(server.allArgs, this.#refusedArgs),
+    }));
+    return true;
   }
 
   async verify(): Promise<Verdict> {
@@ -398,6 +465,7 @@ class Haproxy implements LivePlugin {
     // A new process has read the file, so what we knew about the old process is obsolete.
     if (processId !== this.#processId) {
       this.#runningArgs.clear();
+      this.#refusedArgs.clear();
       this.#hasStaticWeights = false;
     }
     this.#processId = processId;
@@ -493,12 +561,15 @@ function reasonIn(output: string): string {
   ]
     .flatMap((pattern) => [...output.matchAll(pattern)])
     .map(([, text = ""]) => text);
-  return `HAProxy refuses the file: ${errors.join("; ") || output}`;
+  const reason = shortText(errors.join("; ") || output, COMPLAINT_MAX);
+  return `HAProxy refuses the file: ${reason}`;
 }
 
 /** Matches the lines with which HAProxy confirms a command. */
 const SUCCESS_ANSWER =
-  /^(|New server registered\.|IP changed from .*|port changed from .*|no need to change .*)$/;
+  /^(|New server registered\.|IP changed from .*|port changed from .*|no need to change .*|nothing changed)$/;
+/** Matches HAProxy's answer if `add server` does not take an argument. */
+const NOT_DYNAMIC = /'([\w-]+)' option is not accepted for dynamic server/;
 /** Matches HAProxy's answer if the weights of a backend can change only by a reload. */
 const STATIC_WEIGHTS = /^Backend is using a static LB algorithm /;
 

@@ -1,9 +1,10 @@
 /**
- * Parses what haproxy.cfg says about a backend outside of our block, and formats the server lines
- * inside the block.
+ * Finds what HAProxy's files say about a backend outside of our block, and formats the server lines
+ * inside the block. `haproxy_grammar.ts` splits the files into sections and words.
  *
- *     defaults
+ *     defaults base
  *         default-server maxconn 50      ──▶ our servers, too
+ *     defaults http from base
  *     backend web
  *         default-server ssl             ──▶ our servers, too
  *         # BEGIN serf web ... # END serf web
@@ -12,12 +13,19 @@
  * HAProxy applies `default-server` to the servers in its file, but not to servers that are added at
  * runtime. So we must know these arguments, and repeat them in `add server`.
  *
- * Source: HAProxy's configuration.txt, 2.2 (quoting) and 4.
+ * Source: HAProxy's configuration.txt, 4 and 5.2.
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
+import type { Block } from "../block.ts";
 import type { Server } from "../servers.ts";
+import {
+  readSections,
+  type Section,
+  type Statement,
+} from "./haproxy_grammar.ts";
 import type { HaproxyServer } from "./haproxy_process.ts";
+import { NO_SURROUNDINGS, type Surroundings } from "./haproxy_surroundings.ts";
 
 export interface Backend {
   /** The servers that somebody has listed by hand, outside of our block. */
@@ -36,88 +44,147 @@ export interface Backend {
   readonly redispatches: boolean;
   /** The index of the line after which a new block is inserted. */
   readonly insertAfter: number;
+  /** Whether our block is outside of the section, or in a branch that HAProxy skips. */
+  readonly isBlockMisplaced: boolean;
+  /** Why `defaults` or `cookies` may be wrong; absent if they are certain. */
+  readonly doubt: string | undefined;
 }
 
-/** The keywords that begin a section, up to HAProxy 3.4. */
-const SECTIONS = new Set([
-  "global",
-  "defaults",
-  "frontend",
-  "backend",
-  "listen",
-  "peers",
-  "resolvers",
-  "mailers",
-  "userlist",
-  "program",
-  "http-errors",
-  "ring",
-  "log-forward",
-  "log-profile",
-  "cache",
-  "fcgi-app",
-  "crt-store",
-  "traces",
-  "acme",
-  "healthcheck",
-]);
-
-interface Line {
-  readonly index: number;
-  readonly words: readonly string[];
-}
+/** Stands for our block while the file is read. It is no keyword of HAProxy. */
+const BLOCK_MARK = "serf-block";
+/** The keywords that decide how a server must be added. */
+const FOR_SERVERS = ["default-server", "cookie", "dynamic-cookie-key"];
 
 /**
  * Reads the section of a backend, and what it inherits from `defaults`.
  *
- * @param lines the file without our block
- * @param blockAt the index of the line that follows our block; absent if there is no block yet
- * @returns `undefined` if there is no such backend
+ * @param block our block in the file at `path`; it is named after the backend
+ * @returns `undefined` if that file has no such backend
  */
 export function readBackend(
-  lines: readonly string[],
-  name: string,
-  blockAt: number = Infinity,
+  path: string,
+  { name, others, at, lines: blockLines }: Block,
+  { before, gap, facts }: Surroundings = NO_SURROUNDINGS,
 ): Backend | undefined {
-  const all = lines.map((line, index) => ({ index, words: wordsOf(line) }));
-  const opening = all.find(({ words: [keyword, given] }) =>
-    (keyword === "backend" || keyword === "listen") && given === name
+  // Empty lines keep the line numbers in messages right.
+  const lines = at === undefined
+    ? others
+    : others.toSpliced(at, 0, BLOCK_MARK, "", ...blockLines.map(() => ""));
+  const sections = readSections([...before, { path, lines }], facts);
+  const candidates = sections.filter((section) =>
+    section.heading.path === path && backendNameOf(section) === name
   );
-  if (opening === undefined) return undefined;
-  const own = sectionAt(all, opening.index);
-  const inherited = defaultsFor(all, opening);
-  const of = (keyword: string, section: readonly Line[]) =>
-    section.filter(({ words }) => words[0] === keyword);
-  const isEarly = ({ index }: Line) => index < blockAt;
-  const ownDefaults = of("default-server", own);
-  const both = [...inherited, ...own];
-  const cookies = of("cookie", both).at(-1);
-  const hasKey = of("dynamic-cookie-key", both).length > 0;
+  // There are several only in branches of an unknown condition.
+  const own = candidates.find(({ body }) => of(BLOCK_MARK, body).length > 0) ??
+    candidates[0];
+  if (own === undefined) return undefined;
+  const { chain, isComplete } = inheritanceOf(own, sections);
+  const all = chain.flatMap(({ body }) => body);
+  const [mark] = of(BLOCK_MARK, own.body);
+  const late = of("default-server", own.body)
+    .filter(({ index }) => index > (mark?.index ?? Infinity));
+  const applying = all.filter((each) =>
+    FOR_SERVERS.includes(each.words[0] ?? "") && !late.includes(each)
+  );
+  // A doubt about the choice of sections matters only if some `defaults` is about servers.
+  const hasChoice = candidates.length > 1 ||
+    sections.some(({ heading, body }) =>
+      heading.words[0] === "defaults" &&
+      FOR_SERVERS.some((keyword) => of(keyword, body).length > 0)
+    );
+  const decisive = hasChoice
+    ? [...chain.map(({ heading }) => heading), ...applying]
+    : applying;
   return {
-    servers: of("server", own)
+    servers: of("server", own.body)
       .map(({ words: [, name = "", address = ""] }) => ({ name, address })),
-    templates: of("server-template", own).map(({ words }) => words[1] ?? ""),
-    defaults: [
-      ...of("default-server", inherited),
-      ...ownDefaults.filter(isEarly),
-    ].flatMap(({ words }) => words.slice(1)),
-    hasLateDefaults: !ownDefaults.every(isEarly),
-    cookies: cookies === undefined
-      ? "none"
-      : cookies.words.includes("dynamic") && hasKey
-      ? "dynamic"
-      : "named",
-    redispatches: redispatches(both),
-    insertAfter: ownDefaults.at(-1)?.index ?? opening.index,
+    templates: of("server-template", own.body)
+      .map(({ words }) => words[1] ?? ""),
+    defaults: of("default-server", applying).flatMap(argumentsOf),
+    hasLateDefaults: late.length > 0,
+    cookies: cookiesOf(applying),
+    redispatches: redispatches(all),
+    insertAfter: insertionPoint(own),
+    isBlockMisplaced: at !== undefined && mark === undefined,
+    doubt: decisive.find(({ doubt }) => doubt)?.doubt ??
+      (isComplete ? undefined : gap ?? missingParentText(chain)),
   };
+}
+
+/** The name of a section `backend` or `listen`; `undefined` for other sections. */
+export function backendNameOf({ heading }: Section): string | undefined {
+  const [keyword, name] = heading.words;
+  return keyword === "backend" || keyword === "listen" ? name : undefined;
+}
+
+function of(keyword: string, statements: readonly Statement[]): Statement[] {
+  return statements.filter(({ words }) => words[0] === keyword);
+}
+
+/**
+ * Follows `from` to its end. A backend without `from` inherits from the last `defaults` above it,
+ * and a `defaults` without `from` inherits nothing.
+ *
+ * @returns the sections in the order in which they apply, so the backend is last; and whether the
+ * first one certainly inherits nothing
+ */
+function inheritanceOf(
+  backend: Section,
+  sections: readonly Section[],
+): { chain: Section[]; isComplete: boolean } {
+  const chain = [backend];
+  for (let child = backend;;) {
+    const from = parentNameOf(child);
+    if (from === undefined && child !== backend) {
+      return { chain, isComplete: true };
+    }
+    const parent = sections.slice(0, sections.indexOf(child))
+      .findLast(({ heading: { words: [keyword, name] } }) =>
+        keyword === "defaults" && (from === undefined || name === from)
+      );
+    if (parent === undefined) return { chain, isComplete: false };
+    chain.unshift(parent);
+    child = parent;
+  }
+}
+
+/** The name after `from`. A section `defaults` need not have a name of its own before it. */
+function parentNameOf({ heading: { words } }: Section): string | undefined {
+  return words.at(-2) === "from" ? words.at(-1) : undefined;
+}
+
+function missingParentText([first]: readonly Section[]): string | undefined {
+  const from = first && parentNameOf(first);
+  return from &&
+    `"defaults ${from}" is not in the files that the option "haproxy" names`;
+}
+
+/** HAProxy stops reading a line at an empty word, such as a variable that is not set. */
+function argumentsOf({ words }: Statement): string[] {
+  return words.slice(1, words.includes("") ? words.indexOf("") : undefined);
+}
+
+function cookiesOf(statements: readonly Statement[]): Backend["cookies"] {
+  const cookie = of("cookie", statements).at(-1);
+  if (cookie === undefined) return "none";
+  const hasKey = of("dynamic-cookie-key", statements).length > 0;
+  return cookie.words.includes("dynamic") && hasKey ? "dynamic" : "named";
+}
+
+/** A new block follows the last `default-server`, and the `.endif` if that line is conditional. */
+function insertionPoint({ heading, body, endIndex }: Section): number {
+  const last = of("default-server", body).at(-1) ?? heading;
+  const end = last.conditionals
+    .find((each) => !heading.conditionals.includes(each))?.endIndex;
+  return end !== undefined && end < endIndex ? end : last.index;
 }
 
 /**
  * Whether failed connections are retried at another server. The last line of each setting counts.
  * An interval of 0, or `retries 0`, disables it.
  */
-function redispatches(lines: readonly Line[]): boolean {
-  const texts = lines.map(({ words }) => words.join(" "));
+function redispatches(statements: readonly Statement[]): boolean {
+  const texts = statements.map(({ words }) => words.join(" "));
   const option = texts.findLast((text) =>
     /^(no |default )?option redispatch\b/.test(text)
   );
@@ -126,53 +193,37 @@ function redispatches(lines: readonly Line[]): boolean {
     retries !== "retries 0";
 }
 
-/** The lines of a section, without its heading. */
-function sectionAt(all: readonly Line[], index: number): readonly Line[] {
-  const following = all.slice(index + 1);
-  const length = following.findIndex(({ words }) =>
-    SECTIONS.has(words[0] ?? "")
-  );
-  return length === -1 ? following : following.slice(0, length);
-}
-
-/** The section `defaults` that a backend names with `from`, or else the last one. */
-function defaultsFor(
-  all: readonly Line[],
-  { index, words }: Line,
-): readonly Line[] {
-  const from = words[2] === "from" ? words[3] : undefined;
-  const found = all.slice(0, index).findLast(({ words: [keyword, name] }) =>
-    keyword === "defaults" && (from === undefined || name === from)
-  );
-  return found === undefined ? [] : sectionAt(all, found.index);
-}
-
 /** Whether a frontend may send requests to a backend. A computed backend name counts as a use. */
-export function isBackendUsed(text: string, name: string): boolean {
-  return text.split("\n").map(wordsOf).some(([keyword = "", given = ""]) =>
+export function isBackendUsed(
+  sections: readonly Section[],
+  name: string,
+): boolean {
+  return sections.flatMap(({ heading, body }) => [heading, ...body]).some((
+    { words: [keyword = "", given = ""] },
+  ) =>
     keyword === "listen" && given === name ||
     /^(default|use)_backend$/.test(keyword) &&
-      (given === name || given.includes("%["))
+      (given === name || /%\[|\$/.test(given))
   );
 }
 
 /**
- * Splits a line into words as HAProxy does, removing quotes, backslashes and the comment.
- * Environment variables are not expanded.
+ * Removes arguments, each with its value.
+ *
+ * @param valueCounts maps each keyword to the number of words that follow it
  */
-export function wordsOf(line: string): string[] {
-  const words: string[] = [];
-  const pattern = /\s*(#.*|(?:"(?:\\.|[^"\\])*"|'[^']*'|\\.|[^\s"'\\#])+)/gy;
-  for (const [, word = ""] of line.matchAll(pattern)) {
-    if (word.startsWith("#")) break;
-    words.push(
-      word.replace(
-        /"((?:\\.|[^"\\])*)"|'([^']*)'|\\(.)/g,
-        (_, soft, hard, one) => hard ?? one ?? soft?.replace(/\\(.)/g, "$1"),
-      ),
-    );
+export function withoutArguments(
+  words: readonly string[],
+  valueCounts: ReadonlyMap<string, number>,
+): string[] {
+  const kept: string[] = [];
+  for (let i = 0; i < words.length; i++) {
+    const word = words[i] as string;
+    const count = valueCounts.get(word);
+    if (count === undefined) kept.push(word);
+    else i += count;
   }
-  return words;
+  return kept;
 }
 
 // --- The servers in our block -------------------------------------------------

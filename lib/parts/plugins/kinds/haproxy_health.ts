@@ -65,7 +65,11 @@ export function downText(statistics: Row | undefined): string {
   );
   // A star marks a check that is running.
   const result = cell("check_status").replace("* ", "");
-  const said = cell("last_chk");
+  // Newer versions say "ECONNREFUSED returned by OS (Connection refused)".
+  const said = cell("last_chk").replace(
+    /^E[A-Z]+ returned by OS \((.*)\)$/,
+    "$1",
+  );
   let reason = REASONS[result] ?? (said || cell("check_desc"));
   if (result === "L7STS" || result === "L7OKC") {
     reason = `status ${cell("check_code")} ${said}`.trim();

@@ -3,13 +3,15 @@
 import { fileErrorText } from "../../../net/system_error.ts";
 import type { Finding } from "../plugin.ts";
 import { readBlock } from "../block.ts";
-import { isBackendUsed, readBackend } from "./haproxy_config.ts";
+import { backendNameOf, isBackendUsed, readBackend } from "./haproxy_config.ts";
+import { readSections } from "./haproxy_grammar.ts";
 import {
   askHaproxy,
   VERSION_ADVICE,
   versionIn,
   versionProblem,
 } from "./haproxy_process.ts";
+import { SurroundingsReader } from "./haproxy_surroundings.ts";
 
 /**
  * Checks that the file has the backend, that a frontend uses it, and that it is set up well.
@@ -17,8 +19,14 @@ import {
  * @param options.backend absent if the user has not named one; a sole backend is then proposed
  */
 export async function fileFindings(
-  { file, backend }: { readonly file: string; readonly backend?: string },
+  options: {
+    readonly file: string;
+    readonly socket: string;
+    readonly haproxy: readonly string[];
+    readonly backend?: string;
+  },
 ): Promise<Finding[]> {
+  const { file, backend } = options;
   let text: string;
   try {
     text = await Deno.readTextFile(file);
@@ -29,13 +37,17 @@ export async function fileFindings(
       advice: 'Install HAProxy, or give its file with "file"',
     }];
   }
-  const backends = text.matchAll(/^\s*(?:backend|listen)\s+(\S+)/gm)
-    .map(([, name = ""]) => name).toArray();
+  const surroundings = await new SurroundingsReader(options).read(text);
+  const { before, after, facts } = surroundings;
+  const own = { path: file, lines: text.split("\n") };
+  const sections = readSections([...before, own, ...after], facts);
+  const backends = sections.filter(({ heading }) => heading.path === file)
+    .flatMap((section) => backendNameOf(section) ?? []);
   const [only = ""] = backends;
   const isGiven = backend !== undefined;
   const name = isGiven ? backend : backends.length === 1 ? only : "";
-  const { others } = readBlock(text, name);
-  const { servers = [], redispatches = true } = readBackend(others, name) ?? {};
+  const { servers = [], redispatches = true } =
+    readBackend(file, readBlock(text, name), surroundings) ?? {};
   return [
     {
       isGood: isGiven ? backends.includes(backend) : only !== "",
@@ -44,7 +56,7 @@ export async function fileFindings(
         : `${file} has the backends ${backends.join(", ")}`,
       ...(!isGiven && name !== "" && { options: { backend: name } }),
     },
-    ...(!backends.includes(name) || isBackendUsed(text, name) ? [] : [{
+    ...(!backends.includes(name) || isBackendUsed(sections, name) ? [] : [{
       isGood: false,
       text: `No frontend in ${file} uses the backend ${name}`,
       advice: `Add "default_backend ${name}" to a frontend`,

@@ -51,6 +51,21 @@ const RESOLVER_ARGS = new Set([
 ]);
 
 /**
+ * The flags that restore HAProxy's default, each with the flag that it takes back. `add server`
+ * refuses them, because it knows no `default-server`.
+ */
+const UNDOING_ARGS: ReadonlyMap<string, string> = new Map([
+  ["no-agent-check", "agent-check"],
+  ["no-check", "check"],
+  ["no-check-ssl", "check-ssl"],
+  ["no-send-proxy-v2-ssl", "send-proxy-v2-ssl"],
+  ["no-send-proxy-v2-ssl-cn", "send-proxy-v2-ssl-cn"],
+  ["no-ssl", "ssl"],
+  ["ssl-reuse", "no-ssl-reuse"],
+  ["stick", "non-stick"],
+]);
+
+/**
  * The administrative flags for maintenance and drain. 0x04, "disabled in the file", is not
  * among them: it stays set when the server is enabled.
  */
@@ -88,6 +103,8 @@ export interface RunningServer {
   readonly connections: number;
   /** Whether the server reuses idle connections. */
   readonly reuses: boolean;
+  /** Whether it speaks TLS; `undefined` if HAProxy is too old to say. */
+  readonly usesTls: boolean | undefined;
   /** Whether HAProxy sends it new clients, given its health checks, mode and weight. */
   readonly isUp: boolean;
 }
@@ -158,9 +175,16 @@ function additionOf(
   { backend, hasDynamicCookies = false }: Comparison,
 ): Difference {
   const serverId = `${backend}/${name}`;
-  const known = allArgs.filter((word, i) =>
-    !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(allArgs[i - 1] ?? "")
-  );
+  let known: string[] = [];
+  for (const [i, word] of allArgs.entries()) {
+    const undone = UNDOING_ARGS.get(word);
+    if (undone !== undefined) known = known.filter((each) => each !== undone);
+    else if (
+      !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(allArgs[i - 1] ?? "")
+    ) {
+      known.push(word);
+    }
+  }
   // The runtime API has no quoting, so separators are escaped with a backslash.
   const all = [...DEFAULT_ARGS, ...known]
     .map((word) => word.replace(/[\\\s;]/g, "\\$&")).join(" ");
@@ -334,6 +358,9 @@ export function readRunningServers(output: string): Map<string, RunningServer> {
       agentCheck: checkStateOf(Number(row.get("srv_agent_state"))),
       connections: Number(connections.get(name)?.get("used_cur") ?? 0),
       reuses: connections.get(name)?.get("purge_delay") !== "0",
+      usesTls: row.has("srv_use_ssl")
+        ? row.get("srv_use_ssl") === "1"
+        : undefined,
       isUp: isUp(row),
     }];
   }));
@@ -389,10 +416,10 @@ export async function askForStatistics(
 
 /**
  * Whether the visible state of a server is consistent with these arguments and `DEFAULT_ARGS`. It
- * compares the cookie, connection reuse, `backup` and `maxconn`.
+ * compares the cookie, connection reuse, `ssl`, `backup` and `maxconn`.
  */
 export function matchesArguments(
-  { reuses }: RunningServer,
+  { reuses, usesTls }: RunningServer,
   statistics: Row,
   allArgs: readonly string[],
   needsCookie: boolean,
@@ -401,7 +428,8 @@ export function matchesArguments(
   const hasLimit = allArgs.includes("maxconn") && /^[1-9]\d*$/.test(limit);
   return (statistics.get("cookie") !== "" || !needsCookie) &&
     (reuses || allArgs.includes("pool-purge-delay")) &&
-    (statistics.get("bck") === "1") === allArgs.includes("backup") &&
+    (usesTls !== false || !hasFlag(allArgs, "ssl")) &&
+    (statistics.get("bck") === "1") === hasFlag(allArgs, "backup") &&
     (!hasLimit || statistics.get("slim") === limit);
 }
 

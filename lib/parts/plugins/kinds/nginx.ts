@@ -9,17 +9,23 @@
  * their requests, so reloads are rate-limited.
  *
  * nginx cannot be asked which servers it uses. So we verify two things instead: `nginx -T` lists
- * our file, and all active workers started after the file was last changed.
+ * our file (`nginx_config.ts`), and all active workers started after the file was last changed
+ * (`nginx_workers.ts`).
  */
 
 import { formatEndpoint } from "../../../kit/address.ts";
-import { wallMs } from "../../../net/clock.ts";
 import { fileNameOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
-import { runCommand, tryCommand } from "../command.ts";
+import {
+  askCommand,
+  cutOutputText,
+  runCommand,
+  tryCommand,
+} from "../command.ts";
 import { hasEnded, readPid } from "../pid_file.ts";
 import { pollUntil } from "../poll_until.ts";
+import { isSameFile } from "../same_file.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   commandOption,
@@ -30,6 +36,7 @@ import {
   textOption,
 } from "../../../kit/options.ts";
 import {
+  type Finding,
   type OwnFilePlugin,
   PluginError,
   type PluginKind,
@@ -43,7 +50,9 @@ import {
   scaledWeights,
   type Server,
 } from "../servers.ts";
-import { checkWithTempFile } from "../target_file.ts";
+import { checkWithTempFile, readTarget } from "../target_file.ts";
+import { type ConfigFile, NginxConfig, readFile } from "./nginx_config.ts";
+import { oldestWorkerMs } from "./nginx_workers.ts";
 
 /**
  * nginx refuses an upstream without servers, or with only backups, so such an upstream gets this
@@ -87,16 +96,17 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   about: "Servers of an nginx upstream, with paced reloads",
   options: OPTIONS,
   instructions: ({ file }) =>
-    `Include the servers in your upstream:\n\n` +
+    `Wait until the agent has written ${file}, because nginx refuses\n` +
+    "to include a missing file. Then add it to your upstream; the agent reloads nginx:\n\n" +
     `    upstream web {\n        include ${file};\n    }\n`,
   rootCommands: (options) => [
     rootCheckOf(undefined, options.file),
     configCommand(options),
     reloadCommand(options),
   ],
-  inspect: async ({ file, nginx: [program = "nginx"] }) => [
-    await programFinding([program, "-v"], "nginx-light"),
-    await settingFinding(`include ${file}`, CONFIG),
+  inspect: async (options) => [
+    await programFinding([...options.nginx, "-v"], "nginx-light"),
+    await includeFinding(options),
   ],
   open: (options) => new Nginx(options),
 };
@@ -112,10 +122,10 @@ function reloadCommand({ nginx, reload }: Options): readonly string[] {
 
 /** Debian's default path of nginx's pid file. */
 const PID_FILE = "/run/nginx.pid";
-/** The most output of `nginx -T` that is read, bytes. */
-const CONFIG_BYTES_MAX = 16 * 1_024 * 1_024;
-/** The most output of `nginx -V`, the build options, that is read, bytes. */
-const BUILD_BYTES_MAX = 65_536;
+/** The defaults of nginx's `configure`, which builds from source have. */
+const UNPACKAGED = { prefix: "/usr/local/nginx", pidFile: "logs/nginx.pid" };
+/** The most characters of nginx's complaint that the status shows. The error comes last. */
+const COMPLAINT_MAX = 4_096;
 /**
  * Weights are scaled down to this. With `hash ... consistent`, nginx computes 160 points for each
  * unit of weight, at each reload and each check.
@@ -135,6 +145,9 @@ class Nginx implements OwnFilePlugin {
   readonly #options: Options;
   /** The path of nginx's pid file; `undefined` until its configuration has been read. */
   #pidFile: string | undefined;
+  #doubt: string | undefined;
+  /** The first place in the configuration that we have not understood. */
+  #unclearAt: string | undefined;
   /** The addresses of hand-written servers in the upstreams that include our file. */
   #listed: ReadonlySet<string> = new Set();
   /** Whether the upstream can have backups: not with `hash`, `ip_hash` and `random`. */
@@ -155,6 +168,10 @@ class Nginx implements OwnFilePlugin {
 
   get warnings(): readonly string[] {
     return this.#warnings;
+  }
+
+  get doubt(): string | undefined {
+    return this.#doubt;
   }
 
   render(members: readonly ViewMember[]): string {
@@ -221,7 +238,7 @@ class Nginx implements OwnFilePlugin {
       // nginx's own error adds nothing, but that of the user's command may: it may have tried a
       // start.
       const more = this.#options.reload && `. ${(cause as Error).message}`;
-      throw new PluginError(NOT_RUNNING + (more ?? ""), { cause });
+      throw new PluginError(this.#notRunningText() + (more ?? ""), { cause });
     }
     const isRead = async () => (await this.verify()).is !== "different";
     if (await pollUntil(isRead, STARTING)) return;
@@ -235,13 +252,21 @@ class Nginx implements OwnFilePlugin {
     const changedMs = (await Deno.stat(this.file)).mtime?.getTime() ?? 0;
     const pid = await this.#pid();
     // This is a difference and not an error, because the user's reload command may start nginx.
-    if (pid === undefined) return { is: "different", text: NOT_RUNNING };
+    if (pid === undefined) {
+      return { is: "different", text: this.#notRunningText() };
+    }
     // The oldest worker counts, because old workers accept requests for a moment after a reload.
     const startedMs = await oldestWorkerMs(pid);
     if (startedMs === undefined) return { is: "unknown" };
     return startedMs >= changedMs
       ? { is: "same" }
       : { is: "different", text: `nginx has not read ${this.file} yet` };
+  }
+
+  #notRunningText(): string {
+    if (this.#unclearAt === undefined) return NOT_RUNNING;
+    return `${NOT_RUNNING}, or its pid file is not ${this.#pidFile}: ` +
+      `the configuration is not understood at ${this.#unclearAt}`;
   }
 
   /**
@@ -261,8 +286,9 @@ class Nginx implements OwnFilePlugin {
    */
   async #readConfig(): Promise<string> {
     const { reload } = this.#options;
-    const { code, output } = await tryCommand(configCommand(this.#options), {
-      outputBytesMax: CONFIG_BYTES_MAX,
+    const command = configCommand(this.#options);
+    const { code, output, isCut } = await tryCommand(command, {
+      isParsed: true,
     });
     const name = fileNameOf(this.file);
     if (code !== 0) {
@@ -274,115 +300,99 @@ class Nginx implements OwnFilePlugin {
         this.#hasBackups = false;
       }
       // A mistake in another file is no reason to roll back our file.
-      throw new PluginError(output, { isRefusal: output.includes(`${name}:`) });
+      throw new PluginError(output.slice(-COMPLAINT_MAX).toWellFormed(), {
+        isRefusal: output.includes(`${name}:`),
+      });
     }
-    if (!output.includes(`/${name}:\n`)) {
+    this.#doubt = isCut
+      ? `Cannot see whether nginx reads ${this.file}: ${cutOutputText(command)}`
+      : undefined;
+    if (isCut) return await pidFileOf(this.#options, undefined);
+    const config = new NginxConfig(output);
+    const own = await ownFilesIn(config, this.file);
+    if (own.length === 0) {
       throw new PluginError(
         `nginx does not read ${this.file}: add "include ${this.file};" to an upstream`,
       );
     }
-    this.#listed = serversBeside(output, name);
-    return await this.#pidFileIn(output);
-  }
-
-  /** Finds the pid file from the directive `pid`, or else from nginx's build options. */
-  async #pidFileIn(config: string): Promise<string> {
-    const { nginx } = this.#options;
-    const given = firstArguments(withoutComments(config), "pid")[0];
-    if (given !== undefined && isAbsolute(given)) return given;
-    const { output } = await tryCommand([...nginx, "-V"], {
-      outputBytesMax: BUILD_BYTES_MAX,
-    });
-    const builtWith = (name: string) =>
-      new RegExp(` --${name}=(\\S+)`).exec(output)?.[1];
-    const path = given ?? builtWith("pid-path") ?? PID_FILE;
-    if (isAbsolute(path)) return path;
-    const at = nginx.indexOf("-p");
-    const prefix = at < 0 ? builtWith("prefix") ?? "" : nginx[at + 1] ?? "";
-    return pathIn(prefix, path);
+    this.#unclearAt = config.files.find((each) => each.unclearAt)?.unclearAt;
+    this.#listed = serversBeside(config, own);
+    return await pidFileOf(this.#options, config);
   }
 }
 
-/** The servers in all upstreams that include a file. */
-function serversBeside(config: string, file: string): ReadonlySet<string> {
-  const upstreams = withoutComments(config)
-    .matchAll(/(?:^|[;{}])[ \t]*upstream\s+\S+\s*\{([^}]*)(?=\})/gm)
-    .map(([, body = ""]) => body).filter((body) => body.includes(file));
-  return new Set(
-    upstreams.flatMap((body) => firstArguments(body, "server")).map(
-      normalEndpoint,
-    ),
-  );
-}
-
-/** The first argument of each directive with this name. Several directives may share a line. */
-function firstArguments(config: string, directive: string): string[] {
-  const pattern = String.raw`(?:^|[;{}])[ \t]*${directive}\s+([^\s;]+)`;
-  return [...config.matchAll(new RegExp(pattern, "gm"))].map(([, first = ""]) =>
-    first
-  );
-}
-
-function withoutComments(config: string): string {
-  return config.replaceAll(/(?<=^|[\s;{}])#.*/gm, "");
-}
-
-// --- When the workers have started --------------------------------------------
-// Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`.
-
 /**
- * The unit of `starttime`, ms. It is fixed for user programs, whatever the kernel's own tick is.
+ * Finds our file among nginx's files. In a container nginx sees it under another path, so a file
+ * with the same name and content counts, too.
  */
-const TICK_MS = 10;
-/** The largest error in the difference of two such times, in ticks. */
-const PRECISION = 2;
-/** The index of `starttime` among the fields that follow the name of the process. */
-const START_FIELD = 19;
-
-/**
- * Returns the wall-clock start time of the oldest worker that is not shutting down. The result may
- * be up to 20 ms too early.
- *
- * @returns `undefined` if there is no worker, or if the system has no `/proc`
- */
-async function oldestWorkerMs(pid: number): Promise<number | undefined> {
-  // The clock is read before `/proc`, so that no worker seems younger than it is.
-  const nowMs = wallMs();
-  const children = `/proc/${pid}/task/${pid}/children`;
-  const first = await contentsOf("/proc/uptime", children);
-  const folders = (first.get(children) ?? "").trim().split(" ")
-    .filter((child) => /^\d+$/.test(child)).map((child) => `/proc/${child}`);
-  const files = await contentsOf(
-    ...folders.flatMap((each) => [`${each}/stat`, `${each}/cmdline`]),
-  );
-  const starts = folders
-    .filter((each) => {
-      // A worker that has just ended has an empty command line.
-      const line = files.get(`${each}/cmdline`) ?? "";
-      return line !== "" && !line.includes("is shutting down");
-    })
-    .flatMap((each) => {
-      const stat = files.get(`${each}/stat`) ?? "";
-      // The name is in brackets and may contain anything.
-      const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-      return fields[START_FIELD] ?? [];
-    });
-  if (starts.length === 0) return undefined;
-  const upMs = parseFloat(first.get("/proc/uptime") as string) * 1_000;
-  const startMs = (Math.min(...starts.map(Number)) - PRECISION) * TICK_MS;
-  return nowMs - upMs + startMs;
+async function ownFilesIn(
+  { files }: NginxConfig,
+  path: string,
+): Promise<ConfigFile[]> {
+  const content = (await readTarget(path))?.trim();
+  const own: ConfigFile[] = [];
+  for (const file of files) {
+    const isCopy = fileNameOf(file.path) === fileNameOf(path) &&
+      file.text.trim() === content;
+    if (isCopy || await isSameFile(file.path, path)) own.push(file);
+  }
+  return own;
 }
 
-/**
- * Reads files in `/proc` through `head`, because Deno's permissions deny them to our executable.
- */
-async function contentsOf(
-  ...paths: readonly string[]
-): Promise<ReadonlyMap<string, string>> {
-  if (paths.length === 0) return new Map();
-  const { output } = await tryCommand(["head", "-v", "-c", "4096", ...paths]);
-  const parts = output.split(/^==> (\/proc\/\S+) <==\n/m);
-  return new Map(
-    paths.map((path) => [path, parts[parts.indexOf(path) + 1] ?? ""]),
-  );
+/** The addresses of the other servers in all upstreams that include our file. */
+function serversBeside(
+  config: NginxConfig,
+  own: readonly ConfigFile[],
+): ReadonlySet<string> {
+  const servers = config.upstreams()
+    .filter((upstream) => upstream.some(({ file }) => own.includes(file)))
+    .flat()
+    .filter(({ file, words }) => words[0] === "server" && !own.includes(file));
+  return new Set(servers.map(({ words }) => normalEndpoint(words[1] ?? "")));
+}
+
+/** Finds the pid file from the directive `pid`, or else from nginx's build options. */
+async function pidFileOf(
+  { nginx }: Options,
+  config: NginxConfig | undefined,
+): Promise<string> {
+  const given = [
+    ...readFile("-g", flagValue(nginx, "-g") ?? "").directives,
+    ...config?.main ?? [],
+  ].find(({ words }) => words[0] === "pid")?.words[1];
+  if (given !== undefined && isAbsolute(given)) return given;
+  const { output } = await askCommand([...nginx, "-V"]);
+  const builtWith = (name: string) => {
+    const pattern = new RegExp(` --${name}=(?:'([^']*)'|(\\S+))`);
+    const [, quoted, plain] = pattern.exec(output) ?? [];
+    return quoted ?? plain;
+  };
+  const isBuildKnown = output.includes("configure arguments:");
+  const path = given ?? builtWith("pid-path") ??
+    (isBuildKnown ? UNPACKAGED.pidFile : PID_FILE);
+  if (isAbsolute(path)) return path;
+  const prefix = flagValue(nginx, "-p") ?? builtWith("prefix");
+  return pathIn(prefix ?? UNPACKAGED.prefix, path);
+}
+
+/** The value of a flag, which nginx takes as `-p /srv` and as `-p/srv`. */
+function flagValue(
+  command: readonly string[],
+  flag: string,
+): string | undefined {
+  const at = command.findLastIndex((word) => word.startsWith(flag));
+  if (at === -1) return undefined;
+  return command[at]?.slice(flag.length) || command[at + 1];
+}
+
+/** Checks for `serf plugin install` that nginx includes the file. */
+async function includeFinding(options: Options): Promise<Finding> {
+  const { file } = options;
+  const end = await askCommand(configCommand(options)).catch(() => undefined);
+  // `nginx -T` fails without root, and if it includes a file that we have not written yet.
+  if (end?.code !== 0) return await settingFinding(`include ${file}`, CONFIG);
+  const own = await ownFilesIn(new NginxConfig(end.output), file);
+  return own.length > 0
+    ? { isGood: true, text: `nginx reads ${file}` }
+    : { isGood: false, text: `nginx does not include ${file} yet` };
 }

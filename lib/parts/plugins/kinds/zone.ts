@@ -34,7 +34,7 @@ import { wallMs } from "../../../net/clock.ts";
 import { TYPE } from "../../../wire/dns/record.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { offerAt, trafficOf } from "../../../views/traffic.ts";
-import { type CommandEnd, runCommand, tryCommand } from "../command.ts";
+import { askCommand, type CommandEnd, runCommand } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
 import { hostsOf, NAME_OPTIONS, readHostName } from "../host_names.ts";
 import { programFinding } from "../inspect.ts";
@@ -122,7 +122,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       : views.map((view) => ["IN", view]);
 
     const rndc = async (word: string, viewArgs: readonly string[]) => {
-      const end = await tryCommand([...options.rndc, word, zone, ...viewArgs]);
+      const end = await askCommand([...options.rndc, word, zone, ...viewArgs]);
       if (!hasSeveralViews(end)) return end;
       throw new PluginError(
         `BIND has ${zone} in several views. Set "views" to those that read ${file}`,
@@ -216,7 +216,7 @@ function tableIn(text: string, zone: string): ReturnType<typeof nameTableOf> {
 
 async function zoneFinding({ rndc, zone }: Options): Promise<Finding> {
   try {
-    const end = await tryCommand([...rndc, "zonestatus", `${zone}`]);
+    const end = await askCommand([...rndc, "zonestatus", `${zone}`]);
     if (hasSeveralViews(end)) return await viewsFinding(`${zone}`);
     const { code, output } = end;
     const text = code === 0
@@ -230,7 +230,7 @@ async function zoneFinding({ rndc, zone }: Options): Promise<Finding> {
 
 /** Finds the views that have the zone from a file, and not from another view. */
 async function viewsFinding(zone: string): Promise<Finding> {
-  const { output } = await tryCommand(["named-checkconf", "-l"]);
+  const { output } = await askCommand(["named-checkconf", "-l"]);
   const views = output.split("\n").map((line) => line.split(" "))
     .filter(([name, , , type]) => name === zone && type === "primary")
     .map(([, , view = ""]) => view);

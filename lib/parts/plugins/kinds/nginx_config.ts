@@ -1,0 +1,196 @@
+/**
+ * Reads nginx's configuration language, from the output of `nginx -T`.
+ *
+ *     # configuration file /etc/nginx/nginx.conf:      files ──▶ directives ──▶ includes resolved
+ *     pid "/run/nginx.pid";
+ *     http { include sites/*; }
+ *
+ *     # configuration file /etc/nginx/sites/web:
+ *     upstream web { include serf.servers; }
+ *
+ * nginx has accepted these files, so a file that we cannot read uses the syntax of a module that
+ * we do not know. The reader then keeps what it has understood, and reports the place. Variables
+ * and `if` belong to requests, and do not change which directives there are.
+ *
+ * Source: nginx.org/en/docs, "Core functionality" (include, pid) and "Command-line parameters";
+ * `ngx_conf_read_token` for quotes and escapes; lua-nginx-module for `*_by_lua_block`.
+ */
+
+import { isAbsolute } from "../../../net/disk/paths.ts";
+
+export interface Directive {
+  /** The name and the arguments, without quotes and escapes. */
+  readonly words: readonly string[];
+  /** The directives between its braces; empty if it ends with a semicolon. */
+  readonly block: readonly Directive[];
+}
+
+export interface ConfigFile {
+  readonly path: string;
+  readonly text: string;
+  readonly directives: readonly Directive[];
+  /** Where the reader has lost its way, as `PATH:LINE`; absent if it has understood the file. */
+  readonly unclearAt: string | undefined;
+}
+
+/** A directive with the file that has it. */
+export interface Placed extends Directive {
+  readonly file: ConfigFile;
+}
+
+const FILE_HEADING = /^# configuration file (.+):\r?\n/m;
+
+export class NginxConfig {
+  /** Each file once; the first is the main file. */
+  readonly files: readonly ConfigFile[];
+  /** The folder of the main file with its slash, to which includes are relative. */
+  readonly #folder: string;
+
+  /** @param dump the output of `nginx -T`. Messages before the first file are ignored */
+  constructor(dump: string) {
+    const [, ...parts] = dump.split(FILE_HEADING);
+    this.#folder = (parts[0] ?? "").replace(/[^/\\]*$/, "");
+    const files: ConfigFile[] = [];
+    const paths = new Set<string>();
+    const includes = new Map<string, RegExp>();
+    let isClear = true;
+    for (let i = 0; i < parts.length; i += 2) {
+      const [path = "", text = ""] = parts.slice(i, i + 2);
+      const last = files.at(-1);
+      isClear &&= last?.unclearAt === undefined;
+      // People paste the output of `nginx -T` into their files, with its headings.
+      const isComment = last !== undefined && (paths.has(path) ||
+        isClear && !includes.values().some((each) => each.test(path)));
+      const file = isComment
+        ? readFile(last.path, `${files.pop()?.text}#\n${text}`)
+        : readFile(path, text);
+      files.push(file);
+      paths.add(file.path);
+      for (const { words: [name, given = ""] } of allIn(file.directives)) {
+        if (name === "include") includes.set(given, this.#patternOf(given));
+      }
+    }
+    this.files = files;
+  }
+
+  /** The directives of the main context. */
+  get main(): Placed[] {
+    const [file] = this.files;
+    return file === undefined ? [] : this.#resolve(file.directives, file, []);
+  }
+
+  /** The directives in a block, with those of included files in the place of each `include`. */
+  within({ block, file }: Placed): Placed[] {
+    return this.#resolve(block, file, []);
+  }
+
+  /** The directives of each upstream of `http` and `stream`. */
+  upstreams(): Placed[][] {
+    return this.main.flatMap((context) => this.within(context))
+      .filter(({ words: [name] }) => name === "upstream")
+      .map((upstream) => this.within(upstream));
+  }
+
+  /** @param including the files that are being resolved, which must not include themselves */
+  #resolve(
+    directives: readonly Directive[],
+    file: ConfigFile,
+    including: readonly ConfigFile[],
+  ): Placed[] {
+    return directives.flatMap((directive) => {
+      const [name, given = ""] = directive.words;
+      if (name !== "include") return [{ ...directive, file }];
+      const pattern = this.#patternOf(given);
+      return this.files
+        .filter((each) => pattern.test(each.path) && !including.includes(each))
+        .flatMap((each) =>
+          this.#resolve(each.directives, each, [...including, each])
+        );
+    });
+  }
+
+  /** Translates the argument of `include`, which may be a mask as in glob(7). */
+  #patternOf(given: string): RegExp {
+    const path = isAbsolute(given) ? given : this.#folder + given;
+    const source = path.replace(/\[!?[\w.-]+\]|[^\w/]/g, (part) => {
+      if (part === "*") return "[^/]*";
+      if (part === "?") return "[^/]";
+      return part.length > 1 ? part.replace("[!", "[^") : `\\${part}`;
+    });
+    try {
+      return new RegExp(`^${source}$`);
+    } catch {
+      // A range such as [z-a] matches nothing.
+      return /(?!)/;
+    }
+  }
+}
+
+function* allIn(directives: readonly Directive[]): Generator<Directive> {
+  for (const directive of directives) {
+    yield directive;
+    yield* allIn(directive.block);
+  }
+}
+
+// --- One file -----------------------------------------------------------------
+
+/**
+ * Matches the next token. A `#`, a quote and `}` are special only at the beginning of a word, and
+ * the `{` of `${name}` opens no block.
+ */
+const TOKEN =
+  /[ \t\r\n]+|#[^\n]*|([;{}])|"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'|(?!["'])((?:\$\{|\\.|[^ \t\r\n;{\\])+)/sy;
+/** Matches the next comment, string or character of Lua. */
+const LUA_TOKEN =
+  /(?:--)?\[(=*)\[.*?\]\1\]|--[^\n]*|"(?:[^"\\\n]|\\.)*"|'(?:[^'\\\n]|\\.)*'|./sy;
+const CONTROLS: Readonly<Record<string, string>> = {
+  n: "\n",
+  r: "\r",
+  t: "\t",
+};
+
+/** Parses a file, or the directives after `nginx -g`. Includes are not resolved. */
+export function readFile(path: string, text: string): ConfigFile {
+  const directives: Directive[] = [];
+  const open: Directive[][] = [directives];
+  let words: string[] = [];
+  let at = 0;
+  while (at < text.length) {
+    TOKEN.lastIndex = at;
+    const [token, mark, double, single, bare] = TOKEN.exec(text) ?? [];
+    if (token === undefined) break;
+    if (mark === "}" && (words.length > 0 || open.length === 1)) break;
+    at += token.length;
+    const word = double ?? single ?? bare;
+    if (word !== undefined) {
+      words.push(word.replace(/\\(["'\\nrt])/g, (_, c) => CONTROLS[c] ?? c));
+    } else if (mark === "}") {
+      open.pop();
+    } else if (mark !== undefined) {
+      const block: Directive[] = [];
+      open.at(-1)?.push({ words, block });
+      const isLua = words[0]?.endsWith("_by_lua_block");
+      if (mark === "{" && isLua) at = endOfLua(text, at);
+      else if (mark === "{") open.push(block);
+      words = [];
+    }
+  }
+  const isWhole = at === text.length && open.length === 1 && words.length === 0;
+  const unclearAt = isWhole
+    ? undefined
+    : `${path}:${text.slice(0, at).trimEnd().split("\n").length}`;
+  return { path, text, directives, unclearAt };
+}
+
+/** The index after the brace that closes a block of Lua; beyond the text if there is none. */
+function endOfLua(text: string, start: number): number {
+  LUA_TOKEN.lastIndex = start;
+  for (let depth = 1; depth > 0;) {
+    const [token] = LUA_TOKEN.exec(text) ?? [];
+    if (token === undefined) return text.length + 1;
+    if (token === "{") depth++;
+    if (token === "}") depth--;
+  }
+  return LUA_TOKEN.lastIndex;
+}
