@@ -149,7 +149,7 @@ Deno.test("a query that loses its place among the waiting events has failed", as
     async run() {
       await release.promise;
       const end = { kind: "exited", code: 0 } as const;
-      return { end, output: new Uint8Array(), isHeld: false };
+      return { end, output: new Uint8Array(), isCut: false, isHeld: false };
     },
   });
   const states = () =>

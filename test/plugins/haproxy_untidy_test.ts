@@ -5,6 +5,7 @@
 
 import assert from "node:assert/strict";
 import { PluginBench } from "../tools/plugins/harness.ts";
+import { until } from "../tools/until.ts";
 import type { HaproxyBench } from "./haproxy_bench.ts";
 import { entryFor, serving, testWithHaproxy } from "./haproxy_setup.ts";
 
@@ -94,6 +95,14 @@ testWithHaproxy(
     );
     assert.equal(plugin.status.in_step, false);
     assert.equal(await haproxy.get(), "a");
+    // A drain does not wait for the doubt to end.
+    plugin.set([a({ drain: "yes" }), serving(haproxy, "b")()]);
+    await until(
+      "the drain",
+      async () =>
+        await plugin.host.drainLagText(new Set(["a"]), true) === undefined,
+    );
+    assert.match(await haproxy.states(), /^a:DRAIN/);
     // With defaults of its own, the file inherits nothing.
     const text = await Deno.readTextFile(file);
     await Deno.writeTextFile(file, `defaults\n ${TIMEOUTS}${text}`);

@@ -101,7 +101,14 @@ export class RunningPlugin {
 
   /** Whether the other program has all members that the view shows. */
   get isInStep(): boolean {
-    return this.#error === null && this.#syncedView !== undefined &&
+    return this.#error === null && this.#hasMembers;
+  }
+
+  /** Like `isInStep`, but a doubt about the program's configuration does not count. */
+  get #hasMembers(): boolean {
+    const isFailing = this.#error !== null &&
+      this.#error.text !== this.#plugin.doubt;
+    return !isFailing && this.#syncedView !== undefined &&
       (!this.#followsMembers ||
         this.#syncedView.index === this.#published.index);
   }
@@ -127,7 +134,7 @@ export class RunningPlugin {
       nodes.has(each.name) && acceptsTraffic(each) === isDraining
     );
     if (!isConcerned) return undefined;
-    if (this.isInStep && wrong.length === 0) {
+    if (this.#hasMembers && wrong.length === 0) {
       // A drain is over only when the program's own health check lets the member have traffic.
       const verdicts = isDraining
         ? []
@@ -317,6 +324,8 @@ export class RunningPlugin {
     if (error !== undefined) {
       failures.add();
       this.#fail(error);
+    } else if (this.#plugin.doubt !== undefined) {
+      this.#fail(new PluginError(this.#plugin.doubt));
     } else if (isDone) {
       if (this.#error !== null) log("INFO", "In step again");
       else if (diff !== undefined) log("DEBUG", "Wrote the present members");

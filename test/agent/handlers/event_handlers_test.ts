@@ -81,7 +81,7 @@ class ManualHandlers {
   ): Promise<void> {
     const resolve = this.#ends.get(run)?.shift();
     assert.ok(resolve, `${run} does not run`);
-    resolve({ end, output: utf8Bytes(output), isHeld });
+    resolve({ end, output: utf8Bytes(output), isCut: false, isHeld });
     for (let turn = 0; turn < 10; turn++) await Promise.resolve();
   }
 

@@ -104,7 +104,7 @@ export interface RunningServer {
   /** Whether the server reuses idle connections. */
   readonly reuses: boolean;
   /** Whether it speaks TLS; `undefined` if HAProxy is too old to say. */
-  readonly usesTls: boolean | undefined;
+  readonly usesTls?: boolean | undefined;
   /** Whether HAProxy sends it new clients, given its health checks, mode and weight. */
   readonly isUp: boolean;
 }

@@ -12,7 +12,7 @@
 
 import { fileNameOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { tryCommand } from "../command.ts";
-import { isSameFile } from "../same_file.ts";
+import { isSameFile } from "../../../net/disk/path_info.ts";
 import { readTarget } from "../target_file.ts";
 import {
   type ConfigFile,

@@ -25,7 +25,7 @@ import {
 } from "../command.ts";
 import { hasEnded, readPid } from "../pid_file.ts";
 import { pollUntil } from "../poll_until.ts";
-import { isSameFile } from "../same_file.ts";
+import { isSameFile } from "../../../net/disk/path_info.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
   commandOption,

@@ -53,17 +53,21 @@ export class NginxConfig {
     const files: ConfigFile[] = [];
     const paths = new Set<string>();
     const includes = new Map<string, RegExp>();
-    let isClear = true;
     for (let i = 0; i < parts.length; i += 2) {
       const [path = "", text = ""] = parts.slice(i, i + 2);
-      const last = files.at(-1);
-      isClear &&= last?.unclearAt === undefined;
-      // People paste the output of `nginx -T` into their files, with its headings.
-      const isComment = last !== undefined && (paths.has(path) ||
-        isClear && !includes.values().some((each) => each.test(path)));
-      const file = isComment
-        ? readFile(last.path, `${files.pop()?.text}#\n${text}`)
-        : readFile(path, text);
+      // People paste the output of `nginx -T` into their files, with its headings. A real heading
+      // names a new file that an `include` asks for, unless we have missed that `include`.
+      const isNew = !paths.has(path);
+      const isAsked = isNew &&
+        includes.values().some((each) => each.test(path));
+      const last = isAsked ? undefined : files.at(-1);
+      let file = last && readFile(last.path, `${last.text}#\n${text}`);
+      const mayHaveMissed = file !== undefined && isNew &&
+        files.some((each) =>
+          each.unclearAt && (each !== last || file?.unclearAt)
+        );
+      if (file === undefined || mayHaveMissed) file = readFile(path, text);
+      else files.pop();
       files.push(file);
       paths.add(file.path);
       for (const { words: [name, given = ""] } of allIn(file.directives)) {
@@ -179,7 +183,7 @@ export function readFile(path: string, text: string): ConfigFile {
   const isWhole = at === text.length && open.length === 1 && words.length === 0;
   const unclearAt = isWhole
     ? undefined
-    : `${path}:${text.slice(0, at).trimEnd().split("\n").length}`;
+    : `${path}:${text.slice(0, at + 1).trimEnd().split("\n").length}`;
   return { path, text, directives, unclearAt };
 }
 
