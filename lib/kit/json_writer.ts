@@ -65,8 +65,24 @@ function jsonText(text: string): string {
   );
 }
 
-function toJSON(this: ReadonlyMap<string, unknown>): Record<string, unknown> {
-  return Object.fromEntries(this);
+/**
+ * `JSON.stringify` calls this before a replacer, and replacers look for maps. So the result is a
+ * copy of the map that also has the entries as its own fields, which are written otherwise.
+ *
+ * @param key passed by `JSON.stringify`; other callers get a plain object
+ */
+function toJSON(this: ReadonlyMap<string, unknown>, key?: unknown): object {
+  if (typeof key !== "string") return Object.fromEntries(this);
+  const copy = new Map(this);
+  for (const [name, entry] of this) {
+    // An entry named `entries` must not take that method away from a replacer.
+    const method: unknown = Reflect.get(copy, name);
+    const value = typeof method === "function"
+      ? Object.assign(method.bind(copy), { toJSON: () => entry })
+      : entry;
+    Object.defineProperty(copy, name, { value, enumerable: true });
+  }
+  return copy;
 }
 
 /**

@@ -10,6 +10,11 @@ await assert.rejects(
   (error) => error instanceof BindError && error.code === "EADDRINUSE",
 );
 
+// Maps need a replacer to be written as JSON.
+await a.setTags({ role: "web" });
+const saved = JSON.stringify(a.self, (_, v) => v instanceof Map ? [...v] : v);
+assert.equal(new Map(JSON.parse(saved).tags).get("role"), "web");
+
 const b = await SerfNode.start({ ...options, name: "b" });
 const leaves = a.events({ types: ["member-leave"] });
 await b.join([a.address]);
