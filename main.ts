@@ -7,6 +7,11 @@ import { keepDebuggerShut } from "./lib/platform/debugger_guard.ts";
 import { takeOverFromLauncher } from "./lib/platform/launcher.ts";
 
 keepDebuggerShut();
+// An agent has not read its settings yet, so it has nothing to reload. A launcher blocks the
+// signal until now.
+if (Deno.args[0] === "agent" && Deno.build.os !== "windows") {
+  Deno.addSignalListener("SIGHUP", () => {});
+}
 // Nothing is awaited at the top level, for the bundler's sake (`build/bundle.ts`).
 start().catch(reportError);
 

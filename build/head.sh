@@ -20,8 +20,14 @@
 # first starts from doing the same work; correctness does not depend on it. Starts in other
 # containers may share the directory, and their process numbers mean nothing here.
 
-# Ignored while this script runs. The end of the script explains what happens later.
+# Ignored until the program has its own handlers; see the end of the script. An agent reads its
+# settings later, so a request to reload them must not end it.
+[ "${1:-}" != agent ] || trap '' HUP
 trap '' USR1
+# This script's variables may have the names of the user's, which are restored at the end.
+serf_environment=$(export -p)
+ending_signals='HUP INT TERM'
+[ "${1:-}" != agent ] || ending_signals='INT TERM'
 
 name='@NAME@'
 file_count=@COUNT@
@@ -111,7 +117,7 @@ unpack() {
   mask=$(umask)
   umask 022
   trap clean_up EXIT
-  for signal in HUP INT TERM; do
+  for signal in $ending_signals; do
     # shellcheck disable=SC2064 -- expanded now on purpose
     trap "end_by $signal" $signal
   done
@@ -127,7 +133,8 @@ unpack() {
     done
   fi
   clean_up
-  trap - EXIT HUP INT TERM
+  # shellcheck disable=SC2086 -- split into words
+  trap - EXIT $ending_signals
   umask "$mask"
 }
 

@@ -1,7 +1,8 @@
 #!/bin/sh
 # The end of each script that starts the program: becomes the Deno at $runtime, with the
 # bundled program in $directory and its compiled code in $cache. If there is no Deno, it fails
-# with the reason in $missing. $launcher names the kind of script.
+# with the reason in $missing. $launcher names the kind of script, and $serf_environment has the
+# output of `export -p` at its start.
 #
 # Whatever the program needs belongs into the program or into the flags of the build, since an
 # executable of `deno compile` has no such script. docs/executable.md lists what this one adds.
@@ -60,7 +61,10 @@ esac
 [ -z "${DENO_NO_UPDATE_CHECK+x}" ] ||
   export SERF_KEPT_DENO_NO_UPDATE_CHECK="$DENO_NO_UPDATE_CHECK"
 export SERF_LAUNCHER="$launcher" SERF_PROGRAM="$0"
-export DENO_DIR="$cache" DENO_DISABLE_NODE_SHIM=1 DENO_NO_UPDATE_CHECK=1
+steer_deno() {
+  export DENO_DIR="$1" DENO_DISABLE_NODE_SHIM=1 DENO_NO_UPDATE_CHECK=1
+}
+steer_deno "$cache"
 
 # Compiled code depends on these flags.
 engine=@ENGINE@
@@ -92,19 +96,29 @@ if [ "${1:-}:${SERF_JIT:-yes}" = agent:yes ] && [ -s "$code-wal" ] && [ -w "$cod
 fi
 
 # On SIGUSR1 Deno would open its debugger, to which every user of this machine can
-# connect. The program prevents this before it does anything else. Where env can block
-# signals, an agent that starts slowly is safe until then, too. (env would take a path
-# with an equals sign for a variable.)
+# connect. From the moment that it listens for any signal, SIGHUP ends it even if it was
+# ignored. The program prevents both before it does anything else. Where env can block
+# signals, an agent that starts slowly is safe until then, too. It needs the C library to
+# unblock them. (env would take a path with an equals sign for a variable.)
 block=''
 case ${1:-}:$runtime in
   *=*) ;;
   agent:*)
-    ! env --block-signal=USR1 > /dev/null 2>&1 ||
+    if env --block-signal=USR1 > /dev/null 2>&1; then
       block='env --block-signal=USR1'
+      for libc in @LIBC@; do
+        [ ! -e "$libc" ] || block='env --block-signal=USR1,HUP'
+      done
+    fi
     ;;
 esac
 
 # shellcheck disable=SC2086 -- split into words
-exec $block "$runtime" run --quiet "$engine" \
+set -- "$DENO_DIR" $block "$runtime" run --quiet "$engine" \
   @FLAGS@ \
   "$directory/start.js" "$@"
+# With `command`, a variable that is read-only in this shell does not end the script.
+command eval "$serf_environment" 2> /dev/null
+steer_deno "$1"
+shift
+exec "$@"

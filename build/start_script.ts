@@ -1,5 +1,6 @@
 /** Fills in the scripts that start the bundled program. */
 
+import { LIBC_PATHS } from "../lib/platform/libc.ts";
 import { CACHED_AGENT_FLAG, ENGINE_FLAGS } from "./engine.ts";
 import { denoFlags } from "./permissions.ts";
 
@@ -20,6 +21,7 @@ export function startScript(
     .map((flag) => flag.includes("$") ? `"${flag}"` : flag);
   const all: Readonly<Record<string, string>> = {
     FLAGS: flags.join(" \\\n  "),
+    LIBC: LIBC_PATHS.join(" "),
     ENGINE: ENGINE_FLAGS,
     AGENT: CACHED_AGENT_FLAG,
     ...values,

@@ -16,8 +16,8 @@
  * The signal is not ignored, because child processes would inherit that, and a shell
  * could not trap it.
  *
- * If Deno was listening already, a debugger that was opened meanwhile is closed. The head
- * of the self-extracting file blocks the signal until then (`build/head.sh`).
+ * If Deno was listening already, a debugger that was opened meanwhile is closed. A
+ * launcher blocks the signal for an agent until then (`build/run.sh`).
  *
  * Windows has no such signal.
  */
@@ -25,7 +25,7 @@
 import { openLibc } from "./libc.ts";
 
 /** The number of the signal, which differs between systems. */
-const SIGUSR1 = Deno.build.os === "darwin" ? 30 : 10;
+export const SIGUSR1 = Deno.build.os === "darwin" ? 30 : 10;
 /** What the C library returns for an ignored signal; 0 stands for the default. */
 const SIG_IGN = 1n;
 

@@ -5,6 +5,7 @@
  */
 
 import { showCommandLine } from "./command_line.ts";
+import { debuggerGuardError, SIGUSR1 } from "./debugger_guard.ts";
 import { openLibc } from "./libc.ts";
 
 /** The variables with which a launcher controls Deno. Child processes must not see its values. */
@@ -27,6 +28,8 @@ export const LAUNCHER_VARIABLES = {
   directory: "SERF_DIRECTORY_FD",
 } as const;
 
+const SIGHUP = 1;
+
 let kind = Deno.build.standalone ? "compiled" : "source";
 
 /** `compiled`, `self-extracting`, `npm`, `unpacked` (`build/unpacked.ts`) or `source`. */
@@ -35,8 +38,9 @@ export function executableKind(): string {
 }
 
 /**
- * Restores the command line, the working directory and the environment. Call it once, before
- * the program reads its environment or a file. Without a launcher it does nothing.
+ * Restores the command line, the signal mask, the working directory and the environment. Call it
+ * once, when SIGUSR1 and SIGHUP have their handlers, and before the program reads its environment or a file.
+ * Without a launcher it does nothing.
  *
  * @throws {Error} if it cannot return to the working directory
  */
@@ -46,6 +50,7 @@ export async function takeOverFromLauncher(): Promise<void> {
   kind = launcher;
   const { program, directory } = LAUNCHER_VARIABLES;
   if (Deno.args[0] === "agent") {
+    unblockSignals();
     await showCommandLine(Deno.env.get(program) || "serf", program);
   }
   const descriptor = Deno.env.get(directory);
@@ -60,6 +65,18 @@ function launcherKind(): string | undefined {
   const variable = LAUNCHER_VARIABLES.kind;
   const { state } = Deno.permissions.querySync({ name: "env", variable });
   return state === "granted" ? Deno.env.get(variable) : undefined;
+}
+
+/**
+ * Unblocks the signals that a launcher has blocked for an agent. Child processes get the mask of
+ * this thread, which starts them all, and few programs change it.
+ */
+function unblockSignals(): void {
+  // Without the C library, only SIGUSR1 is blocked.
+  if (Deno.build.os === "windows" || debuggerGuardError !== undefined) return;
+  const libc = openLibc({ sigrelse: { parameters: ["i32"], result: "i32" } });
+  for (const signal of [SIGHUP, SIGUSR1]) libc.symbols.sigrelse(signal);
+  libc.close();
 }
 
 /**
