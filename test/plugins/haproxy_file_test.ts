@@ -11,6 +11,9 @@ import {
   testWithHaproxy,
 } from "./haproxy_setup.ts";
 
+/** The default of an option, which `inspect` gets from its caller. */
+const PROGRAM = { haproxy: ["haproxy"] };
+
 testWithHaproxy(
   "no member can take the name of another server",
   async (haproxy) => {
@@ -58,15 +61,16 @@ testWithHaproxy(
   async (haproxy) => {
     const { file, socket } = haproxy;
     const kind = await loadKind("haproxy");
-    const good = await kind.inspect?.({ file, socket, slots: 0 });
+    const good = await kind.inspect?.({ ...PROGRAM, file, socket, slots: 0 });
     assert.deepEqual(good?.[0]?.options, { backend: "web" });
     assert.deepEqual(good?.map(({ isGood }) => isGood), [true, true]);
     assert.match(good?.[1]?.text ?? "", /^HAProxy [\d.]+ answers at /);
     haproxy.edit("option redispatch", "");
-    const risky = await kind.inspect?.({ file, socket, slots: 0 });
+    const risky = await kind.inspect?.({ ...PROGRAM, file, socket, slots: 0 });
     assert.deepEqual(risky?.map(({ isGood }) => isGood), [true, false, true]);
     assert.match(risky?.[1]?.advice ?? "", /^Add "option redispatch 1"/);
     const bad = await kind.inspect?.({
+      ...PROGRAM,
       file: "/none",
       socket: `${socket}.none`,
       slots: 0,
@@ -183,7 +187,12 @@ testWithHaproxy(
     await haproxy.reload();
     const kind = await loadKind("haproxy");
     const { file, socket } = haproxy;
-    const findings = await kind.inspect?.({ file, socket, backend: "web" });
+    const findings = await kind.inspect?.({
+      ...PROGRAM,
+      file,
+      socket,
+      backend: "web",
+    });
     assert.deepEqual(findings?.map(({ isGood }) => isGood), [
       true,
       false,
