@@ -15,11 +15,8 @@ import {
 import { queryScopes } from "../lib/access/query_rights.ts";
 import type { Scope } from "../lib/access/rights.ts";
 import { COMMANDS } from "../lib/agent/answers.ts";
-import {
-  DEFAULT_SETTINGS,
-  FILE_SETTINGS,
-  type Setting,
-} from "../lib/agent/config/table.ts";
+import { settingGroups } from "../lib/agent/config/groups.ts";
+import { DEFAULT_SETTINGS, type Setting } from "../lib/agent/config/table.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import { decodeBody, scopesOf } from "../lib/control/request.ts";
 import { SWIM_LIMITS } from "../lib/swim/limits.ts";
@@ -45,10 +42,18 @@ export async function documents(): Promise<Map<string, string>> {
   return files;
 }
 
-/** For docs/configuration.md, from the rows of the settings. */
+/** For docs/configuration.md: a heading and a table for each group of settings. */
 export function settingsTable(): string {
-  const rows = [...FILE_SETTINGS].map(([key, setting]) => [
-    `\`${key}\``,
+  return [...settingGroups()].map(([title, settings]) =>
+    `### ${title}\n\n${tableOf(settings)}`
+  ).join("\n");
+}
+
+function tableOf(settings: readonly Setting[]): string {
+  const rows = settings.filter(({ key }) => key !== undefined).map((
+    setting,
+  ) => [
+    `\`${setting.key}\``,
     setting.flagName === undefined ? "" : `\`-${setting.flagName}\``,
     defaultText(setting),
     // The example that error messages give would be read as the default.
@@ -150,17 +155,20 @@ function rightFor(query: string): string {
     "none: only agents send it";
 }
 
-/** Replaces the table directly below a heading, which must exist. */
+/** Matches a table, or several that each have a heading of the third level. */
+const TABLES = /^(?:\|.*\n)+|^(?:\n?### .*\n\n(?:\|.*\n)+)+/;
+
+/** Replaces the tables directly below a heading, which must exist. */
 export function withTable(
   page: string,
   heading: string,
   table: string,
 ): string {
   const [before, after, ...others] = page.split(`\n## ${heading}\n\n`);
-  if (!after?.startsWith("|") || others.length > 0) {
+  if (after === undefined || !TABLES.test(after) || others.length > 0) {
     throw new Error(`There is no table below the heading ${heading}`);
   }
-  const rest = after.replace(/^(?:\|.*\n)+/, "");
+  const rest = after.replace(TABLES, "");
   return `${before}\n## ${heading}\n\n${table}${rest}`;
 }
 

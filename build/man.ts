@@ -4,7 +4,8 @@
  */
 
 import { shownFlag } from "../cmd/flags.ts";
-import { flagText, partsOfHelp } from "../cmd/help_text.ts";
+import { settingGroups } from "../lib/agent/config/groups.ts";
+import { flagGroups, flagText, partsOfHelp } from "../cmd/help_text.ts";
 import { COMMANDS } from "../cmd/mod.ts";
 import { synopses } from "../cmd/overview.ts";
 import { parseMarkdown, type Section, sectionOf } from "./markdown.ts";
@@ -37,7 +38,9 @@ export async function allHelp(): Promise<CommandHelp[]> {
         examples: [],
         ...help && partsOfHelp(help),
         synopsis: known[name] ?? "",
-        flags: Object.entries(help?.flags ?? {}).map(([name, flag]) => ({
+        flags: [...help ? flagGroups(help).values() : []].flat().map((
+          [name, flag],
+        ) => ({
           shown: shownFlag(name, flag),
           text: flagText(flag).join(" "),
         })),
@@ -155,7 +158,8 @@ function configPage(configuration: readonly Section[]): string {
   const intro = configuration[0] as Section;
   return page("serf-config", 5, "configuration files of the Serf agent", [
     { title: "Description", lines: renderBlocks(intro.blocks) },
-    asPart(sectionOf(configuration, "Keys")),
+    ...[...settingGroups().keys(), "Values"]
+      .map((title) => asPart(sectionOf(configuration, title))),
     asPart(sectionOf(read("handlers.md"), "Event handlers")),
     asPart(sectionOf(read("handlers.md"), "Options")),
     seeAlso("serf-agent(1)"),

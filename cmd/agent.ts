@@ -17,6 +17,7 @@ import {
   SETTINGS,
   type UnreadSettings,
 } from "../lib/agent/config/table.ts";
+import { settingGroups } from "../lib/agent/config/groups.ts";
 import { isAccessControl } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
 import type { AgentLog } from "../lib/log/log.ts";
@@ -114,6 +115,22 @@ export const AGENT_FLAGS = Object.fromEntries(
   Object.keys(FLAGS).sort().map((name) => [name, FLAGS[name]]),
 ) as FlagTable as typeof OTHER_FLAGS;
 
+/** The flags that most agents need. The help begins with them. */
+const COMMON_FLAGS = [
+  ...["node", "bind", "advertise", "retry-join", "tag", "config-dir"],
+  ...["event-handler", "keyring-file", "snapshot", "http-addr"],
+];
+
+function helpGroups(): Map<string, readonly string[]> {
+  return new Map([
+    ["Common options", COMMON_FLAGS],
+    ["Configuration", ["config-file", "check", "user", "format"]],
+    ...[...settingGroups()].map(([title, settings]) =>
+      [title, settings.flatMap(({ flagName }) => flagName ?? [])] as const
+    ),
+  ]);
+}
+
 export const command: Command = {
   help: () => ({
     help: `agent [options]
@@ -124,6 +141,7 @@ export const command: Command = {
       $ serf agent -node=web1 -retry-join=10.0.0.1
       $ serf agent -config-dir=/etc/serf -check`,
     flags: AGENT_FLAGS,
+    groups: helpGroups(),
   }),
 
   async run(args, terminal) {

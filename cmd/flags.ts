@@ -17,7 +17,7 @@ export interface Flag<T> {
   readonly kind: "boolean" | "value" | "list";
   readonly default: T;
   /**
-   * The help text, in lines of at most 58 characters. The first line shows how
+   * The help text, which is wrapped anew. The first line shows how
    * the flag is written, without the dash, and the others describe it. If the
    * first line is empty or the text has only one line, the name and the default
    * value are shown.

@@ -16,6 +16,11 @@ export interface HelpText {
    */
   readonly help: string;
   readonly flags?: FlagTable;
+  /**
+   * For a command with many flags: headings, each with the names of its flags. A flag is
+   * shown in the first group that names it, or else under "Options".
+   */
+  readonly groups?: ReadonlyMap<string, readonly string[]>;
 }
 
 interface HelpParts {
@@ -41,6 +46,8 @@ export function partsOfHelp({ help }: HelpText): HelpParts {
 
 /** Column where the descriptions of flags begin. */
 const FLAG_TEXT_COLUMN = 28;
+/** Matches the next line of such a description, so that it ends by column 80. */
+const FLAG_TEXT_LINE = /(?=\S)(?:.{1,52}(?=\s|$)|\S+)/g;
 
 export function renderHelp(text: HelpText | undefined): string {
   if (text === undefined) return "";
@@ -52,22 +59,39 @@ export function renderHelp(text: HelpText | undefined): string {
   ];
   if (examples.length > 0) lines.push("", "Examples:", "");
   for (const example of examples) lines.push(`  ${example}`);
-  const flags = Object.entries(text.flags ?? {});
-  if (flags.length > 0) lines.push("", "Options:", "");
-  for (const [name, flag] of flags) {
-    lines.push(...flagLines(`  -${shownFlag(name, flag)}`, flagText(flag)));
+  for (const [heading, flags] of flagGroups(text)) {
+    lines.push("", `${heading}:`, "");
+    for (const [name, flag] of flags) {
+      lines.push(...flagLines(`  -${shownFlag(name, flag)}`, flagText(flag)));
+    }
   }
   return lines.join("\n");
 }
 
-/**
- * Returns the lines that describe a flag. Long lines, which settings have, are
- * wrapped.
- */
+type NamedFlag = readonly [name: string, flag: Flag<unknown>];
+
+/** Returns each flag once, by its heading. No group is empty. */
+export function flagGroups(
+  { flags = {}, groups = new Map() }: HelpText,
+): Map<string, NamedFlag[]> {
+  const unshown = new Set(Object.keys(flags));
+  const all: (readonly [string, readonly string[]])[] = [
+    ...groups,
+    ["Options", [...unshown]],
+  ];
+  const result = new Map<string, NamedFlag[]>();
+  for (const [heading, names] of all) {
+    const own = names.filter((name) => unshown.delete(name))
+      .map((name) => [name, flags[name] as Flag<unknown>] as const);
+    if (own.length > 0) result.set(heading, own);
+  }
+  return result;
+}
+
+/** Returns the lines that describe a flag. Line breaks of the source code do not count. */
 export function flagText({ help }: Flag<unknown>): readonly string[] {
-  return help.replace(/^.*\n/, "").split("\n").flatMap((line) =>
-    line.trim().match(/^.{1,58}$|(?=\S)(?:.{1,54}(?=\s|$)|\S+)/g) ?? []
-  );
+  return help.replace(/^.*\n/, "").replaceAll(/\s+/g, " ").trim()
+    .match(FLAG_TEXT_LINE) ?? [];
 }
 
 function flagLines(label: string, text: readonly string[]): string[] {

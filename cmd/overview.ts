@@ -279,7 +279,7 @@ function renderRows(rows: readonly CommandRow[]): string {
     .join("");
 }
 
-/** What `serf help` prints. */
+/** What `serf`, `serf -h` and `serf help` print. */
 export const OVERVIEW = [
   USAGE,
   ...Object.entries(GROUPS)
@@ -295,11 +295,6 @@ export function synopses(): Readonly<Record<string, string>> {
   );
 }
 
-/** Returns the overview in HashiCorp's layout: one sorted list, and an empty line. */
-export function originalOverview(): string {
-  return `${USAGE}\nAvailable commands are:\n${renderRows(COMMANDS)}\n`;
-}
-
 /**
  * Returns the error for an unknown command. It suggests the command that was
  * probably meant, or else lists all commands.
@@ -307,14 +302,14 @@ export function originalOverview(): string {
  * @param name empty if no command was named
  */
 export function unknownCommandText(name: string): string {
-  if (name === "") return originalOverview();
+  if (name === "") return OVERVIEW;
   const unknown = `Unknown command "${oneLine(name)}".`;
   const closest = nearest(name, COMMANDS.map(({ call }) => call));
   // Synonyms must match exactly. A word that only resembles one means something else.
   const meant = [...COMMANDS, ...FEATURES]
     .find(({ call, synonyms }) => [call, ...synonyms].includes(name)) ??
     COMMANDS.find(({ call }) => call === closest);
-  if (meant === undefined) return `${originalOverview()}${unknown}\n`;
+  if (meant === undefined) return `${OVERVIEW}\n${unknown}\n`;
   const { call, summary } = meant;
   const does = summary.charAt(0).toLowerCase() + summary.slice(1);
   return `${unknown} Did you mean "serf ${call}"? It ${does}.\n`;

@@ -62,7 +62,7 @@ const ACTIONS: Readonly<Record<string, Action<typeof FLAGS>>> = {
 };
 
 export const command: Command = agentCommand({
-  help: `plugin ${Object.keys(ACTIONS).join("|")} [name] [options]
+  help: `plugin ${Object.keys(ACTIONS).join("|")} [name]
     Keeps other programs, such as load balancers, in step with the cluster.
 
       list             the available kinds of plug-ins

@@ -5,7 +5,7 @@ import type { Command } from "../../cmd/command.ts";
 import { renderHelp } from "../../cmd/help_text.ts";
 import { booleanFlag, textFlag } from "../../cmd/flags.ts";
 import { COMMANDS } from "../../cmd/mod.ts";
-import { originalOverview, synopses } from "../../cmd/overview.ts";
+import { OVERVIEW, synopses } from "../../cmd/overview.ts";
 import { renderVersion } from "../../cmd/version.ts";
 import { SERF_PROTOCOL_MAX, SERF_PROTOCOL_MIN } from "../../lib/serf/config.ts";
 import { serf } from "../tools/command.ts";
@@ -18,14 +18,27 @@ Deno.test("the help of every command has the common layout", async () => {
     const help = stdout.trimEnd();
     assert.match(help, new RegExp(`^Usage: serf ${name}.*\\n\\n  \\S`));
     for (const line of help.split("\n")) {
-      assert.ok(line.length <= 86, `${name}: ${line}`);
       assert.equal(line, line.trimEnd(), `${name}: ${line}`);
     }
-    const [, flags] = help.split("\nOptions:\n\n");
-    for (const line of flags?.split("\n\n")[0]?.split("\n") ?? []) {
+    const flags = help.split("\n\n").filter((part) => part.startsWith("  -"));
+    for (const line of flags.flatMap((part) => part.split("\n"))) {
       assert.match(line, /^( {2}-\S.*| {28}\S.*)$/, name);
     }
   }
+});
+
+Deno.test("all help fits into 80 columns", async () => {
+  for (const topic of [[], ["connection"], ...COMMANDS.keys()]) {
+    const { stdout } = await serf(["help", topic].flat());
+    const wide = stdout.split("\n").filter(({ length }) => length > 80);
+    assert.deepEqual(wide, [], `serf help ${topic}`);
+  }
+});
+
+Deno.test("serf and serf -h print the groups of serf help, on standard error", async () => {
+  const { stdout: stderr } = await serf(["help"]);
+  assert.deepEqual(await serf([]), { code: 127, stdout: "", stderr });
+  assert.deepEqual(await serf(["-h"]), { code: 0, stdout: "", stderr });
 });
 
 Deno.test("renderHelp() puts the text of flags into column 28", () => {
@@ -46,8 +59,7 @@ Deno.test("renderHelp() puts the text of flags into column 28", () => {
       },
     }),
     "Usage: serf x [options]\n\n  One.\n\n  Two.\n\nOptions:\n\n" +
-      "  -short=true               first\n" +
-      "                            second\n" +
+      "  -short=true               first second\n" +
       "  -longer-than-the-column=value\n" +
       "                            third",
   );
@@ -81,8 +93,8 @@ Deno.test("serf help lists every command once, by purpose, as docs/commands.md d
   const blocks = stdout.split("\n\n").slice(1, -1);
   const rows = blocks.flatMap((block) => block.split("\n").slice(1));
   assert.deepEqual(
-    rows.toSorted(),
-    originalOverview().split("\n").filter((line) => line.startsWith("    ")),
+    rows.map((row) => row.trim().split(" ")[0]).sort(),
+    [...COMMANDS.keys()],
   );
   const groups = blocks.map((block) => {
     const [purpose = "", ...rows] = block.split("\n");
@@ -170,14 +182,13 @@ Deno.test("an unknown command is reported with the closest known one, or with al
   const members = 'Did you mean "serf members"? It lists the members of the ' +
     "cluster.\n";
   const cases: readonly (readonly [readonly string[], string])[] = [
-    [["bogus"], `${originalOverview()}Unknown command "bogus".\n`],
-    [["help", "bogus"], `${originalOverview()}Unknown command "bogus".\n`],
+    [["bogus"], `${OVERVIEW}\nUnknown command "bogus".\n`],
+    [["help", "bogus"], `${OVERVIEW}\nUnknown command "bogus".\n`],
     [["membrs"], `Unknown command "membrs". ${members}`],
     [["help", "membrs"], `Unknown command "membrs". ${members}`],
     // Close to "remove", which is too far from what anybody wants.
-    [["resolve"], `${originalOverview()}Unknown command "resolve".\n`],
+    [["resolve"], `${OVERVIEW}\nUnknown command "resolve".\n`],
     [["nodes", "-h"], `Unknown command "nodes". ${members}`],
-    [[], originalOverview()],
   ];
   for (const [args, text] of cases) {
     const printed = await serf(args);

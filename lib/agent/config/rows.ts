@@ -219,9 +219,10 @@ export const ROWS = {
     key: "retry_join",
     flag: "retry-join=ADDRESS",
     takes: ADDRESSES,
-    effect: "Like `start_join`, but retried until a member is reached",
+    effect:
+      "Members to join, or sources of their addresses as in `start_join`. Retried until a member is reached",
     help:
-      "Like -join, but retried until a member is reached. May be given several times",
+      "Member to join, tried again until one is reached: HOST, HOST:PORT, or a source of addresses as for -join. May be given several times",
     isReloaded: true,
   },
   retryIntervalMs: {

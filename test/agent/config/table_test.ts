@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { AGENT_FLAGS, command } from "../../../cmd/agent.ts";
+import { GROUP_KEYS, settingGroups } from "../../../lib/agent/config/groups.ts";
 import { renderHelp } from "../../../cmd/help_text.ts";
 import {
   OUTER_KEYS,
@@ -21,19 +22,33 @@ Deno.test("SETTINGS has each key and each flag once", () => {
   assert.equal(new Set(flags).size, flags.length);
 });
 
-Deno.test("serf agent -help shows all flags in order, on lines that fit", () => {
+Deno.test("serf agent -help shows each flag once, the ten common ones first", () => {
   const help = renderHelp(command.help(new FakeTerminal()));
   const shown = [...help.matchAll(/^ {2}-([a-z0-9-]+)/gm)].map(([, name]) =>
     name
   );
-  assert.deepEqual(shown, Object.keys(AGENT_FLAGS).sort());
-  for (const line of help.split("\n")) assert.ok(line.length <= 84, line);
+  assert.deepEqual(shown.toSorted(), Object.keys(AGENT_FLAGS).sort());
+  assert.equal(
+    shown.slice(0, 10).join(" "),
+    "node bind advertise retry-join tag config-dir event-handler " +
+      "keyring-file snapshot http-addr",
+  );
+  assert.doesNotMatch(help, /^Options:/m, "a flag has no group");
   assert.match(help, /^ {2}-bind=0\.0\.0\.0:7946 {8}Address for gossip, /m);
   assert.match(
     help,
     /^ {2}-retry-interval=30s {7}Pause between the attempts /m,
   );
   assert.match(help, /^ {2}-retry-max=0 {14}How often -retry-join retries /m);
+});
+
+Deno.test("the groups have each setting once, and name only keys that exist", () => {
+  const grouped = [...settingGroups().values()].flat();
+  assert.equal(grouped.length, SETTINGS.length);
+  assert.deepEqual(new Set(grouped), new Set(SETTINGS));
+  for (const key of Object.values(GROUP_KEYS).flat()) {
+    assert.ok(SETTINGS.some(({ label }) => label.split(".")[0] === key), key);
+  }
 });
 
 Deno.test("errors blame settings that exist", () => {
