@@ -7,7 +7,8 @@ import assert from "node:assert/strict";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import { reportCheck } from "../../lib/parts/checks/requests.ts";
 import * as requests from "../../lib/control/requests.ts";
-import { failedChecks } from "../../lib/parts/why/requests.ts";
+import { doctor, failedChecks, why } from "../../lib/parts/why/requests.ts";
+import type { SerfEngine } from "../../lib/serf/engine.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { rawCheck } from "../checks/timeline.ts";
 
@@ -59,4 +60,36 @@ Deno.test("long names of a client are cut in the log", async () => {
     const length = lengthOf(a.lines) - before;
     assert.ok(length > 500 && length < 5_000, `${length} characters`);
   }
+});
+
+Deno.test("questions of many readers share their trials", async () => {
+  await using a = await TestAgent.start("a");
+  await using b = await TestAgent.start("b");
+  await using client = await b.connect();
+  await client.join([a.gossipAddress]);
+  await a.hasJoined(2);
+  const engine = a.agent.node.engine as SerfEngine;
+  const tryMember = engine.tryMember.bind(engine);
+  let trials = 0;
+  engine.tryMember = (name, nowMs) => {
+    if (name === "b") trials++;
+    return tryMember(name, nowMs);
+  };
+  await using readers = new AsyncDisposableStack();
+  const startMs = performance.now();
+  await Promise.all(Array.from({ length: 30 }, async (_, i) => {
+    const reader = readers.use(await a.connect());
+    await reader.call(doctor, { all: false });
+    for (let round = 0; round < 3; round++) {
+      const report = await reader.call(why, { node: "b", all: false });
+      assert.match(JSON.stringify(report), /pings answered/);
+    }
+    await assert.rejects(
+      reader.call(why, { node: `stranger${i}`, all: false }),
+      /There is no member/,
+    );
+  }));
+  // The bursts and the rates of `why` and `doctor`, for 150 questions.
+  const allowed = 18 + 2.5 * (performance.now() - startMs) / 1_000;
+  assert.ok(trials <= allowed, `${trials} trials`);
 });

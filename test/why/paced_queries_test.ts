@@ -9,7 +9,13 @@ const RATE = { perSecond: 0.0001, burst: 2 };
 function recordedLooks(signal: AbortSignal) {
   const sent: string[] = [];
   const look = (subject: string) => Promise.resolve(sent.push(subject));
-  return { sent, queries: new PacedQueries(look, RATE, signal) };
+  const paced = new PacedQueries<Awaited<ReturnType<typeof look>>>(
+    RATE,
+    signal,
+  );
+  const resultFor = (subject: string) =>
+    paced.resultFor(subject, () => look(subject));
+  return { sent, queries: { resultFor } };
 }
 
 Deno.test("PacedQueries shares a look that is under way, and none that has ended", async () => {
@@ -37,12 +43,16 @@ Deno.test("PacedQueries lets a few wait beyond its rate, and refuses the others"
 Deno.test("PacedQueries starts waiting looks in their order, also after a failure", async () => {
   const sent: string[] = [];
   const queries = new PacedQueries(
-    (subject) => Promise.reject(new Error(`${sent.push(subject)}`)),
     { perSecond: 200, burst: 1 },
     new AbortController().signal,
   );
   await Promise.all(
-    [..."abc"].map((each) => assert.rejects(queries.resultFor(each))),
+    [..."abc"].map((each) =>
+      assert.rejects(
+        queries.resultFor(each, () =>
+          Promise.reject(new Error(`${sent.push(each)}`))),
+      )
+    ),
   );
   assert.deepEqual(sent, [..."abc"]);
 });

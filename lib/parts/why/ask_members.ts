@@ -1,6 +1,6 @@
 /**
- * Sends the cluster-wide queries of `serf why` and `serf doctor`, at a limited
- * rate.
+ * Sends the cluster-wide queries and runs the trials of `serf why` and
+ * `serf doctor`, at a limited rate.
  */
 
 import type { BudgetRate } from "../../kit/budget.ts";
@@ -10,6 +10,7 @@ import { KeyError, type NodeDriver } from "../../net/driver.ts";
 import { WHY_QUERY } from "../../serf/query/member_queries.ts";
 import type { RpcKeyReport } from "../../control/protocol.ts";
 import { PacedQueries } from "./paced_queries.ts";
+import { type Trials, tryMembers } from "./trials.ts";
 
 /**
  * How many members relay a copy of each answer, in case its sender cannot reach
@@ -26,6 +27,9 @@ const TIMEOUT_MS = 5_000;
 // internal queries (`internalReplies`).
 const WHY_RATE: BudgetRate = { perSecond: 2, burst: 12 };
 const KEYS_RATE: BudgetRate = { perSecond: 1, burst: 4 };
+// One round of `why` tests up to 9 members, and one of `doctor` up to 37.
+const TRIALS_RATE: BudgetRate = { perSecond: 2, burst: 12 };
+const SELF_TEST_RATE: BudgetRate = { perSecond: 0.5, burst: 6 };
 
 /** One instant on the monotonic clock and on the wall clock. */
 interface Instant {
@@ -44,19 +48,25 @@ export interface Survey {
   readonly answers: readonly Answer[];
 }
 
+/** The results of the tests of `serf doctor` that cost packets, processes or writes. */
+export interface SelfTest {
+  readonly trials: Trials;
+  readonly files: readonly { readonly path: string; readonly error?: string }[];
+}
+
 export class MemberSurveys {
   readonly #stop = new AbortController();
-  readonly #why: PacedQueries<Survey>;
-  readonly #keys: PacedQueries<RpcKeyReport>;
+  readonly #why = new PacedQueries<Survey>(WHY_RATE, this.#stop.signal);
+  readonly #keys = new PacedQueries<RpcKeyReport>(KEYS_RATE, this.#stop.signal);
+  readonly #trials = new PacedQueries<Trials>(TRIALS_RATE, this.#stop.signal);
+  readonly #selfTests = new PacedQueries<SelfTest>(
+    SELF_TEST_RATE,
+    this.#stop.signal,
+  );
+  readonly #driver: NodeDriver;
 
   constructor(driver: NodeDriver) {
-    const { signal } = this.#stop;
-    this.#why = new PacedQueries(
-      (subject) => askWhy(driver, subject),
-      WHY_RATE,
-      signal,
-    );
-    this.#keys = new PacedQueries(() => listKeys(driver), KEYS_RATE, signal);
+    this.#driver = driver;
   }
 
   /**
@@ -66,12 +76,37 @@ export class MemberSurveys {
    * @throws {StateError} if too many other queries are waiting
    */
   about(subject: string): Promise<Survey> {
-    return this.#why.resultFor(subject);
+    return this.#why.resultFor(subject, () => askWhy(this.#driver, subject));
   }
 
   /** Lists the keys of the members that answer. */
   keys(): Promise<RpcKeyReport> {
-    return this.#keys.resultFor("");
+    return this.#keys.resultFor("", () => listKeys(this.#driver));
+  }
+
+  /**
+   * Tests these members at the same moment. Requests for the same members share
+   * one round, so questions about unknown names all share one.
+   *
+   * @throws {StateError} if too many other rounds are waiting
+   */
+  async trials(names: readonly string[]): Promise<Trials> {
+    const driver = this.#driver;
+    const known = names.filter((name) => driver.engine.member(name));
+    const trials = await this.#trials.resultFor(
+      JSON.stringify(known.toSorted()),
+      () => tryMembers(driver, known),
+    );
+    // The order is that of this request.
+    return new Map(known.flatMap((name) => {
+      const trial = trials.get(name);
+      return trial === undefined ? [] : [[name, trial]];
+    }));
+  }
+
+  /** Returns the result of the test that waits or runs, or else of this one. */
+  selfTest(run: () => Promise<SelfTest>): Promise<SelfTest> {
+    return this.#selfTests.resultFor("", run);
   }
 
   /** Makes the queries fail that have not been sent yet. */

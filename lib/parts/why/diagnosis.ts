@@ -6,10 +6,8 @@
 
 import type { Journal } from "../journal/journal.ts";
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
-import { formatEndpoint } from "../../kit/address.ts";
 import { isYes } from "../../kit/service_tags.ts";
 import { monotonicMs, wallMs } from "../../net/clock.ts";
-import type { NodeDriver } from "../../net/driver.ts";
 import { isMemberEvent } from "../../serf/event.ts";
 import { isDraining, viewMember } from "../../views/member.ts";
 import { timeText } from "../../views/member_json.ts";
@@ -17,7 +15,6 @@ import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
 import { companionsOf, TestimonyCollector } from "./evidence.ts";
-import type { Trial } from "./symptoms.ts";
 import { reportOf, type WhyReport } from "./report.ts";
 import type {
   DescribedTraffic,
@@ -87,7 +84,7 @@ export async function whyOf(
     subject: node,
     asker: self,
   });
-  const tried = tryMembers(driver, [node, ...companions], self);
+  const tried = surveys.trials([node, ...companions]);
   const checked = failingChecks(agent, node, others);
   const [trials, checks, survey] = await Promise.all([
     tried,
@@ -187,46 +184,6 @@ function drainMsOf(
     sinceMs = atMs;
   }
   return undefined;
-}
-
-/**
- * Runs a trial (a connectivity test) of each of these members at the same time,
- * except ourselves.
- */
-export async function tryMembers(
-  driver: NodeDriver,
-  names: readonly string[],
-  self: string,
-): Promise<ReadonlyMap<string, Trial>> {
-  const others = names.filter((name) => name !== self);
-  const startMs = monotonicMs();
-  const tried = await Promise.all(others.map(async (name) => {
-    const { trial } = await driver.request((engine, nowMs) =>
-      engine.tryMember(name, nowMs)
-    );
-    if (trial === undefined) return [];
-    return [[name, withSendError(driver, name, trial, startMs)] as const];
-  }));
-  return new Map(tried.flat());
-}
-
-/**
- * Adds to a failed trial the error, if any, with which our own system refused
- * to send to the member since `startMs`.
- */
-function withSendError(
-  driver: NodeDriver,
-  name: string,
-  trial: Trial,
-  startMs: number,
-): Trial {
-  const member = driver.engine.member(name);
-  const isOpen = trial.shortMs !== undefined && trial.stream !== "failed";
-  if (member === undefined || isOpen) return trial;
-  const address = formatEndpoint(member.ip, member.port);
-  const error = driver.sendErrors.get(address);
-  if (error === undefined || error.atMs < startMs) return trial;
-  return { ...trial, sendError: { address, text: error.text } };
 }
 
 /**

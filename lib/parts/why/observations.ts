@@ -40,11 +40,8 @@ import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../../control/port/answers.ts";
-import {
-  type ExaminedAgent,
-  trafficStatusOf,
-  tryMembers,
-} from "./diagnosis.ts";
+import { type ExaminedAgent, trafficStatusOf } from "./diagnosis.ts";
+import { tryMembers } from "./trials.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
 
 /**
@@ -107,15 +104,23 @@ async function observeAll(
   const { name, node, answers, process } = agent;
   const { engine } = node;
   const isEncrypted = engine.stats().get("encrypted") === "true";
-  const [trials, seeds, keys, files, delayMs, reported] = await Promise.all([
-    tryMembers(node, membersToTry(engine.members(), name), name),
-    seedsOf(agent, asker),
-    keysOf(surveys, isEncrypted),
-    checkFiles(settings),
-    loopDelay(),
-    askMembers(node, name, all ? surveys : undefined),
-    waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, asker)),
-  ]);
+  const selfTest = surveys.selfTest(async () => {
+    const [trials, files] = await Promise.all([
+      tryMembers(node, membersToTry(engine.members(), name)),
+      checkFiles(settings),
+      waitAtMost(CHECKS_MS_MAX, answers.runChecks?.({ name: "" }, asker)),
+    ]);
+    return { trials, files };
+  });
+  const [{ trials, files }, seeds, keys, delayMs, reported] = await Promise.all(
+    [
+      selfTest,
+      seedsOf(agent, asker),
+      keysOf(surveys, isEncrypted),
+      loopDelay(),
+      askMembers(node, name, all ? surveys : undefined),
+    ],
+  );
   const services = (await answers.checks?.(undefined, asker) ?? []).flatMap((
     { name, level, output },
   ) => level === undefined ? [] : [{ name, level, output }]);
@@ -182,7 +187,12 @@ async function observeAll(
       // As with `serf monitor`, only the right `admin` may read the log.
       isSecret: !asker.rights.allows("admin"),
     },
-    configWarnings: process.warnings,
+    // These warnings are from the last reload. A plug-in knows better what it can write now.
+    configWarnings: process.warnings.filter((text) =>
+      !plugins.some(({ name }) =>
+        text.startsWith(`The plug-in ${name} cannot write `)
+      )
+    ),
     losses: lossesOf(recent),
     descriptors: process.descriptors?.count(),
     receiveBuffer: buffer && {

@@ -1,6 +1,6 @@
 /**
- * Limits the queries that clients with the right `read` can make this agent
- * send.
+ * Limits the queries and trials that clients with the right `read` can make this
+ * agent send.
  *
  * Every query uses gossip bandwidth, and members answer only a few a second for
  * each agent. Members of earlier releases have one budget for queries that read
@@ -17,7 +17,6 @@ import { StateError } from "../../serf/core.ts";
 const WAITING_MAX = 16;
 
 export class PacedQueries<Result> {
-  readonly #send: (subject: string) => Promise<Result>;
   readonly #budget: Budget;
   readonly #gapMs: number;
   readonly #signal: AbortSignal;
@@ -30,16 +29,13 @@ export class PacedQueries<Result> {
   /**
    * Creates an empty queue.
    *
-   * @param send sends the query about a subject, and returns its result
    * @param signal is aborted when the agent stops, and makes the waiting
    *   queries fail
    */
   constructor(
-    send: (subject: string) => Promise<Result>,
     rate: BudgetRate,
     signal: AbortSignal,
   ) {
-    this.#send = send;
     this.#budget = new Budget(rate);
     this.#gapMs = 1_000 / rate.perSecond;
     this.#signal = signal;
@@ -48,30 +44,34 @@ export class PacedQueries<Result> {
   /**
    * The result of the pending query about this subject, or else of a new query.
    *
+   * @param send sends the new query, and returns its result
    * @throws {StateError} if too many other queries wait, or the agent stops
    */
-  async resultFor(subject: string): Promise<Result> {
+  async resultFor(
+    subject: string,
+    send: () => Promise<Result>,
+  ): Promise<Result> {
     let result = this.#pending.get(subject);
     if (result === undefined) {
       if (this.#waiting >= WAITING_MAX) {
         throw new StateError(
-          "Too many questions to all members are waiting; try again in a few seconds",
+          "Too many questions about members are waiting; try again in a few seconds",
         );
       }
-      result = this.#sendInTurn(subject)
+      result = this.#sendInTurn(send)
         .finally(() => this.#pending.delete(subject));
       this.#pending.set(subject, result);
     }
     return await result;
   }
 
-  async #sendInTurn(subject: string): Promise<Result> {
+  async #sendInTurn(send: () => Promise<Result>): Promise<Result> {
     this.#waiting++;
     this.#lastTurn = this.#lastTurn.then(() => this.#takeBudget());
     await this.#lastTurn;
     this.#waiting--;
     if (this.#signal.aborted) throw new StateError("The agent is stopping");
-    return await this.#send(subject);
+    return await send();
   }
 
   async #takeBudget(): Promise<void> {

@@ -1,0 +1,53 @@
+/**
+ * Runs trials for `serf why` and `serf doctor`. A trial sends up to 60 pings and
+ * opens a connection, so requests reach this file through `ask_members.ts`,
+ * which shares and paces them.
+ */
+
+import { formatEndpoint } from "../../kit/address.ts";
+import { monotonicMs } from "../../net/clock.ts";
+import type { NodeDriver } from "../../net/driver.ts";
+import type { Trial } from "./symptoms.ts";
+
+/** The results by member. Unknown members are missing. */
+export type Trials = ReadonlyMap<string, Trial>;
+
+/**
+ * Runs a trial (a connectivity test) of each of these members at the same time,
+ * except ourselves.
+ */
+export async function tryMembers(
+  driver: NodeDriver,
+  names: readonly string[],
+): Promise<Trials> {
+  const self = driver.engine.localMember().name;
+  const others = names.filter((name) => name !== self);
+  const startMs = monotonicMs();
+  const tried = await Promise.all(others.map(async (name) => {
+    const { trial } = await driver.request((engine, nowMs) =>
+      engine.tryMember(name, nowMs)
+    );
+    if (trial === undefined) return [];
+    return [[name, withSendError(driver, name, trial, startMs)] as const];
+  }));
+  return new Map(tried.flat());
+}
+
+/**
+ * Adds to a failed trial the error, if any, with which our own system refused
+ * to send to the member since `startMs`.
+ */
+function withSendError(
+  driver: NodeDriver,
+  name: string,
+  trial: Trial,
+  startMs: number,
+): Trial {
+  const member = driver.engine.member(name);
+  const isOpen = trial.shortMs !== undefined && trial.stream !== "failed";
+  if (member === undefined || isOpen) return trial;
+  const address = formatEndpoint(member.ip, member.port);
+  const error = driver.sendErrors.get(address);
+  if (error === undefined || error.atMs < startMs) return trial;
+  return { ...trial, sendError: { address, text: error.text } };
+}
