@@ -64,18 +64,24 @@ function connect(
   { signal, headers, ca, direct }: HttpOptions,
 ): Promise<Conn> {
   const isTls = url.protocol === "https:";
-  const host = url.hostname.replace(/^\[(.*)\]$/, "$1");
+  const host = withoutBrackets(url.hostname);
   const port = Number(url.port) || (isTls ? 443 : 80);
   const dial = () => connectTcp({ hostname: host, port }, signal);
   if (!isTls) return dial();
   // The certificate must match the Host header, if the caller has set one.
   const given = headers?.find(([name]) => /^host$/i.test(name))?.[1];
-  const name = given?.replace(/:\d+$/, "") ?? host;
+  const name = given === undefined
+    ? host
+    : withoutBrackets(given.replace(/:\d+$/, ""));
   return connectTls(
     { host, port, name, ca, verifies: direct?.verifiesTls },
     async () => await relayed(await dial(), signal),
     signal,
   );
+}
+
+function withoutBrackets(host: string): string {
+  return host.replace(/^\[(.*)\]$/, "$1");
 }
 
 /** Reads until the response is complete, the connection ends, or `bytesMax` is reached. */
@@ -144,13 +150,15 @@ function answerIn(
     ? 0
     : Number(headers.get("content-length") ?? Infinity);
   const rest = bytes.subarray(head.length, head.length + length);
-  const [body, isWhole] =
+  const [body, isBodyWhole] =
     /chunked/i.test(headers.get("transfer-encoding") ?? "")
       ? joinChunks(bytes, text, head.length)
       : [
         rest,
         length === Infinity ? input === "closed" : rest.length === length,
       ];
+  // The head may end only with the line ends that we have added.
+  const isWhole = isBodyWhole && head.length <= bytes.length;
   if (!isWhole && !isEnd) return undefined;
   return {
     status,

@@ -36,6 +36,7 @@ Deno.test("a server that has the trusted certificate itself is trusted", async (
   assert.equal((await check(port)).output, "200 OK: well");
   assert.equal((await check(port, { Host: "localhost" })).level, "passing");
   await assert.rejects(check(port, { Host: "example.com" }), /certificate/);
+  await assert.rejects(check(port, { Host: "[::2]:8443" }), /certificate/);
   await assert.rejects(check(other.addr.port), /UnknownIssuer/);
 });
 

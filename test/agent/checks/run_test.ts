@@ -56,6 +56,7 @@ const ANSWERS: Readonly<
       "HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\nok",
       "",
     ]],
+    ["200 O (broken off)", ["HTTP/1.1 200 O", ""]],
     ["204 No Content", ["HTTP/1.1 204 No Content\r\n\r\n"]],
     ["200 OK", [
       `HTTP/1.1 103 Early Hints\r\n\r\nHTTP/1.1 200 OK\r\n${EMPTY}`,
