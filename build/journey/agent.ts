@@ -23,6 +23,14 @@ const PORT_MIN = 10_000;
 const PORT_COUNT = 10_000;
 const usedPorts = new Set<number>();
 
+/**
+ * Starts a program with the soft limit of open files that macOS gives. Deno has raised our own
+ * limit, and an agent that inherits it would not have to raise its limit.
+ */
+const FEW_OPEN_FILES: readonly string[] = Deno.build.os === "windows"
+  ? []
+  : ["/bin/sh", "-c", 'ulimit -Sn 256; exec "$@"', "sh"];
+
 /** A port that is free for TCP and UDP, and stays free while its agent restarts. */
 function freePort(): number {
   for (let attempt = 1;; attempt++) {
@@ -117,7 +125,9 @@ export class Agent implements AsyncDisposable {
 
   /** Starts it, and waits until it lists itself. */
   async start(...flags: readonly string[]): Promise<void> {
-    this.#processes.push(new Process([...this.command, ...flags], this.#env));
+    this.#processes.push(
+      new Process([...FEW_OPEN_FILES, ...this.command, ...flags], this.#env),
+    );
     await this.sees(this, "alive");
   }
 
