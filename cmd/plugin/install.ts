@@ -9,6 +9,7 @@ import { type JsonValue, renderJson } from "../../lib/kit/json_writer.ts";
 import { pause } from "../../lib/net/clock.ts";
 import {
   ANY_CONTENT,
+  ENABLE_ROOT_SOCKET,
   ROOT_COMMANDS,
   rootLine,
 } from "../../lib/parts/plugins/as_root.ts";
@@ -52,10 +53,9 @@ export async function install(call: PluginCall, use: string): Promise<number> {
     .flatMap((command) => rootLine(command) ?? []);
   const notes = [
     ...findings.map(findingText),
-    "In the other program, unless it has this already:",
-    ...instructions.split("\n").map((line) => line && `  ${line}`),
     ...(rootLines.length === 0 ? [] : [
-      `Unless the agent is root, add to ${ROOT_COMMANDS}:`,
+      `Unless the agent is root, run '${ENABLE_ROOT_SOCKET}' once,`,
+      `and add to ${ROOT_COMMANDS}:`,
       ...rootLines.map((line) => `  ${line}`),
       ...(rootLines.some((line) => line.startsWith(ANY_CONTENT))
         ? [
@@ -64,6 +64,8 @@ export async function install(call: PluginCall, use: string): Promise<number> {
         ]
         : []),
     ]),
+    "In the other program, unless it has this already:",
+    ...instructions.split("\n").map((line) => line && `  ${line}`),
     "",
   ].join("\n");
   const json = {

@@ -138,11 +138,12 @@ async function pluginWarnings(
 ): Promise<string[]> {
   if (plugins.length === 0) return [];
   const { checkEntries } = await import("../parts/plugins/entry.ts");
+  const { writeWarning } = await import("../parts/plugins/write_warning.ts");
   // An invalid entry is an error, which `resolveSettings` reports.
   const entries = await checkEntries(plugins).catch(() => []);
   const warnings: string[] = [];
   for (const { name, plugin, likelyMistakes } of entries) {
-    const { file, warnings: others = [] } = plugin;
+    const { warnings: others = [] } = plugin;
     const renderError = plugin.mode === "pushedFile"
       ? undefined
       : plugin.renderError;
@@ -154,10 +155,8 @@ async function pluginWarnings(
         `The plug-in ${name}: ${text}`
       ),
     );
-    if (file === undefined) continue;
-    const reason = await writeProblem(file, { isPlugin: true });
-    if (reason === undefined) continue;
-    warnings.push(`The plug-in ${name} cannot write ${file}: ${reason}`);
+    const warning = await writeWarning(name, plugin);
+    if (warning !== undefined) warnings.push(warning);
   }
   return warnings;
 }
@@ -168,15 +167,13 @@ async function pluginWarnings(
  */
 async function writeProblem(
   path: string,
-  { isPlugin = false } = {},
 ): Promise<string | undefined> {
   try {
-    // A plug-in validates its new file beside the old one, so it must be able to write the folder.
-    await checkReplaceable(path, { needsFolder: isPlugin });
+    await checkReplaceable(path, { needsFolder: false });
     return undefined;
   } catch (error) {
     const isLater = error instanceof Deno.errors.NotFound &&
-      (isPlugin || isMadeByService(path));
+      isMadeByService(path);
     return isLater ? undefined : systemErrorText(error);
   }
 }

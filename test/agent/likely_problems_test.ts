@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import process from "node:process";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
+import { ROOT_SOCKET } from "../../lib/parts/plugins/as_root.ts";
 import { likelyProblems } from "../../lib/agent/likely_problems.ts";
 import { tempFolder } from "../tools/folder.ts";
 
@@ -51,6 +52,11 @@ Deno.test("likelyProblems() finds files that a command could not change", {
     `${settings.tagsFile}: no such file or directory`;
   assert.deepEqual(await likelyProblems(settings), [missing]);
   await Deno.chmod(folder.path, 0o555);
+  const real = { ...ROOT_SOCKET };
+  Object.assign(ROOT_SOCKET, {
+    path: folder.at("none"),
+    list: folder.at("none"),
+  });
   if (Deno.uid() === 0) process.seteuid?.(65_534);
   try {
     assert.deepEqual(await likelyProblems(settings), [
@@ -59,10 +65,13 @@ Deno.test("likelyProblems() finds files that a command could not change", {
       missing,
       `The plug-in nginx cannot write ${
         folder.at("servers")
-      }: permission denied`,
+      }: permission denied. To let root write it, ` +
+      "run 'systemctl enable --now serf-root.socket', and add to " +
+      `/etc/serf/root-commands: test -s ${folder.at(".servers.serf.new")}`,
     ]);
   } finally {
     if (Deno.uid() === 0) process.seteuid?.(0);
+    Object.assign(ROOT_SOCKET, real);
   }
   await Deno.chmod(folder.path, 0o755);
 });

@@ -5,10 +5,13 @@
 
 import assert from "node:assert/strict";
 import process from "node:process";
+import { ROOT_SOCKET } from "../../lib/parts/plugins/as_root.ts";
+import { checkEntries } from "../../lib/parts/plugins/entry.ts";
+import { writeWarning } from "../../lib/parts/plugins/write_warning.ts";
 import { tryCommand } from "../../lib/parts/plugins/command.ts";
 import { signalByPidFile } from "../../lib/parts/plugins/pid_file.ts";
 import { lacks } from "../tools/programs.ts";
-import { PluginBench } from "../tools/plugins/harness.ts";
+import { PluginBench, rawEntry } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
 import { NginxBench } from "./nginx_bench.ts";
@@ -64,10 +67,28 @@ Deno.test("nginx is checked and reloaded for an agent that is not root", {
   const members = [
     viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" }),
   ];
-  await asNobody(async () => {
-    await using plugin = await PluginBench.start(entry, members);
-    assert.match(await plugin.failure(), /denied/);
-  });
+  const failure = () =>
+    asNobody(async () => {
+      await using plugin = await PluginBench.start(entry, members);
+      return await plugin.failure();
+    });
+  const [checked] = await checkEntries([rawEntry(entry)]);
+  const warning = () => asNobody(() => writeWarning("nginx", checked!.plugin));
+  const unlisted = /denied\. To let root write it, add to \S+: test -s \S+$/;
+  assert.match(await failure(), unlisted);
+  assert.match(await warning() ?? "", unlisted);
+  root.allow(["test", "-s", `${nginx.folder}/.web.servers.serf.new`]);
+  const { path } = ROOT_SOCKET;
+  ROOT_SOCKET.path = `${path}.none`;
+  const disabled = /write it, run 'systemctl enable --now serf-root\.socket'$/;
+  assert.match(await failure(), disabled);
+  assert.match(await warning() ?? "", disabled);
+  ROOT_SOCKET.path = path;
+  assert.equal(await warning(), undefined);
+  assert.match(
+    await failure(),
+    /Root has not run it\. To allow that, add to \S+: the plug-in's command for nginx$/,
+  );
   await root.allowFor(entry);
   await asNobody(async () => {
     await using plugin = await PluginBench.start(entry, members);

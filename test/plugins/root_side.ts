@@ -29,7 +29,7 @@ export class RootSide implements AsyncDisposable {
   /** Has `serf-root.sock`, which is in `/run` of a real machine. */
   readonly folder: string = Deno.makeTempDirSync({ prefix: "serf_root_" });
   readonly list = `${this.folder}/commands`;
-  readonly #before = ROOT_SOCKET.path;
+  readonly #before = { ...ROOT_SOCKET };
   readonly #process: Deno.ChildProcess;
 
   static async start(): Promise<RootSide> {
@@ -51,6 +51,7 @@ export class RootSide implements AsyncDisposable {
   private constructor() {
     Deno.chmodSync(this.folder, 0o755);
     ROOT_SOCKET.path = `${this.folder}/serf-root.sock`;
+    ROOT_SOCKET.list = this.list;
     this.#process = new Deno.Command("systemd-socket-activate", {
       args: [
         ...["-a", "--inetd", "-l", ROOT_SOCKET.path],
@@ -79,7 +80,7 @@ export class RootSide implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    ROOT_SOCKET.path = this.#before;
+    Object.assign(ROOT_SOCKET, this.#before);
     this.#process.kill("SIGTERM");
     await this.#process.status;
     Deno.removeSync(this.folder, { recursive: true });

@@ -16,13 +16,15 @@
 import { utf8Bytes } from "../../kit/bytes.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
 
-/** The socket of root's script. Only tests change the path. */
-export const ROOT_SOCKET = { path: "/run/serf-root.sock" };
 /** The file that lists the allowed commands, one per line. */
 export const ROOT_COMMANDS = "/etc/serf/root-commands";
-/** In that file, this prefix of a command allows any change, not only server lines. */
+/** The socket of root's script, and the list that it reads. Only tests change the paths. */
+export const ROOT_SOCKET = { path: "/run/serf-root.sock", list: ROOT_COMMANDS };
+/** Starts that socket, now and at each boot. */
+export const ENABLE_ROOT_SOCKET = "systemctl enable --now serf-root.socket";
+/** In the list, this prefix of a command allows any change, not only server lines. */
 export const ANY_CONTENT = "any-content";
-/** In that file, this prefix introduces further options that HAProxy's server lines may have. */
+/** In the list, this prefix introduces further options that HAProxy's server lines may have. */
 export const SERVER_ARGS = "server-args";
 
 /** Matches an argument that needs no quoting. */
@@ -42,6 +44,46 @@ export function rootLine(command: readonly string[]): string | undefined {
       command.every((word) => PLAIN_WORD.test(word))
     ? command.join(" ")
     : undefined;
+}
+
+/**
+ * Says what the operator must still do before root accepts a line of its list. It runs no command.
+ *
+ * @param shownLine the line as the advice names it, if its arguments may be secret
+ * @returns `undefined` if nothing is missing, as far as this user can see
+ */
+export async function missingRootSteps(
+  line: string,
+  shownLine: string = line,
+): Promise<string | undefined> {
+  const steps: string[] = [];
+  try {
+    (await Deno.connect({ transport: "unix", path: ROOT_SOCKET.path })).close();
+  } catch (error) {
+    steps.push(
+      error instanceof Deno.errors.PermissionDenied
+        ? `put the agent's user into the group of ${ROOT_SOCKET.path}`
+        : `run '${ENABLE_ROOT_SOCKET}'`,
+    );
+  }
+  try {
+    const lines = (await Deno.readTextFile(ROOT_SOCKET.list)).split("\n")
+      .map((each) => each.trimEnd());
+    if (!lines.includes(line) && !lines.includes(`${ANY_CONTENT} ${line}`)) {
+      steps.push(listingStep(shownLine));
+    }
+  } catch (error) {
+    // Root may keep its list to itself.
+    if (error instanceof Deno.errors.NotFound) {
+      steps.push(listingStep(shownLine));
+    }
+  }
+  return steps.length === 0 ? undefined : steps.join(", and ");
+}
+
+/** The advice to put a line into root's list. */
+export function listingStep(line: string): string {
+  return `add to ${ROOT_COMMANDS}: ${line}`;
 }
 
 export interface RootEnd {

@@ -8,8 +8,9 @@ import {
   omittable,
   type OptionSpec,
 } from "../../kit/options.ts";
+import { ANY_CONTENT, rootLine } from "./as_root.ts";
 import { runCommand } from "./command.ts";
-import type { RootWrite } from "./plugin.ts";
+import type { FilePlugin, RootWrite } from "./plugin.ts";
 import { candidateOf } from "./target_file.ts";
 
 /** In the check command, this stands for the path of the candidate: the new, uninstalled file. */
@@ -61,4 +62,13 @@ export function rootCheckOf(check: Command | undefined, file: string): Command {
 /** The default of `rootWrite`: any content may change, and the file must not be empty. */
 export function defaultRootWrite(file: string): RootWrite {
   return { check: rootCheckOf(undefined, file), hasOnlyServers: false };
+}
+
+/** The line of root's list that lets root write a plug-in's file; `undefined` if no line can. */
+export function rootWriteLine(plugin: FilePlugin): string | undefined {
+  const root = plugin.rootWrite ?? defaultRootWrite(plugin.file);
+  const line = rootLine(root.check);
+  return line === undefined || root.hasOnlyServers
+    ? line
+    : `${ANY_CONTENT} ${line}`;
 }

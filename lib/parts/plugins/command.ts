@@ -16,17 +16,27 @@ import {
   runProgram,
 } from "../../net/program.ts";
 import { Leftovers } from "../../net/program_io.ts";
-import { runAsRoot } from "./as_root.ts";
+import {
+  listingStep,
+  missingRootSteps,
+  rootLine,
+  runAsRoot,
+} from "./as_root.ts";
 import { PluginError } from "./plugin.ts";
 
 /** How much of the end of the output is kept by default, bytes. */
 const OUTPUT_BYTES_MAX = 4_096;
 /** The most output that is read in order to parse it, bytes. */
 const PARSED_BYTES_MAX = 16 * 1_024 * 1_024;
+/** The most characters of such output that an error quotes. */
+export const COMPLAINT_MAX = 4_096;
 /** The default time limit of a command, ms. */
 const TIMEOUT_MS = 30_000;
 /** Debian installs HAProxy, nginx and others here, outside the `PATH` of ordinary users. */
 const SBIN_FOLDERS = ["/usr/sbin", "/sbin"];
+/** Matches what programs print if they lack a right. */
+const LACK_OF_RIGHTS =
+  /permission denied|not permitted|access denied|read-only file system/i;
 /** The pipes that stay open after a command has ended, because it started a daemon. */
 const leftovers = new Leftovers();
 
@@ -89,7 +99,20 @@ export async function tryCommand(
   if (end.code === 0 || input !== undefined) return end;
   const root = await runAsRoot(command, limits);
   if (root.code !== undefined) return endOf(root.code, root.output, root.isCut);
-  return { ...end, output: `${end.output}\n${root.output}`.trim() };
+  const reason = root.output || await rootAdvice(command, end.output);
+  return { ...end, output: `${end.output}\n${reason}`.trim() };
+}
+
+/** Says how root would run a command that has failed for lack of rights; otherwise it is empty. */
+async function rootAdvice(
+  command: readonly string[],
+  output: string,
+): Promise<string> {
+  const line = rootLine(command);
+  if (line === undefined || !LACK_OF_RIGHTS.test(output)) return "";
+  const shown = `the plug-in's command for ${command[0]}`;
+  const steps = await missingRootSteps(line, shown) ?? listingStep(shown);
+  return `Root has not run it. To allow that, ${steps}`;
 }
 
 /**

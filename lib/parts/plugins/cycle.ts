@@ -25,9 +25,9 @@ import type { ViewMember } from "../../views/member.ts";
 import { equalBytes } from "../../kit/bytes.ts";
 import { monotonicMs } from "../../net/clock.ts";
 import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
-import { ANY_CONTENT, ROOT_COMMANDS, rootLine, runAsRoot } from "./as_root.ts";
+import { listingStep, missingRootSteps, runAsRoot } from "./as_root.ts";
 import { Backup } from "./backup.ts";
-import { defaultRootWrite } from "./check_and_reload.ts";
+import { defaultRootWrite, rootWriteLine } from "./check_and_reload.ts";
 import { lineDiff } from "./line_diff.ts";
 import { LiveFile } from "./live_file.ts";
 import {
@@ -359,12 +359,16 @@ export class Cycle {
         content: bytesOf(content),
       });
       if (code === 0) return;
-      const line = rootLine(root.check);
+      const line = rootWriteLine(plugin);
       if (line === undefined) throw error;
-      const allowed = root.hasOnlyServers ? line : `${ANY_CONTENT} ${line}`;
-      const text = code === undefined && output === ""
-        ? `${error.message}. To let root write it, add to ${ROOT_COMMANDS}: ${allowed}`
-        : root.reasonIn?.(output) ?? `${output || line}: exit status ${code}`;
+      let text: string;
+      if (code === undefined && output === "") {
+        const steps = await missingRootSteps(line) ?? listingStep(line);
+        text = `${error.message}. To let root write it, ${steps}`;
+      } else {
+        text = root.reasonIn?.(output) ??
+          `${output || root.check.join(" ")}: exit status ${code}`;
+      }
       throw new PluginError(text, { cause: error });
     }
   }

@@ -26,7 +26,7 @@ import { shortText } from "../../../kit/short_text.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { SERVER_ARGS } from "../as_root.ts";
-import { askCommand } from "../command.ts";
+import { askCommand, COMPLAINT_MAX } from "../command.ts";
 import {
   commandOption,
   numberOption,
@@ -86,8 +86,6 @@ const WEIGHT_MAX = 256;
 const NAMES_MAX = 10;
 /** The most differences or servers that one message names. */
 const SHOWN_MAX = 5;
-/** The most characters of HAProxy's complaint that the status shows. */
-const COMPLAINT_MAX = 4_096;
 /**
  * Arguments without which a server still serves, each with the number of its values. If this
  * HAProxy takes one only from its file, we add servers without it.

@@ -20,7 +20,8 @@ import { isSameFile } from "../../../net/disk/path_info.ts";
 import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
 import { isCheckTag, type ViewMember } from "../../../views/member.ts";
-import { tryCommand } from "../command.ts";
+import { shortText } from "../../../kit/short_text.ts";
+import { askCommand, COMPLAINT_MAX } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
 import {
@@ -178,7 +179,7 @@ class Nagios implements OwnFilePlugin {
     const text = [...lines, `cfg_file=${file}`, ""].join("\n");
     await checkWithTempFile(file, text, async (path) => {
       const command = [...this.#options.nagios, "-v", path];
-      const { code, output } = await tryCommand(command);
+      const { code, output } = await askCommand(command);
       if (code !== 0) throw new PluginError(reasonIn(output));
     });
   }
@@ -326,7 +327,8 @@ function statesIn(text: string): Map<string, boolean> {
 function reasonIn(output: string): string {
   const errors = output.split("\n").map((line) => line.trim())
     .filter((line) => /^(Error|Unable)/.test(line));
-  return `Nagios refuses the configuration: ${errors.join("; ") || output}`;
+  const reason = shortText(errors.join("; ") || output, COMPLAINT_MAX);
+  return `Nagios refuses the configuration: ${reason}`;
 }
 
 // --- Members as objects -------------------------------------------------------

@@ -19,6 +19,7 @@ import type { ViewMember } from "../../../views/member.ts";
 import { rootCheckOf } from "../check_and_reload.ts";
 import {
   askCommand,
+  COMPLAINT_MAX,
   cutOutputText,
   runCommand,
   tryCommand,
@@ -124,8 +125,6 @@ function reloadCommand({ nginx, reload }: Options): readonly string[] {
 const PID_FILE = "/run/nginx.pid";
 /** The defaults of nginx's `configure`, which builds from source have. */
 const UNPACKAGED = { prefix: "/usr/local/nginx", pidFile: "logs/nginx.pid" };
-/** The most characters of nginx's complaint that the status shows. The error comes last. */
-const COMPLAINT_MAX = 4_096;
 /**
  * Weights are scaled down to this. With `hash ... consistent`, nginx computes 160 points for each
  * unit of weight, at each reload and each check.

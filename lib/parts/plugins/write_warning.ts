@@ -1,0 +1,30 @@
+/** Finds out at the start, at a reload and for `-check` whether a plug-in's file can be written. */
+
+import { isOnlyWritable } from "../../net/disk/atomic_file.ts";
+import { checkReplaceable } from "../../net/disk/usable.ts";
+import { systemErrorText } from "../../net/system_error.ts";
+import { missingRootSteps } from "./as_root.ts";
+import { rootWriteLine } from "./check_and_reload.ts";
+import type { Plugin } from "./plugin.ts";
+
+/** Returns a warning if neither the agent nor root would write the file. */
+export async function writeWarning(
+  name: string,
+  plugin: Plugin,
+): Promise<string | undefined> {
+  if (plugin.mode === "noFile") return undefined;
+  try {
+    // A plug-in validates its new file beside the old one, so it must be able to write the folder.
+    await checkReplaceable(plugin.file, { needsFolder: true });
+    return undefined;
+  } catch (error) {
+    // The folder may be created later.
+    if (error instanceof Deno.errors.NotFound) return undefined;
+    const text = `The plug-in ${name} cannot write ${plugin.file}: ` +
+      systemErrorText(error);
+    const line = isOnlyWritable(error) ? rootWriteLine(plugin) : undefined;
+    if (line === undefined) return text;
+    const steps = await missingRootSteps(line);
+    return steps && `${text}. To let root write it, ${steps}`;
+  }
+}
