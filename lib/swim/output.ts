@@ -42,6 +42,8 @@ export interface TrialResult {
   };
   /** Whether several connections were accepted, and ended by the other side without an ack. */
   readonly isTurnedAway?: boolean;
+  /** The probe timeout of our profile, ms. An answer that takes longer is late. */
+  readonly timeoutMs?: number;
 }
 
 /** The result of a join. */

@@ -73,6 +73,11 @@ const CASES: readonly [Partial<Observations>, string, "warn" | "fail"][] = [
     "warn",
   ],
   [
+    { trials: reached(700, 700, "answered") },
+    "udp: Round trips to b take more than 500 ms",
+    "warn",
+  ],
+  [
     { otherDisks: new Map([["b", "no space left on device"]]) },
     'others: b has logged "no space left on device"',
     "warn",
@@ -342,4 +347,19 @@ Deno.test("suspicionsOf() has what a node noted in the last ten minutes", () => 
     suspicionsOf(undefined, "a", nowMs, String, String).hasFacts,
     false,
   );
+});
+
+Deno.test("doctor advises the profile wan only where it is not in use", () => {
+  const adviceWith = (timeoutMs: number) => {
+    const trial = {
+      shortMs: 700,
+      longMs: 700,
+      stream: "answered",
+      timeoutMs,
+    } as const;
+    const { checks } = examine({ ...HEALTHY, trials: new Map([["b", trial]]) });
+    return checks.find(({ name }) => name === "udp")?.advice ?? "";
+  };
+  assert.match(adviceWith(500), /-profile=wan/);
+  assert.equal(adviceWith(3_000), "");
 });

@@ -22,7 +22,7 @@ import {
   type Problem,
 } from "./check.ts";
 import { type Observations, observe } from "./observations.ts";
-import { hasSymptom, type Trial } from "./symptoms.ts";
+import { hasSymptom, type Trial, wantsWanProfile } from "./symptoms.ts";
 import type { Cause } from "./words.ts";
 
 const TAG_BYTES_MAX = 512;
@@ -152,6 +152,9 @@ function pathChecks(seen: Observations): Check[] {
     const lacking = [...trials].filter(([, trial]) => isMissing(trial));
     return explained(seen, lacking.map(([name]) => name), level, fact);
   };
+  const far = [...trials].filter(([, trial]) => wantsWanProfile(trial)).map((
+    [name],
+  ) => name);
   const ifTried = (okText: string) =>
     size === 0 ? "There is no other member to try" : okText;
   return [
@@ -174,6 +177,12 @@ function pathChecks(seen: Observations): Check[] {
         "warn",
         (trial) => hasSymptom(trial, "lossy"),
       ),
+      [
+        far.length > 0,
+        "warn",
+        `Round trips to ${listed(far)} take more than 500 ms`,
+        "If that is their distance, start all members with -profile=wan. Otherwise look at the load and the links.",
+      ],
     ),
     check(
       "tcp",

@@ -33,14 +33,24 @@ export type Symptom =
   | "mtu"
   | "lossy";
 
-/** An answer that takes longer is late in any network. */
-const LATE_MS = 500;
+/** An answer that takes less is not late, whatever the profile. This is the timeout of `lan`. */
+const LATE_MS_MIN = 500;
 /** Fewer unanswered pings can be chance. */
 const LOST_MIN = 3;
 
 /** Whether the member answered over UDP or TCP. */
 export function isAnswered({ shortMs, longMs, stream }: Trial): boolean {
   return (shortMs ?? longMs) !== undefined || stream === "answered";
+}
+
+function lateMs({ timeoutMs = 0 }: Trial): number {
+  return Math.max(LATE_MS_MIN, timeoutMs);
+}
+
+/** Whether the answer was late for our profile, but would have been in time with `-profile=wan`. */
+export function wantsWanProfile(trial: Trial): boolean {
+  // A trial takes three timeouts, so with `lan` and `local` it ends before that of `wan`.
+  return isLate(trial) && lateMs(trial) === LATE_MS_MIN;
 }
 
 function firstAnswerMs({ shortMs, longMs }: Trial): number {
@@ -52,7 +62,7 @@ function firstAnswerMs({ shortMs, longMs }: Trial): number {
  * connection.
  */
 export function isTimely(trial: Trial): boolean {
-  return trial.stream === "refused" || firstAnswerMs(trial) <= LATE_MS;
+  return trial.stream === "refused" || firstAnswerMs(trial) <= lateMs(trial);
 }
 
 /**
@@ -61,7 +71,7 @@ export function isTimely(trial: Trial): boolean {
  */
 export function isLate(trial: Trial): boolean {
   const ms = firstAnswerMs(trial);
-  return ms > LATE_MS && ms < Infinity;
+  return ms > lateMs(trial) && ms < Infinity;
 }
 
 function unansweredPings({ pings }: Trial): number {
@@ -73,7 +83,8 @@ function unansweredPings({ pings }: Trial): number {
  * answered.
  */
 export function isSteady(trial: Trial): boolean {
-  return firstAnswerMs(trial) <= LATE_MS && unansweredPings(trial) < LOST_MIN;
+  return firstAnswerMs(trial) <= lateMs(trial) &&
+    unansweredPings(trial) < LOST_MIN;
 }
 
 export function hasSymptom(trial: Trial, symptom: Symptom): boolean {

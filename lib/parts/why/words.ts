@@ -287,7 +287,8 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
       (detail === "0"
         ? ""
         : `, and had to prove ${detail} times that it is alive`),
-    advice: "Look at its load, memory and CPU limits, and at its link.",
+    advice:
+      "Look at its load, memory and CPU limits, and at its link. Round trips above 500 ms need -profile=wan on all members.",
   },
   keysChanged: {
     says: (who, { detail }) =>

@@ -233,6 +233,7 @@ export class Trials {
       stream,
       pings: { sent: trial.sent, answered: trial.answered, lost: trial.lost },
       isTurnedAway: stream === "connected" && trial.closings >= CLOSINGS,
+      timeoutMs: core.config.profile.probeTimeoutMs,
     };
     core.emit({ kind: "result", callback: () => onEnd(result) });
   }
