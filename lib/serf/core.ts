@@ -71,7 +71,8 @@ export class SerfCore extends SerfBase {
     this.queues = new Queues(this, this.swim.broadcastBytesMax);
     const exchange = () => this.swim.wantPushPull("gap");
     this.past = new Past(this, dependencies.formedRows !== undefined);
-    this.userEvents = new UserEvents(this, this.past, exchange);
+    const sendsLinks = !dependencies.without?.has("eventLinks");
+    this.userEvents = new UserEvents(this, this.past, exchange, sendsLinks);
   }
 
   /** Our keys; `undefined` when we have none, and do not encrypt. */

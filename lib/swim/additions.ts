@@ -50,7 +50,7 @@ import type { Streams } from "./transport/streams.ts";
 
 /**
  * The names by which the simulator switches additions off (`EngineSeeds.without`). The evidence of
- * crashes and of silence have settings instead.
+ * crashes and of silence have settings instead. `eventLinks` belongs to the layer above.
  */
 export type Addition =
   | "eagerPush"
@@ -63,6 +63,7 @@ export type Addition =
   | "staleClaims"
   | "reportedDeaths"
   | "prompts"
+  | "eventLinks"
   | PushPullReason;
 
 /** All that the protocol and the additions ask of the layer above. */

@@ -48,7 +48,6 @@ const LEAVE_MAX_MS = 60_000;
 
 /** The metric for the number of members with a status. */
 const GAUGES = {
-  none: undefined,
   alive: "membersAlive",
   leaving: "membersLeaving",
   left: "membersLeft",
@@ -112,6 +111,8 @@ export class Roster {
   #list: WeakRef<readonly Member[]> | undefined;
   /** The wraps of the member clock that we have taken into account. */
   #wraps = 0;
+  /** The number of members with each status. */
+  readonly #counts = { alive: 0, leaving: 0, left: 0, failed: 0 };
   #changes = 0;
   /** See `takeChanged`; absent before its first call. */
   #changed: Set<string> | undefined;
@@ -126,8 +127,8 @@ export class Roster {
     entries = new Map<string, KnownEntry>(),
   ) {
     this.#entries = entries;
-    if (entries.size > 0) core.metrics.membersAlive.set(entries.size);
     this.#core = core;
+    if (entries.size > 0) this.#countStatus("alive", entries.size);
     this.#coordinates = coordinates;
   }
 
@@ -285,6 +286,10 @@ export class Roster {
       name: node.name,
       address: nodeAddress(node),
     }));
+  }
+
+  get aliveCount(): number {
+    return this.#counts.alive;
   }
 
   /** How many members have neither failed nor left. */
@@ -547,7 +552,7 @@ export class Roster {
    */
   #resetStuckLeaves(): void {
     const core = this.#core;
-    if (core.metrics.membersLeaving.value === 0) return;
+    if (this.#counts.leaving === 0) return;
     for (const entry of this.#entries.values()) {
       const isStuck = entry.status === "leaving" &&
         entry.node.name !== core.name &&
@@ -625,11 +630,10 @@ export class Roster {
     if (status !== "left") this.#forcedOut.delete(entry.node.name);
   }
 
-  #countStatus(status: MemberStatus, change: 1 | -1): void {
-    const key = GAUGES[status];
-    if (key === undefined) return;
-    const gauge = this.#core.metrics[key];
-    gauge.set(gauge.value + change);
+  #countStatus(status: MemberStatus, change: number): void {
+    if (status === "none") return;
+    this.#counts[status] += change;
+    this.#core.metrics[GAUGES[status]].set(this.#counts[status]);
   }
 
   #cancelPrune(entry: KnownEntry): void {

@@ -38,9 +38,9 @@ import type { Streams } from "../transport/streams.ts";
 const STEPS = [
   "ping",
   "both",
+  "ping",
   "both",
-  "both",
-  "both",
+  "ping",
   "both",
   "wait",
   "wait",
