@@ -10,6 +10,7 @@
  *     deno task faults:compare --at-once 2           fewer side by side, for a small machine
  *     deno task faults:compare --logs FOLDER         keeps the logs of all agents there
  *     deno task faults:compare --links               other tables: see `compare/links.ts`
+ *     deno task faults:compare --far                 links with delay: see `compare/far.ts`
  *     deno task faults:compare --swaps               swaps of the binary: see `compare/swaps.ts`
  *
  * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how chance is dealt with, and
@@ -24,6 +25,7 @@ import { resolve } from "node:path";
 import { parseArgs } from "node:util";
 import { tableText } from "../../build/markdown.ts";
 import { Executable } from "../../test/tools/executable.ts";
+import { compareFar } from "./compare/far.ts";
 import { compareLinks } from "./compare/links.ts";
 import { compare } from "./compare/rounds.ts";
 import { whatIsMissing } from "./compare/job.ts";
@@ -39,6 +41,7 @@ const OPTIONS = {
   "at-once": { type: "string", default: "4" },
   "logs": { type: "string" },
   "links": { type: "boolean", default: false },
+  "far": { type: "boolean", default: false },
   "seconds": { type: "string" },
   "swaps": { type: "boolean", default: false },
   "earlier": { type: "string" },
@@ -113,14 +116,21 @@ async function main(args: string[]): Promise<number> {
     await compareLinks(Number(values.seconds ?? 30), values.only);
     return 0;
   }
-  if (values.seconds !== undefined) {
-    throw new RangeError("--seconds needs --links");
+  if (values.seconds !== undefined && !values.far) {
+    throw new RangeError("--seconds needs --links or --far");
   }
   const atOnce = Number(values["at-once"]);
   if (!Number.isInteger(atOnce) || atOnce < 1) {
     throw new RangeError("--at-once takes a positive whole number");
   }
   const { only, earlier, logs } = values;
+  if (values.far) {
+    const seconds = Number(values.seconds ?? 90);
+    return await withLogs(
+      logs,
+      (folder) => compareFar({ only, seconds, atOnce, folder }),
+    );
+  }
   if (values.swaps) {
     return await withLogs(
       logs,

@@ -18,6 +18,8 @@
  *     deno task sim --story times            how soon all know of events, joins, crashes
  *     deno task sim --story crashes          the same for crashes of processes and machines
  *     deno task sim --story silence          how soon silent machines are out of traffic
+ *     deno task sim --story far              far members and spikes of delay
+ *     deno task sim --story additions        what gets worse without each addition to SWIM
  *     deno task sim --story storm            the same for 100 events per second
  *     deno task sim --story why --seeds 200   whether `serf why` names each fault
  *     deno task sim --story views --seeds 200 --nodes 4-12   what readers of views see
@@ -48,6 +50,8 @@ import {
   type StoryReport,
 } from "./stories/stories.ts";
 import { SweepTotals } from "./stories/sweep.ts";
+import { runAdditions } from "./additions.ts";
+import { runFar } from "./far.ts";
 import { runSilence } from "./silence.ts";
 import { runStability } from "./stability.ts";
 import { runTimes } from "./times.ts";
@@ -90,9 +94,10 @@ const HELP = `Usage: deno task sim [options]
                     partition (20 nodes), lifeguard (100 nodes), scale (100 and
                     1000 nodes), crowd (1000 nodes), times (5 to 100 nodes),
                     crashes (30 nodes), silence (15 to 500 nodes), storm (15 and
-                    100 nodes), why (5 to 12 nodes), views (3 to 9 nodes) or
-                    stability (1000 nodes); some take
+                    100 nodes), why (5 to 12 nodes), views (3 to 9 nodes),
+                    stability (1000 nodes), far or additions; some take
                     --seed, --seeds, --nodes and --loss
+  --only WORD       in --story additions, only those with this word in their name
   --slow A,B        how many members are slow at once in --story lifeguard; only
                     without and with all of its parts
   --memberlist      with the timing of memberlist, to compare: no news ahead of the
@@ -125,6 +130,7 @@ interface SimArgs {
   readonly loss: number | undefined;
   readonly mask: FaultMask;
   readonly story: StoryName | undefined;
+  readonly only: string | undefined;
   readonly slows: readonly number[] | undefined;
   /** Settings of all engines. */
   readonly swim: Partial<SwimConfig>;
@@ -145,6 +151,8 @@ const STORIES = [
   "times",
   "crashes",
   "silence",
+  "far",
+  "additions",
   "storm",
   "views",
   "stability",
@@ -167,6 +175,7 @@ function readArgs(args: string[]): SimArgs | undefined {
       without: text,
       story: text,
       slow: text,
+      only: text,
       memberlist: { type: "boolean" },
       help: { type: "boolean" },
     },
@@ -184,6 +193,7 @@ function readArgs(args: string[]): SimArgs | undefined {
     loss: loss === undefined ? undefined : loss / 100,
     mask: readMask(values.without),
     story: readStory(values.story),
+    only: values.only,
     slows: values.slow?.split(",").map((number) =>
       readNumber("slow", number) as number
     ),
@@ -426,6 +436,10 @@ function runNamedStory(args: SimArgs, story: StoryName): boolean {
         sizes: args.nodes === undefined ? [15, 100, 500] : [args.nodes.to],
         losses: args.loss === undefined ? [0, 0.05, 0.2] : [args.loss],
       });
+    case "far":
+      return runFar(seed);
+    case "additions":
+      return runAdditions(args.only);
     case "crowd":
       return runCrowd({ seed, nodes: args.nodes?.to ?? 1_000 });
     case "crashes": {

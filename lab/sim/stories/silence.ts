@@ -10,6 +10,8 @@ import type { SimNode } from "../../../lib/sim/node.ts";
 
 export interface SilenceOptions extends ClusterOptions {
   readonly nodes: number;
+  /** Whether the nodes know each other from the start; by default, unless `makeEngine` is given. */
+  readonly isFormed?: boolean;
   /** Which nodes have readers; by default all. */
   readonly hasReaders?: (node: SimNode) => boolean;
 }
@@ -51,7 +53,8 @@ export class SilenceRun {
       this.#out.set(node, new Set());
       this.#failed.set(node, new Set());
     }
-    if (options.makeEngine === undefined) cluster.startFormed(nodes);
+    const { isFormed = options.makeEngine === undefined } = options;
+    if (isFormed) cluster.startFormed(nodes);
     else for (const node of nodes) cluster.start(node, nodes.slice(0, 1));
     // Otherwise all nodes would probe at the same instants.
     for (const node of nodes) cluster.jumpClock(node, random.below(1_000));

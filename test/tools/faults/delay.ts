@@ -41,6 +41,7 @@ export class Delay implements Disposable {
   #hits = 0;
   #isOver = false;
 
+  /** @param times read for each packet, so that getters can make the delay vary */
   constructor(link: Link, times: DelayTimes) {
     const device = this.#device = `${link.port}d`;
     const { port } = this.#socket.addr as Deno.NetAddr;
@@ -68,11 +69,12 @@ ip daddr != ${link.spared} fwd to ${device}
 }`);
   }
 
-  async #passOn({ delayMs, jitterMs }: DelayTimes): Promise<void> {
+  async #passOn(times: DelayTimes): Promise<void> {
     for await (const [frame, from] of this.#socket) {
       // The last frame may arrive together with the end.
       if (this.#isOver) return;
       this.#hits++;
+      const { delayMs, jitterMs } = times;
       const timer = setTimeout(() => {
         this.#timers.delete(timer);
         this.#socket.send(frame, from);
