@@ -18,8 +18,22 @@ export interface Trouble extends Span {
    * - `sick`: the web service fails
    * - `cut`: these machines and the others are apart; `firewall`: only their agents are
    * - `full`: the disk
+   * - `gone`: from its end until a new machine is on at its address
+   * - `reused`: another service has the address meanwhile
+   * - `renamed`: a restart of the agent with another name
+   * - `backup`: it has the tag `backup`
    */
-  readonly kind: "agentDown" | "off" | "sick" | "cut" | "firewall" | "full";
+  readonly kind:
+    | "agentDown"
+    | "off"
+    | "sick"
+    | "cut"
+    | "firewall"
+    | "full"
+    | "gone"
+    | "reused"
+    | "renamed"
+    | "backup";
   readonly machines: readonly Name[];
 }
 

@@ -4,9 +4,9 @@
 
 import { runInSandbox, serveJob, whatSandboxLacks } from "../sandbox.ts";
 import type { History } from "./history.ts";
-import type { Plan } from "./plan.ts";
+import { isScaling, type Plan } from "./plan.ts";
 import { play } from "./play.ts";
-import { SHORT_TIMERS } from "./settings.ts";
+import { SCALING_TIMERS, SHORT_TIMERS } from "./settings.ts";
 import { Site } from "./site.ts";
 import { measureTraffic } from "./traffic.ts";
 
@@ -60,7 +60,8 @@ async function perform(job: Job): Promise<Played | string> {
     const site = await Site.start({ serf: job.older, settings: {}, logFolder });
     return await measureTraffic(site, serf);
   }
-  const site = await Site.start({ serf, settings: SHORT_TIMERS, logFolder });
+  const settings = isScaling(job.plan) ? SCALING_TIMERS : SHORT_TIMERS;
+  const site = await Site.start({ serf, settings, logFolder });
   return { history: await play(site, job.plan), failures: site.failures };
 }
 

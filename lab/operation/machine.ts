@@ -17,6 +17,7 @@ import {
   haproxyConfig,
   PORTS,
   tagSettings,
+  tenantSettings,
 } from "./settings.ts";
 
 const DISK_KIB = 512;
@@ -73,6 +74,9 @@ export class Machine {
   readonly #agentDown = new Reasons(() => this.#startAgent());
   readonly #serviceDown = new Reasons(() => this.#startService());
   readonly #sick = new Reasons();
+  #generation = 0;
+  #revision = "0";
+  #isBackup = false;
   readonly #full = new Reasons(() => this.#disk.free());
 
   constructor(readonly name: Name, options: MachineOptions) {
@@ -82,7 +86,8 @@ export class Machine {
     Deno.mkdirSync(this.#configFolder);
     this.#configure("agent", agentSettings(name, disk));
     this.#configure("more", options.settings);
-    this.setRevision("0");
+    this.#configureTags();
+    this.rename();
     const keyring = JSON.stringify([options.key]);
     Deno.writeTextFileSync(`${disk}/keyring.json`, keyring, { mode: 0o600 });
     const daemon = (what: string, command: readonly string[]) =>
@@ -119,9 +124,37 @@ export class Machine {
     ];
   }
 
+  /** The name of its member, such as `w1`, and later `w1-2`. */
+  get nodeName(): string {
+    return this.#generation === 1
+      ? this.name
+      : `${this.name}-${this.#generation}`;
+  }
+
+  /** Gives the agent the next name, from its next start. */
+  rename(): void {
+    this.#generation++;
+    this.#configure("name", { node_name: this.nodeName });
+  }
+
   /** Changes a tag in the configuration. */
   setRevision(revision: string): void {
-    this.#configure("tags", tagSettings(this.name, revision));
+    this.#revision = revision;
+    this.#configureTags();
+  }
+
+  /** Changes the tag `backup` in the configuration, and has a running agent read it. */
+  setBackup(isBackup: boolean): Promise<unknown> {
+    this.#isBackup = isBackup;
+    this.#configureTags();
+    return this.serf(["reload"]);
+  }
+
+  #configureTags(): void {
+    this.#configure(
+      "tags",
+      tagSettings(this.name, this.#revision, this.#isBackup),
+    );
   }
 
   #configure(file: string, settings: object): void {
@@ -189,6 +222,34 @@ export class Machine {
     return new Response(this.name, { status: this.#sick.isAny ? 500 : 200 });
   }
 
+  /** Runs another service at the port of the web service, which must be stopped. */
+  startTenant(hasAgent: boolean): Repair {
+    const { network, key, logFolder, onFailure } = this.#options;
+    const abort = new AbortController();
+    const options = { port: PORTS.web, signal: abort.signal, onListen() {} };
+    const server = network.listenOn(
+      this.name,
+      () => Deno.serve(options, () => new Response("api")),
+    );
+    const file = `${FOLDER}/api-${this.name}.json`;
+    Deno.writeTextFileSync(
+      file,
+      JSON.stringify(tenantSettings(this.name, this.nodeName, key)),
+    );
+    const agent = new Daemon(
+      this.name,
+      [...this.#serf, "agent", `-config-file=${file}`],
+      `${logFolder}/api-${this.name}.log`,
+      (code) => onFailure(`api-${this.name} ended with the exit code ${code}`),
+    );
+    if (hasAgent) agent.start();
+    return async () => {
+      await agent.stop("SIGINT");
+      abort.abort();
+      await server.finished;
+    };
+  }
+
   sicken(): Repair {
     return this.#sick.add();
   }
@@ -248,6 +309,6 @@ export class Machine {
   /** The tags that its agent has; `undefined` if it does not answer. */
   async tags(): Promise<Readonly<Record<string, string>> | undefined> {
     const members = await this.members();
-    return members?.find(({ Name }) => Name === this.name)?.Tags;
+    return members?.find(({ Name }) => Name === this.nodeName)?.Tags;
   }
 }

@@ -34,7 +34,7 @@ It needs Linux, root, haproxy, ip and nft. It tests dist/serf, which
 \`deno task compile\` builds, or the program in SERF_UNDER_TEST.`;
 
 /** In a sweep of this many runs, each kind of step must have happened. */
-const RUNS_FOR_ALL_KINDS = 40;
+const RUNS_FOR_ALL_KINDS = 60;
 const SERF = commandIn(Deno.env.get("SERF_UNDER_TEST") ?? "dist/serf");
 
 interface Options {

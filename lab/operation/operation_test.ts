@@ -21,7 +21,7 @@ const PLAN = parsePlan([
 ].join(";"));
 
 const MISSING = whatIsMissing();
-const NAME = "a site keeps the four promises of an operation";
+const NAME = "a site keeps the promises of an operation";
 
 Deno.test({
   name: MISSING === undefined ? NAME : `${NAME} (ignored: ${MISSING})`,

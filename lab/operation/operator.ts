@@ -24,7 +24,8 @@ export class Operator {
 
   /** @param via where it is typed */
   async drain(kind: "drain" | "undo", server: Name, via: Name): Promise<void> {
-    const args = ["drain", ...(kind === "undo" ? ["-undo"] : []), server];
+    const { nodeName } = this.site.machine(server);
+    const args = ["drain", ...(kind === "undo" ? ["-undo"] : []), nodeName];
     await this.#type(
       { kind, at: via, args, about: [server], value: "" },
       async (machine) => {
@@ -100,7 +101,7 @@ export class Operator {
     const lines = Deno.readTextFileSync(DEPLOY_LOG).split("\n").slice(0, -1);
     for (const line of lines) {
       const [name, release = "", from, until] = line.split(" ");
-      const server = name as Name;
+      const server = name?.split("-")[0] as Name;
       const [fromMs, untilMs] = [Number(from), Number(until ?? from)];
       const requests = this.site.machine(server).requestTimesMs
         .filter((ms) => fromMs <= ms && ms < untilMs).length;

@@ -51,8 +51,37 @@ const WEIGHTS = {
   full: { first: 2, later: 1 },
 } as const;
 
-export type Kind = keyof typeof WEIGHTS;
-export const KINDS = Object.keys(WEIGHTS) as readonly Kind[];
+type FixedKind = keyof typeof WEIGHTS;
+/** The kinds of steps at a site whose machines stay. */
+export const FIXED_KINDS = Object.keys(WEIGHTS) as readonly FixedKind[];
+
+/**
+ * The kinds of steps at a site whose machines come and go. A new machine is made from the
+ * image of the old one, and has its address and another name.
+ */
+const SCALING_KINDS = [
+  /**
+   * The machine is gone without a leave, and a new one comes at the end. Meanwhile a member of
+   * another role has its address with `-api`, and a machine without an agent with `-stranger`.
+   */
+  "terminate",
+  /** The same after a clean shutdown, as in a scale-in. */
+  "retire",
+  /** The other servers are replaced by new ones, and then these are terminated. */
+  "bluegreen",
+  /** The agent restarts with another name. */
+  "rename",
+  /** The server has the tag `backup`. */
+  "backup",
+] as const;
+
+export type Kind = FixedKind | typeof SCALING_KINDS[number];
+export const KINDS: readonly Kind[] = [...FIXED_KINDS, ...SCALING_KINDS];
+
+/** Whether machines come and go in a plan. */
+export function isScaling(plan: Plan): boolean {
+  return plan.some(({ kind }) => SCALING_KINDS.some((each) => each === kind));
+}
 
 export interface Step {
   readonly atS: number;
@@ -63,7 +92,7 @@ export interface Step {
   readonly via?: Name;
   /** How long it lasts. A drain without it is never undone. */
   readonly forS?: number;
-  /** Further flags of a rollout or a push. */
+  /** Further flags of a rollout or a push, or who gets the address of a machine that is gone. */
   readonly flags?: readonly string[];
 }
 
@@ -80,11 +109,73 @@ const LASTING: readonly Kind[] = [
   "firewall",
   "sick",
   "full",
+  "terminate",
+  "retire",
+  "bluegreen",
+  "backup",
 ];
+const OF_SERVERS: readonly Kind[] = ["drain", "sick", "bluegreen", "backup"];
 
-/** Three rounds, each with two or three steps that overlap. */
+/** In the plan of every third seed, machines come and go. */
 export function planOf(seed: number): Plan {
   const random = new Random(seed);
+  return seed % 3 === 0 ? scalingPlanOf(random) : fixedPlanOf(random);
+}
+
+/**
+ * Two rounds. In each, machines go, and when the lists have had time to follow, something
+ * happens to a server that is left.
+ */
+function scalingPlanOf(random: Random): Plan {
+  const one = <T>(...items: T[]) => items[random.below(items.length)] as T;
+  return [0, 1].flatMap((round): Step[] => {
+    const atS = round * 70;
+    const shuffled: Name[] = [...SERVERS];
+    random.shuffle(shuffled);
+    const left = shuffled.slice(0, one(0, 1, 1, 1, 2, 2)).sort();
+    const gone = SERVERS.filter((name) => !left.includes(name));
+    const kind = left.length === 0
+      ? one<Kind>("terminate", "retire")
+      : one<Kind>("terminate", "terminate", "retire", "bluegreen");
+    const first: Step = kind === "bluegreen"
+      ? { atS, kind, machines: gone, forS: 55 }
+      : {
+        atS,
+        kind,
+        // With these two, more than half of the cluster goes.
+        machines: left.length === 2 ? [...gone, "db", "mon"] : gone,
+        forS: 55,
+        ...(random.chance(0.6) && { flags: [one("-api", "-stranger")] }),
+      };
+    const later = { atS: atS + 26, machines: left.slice(0, 1) };
+    const backup: Step = {
+      atS,
+      kind: "backup",
+      machines: later.machines,
+      forS: 55,
+    };
+    const steps = left.length === 0
+      ? [{ ...later, kind: "restart", machines: ["lb"] } as const]
+      : one<Step[]>(
+        [{ ...later, kind: "sick", forS: 28 }],
+        [{ ...later, kind: "sick", forS: 28 }],
+        [{ ...later, kind: one("crash", "firewall"), forS: 15 }],
+        [{ ...later, kind: "restart", machines: [...left, "lb"] }],
+        [backup, { ...later, kind: "restart" }],
+        [backup, { ...later, kind: one("sick", "crash"), forS: 10 }],
+        [{ ...later, kind: "rename" }, {
+          ...later,
+          atS: atS + 36,
+          kind: "drain",
+          forS: 15,
+        }],
+      );
+    return [first, ...steps];
+  }).sort((a, b) => a.atS - b.atS);
+}
+
+/** Three rounds, each with two or three steps that overlap. */
+function fixedPlanOf(random: Random): Plan {
   const steps: Step[] = [];
   let startS = 0;
   for (let round = 0; round < ROUNDS; round++) {
@@ -116,7 +207,9 @@ function drawStep(
     return names.filter((name) => chosen.includes(name));
   };
   const kind = one(
-    KINDS.flatMap((kind) => Array<Kind>(WEIGHTS[kind][place]).fill(kind)),
+    FIXED_KINDS.flatMap((kind) =>
+      Array<FixedKind>(WEIGHTS[kind][place]).fill(kind)
+    ),
   );
   // Most depends on the balancer, so it is hit more often than the others.
   const anyMachine = [one([...MACHINES, "lb", "lb"] as const)];
@@ -203,7 +296,7 @@ function parseStep(text: string): Step {
     throw mistake(`it needs an end, such as "for 10s"`);
   }
   const machines = names.split(",").map(nameIn);
-  if ((kind === "drain" || kind === "sick") && !machines.every(isServer)) {
+  if (OF_SERVERS.includes(kind) && !machines.every(isServer)) {
     throw mistake(`the servers are ${SERVERS.join(", ")}`);
   }
   return {

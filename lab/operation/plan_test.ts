@@ -1,7 +1,15 @@
 /** Plans: how they are drawn, printed, read and made shorter. */
 
 import assert from "node:assert/strict";
-import { KINDS, parsePlan, type Plan, planOf, planText } from "./plan.ts";
+import {
+  FIXED_KINDS,
+  isScaling,
+  KINDS,
+  parsePlan,
+  type Plan,
+  planOf,
+  planText,
+} from "./plan.ts";
 import { shrink } from "./shrink.ts";
 
 const PLANS = Array.from({ length: 200 }, (_, seed) => planOf(seed));
@@ -11,9 +19,9 @@ Deno.test("planOf() depends on the seed alone", () => {
   assert.equal(new Set(PLANS.map(planText)).size, PLANS.length);
 });
 
-Deno.test("any forty seeds in a row have each kind of step", () => {
-  for (let first = 0; first + 40 <= PLANS.length; first++) {
-    const steps = PLANS.slice(first, first + 40).flat();
+Deno.test("any sixty seeds in a row have each kind of step", () => {
+  for (let first = 0; first + 60 <= PLANS.length; first++) {
+    const steps = PLANS.slice(first, first + 60).flat();
     const kinds = new Set(steps.map(({ kind }) => kind));
     assert.deepEqual(KINDS.filter((kind) => !kinds.has(kind)), []);
   }
@@ -23,6 +31,7 @@ Deno.test("each kind of step happens during each kind that lasts", () => {
   const pairs = new Set<string>();
   for (let seed = 0; seed < 2_000; seed++) {
     const plan = planOf(seed);
+    if (isScaling(plan)) continue;
     for (const { kind, atS, forS = 0 } of plan) {
       for (const other of plan) {
         if (atS < other.atS && other.atS < atS + forS) {
@@ -32,9 +41,10 @@ Deno.test("each kind of step happens during each kind that lasts", () => {
     }
   }
   const lasting = new Set(
-    PLANS.flat().filter(({ forS }) => forS).map(({ kind }) => kind),
+    PLANS.filter((plan) => !isScaling(plan)).flat().filter(({ forS }) => forS)
+      .map(({ kind }) => kind),
   );
-  assert.equal(pairs.size, lasting.size * KINDS.length);
+  assert.equal(pairs.size, lasting.size * FIXED_KINDS.length);
 });
 
 Deno.test("parsePlan() reads what planText() prints", () => {

@@ -4,7 +4,7 @@ import { sendRequests } from "./clients.ts";
 import { delay, eventually, watchStalls } from "./clock.ts";
 import type { History } from "./history.ts";
 import type { Repair } from "./machine.ts";
-import type { Name } from "./names.ts";
+import { type Name, SERVERS } from "./names.ts";
 import { Operator } from "./operator.ts";
 import type { Plan, Step } from "./plan.ts";
 import { checkOutcomes } from "./promises.ts";
@@ -14,6 +14,8 @@ import type { Site } from "./site.ts";
 const REQUESTS_PER_SECOND = 10;
 /** After the last step, the lists are watched for at least this long. */
 const AFTERMATH_MS = 6_000;
+/** In a blue/green swap, the time from the start of the new servers to the end of the old. */
+const OVERLAP_MS = 5_000;
 /** The time that the cluster gets after the last step: two tries of 30 s, and a margin. */
 const HEALING_MS_MAX = 75_000;
 
@@ -94,5 +96,24 @@ async function perform(
       return await atEach((name) => lasting(site.sicken(name)));
     case "full":
       return await atEach((name) => lasting(site.fillDisk(name)));
+    case "terminate":
+    case "retire": {
+      const tenant = (["api", "stranger"] as const).find((each) =>
+        flags.includes(`-${each}`)
+      );
+      return await atEach((name) => lasting(site.remove(name, kind, tenant)));
+    }
+    case "bluegreen": {
+      const green = SERVERS.filter((name) => !machines.includes(name));
+      await Promise.all(
+        green.map(async (name) => await (await site.remove(name, "retire"))()),
+      );
+      await delay(OVERLAP_MS);
+      return await atEach((name) => lasting(site.remove(name, "terminate")));
+    }
+    case "rename":
+      return await atEach((name) => site.rename(name));
+    case "backup":
+      return await atEach((name) => lasting(site.makeBackup(name)));
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The four promises of `RELIABILITY.md` about a whole operation, checked on the history
+ * The five promises of `RELIABILITY.md` about a whole operation, checked on the history
  * of a run. `truth.ts` has the graces.
  */
 
@@ -13,6 +13,7 @@ import {
   serversAt,
   type Span,
   timeText,
+  type Trouble,
 } from "./history.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
 import {
@@ -22,6 +23,7 @@ import {
   excusedSpans,
   faultsOf,
   GRACE_MS,
+  noticedSpans,
   possibleDrains,
   through,
   unfitSpans,
@@ -39,6 +41,9 @@ export const RULES = {
   "drain ended": 3,
   "push lost": 3,
   "locked out": 4,
+  "gone server listed": 5,
+  "wrong service listed": 5,
+  "sick server listed": 5,
 } as const;
 
 export type Rule = keyof typeof RULES;
@@ -61,6 +66,7 @@ export function violationsIn(history: History): Violation[] {
     ...checkDeploys(history),
     ...history.lists.flatMap((list) => checkDrains(history, list)),
     ...checkOutcomes(history),
+    ...history.lists.flatMap((list) => checkStale(history, list)),
   ].sort((a, b) => a.atMs - b.atMs);
 }
 
@@ -247,6 +253,49 @@ function checkDrains(history: History, list: List): Violation[] {
       }] satisfies Violation[];
     })
   );
+}
+
+/**
+ * Promise 5: a server that is gone leaves a list that has something better. So does a sick
+ * server, unless the sick and doubtful servers outnumber the healthy ones.
+ */
+function checkStale(history: History, list: List): Violation[] {
+  const during = (kind: Trouble["kind"], server: Name) =>
+    history.troubles.filter((each) =>
+      each.kind === kind && each.machines.includes(server)
+    );
+  const servers = SERVERS.map((name) => ({
+    name,
+    gone: noticedSpans(history, name, list, "gone"),
+    sick: noticedSpans(history, name, list, "sick"),
+    excused: excusedSpans(history, name, list, ["fault", "drain"]),
+    // A server whose agent is away may serve, but does not count as healthy.
+    doubtful: [...blindSpans(history, name, list), ...during("backup", name)],
+  }));
+  const found = new Map<string, Violation>();
+  for (const atMs of ticksOf({ fromMs: 0, untilMs: history.endMs })) {
+    const better = servers.filter(({ excused }) => !isWithin(atMs, excused));
+    if (better.length === 0) continue;
+    const healthy = better.filter(({ doubtful }) => !isWithin(atMs, doubtful));
+    const running = servers.filter(({ gone }) => !isWithin(atMs, gone));
+    const hasEnough = 2 * healthy.length >= running.length;
+    for (const { name, gone, sick } of servers) {
+      const rule = isWithin(atMs, gone)
+        ? isWithin(atMs, during("reused", name))
+          ? "wrong service listed"
+          : "gone server listed"
+        : hasEnough && isWithin(atMs, sick) && "sick server listed";
+      if (
+        !rule || found.has(rule + name) ||
+        !serversAt(list, atMs)?.includes(name)
+      ) continue;
+      const text = `${listName(list)} had ${name} while ${
+        better.map(({ name }) => name)
+      } could serve`;
+      found.set(rule + name, { rule, atMs, text });
+    }
+  }
+  return [...found.values()];
 }
 
 /** Promises 2, 3 and 4 at the end: drains, the pushed file, and one whole cluster. */

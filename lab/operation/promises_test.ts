@@ -226,3 +226,44 @@ Deno.test("promise 4: all members see each other in the end", () => {
   assertBreaks({ outcomes: outcomes({ sees: ["w1"] }) }, "locked out");
   assertBreaks({ outcomes: outcomes({ sees: [] }) }, "locked out");
 });
+
+Deno.test("a server that is gone must leave a list that has something better", () => {
+  const gone = trouble("gone", ["w2", "w3", "w4"], 10, 100);
+  assertBreaks({ troubles: [gone], lists: haproxy({ 25: ["w1"] }) });
+  const stale = haproxy({ 25: ["w1", "w2"] });
+  assertBreaks({ troubles: [gone], lists: stale }, "gone server listed");
+  assertBreaks({
+    troubles: [gone, trouble("reused", ["w2"], 20, 100)],
+    lists: stale,
+  }, "wrong service listed");
+  assertBreaks({
+    troubles: [trouble("gone", SERVERS, 10, 100)],
+    lists: haproxy({}),
+  });
+  assertBreaks({
+    troubles: [gone, trouble("firewall", ["lb"], 5, 100)],
+    lists: stale,
+  });
+});
+
+Deno.test("a sick server must leave a list, unless the sick ones are more than half", () => {
+  const lists = haproxy({ 15: ["w1", "w2"] });
+  const gone = trouble("gone", ["w3", "w4"], 10, 200);
+  assertBreaks(
+    { troubles: [gone, trouble("sick", ["w1"], 50, 100)], lists },
+    "sick server listed",
+  );
+  assertBreaks({
+    troubles: [trouble("sick", ["w1", "w2", "w3"], 50, 100)],
+    lists: haproxy({}),
+  });
+});
+
+Deno.test("a drain ends with the name of its member", () => {
+  const parts = {
+    commands: [command("drain", ["w1"], 10)],
+    lists: haproxy({ 12: ["w2"], 60: SERVERS }),
+  };
+  assertBreaks(parts, "drain ended");
+  assertBreaks({ ...parts, troubles: [trouble("renamed", ["w1"], 50, 55)] });
+});

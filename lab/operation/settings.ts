@@ -40,6 +40,26 @@ export const SHORT_TIMERS = {
   views: { hold: "15s", flap_wait_min: "10s", flap_wait_max: "20s" },
 } as const;
 
+/** Where machines come and go, the end of `views.hold` would hide a list that keeps them. */
+export const SCALING_TIMERS = {
+  views: { ...SHORT_TIMERS.views, hold: "10m" },
+} as const;
+
+/** The agent of another service that has got the address of a machine. */
+export function tenantSettings(
+  name: Name,
+  nodeName: string,
+  key: string,
+): object {
+  return {
+    node_name: `api-${nodeName}`,
+    bind: ipOf(name),
+    encrypt_key: key,
+    retry_join: [ipOf("lb")],
+    tags: { role: "api", port: `${PORTS.web}` },
+  };
+}
+
 /** @param disk the folder for the state of the agent */
 export function agentSettings(name: Name, disk: string): object {
   const where = { role: "web" };
@@ -62,7 +82,6 @@ export function agentSettings(name: Name, disk: string): object {
   }
   return {
     ...shipped,
-    node_name: name,
     bind: ipOf(name),
     // The test asks from outside the machine.
     rpc_addr: `0.0.0.0:${PORTS.rpc}`,
@@ -84,11 +103,15 @@ export function agentSettings(name: Name, disk: string): object {
 }
 
 /** @param revision a tag that changes with each reload */
-export function tagSettings(name: Name, revision: string): object {
+export function tagSettings(
+  name: Name,
+  revision: string,
+  isBackup: boolean,
+): object {
   const service = isServer(name)
     ? { role: "web", port: `${PORTS.web}` }
     : { role: name };
-  return { tags: { ...service, revision } };
+  return { tags: { ...service, revision, ...(isBackup && { backup: "yes" }) } };
 }
 
 /** The configuration of HAProxy before the plug-in has written servers into it. */

@@ -5,7 +5,7 @@
  */
 
 import { watchList } from "./clients.ts";
-import { eventually } from "./clock.ts";
+import { delay, eventually } from "./clock.ts";
 import type { List, Outcome, Trouble } from "./history.ts";
 import { Machine, type Repair } from "./machine.ts";
 import { MACHINES, type Name, READERS, SERVERS } from "./names.ts";
@@ -19,6 +19,13 @@ import {
 
 /** On a machine that is busy with something else. */
 const START_MS_MAX = 120_000;
+/**
+ * How long an address stays unused. A member shows at once that the address is its own. A
+ * stranger that comes before the lists have seen a break gets traffic, as documented.
+ */
+const VACANT_MS = { api: 8_000, stranger: 20_000 } as const;
+
+export type Tenant = keyof typeof VACANT_MS;
 
 export interface SiteOptions {
   /** The program with which the agents start. */
@@ -116,7 +123,8 @@ export class Site {
   outcomes(): Promise<Outcome[]> {
     return Promise.all(MACHINES.map(async (machine) => {
       const members = await this.machine(machine).members() ?? [];
-      const member = (name: Name) => members.find(({ Name }) => Name === name);
+      const member = (name: Name) =>
+        members.find(({ Name }) => Name === this.machine(name).nodeName);
       return {
         machine,
         sees: MACHINES.filter((name) => member(name)?.Status === "alive"),
@@ -170,6 +178,60 @@ export class Site {
         plugIn();
         await Promise.all([startService(), startAgent()]);
       };
+    });
+  }
+
+  /**
+   * Takes a machine away for good. The repair boots a new one from its image.
+   *
+   * @param tenant who gets the address meanwhile
+   */
+  remove(
+    name: Name,
+    how: "terminate" | "retire",
+    tenant?: Tenant,
+  ): Promise<Repair> {
+    return this.#begin("gone", [name], async () => {
+      const machine = this.machine(name);
+      const isClean = how === "retire";
+      const cutFirst = isClean ? undefined : this.#network.cut([name], "all");
+      machine.killCommands();
+      const [startService, startAgent] = await Promise.all([
+        machine.stopService(isClean ? "SIGTERM" : "SIGKILL"),
+        this.stopAgent(name, isClean ? "SIGINT" : "SIGKILL"),
+      ]);
+      const plugIn = cutFirst ?? this.#network.cut([name], "all");
+      const moveOut = tenant && delay(VACANT_MS[tenant]).then(() => {
+        plugIn();
+        return this.#begin(
+          "reused",
+          [name],
+          () => machine.startTenant(tenant === "api"),
+        );
+      });
+      return async () => {
+        await (await moveOut)?.();
+        plugIn();
+        machine.rename();
+        await Promise.all([startService(), startAgent()]);
+      };
+    });
+  }
+
+  async rename(name: Name): Promise<void> {
+    const start = await this.#begin(
+      "renamed",
+      [name],
+      () => this.stopAgent(name, "SIGINT"),
+    );
+    this.machine(name).rename();
+    await start();
+  }
+
+  makeBackup(name: Name): Promise<Repair> {
+    return this.#begin("backup", [name], async () => {
+      await this.machine(name).setBackup(true);
+      return async () => void await this.machine(name).setBackup(false);
     });
   }
 

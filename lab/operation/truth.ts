@@ -40,6 +40,10 @@ const GRACE_AFTER: Readonly<Record<Trouble["kind"], number>> = {
   cut: GRACE_MS.reunion,
   firewall: GRACE_MS.reunion,
   full: GRACE_MS.disk,
+  gone: GRACE_MS.start,
+  reused: 0,
+  renamed: GRACE_MS.start,
+  backup: GRACE_MS.gossip,
 };
 
 function extended({ fromMs, untilMs }: Span, byMs: number): Span {
@@ -63,7 +67,7 @@ export function faultsOf(
   return troubles.filter((trouble) =>
     trouble.kind === "cut"
       ? separates(trouble, server, reader)
-      : ["off", "sick"].includes(trouble.kind) &&
+      : ["off", "sick", "gone"].includes(trouble.kind) &&
         trouble.machines.includes(server)
   );
 }
@@ -76,6 +80,18 @@ function commandsAbout(
   return commands.filter((command) =>
     command.kind === kind && command.about.includes(server)
   );
+}
+
+/** When a member next ends for good, and its drain with it; `undefined` if it does not. */
+function nextEndOf(
+  { troubles }: History,
+  server: Name,
+  afterMs: number,
+): Span | undefined {
+  return troubles.filter(({ kind, machines, untilMs }) =>
+    (kind === "gone" || kind === "renamed") && machines.includes(server) &&
+    untilMs >= afterMs
+  ).sort((a, b) => a.fromMs - b.fromMs)[0];
 }
 
 export function drainingRollouts({ commands }: History): Command[] {
@@ -111,8 +127,11 @@ export function possibleDrains(
   ) => ({
     fromMs,
     doneMs: untilMs,
-    untilMs: undos.find((undo) => undo.code === 0 && undo.fromMs >= untilMs)
-      ?.untilMs ?? Infinity,
+    untilMs: Math.min(
+      undos.find((undo) => undo.code === 0 && undo.fromMs >= untilMs)
+        ?.untilMs ?? Infinity,
+      nextEndOf(history, server, untilMs)?.untilMs ?? Infinity,
+    ),
   }));
 }
 
@@ -132,7 +151,10 @@ export function certainDrains(history: History, server: Name): Span[] {
     .filter((drain) => drain.code === 0 && !isUnstored(drain))
     .map(({ fromMs, untilMs }) => ({
       fromMs: untilMs,
-      untilMs: undos.find((undo) => undo.untilMs >= fromMs)?.fromMs ?? Infinity,
+      untilMs: Math.min(
+        undos.find((undo) => undo.untilMs >= fromMs)?.fromMs ?? Infinity,
+        nextEndOf(history, server, untilMs)?.fromMs ?? Infinity,
+      ),
     }));
 }
 
@@ -186,6 +208,33 @@ export function unfitSpans(
     ...faultsOf(history, server, reader),
     ...possibleDrains(history, server),
   ];
+}
+
+/**
+ * When a list must have noticed that a server is gone or sick, until it is back. The reader
+ * notices by itself that a machine is gone, unless it is cut off too.
+ */
+export function noticedSpans(
+  history: History,
+  server: Name,
+  list: List,
+  kind: "gone" | "sick",
+): Span[] {
+  const cutOff = history.troubles.filter(({ kind, machines }) =>
+    (kind === "cut" || kind === "firewall") && machines.includes(list.reader)
+  ).map(withGrace);
+  const blind = [
+    ...blindSpans(history, kind === "sick" ? server : list.reader, list),
+    ...cutOff,
+  ];
+  return history.troubles.filter((each) =>
+    each.kind === kind && each.machines.includes(server)
+  )
+    .map(({ fromMs, untilMs }) => ({
+      fromMs: through({ fromMs, untilMs: fromMs + GRACE_MS.detection }, blind)
+        .untilMs,
+      untilMs,
+    }));
 }
 
 /** The ways to lose a server. */
