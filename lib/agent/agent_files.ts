@@ -79,7 +79,10 @@ export async function openFiles(
     { ...settings, tagsFile },
     new Map([...configured, ...exchange?.tags ?? []]),
   );
-  const drain = await OwnDrain.open({ snapshotPath, tagsFile }, log);
+  const drain = await OwnDrain.open(
+    { ...settings, snapshotPath, tagsFile },
+    log,
+  );
   cleanup.defer(() => drain.close());
   const fits = (tags: ReadonlyMap<string, string>) =>
     encodeTags(

@@ -3,7 +3,11 @@
  * snapshot (or the tags file) plus `.drain`, and exists only while the member
  * is drained:
  *
- *     {"operator":{"reason":"new disk"},"rollout":"deploy","format":1,"serf":"0.2.1"}
+ *     {"operator":{"reason":"new disk"},"rollout":"deploy","node":"web1","format":1,"serf":"0.2.1"}
+ *
+ * The drain belongs to the member named in `node`, so a machine made from an image
+ * of a drained one ignores it. A file of release 0.2.1 has no name, and gets that
+ * of the first agent that opens it.
  *
  * An empty file means no drain, because a file that is itself a mount point
  * cannot be removed. An unreadable file is renamed. It still shows that there
@@ -13,7 +17,13 @@
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
-import { decodeJson, openObject, optional, text } from "../../kit/schema.ts";
+import {
+  decodeJson,
+  flag,
+  openObject,
+  optional,
+  text,
+} from "../../kit/schema.ts";
 import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
 import { folderOf } from "../../net/disk/paths.ts";
 import {
@@ -34,11 +44,15 @@ export interface StoredDrain {
   readonly operator?: { readonly reason: string };
   /** The name of a rollout whose handlers have begun here, and have not succeeded. */
   readonly rollout?: string;
+  /** Set if the tags file has a drain. That file cannot say whose it is. */
+  readonly in_tags_file?: boolean;
 }
 
 const STORED = openObject({
   operator: optional(openObject({ reason: text("May be empty") })),
   rollout: optional(text("The name of a rollout that has not succeeded")),
+  in_tags_file: optional(flag("Whether the tags file has a drain")),
+  node: optional(text("The member that the drain belongs to")),
 });
 
 const SUFFIX = ".drain";
@@ -53,7 +67,9 @@ const UNREADABLE: StoredDrain = {
 export class DrainFile {
   readonly #path: string;
   readonly #log: Pick<AgentLog, "log">;
+  readonly #node: string;
   #restored: StoredDrain = {};
+  #foreign: (StoredDrain & { readonly node: string }) | undefined;
   /**
    * The text that the file has (`undefined` if unknown), and the text that it
    * should have. An empty text means no drain.
@@ -71,7 +87,8 @@ export class DrainFile {
   #retry: ReturnType<typeof setTimeout> | undefined;
   #isClosed = false;
 
-  private constructor(path: string, log: Pick<AgentLog, "log">) {
+  private constructor(path: string, node: string, log: Pick<AgentLog, "log">) {
+    this.#node = node;
     this.#path = path;
     this.#log = log;
   }
@@ -81,13 +98,15 @@ export class DrainFile {
    *
    * @param neighbour the snapshot or tags file, next to which the drain file is
    *   stored
+   * @param node the name of this member
    */
   static async open(
     neighbour: string,
+    node: string,
     log: Pick<AgentLog, "log">,
   ): Promise<DrainFile> {
     const target = await targetOf(neighbour).catch(() => neighbour);
-    const file = new DrainFile(target + SUFFIX, log);
+    const file = new DrainFile(target + SUFFIX, node, log);
     await file.#read();
     if (await isMountedAlone(target) && !await isMountedAlone(file.#path)) {
       file.#volatileReason =
@@ -102,6 +121,11 @@ export class DrainFile {
     return this.#restored;
   }
 
+  /** The drain that the file contained at the start, if it is another member's. */
+  get foreign(): (StoredDrain & { readonly node: string }) | undefined {
+    return this.#foreign;
+  }
+
   get path(): string {
     return this.#path;
   }
@@ -112,6 +136,10 @@ export class DrainFile {
    */
   get warning(): string | undefined {
     const isDrained = this.#wanted !== "";
+    // The tags file has the drain itself.
+    if (this.#wanted === encodeDrain({ in_tags_file: true }, this.#node)) {
+      return undefined;
+    }
     if (this.#failure === undefined) {
       return isDrained ? this.#volatileReason : undefined;
     }
@@ -123,7 +151,7 @@ export class DrainFile {
 
   /** Stores the drain. Never throws; a failure shows in `warning`. */
   save(drain: StoredDrain): Promise<void> {
-    this.#wanted = encodeDrain(drain);
+    this.#wanted = encodeDrain(drain, this.#node);
     return this.#queueWrite();
   }
 
@@ -141,11 +169,7 @@ export class DrainFile {
       if (stored === "") return;
       refuseNewer(path, stored);
       const drain = decodeJson(STORED, stored);
-      if (drain !== undefined) {
-        this.#restored = drain;
-        this.#written = this.#wanted = encodeDrain(drain);
-        return;
-      }
+      if (drain !== undefined) return await this.#restore(drain);
     } catch (error) {
       if (isSystemError(error, "ENOENT")) return;
       // If even lstat fails (the name is too long, or the directory is
@@ -160,6 +184,23 @@ export class DrainFile {
     this.#written = undefined;
     this.#isUnreadable = true;
     await this.save(UNREADABLE);
+  }
+
+  async #restore(
+    { node, ...drain }: StoredDrain & { readonly node?: string },
+  ): Promise<void> {
+    if (node !== undefined && node !== this.#node) {
+      this.#foreign = { ...drain, node };
+      // The other member's drain stays for the case that its name comes back. A
+      // drain in the tags file cannot stay, so its note must go too.
+      if (drain.in_tags_file) this.#written = undefined;
+      return;
+    }
+    this.#restored = drain;
+    this.#written = this.#wanted = encodeDrain(drain, this.#node);
+    if (node !== undefined || this.#wanted === "") return;
+    // If this fails, the old file still has the drain.
+    await writeOrRemove(this.#path, this.#wanted).catch(() => {});
   }
 
   #queueWrite(): Promise<void> {
@@ -181,7 +222,10 @@ export class DrainFile {
       const isFirstFailure = this.#failure === undefined;
       this.#failure = fileErrorText("write", this.#path, error);
       if (isFirstFailure) {
-        this.#log.log("ERR", `agent: Cannot store: ${this.warning}`);
+        this.#log.log(
+          "ERR",
+          `agent: Cannot store: ${this.warning ?? this.#failure}`,
+        );
       }
       if (this.#isClosed) return;
       this.#retry = setTimeout(
@@ -212,15 +256,34 @@ export class DrainFile {
  */
 export async function findStoredDrain(
   neighbour: string,
+  node: string,
 ): Promise<string | undefined> {
   const path = await targetOf(neighbour).catch(() => neighbour) + SUFFIX;
   const found = await Deno.stat(path).catch(() => undefined);
-  return found !== undefined && found.size > 0 ? path : undefined;
+  if (found === undefined || found.size === 0) return undefined;
+  const drain = decodeJson(
+    STORED,
+    await Deno.readTextFile(path).catch(() => ""),
+  );
+  if (drain === undefined) return path;
+  const isDrained = drain.operator !== undefined || drain.rollout !== undefined;
+  return isDrained && (drain.node ?? node) === node ? path : undefined;
 }
 
-function encodeDrain({ operator, rollout }: StoredDrain): string {
-  if (operator === undefined && rollout === undefined) return "";
-  return JSON.stringify({ operator, rollout, ...FORMAT_FIELDS });
+function encodeDrain(
+  { operator, rollout, in_tags_file }: StoredDrain,
+  node: string,
+): string {
+  if (operator === undefined && rollout === undefined && !in_tags_file) {
+    return "";
+  }
+  return JSON.stringify({
+    operator,
+    rollout,
+    in_tags_file,
+    node,
+    ...FORMAT_FIELDS,
+  });
 }
 
 /**

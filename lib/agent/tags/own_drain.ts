@@ -67,16 +67,23 @@ export class OwnDrain {
 
   /** Reads the drain of the last run, and logs it. Never throws. */
   static async open(
-    { snapshotPath, tagsFile }: Pick<
+    { snapshotPath, tagsFile, nodeName }: Pick<
       AgentSettings,
-      "snapshotPath" | "tagsFile"
+      "snapshotPath" | "tagsFile" | "nodeName"
     >,
     log: Pick<AgentLog, "log">,
   ): Promise<OwnDrain> {
     const neighbour = snapshotPath || tagsFile;
     if (neighbour === "") return new OwnDrain();
     const { DrainFile } = await import("./drain_file.ts");
-    const file = await DrainFile.open(neighbour, log);
+    const file = await DrainFile.open(neighbour, nodeName, log);
+    if (file.foreign !== undefined) {
+      log.log(
+        "WARN",
+        `agent: ${file.path} has a drain of ${quoteText(file.foreign.node)}. ` +
+          "This member has another name, so it is not drained",
+      );
+    }
     const drain = new OwnDrain(file);
     const reason = file.restored.operator?.reason ??
       rolloutReason(drain.#rollout);
@@ -93,7 +100,7 @@ export class OwnDrain {
 
   /**
    * Returns the user's tags at the start: the configured tags plus the drain of
-   * the previous run.
+   * the previous run, and without a drain that another member has left in the tags file.
    *
    * @param tagsFile the path of the tags file, or empty. A restored drain is
    *   moved into it, for the case that it was configured only after the drain
@@ -105,7 +112,11 @@ export class OwnDrain {
     tagsFile: string,
     fits: (tags: Tags) => boolean,
   ): Promise<Tags> {
-    if (this.#restored.size === 0) return configured;
+    if (this.#restored.size === 0) {
+      return tagsFile === ""
+        ? configured
+        : await this.#claimTagsFile(configured, tagsFile);
+    }
     if (!fits(new Map([...configured, ...this.#restored]))) {
       this.#restored = drainTags("");
     }
@@ -113,8 +124,23 @@ export class OwnDrain {
     if (tagsFile !== "") {
       // If that fails, the drain file keeps the drain.
       await writeTagsFile(tagsFile, tags)
-        .then(() => this.save(tags, false), () => {});
+        .then(() => this.save(tags, "tagsFile"), () => {});
     }
+    return tags;
+  }
+
+  /** Removes another member's drain from the tags file, or notes that its drain is ours. */
+  async #claimTagsFile(configured: Tags, tagsFile: string): Promise<Tags> {
+    const tags = new Map(configured);
+    if (this.#file?.foreign?.in_tags_file && isDraining(tags)) {
+      tags.delete(DRAIN_TAG);
+      tags.delete(DRAIN_REASON_TAG);
+      // If that fails, the drain file keeps its note for the next start.
+      if (!await writeTagsFile(tagsFile, tags).then(() => true, () => false)) {
+        return tags;
+      }
+    }
+    await this.save(tags, "tagsFile");
     return tags;
   }
 
@@ -137,13 +163,18 @@ export class OwnDrain {
   /**
    * Stores the drain. Never throws; a failure shows in `report`.
    *
-   * @param keepsOperator whether a drain among the user's tags is also stored
+   * @param place where a drain among the user's tags is stored
    */
-  async save(ofUser: Tags, keepsOperator: boolean): Promise<void> {
+  async save(
+    ofUser: Tags,
+    place: "drainFile" | "tagsFile" | "settings",
+  ): Promise<void> {
     const rollout = unfinishedRollout(this.#rollout);
     const reason = ofUser.get(DRAIN_REASON_TAG) ?? "";
     await this.#file?.save({
-      ...(keepsOperator && isDraining(ofUser) && { operator: { reason } }),
+      ...(isDraining(ofUser) && place === "drainFile" &&
+        { operator: { reason } }),
+      ...(isDraining(ofUser) && place === "tagsFile" && { in_tags_file: true }),
       ...(rollout !== undefined && { rollout }),
     });
   }
@@ -178,9 +209,9 @@ export class OwnDrain {
  * @throws {AgentStartError} if only the drain exceeds the limit
  */
 export async function checkRoomForDrain(
-  { snapshotPath, tagsFile, protocolVersion }: Pick<
+  { snapshotPath, tagsFile, protocolVersion, nodeName }: Pick<
     AgentSettings,
-    "snapshotPath" | "tagsFile" | "protocolVersion"
+    "nodeName" | "snapshotPath" | "tagsFile" | "protocolVersion"
   >,
   others: Tags,
 ): Promise<void> {
@@ -190,7 +221,7 @@ export async function checkRoomForDrain(
   const neighbour = snapshotPath || tagsFile;
   if (excess <= 0 || excessOf(others) > 0 || neighbour === "") return;
   const { findStoredDrain } = await import("./drain_file.ts");
-  const path = await findStoredDrain(neighbour);
+  const path = await findStoredDrain(neighbour, nodeName);
   if (path === undefined) return;
   throw new AgentStartError(startText(
     `This member is drained, as ${path} says, and the tag ${DRAIN_TAG}=yes ` +

@@ -291,7 +291,12 @@ export class OwnTags {
 
   #saveDrain(userTags: Tags): Promise<void> {
     const isOrdered = this.#changed.has(DRAIN_TAG);
-    return this.#drain.save(userTags, isOrdered && this.#tagsFile === "");
+    const place = this.#tagsFile !== ""
+      ? "tagsFile"
+      : isOrdered
+      ? "drainFile"
+      : "settings";
+    return this.#drain.save(userTags, place);
   }
 
   async #load(): Promise<Tags | undefined> {

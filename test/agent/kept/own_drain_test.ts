@@ -71,6 +71,43 @@ for (const setting of ["snapshotPath", "tagsFile"] as const) {
   });
 }
 
+for (const setting of ["snapshotPath", "tagsFile"] as const) {
+  Deno.test(`a machine made from the image of a drained one is not drained, with ${setting}`, async () => {
+    using folder = tempFolder({});
+    const layer = { [setting]: folder.at("kept") };
+    {
+      await using a = await TestAgent.start("a", layer);
+      await a.agent.tags.change(drainChanges(true, "image"));
+      await a.agent.tags.stepRollout("drain", "v2");
+      await a.agent.tags.stepRollout("deploy", "v2");
+    }
+    for (const start of ["first", "second"]) {
+      await using b = await TestAgent.start("b", layer);
+      assert.equal(drainOf(b), "no", start);
+      if (start === "second") {
+        await b.agent.tags.change(drainChanges(true, "own"));
+      } else {
+        await b.logged(
+          `[WARN] agent: ${folder.at("kept.drain")} has a drain of "a". ` +
+            "This member has another name, so it is not drained",
+        );
+      }
+    }
+    await using b = await TestAgent.start("b", layer);
+    assert.equal(drainOf(b), "own");
+  });
+}
+
+Deno.test("a drain without a name belongs to the first agent that finds it", async () => {
+  using folder = tempFolder({
+    "snap.drain": '{"operator":{"reason":"disk"},"format":1}',
+  });
+  const layer = { snapshotPath: folder.at("snap") };
+  assert.equal(await drainAtStart(layer), "disk");
+  await using b = await TestAgent.start("b", layer);
+  assert.equal(drainOf(b), "no");
+});
+
 Deno.test("a restored drain is logged, and lasts over reloads and further restarts", async () => {
   using folder = tempFolder({});
   const layer = { snapshotPath: folder.at("snap") };
