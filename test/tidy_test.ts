@@ -40,7 +40,7 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
     "lib/control (types)",
   ],
   "lib/log": ["lib/kit"],
-  "lib/views": ["lib/kit", "lib/facts", "lib/serf", "lib/net"],
+  "lib/views": ["lib/kit", "lib/platform", "lib/facts", "lib/serf", "lib/net"],
   "lib/access": ["lib/kit", "lib/serf", "lib/net", "lib/log", "lib/control"],
   "lib/control": [
     "lib/kit",

@@ -94,6 +94,7 @@ http {
         listen 127.0.0.1:${port};
         location / {
             proxy_pass http://web;
+            proxy_connect_timeout 500ms;
         }
     }
 }

@@ -52,6 +52,7 @@ export async function measure(
   const indexes = new Map(members.map(({ name }, i) => [name, i]));
   const metrics = new Metrics();
   const views = new ViewDriver({
+    dial: () => Promise.resolve({ service: "accepted" }),
     rules: RULES,
     startedMs: monotonicMs(),
     metrics,

@@ -107,6 +107,15 @@ function valueWarnings(settings: MergedSettings): string[] {
     if (settings[name] <= 100) continue;
     warnings.push(`'${keyOf(name)}' is over 100 percent, which counts as 100`);
   }
+  const { viewAlonePercent } = settings;
+  if (viewAlonePercent < 100 && viewAlonePercent !== 50) {
+    warnings.push(
+      `'${
+        keyOf("viewAlonePercent")
+      }' has the same effect with any value below 100: ` +
+        "an agent that hears no other member changes no list",
+    );
+  }
   const labels = `_serf_${settings.discover}`.split(".");
   if (labels.some((text) => utf8Bytes(text).length > DNS_LABEL_BYTES_MAX)) {
     warnings.push("'discover' is too long for DNS, so no agent finds another");

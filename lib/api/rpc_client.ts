@@ -452,7 +452,7 @@ export class RpcClient {
   }
 
   /**
-   * Releases the view of a plug-in, so that it shows the failures that the view has held back.
+   * Takes a plug-in's servers that are not healthy out of all lists of the agent.
    *
    * @throws {Error} if the agent has no plug-in with this name
    */

@@ -46,7 +46,10 @@ export interface SimEngine extends
   readonly swim:
     & Pick<SwimView, "member" | "members" | "queueDepth">
     & Partial<
-      Pick<SwimView, "isLine" | "stalledInquiries" | "unreachableNames">
+      Pick<
+        SwimView,
+        "hearsNobody" | "isLine" | "stalledInquiries" | "unreachableNames"
+      >
     >;
 }
 

@@ -97,8 +97,7 @@ export class AgentViews implements ViewSource {
   }
 
   /**
-   * Call this when an operator has removed a member. No list then keeps it as
-   * one of its last servers.
+   * Call this when an operator has removed a member. No list then keeps it.
    */
   async giveUp(name: string): Promise<void> {
     (await this.#loading)?.giveUp(name);
@@ -122,7 +121,7 @@ export class AgentViews implements ViewSource {
   }
 
   async #load(): Promise<ViewDriver> {
-    const { ViewDriver } = await import("./view_driver.ts");
+    const { ViewDriver, dialPorts } = await import("./view_driver.ts");
     const { metrics, journal, node } = this.#host;
     const { swim } = node.engine;
     const driver = new ViewDriver({
@@ -132,12 +131,9 @@ export class AgentViews implements ViewSource {
       metrics,
       journal,
       engine: node.engine,
-      reachabilityOf: (name) =>
-        swim.isOnProbation(name)
-          ? "probation"
-          : swim.isUnreachable(name)
-          ? "unreachable"
-          : "reachable",
+      isUnreachable: (name) => swim.isUnreachable(name),
+      hearsNobody: (nowMs) => swim.hearsNobody(nowMs),
+      dial: dialPorts,
       log: (level, text) => this.#host.log(level, text),
     });
     node.watchMembers((names) => driver.membersChanged(names));

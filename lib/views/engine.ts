@@ -2,24 +2,41 @@
  * All views of one agent, as a state machine without I/O or timers.
  * `view_driver.ts` feeds it.
  *
- *     changed members, time ──▶ engine ──▶ one stable list for each selection
+ *     changed members, results of dials, time ──▶ census ──▶ one stable list for each selection
  *
- * The engine keeps the census of all members, which the lists share. It also
- * decides when a starting agent has met enough of the cluster to publish its
- * lists.
+ * The engine keeps the facts that the rule (`traffic.ts`) reads. It also has the
+ * rule's last point: an agent that hears nobody changes no list.
+ *
+ *     cold ──has met the cluster──▶ following ──a member fails, and it hears nobody──▶ alone
+ *                                       ▲                                                │
+ *                                       └─────────────── it hears a member ──────────────┘
+ *
+ * While it is cold, the lists are empty and say so. While it is alone, it does
+ * not believe failures. In both phases it dials nobody and gives up nobody.
  *
  * After each call, the driver must read what the lists publish, and ask for
- * `nextDeadlineMs` again.
+ * `nextDeadlineMs` and `nextDialMs` again.
  */
 
-import { Census, type CensusChange, entryAfter } from "./census.ts";
-import type { ViewMember } from "./member.ts";
-import type { Held } from "./published.ts";
-import type { ViewSettings } from "./settings.ts";
 import type { Timed } from "../kit/engine.ts";
 import type { Selector } from "../kit/selection.ts";
+import { Census } from "./census.ts";
+import { type Dial, Dials, type Replies } from "./dials.ts";
+import { isLost, roleOfMember, type ViewMember } from "./member.ts";
+import type { Held } from "./published.ts";
+import type { ViewSettings } from "./settings.ts";
 import { StableList } from "./stable_list.ts";
-import { displacedBy, giveUp, neededByRoles } from "./stopped.ts";
+import {
+  giveUp,
+  giveUpDisplaced,
+  giveUpOutlived,
+  giveUpOverdue,
+  markOverdue,
+  nextOverdueMs,
+} from "./stopped.ts";
+
+/** Of two members, neither can tell which is cut off. */
+const ALONE_MEMBERS_MIN = 3;
 
 export interface ViewEngineOptions {
   readonly rules: ViewSettings;
@@ -28,6 +45,8 @@ export interface ViewEngineOptions {
   wallMs(nowMs: number): number;
   /** Whether a member that the node has just forgotten was removed by an operator. */
   isPruned?(name: string): boolean;
+  /** From 0 to 1. It differs between agents, so that they do not dial at the same moment. */
+  readonly phase?: number;
 }
 
 /**
@@ -43,6 +62,8 @@ export class ViewEngine implements Timed {
   readonly census: Census;
   readonly #startedMs: number;
   readonly #lists = new Set<StableList>();
+  readonly #dials: Dials;
+  #isSilent = false;
   /**
    * Why nothing is published yet; `undefined` once the agent has met the
    * cluster.
@@ -58,8 +79,11 @@ export class ViewEngine implements Timed {
    */
   #restoredUntilMs: number | undefined;
 
-  constructor({ rules, startedMs, wallMs, isPruned }: ViewEngineOptions) {
+  constructor(
+    { rules, startedMs, wallMs, isPruned, phase = 0 }: ViewEngineOptions,
+  ) {
     this.census = new Census(rules, wallMs);
+    this.#dials = new Dials(() => this.census.entries.size, phase);
     this.#startedMs = startedMs;
     this.#isPruned = isPruned ?? (() => false);
     this.#cold = {
@@ -76,7 +100,7 @@ export class ViewEngine implements Timed {
    */
   restore(members: readonly ViewMember[]): void {
     if (members.length === 0) return;
-    this.census.remember(members);
+    for (const member of members) this.census.forget(member);
     this.#restoredUntilMs = this.#startedMs + this.census.rules.viewHoldMs;
   }
 
@@ -92,97 +116,203 @@ export class ViewEngine implements Timed {
     nowMs: number,
   ): readonly ViewMember[] {
     const { census } = this;
-    const { entries, metCount, rules } = census;
-    const forgotten = new Map(
-      census.forgotten.map((view) => [view.name, { view }]),
-    );
-    const arrivals: ViewMember[] = [];
-    const reaped: ViewMember[] = [];
+    const changes = [...changed];
+    const isFirst = census.entries.size === 0;
+    if (this.#isCutOffBy(changes)) census.aloneSinceMs ??= nowMs;
     const forcedOut: string[] = [];
+    const retagged: (readonly [ViewMember, untilMs: number])[] = [];
     const flapping: ViewMember[] = [];
-    const changes: CensusChange[] = [];
-    for (const [name, member] of changed) {
-      const known = entries.get(name);
+    for (const [name, member] of changes) {
+      const known = census.entries.get(name);
       if (member === undefined) {
-        census.deleteEntry(name);
         if (known === undefined) continue;
-        changes.push([name, undefined, true]);
-        reaped.push(known.view);
+        const { view } = known.unbelieved
+          ? census.apply(known.unbelieved, census.aloneSinceMs ?? nowMs)
+          : known;
+        census.forget(view);
         if (this.#isPruned(name)) forcedOut.push(name);
         continue;
       }
-      const before = known?.view.status;
-      if (member.status === "alive" && before !== "alive") {
-        arrivals.push(member);
+      if (known && this.#isUnbelievable(known.view, member)) {
+        census.setEntry({ ...known, unbelieved: member });
+        continue;
       }
-      // A failed member cannot leave by itself, so an operator has forced it
-      // out.
-      if (member.status === "left" && before === "failed") forcedOut.push(name);
-      const entry = entryAfter(
-        known ?? forgotten.get(name),
-        member,
-        rules,
-        nowMs,
-      );
-      census.setEntry(name, entry);
-      const { lost } = entry.flaps ?? {};
+      // A failed member cannot leave by itself, so an operator has forced it out.
+      const before = known?.unbelieved ?? known?.view;
+      if (member.status === "left" && before?.status === "failed") {
+        forcedOut.push(name);
+      }
+      if (known && roleOfMember(known.view) !== roleOfMember(member)) {
+        retagged.push([known.view, known.view.stop?.atMs ?? nowMs]);
+      }
+      const { lost } = census.apply(member, nowMs).flaps ?? {};
       if (lost?.flapping !== known?.flaps?.lost.flapping && lost?.flapping) {
         flapping.push(lost);
       }
-      changes.push([name, entry, known?.view.tags !== member.tags]);
     }
-    if (changes.length === 0) return flapping;
-    census.keepForgotten(({ name }) => !entries.has(name));
-    census.remember(reaped);
-    const givenUp = giveUp(census, [
-      ...forcedOut,
-      ...displacedBy(census, arrivals),
-    ]);
-    this.#update([...changes, ...givenUp], nowMs);
-    if (this.#cold === undefined) return flapping;
+    this.#endAloneIfHeard(nowMs);
+    giveUpOutlived(census, retagged);
+    giveUpDisplaced(census);
+    this.giveUp(forcedOut, nowMs);
+    if (this.#cold === undefined || changes.length === 0) return flapping;
     this.#scheduleOpening(nowMs);
     // If enough members are known in the very first call, there is no reason to
     // wait for more.
-    if (metCount === 0 && this.#metMs !== undefined) this.#openLists(nowMs);
+    if (isFirst && this.#metMs !== undefined) this.#openLists(nowMs);
     return flapping;
   }
+
+  // --- An agent that hears nobody -------------------------------------------------
+
+  /** Whether the driver must keep calling `handleSilence`, even if no member changes. */
+  get hearsNobody(): boolean {
+    return this.#isSilent || this.census.aloneSinceMs !== undefined;
+  }
+
+  /** Takes whether the node has had no message from any member for a while. */
+  handleSilence(isSilent: boolean, nowMs: number): void {
+    this.#isSilent = isSilent && this.#mayBeAlone;
+    this.#endAloneIfHeard(nowMs);
+    this.#update(nowMs);
+  }
+
+  get #mayBeAlone(): boolean {
+    return this.census.rules.viewAlonePercent < 100;
+  }
+
+  /** Whether members fail in these changes while the agent hears no other. */
+  #isCutOffBy(changes: readonly MemberChange[]): boolean {
+    const { census } = this;
+    const failures =
+      changes.filter(([name, member]) =>
+        member?.status === "failed" &&
+        census.entries.get(name)?.view.status === "alive"
+      ).length;
+    if (failures === 0 || !this.#mayBeAlone) return false;
+    const alive = census.count("alive");
+    return alive >= ALONE_MEMBERS_MIN &&
+      (this.#isSilent || alive - failures === 1);
+  }
+
+  #isUnbelievable(before: ViewMember, after: ViewMember): boolean {
+    return this.census.aloneSinceMs !== undefined && !isLost(before) &&
+      !before.service.isDraining && after.status === "failed";
+  }
+
+  #endAloneIfHeard(nowMs: number): void {
+    const { census } = this;
+    if (census.aloneSinceMs === undefined) return;
+    const isAlone = this.#isSilent || census.count("alive") <= 1;
+    if (isAlone && this.#mayBeAlone) return;
+    census.aloneSinceMs = undefined;
+    markOverdue(census, nowMs);
+    for (const { unbelieved } of census.entries.values()) {
+      if (unbelieved !== undefined) census.apply(unbelieved, nowMs);
+    }
+  }
+
+  // --- Dials ----------------------------------------------------------------------
+
+  get #isFollowing(): boolean {
+    return this.#cold === undefined && !this.hearsNobody;
+  }
+
+  /** When `takeDials` has more; `Infinity` if no member waits for a dial. */
+  get nextDialMs(): number {
+    return this.#isFollowing ? this.#dials.nextMs : Infinity;
+  }
+
+  /** Whether the first dial of a member has yet to end. */
+  get isAnyUntried(): boolean {
+    return this.#isFollowing && this.#dials.isAnyUntried;
+  }
+
+  /** The dials to start now. Pass each to `handleDials` when it has ended. */
+  takeDials(nowMs: number): readonly Dial[] {
+    return this.#isFollowing ? this.#dials.take(nowMs) : [];
+  }
+
+  handleDials(
+    ended: readonly (readonly [Dial, Replies])[],
+    nowMs: number,
+  ): void {
+    for (const [dial, replies] of ended) {
+      const port = this.#dials.end(
+        dial,
+        this.#isFollowing ? replies : { service: "unknown" },
+        nowMs,
+      );
+      const { stop } = this.census.member(dial.name) ?? {};
+      if (stop === undefined || port === undefined || port === stop.port) {
+        continue;
+      }
+      this.census.setStop(dial.name, { ...stop, port });
+    }
+    this.#update(nowMs);
+  }
+
+  /** Dials a member only while a view selects it. */
+  #planDials(name: string, nowMs: number): void {
+    const member = this.census.member(name);
+    const isWanted = member?.stop !== undefined &&
+      this.#lists.values().some((list) => list.selects(name));
+    this.#dials.follow(name, isWanted ? member : undefined, nowMs);
+  }
+
+  // --- Operators ------------------------------------------------------------------
 
   /**
    * Stops keeping members that an operator has removed. The node may no longer
    * know them.
    */
   giveUp(names: readonly string[], nowMs: number): void {
-    this.#update(giveUp(this.census, names), nowMs);
+    giveUp(
+      this.census,
+      names.flatMap((name) => this.census.member(name) ?? []),
+    );
+    this.#update(nowMs);
   }
 
   /** Implements `LiveView.release`. */
   release(list: StableList, nowMs: number): void {
-    this.giveUp(list.stoppedNames, nowMs);
-    list.release(nowMs);
-  }
-
-  #update(changes: readonly CensusChange[], nowMs: number): void {
-    for (const list of this.#lists) list.update(changes, nowMs);
-  }
-
-  /** Drops the forgotten members that neither their role nor an open view needs. */
-  #dropUnneeded(nowMs: number): void {
     const { census } = this;
-    const before = census.forgotten;
-    const isWaiting = this.#restoredUntilMs !== undefined ||
-      this.#cold !== undefined;
-    if (before.length === 0 || isWaiting) return;
-    const needed = new Set(neededByRoles(census));
-    for (const { published } of this.#lists) {
-      for (const { name } of published.lastServers) needed.add(name);
+    const names = census.all().map(({ name }) => name).filter((name) =>
+      list.selects(name)
+    );
+    for (const name of names) {
+      const known = census.entries.get(name);
+      const entry = known?.unbelieved
+        ? census.apply(known.unbelieved, nowMs)
+        : known;
+      if (entry?.flaps === undefined) continue;
+      census.setEntry({
+        ...entry,
+        flaps: { ...entry.flaps, isForgiven: true },
+      });
     }
-    census.keepForgotten(({ name }) => needed.has(name));
-    if (census.forgotten !== before) this.#update([], nowMs);
+    this.giveUp(names, nowMs);
+    list.open(nowMs);
+    for (const each of this.#lists) each.publish(nowMs);
   }
 
   /** Call this after the rules have changed, and then call `handleTimeout`. */
   rulesChanged(nowMs: number): void {
+    const { census } = this;
+    for (const { name, stop } of census.stopped) {
+      const isOverdue = nowMs >= stop.atMs + census.rules.viewHoldMs;
+      census.setStop(name, { ...stop, isOverdue });
+    }
+    this.#update(nowMs);
     if (this.#cold !== undefined) this.#scheduleOpening(nowMs);
+  }
+
+  // --- Lists and time -------------------------------------------------------------
+
+  /** Passes the changes of the census on to the lists and the dials. */
+  #update(nowMs: number): void {
+    const changes = this.census.takeChanges();
+    for (const list of this.#lists) list.update(changes, nowMs);
+    for (const name of changes.keys()) this.#planDials(name, nowMs);
   }
 
   /**
@@ -190,7 +320,8 @@ export class ViewEngine implements Timed {
    * after a quiet moment, because more may be about to join.
    */
   #scheduleOpening(nowMs: number): void {
-    const { rules, metCount } = this.census;
+    const { rules } = this.census;
+    const metCount = this.census.count("alive", "leaving", "left");
     // After `viewHoldMs` any other member is enough. An agent that has met none
     // stays cold, however long it waits.
     this.#openMs = metCount > 1 ? this.#startedMs + rules.viewHoldMs : Infinity;
@@ -210,11 +341,18 @@ export class ViewEngine implements Timed {
     if (this.#cold !== undefined && nowMs >= this.#openMs) {
       this.#openLists(nowMs);
     }
-    for (const list of this.#lists) list.handleTimeout(nowMs);
     if (nowMs >= (this.#restoredUntilMs ?? Infinity)) {
       this.#restoredUntilMs = undefined;
     }
-    this.#dropUnneeded(nowMs);
+    if (this.census.aloneSinceMs === undefined) markOverdue(this.census, nowMs);
+    this.#update(nowMs);
+    for (const list of this.#lists) list.handleTimeout(nowMs);
+    if (!this.#isFollowing || this.#restoredUntilMs !== undefined) return;
+    giveUpOverdue(
+      this.census,
+      (name) => this.#lists.values().some((list) => list.keeps(name)),
+    );
+    this.#update(nowMs);
   }
 
   #openLists(nowMs: number): void {
@@ -226,6 +364,9 @@ export class ViewEngine implements Timed {
     let nextMs = Math.min(
       this.#cold === undefined ? Infinity : this.#openMs,
       this.#restoredUntilMs ?? Infinity,
+      this.census.aloneSinceMs === undefined
+        ? nextOverdueMs(this.census)
+        : Infinity,
     );
     for (const list of this.#lists) {
       nextMs = Math.min(nextMs, list.nextDeadlineMs);
@@ -243,10 +384,12 @@ export class ViewEngine implements Timed {
     const cold = this.#cold;
     const list = new StableList(this.census, selector, epoch, cold, nowMs);
     this.#lists.add(list);
+    for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
     return list;
   }
 
-  close(list: StableList): void {
+  close(list: StableList, nowMs: number): void {
     this.#lists.delete(list);
+    for (const { name } of this.census.stopped) this.#planDials(name, nowMs);
   }
 }

@@ -13,6 +13,7 @@
 import { formatIp, parseIp } from "../kit/address.ts";
 import { isAddress, isYes, readNumber } from "../kit/service_tags.ts";
 import type { Member, MemberStatus } from "../serf/member/member.ts";
+import type { ViewSettings } from "./settings.ts";
 
 export interface ViewMember extends Member {
   readonly service: Service;
@@ -27,27 +28,21 @@ export interface ViewMember extends Member {
    */
   readonly getsTraffic?: boolean;
   /**
-   * When this agent last saw it stop working, on the monotonic clock. It is
-   * absent if the member works, was never seen working, or was given up by an
-   * operator. The floor in `traffic.ts` uses it to find the members that
-   * stopped last.
+   * Absent if the member works, was never seen working, or was given up
+   * (`stopped.ts`).
    */
-  readonly stoppedMs?: number | undefined;
-  /**
-   * Set if it is alive, but its machine answers no member; see
-   * `lib/swim/unreachable.ts`.
-   */
+  readonly stop?: Stop | undefined;
+  /** Set if it is alive, but its machine does not answer. */
   readonly isUnreachable?: true;
-  /**
-   * Set for a short time after it was unreachable again and again. It answers now, so this is no
-   * loss, but `traffic.ts` prefers other members.
-   */
-  readonly isOnProbation?: true;
-  /**
-   * Set if its loss is held back. The other fields then show the member as it
-   * was before the loss.
-   */
+  /** Set if a view keeps it, and therefore shows it as if it were healthy. */
   readonly isHeld?: true;
+  /**
+   * The member as it is, if a view shows it otherwise (`shown.ts`). The rule in
+   * `traffic.ts` judges this one.
+   */
+  readonly real?: ViewMember;
+  /** The member as it was at its last loss, if it is back but waits because it flaps. */
+  readonly lastLoss?: ViewMember;
   /**
    * Set if it flaps, and is therefore shown as it was when it was lost. The
    * text is for people: "failed 3 times within 10 min, and stays out until it
@@ -55,6 +50,23 @@ export interface ViewMember extends Member {
    */
   readonly flapping?: string;
 }
+
+/** What this agent knows about a member that has worked, and does not now. */
+export interface Stop {
+  /** When it stopped, on the monotonic clock. */
+  readonly atMs: number;
+  /** Whether `views.hold` has passed since then. */
+  readonly isOverdue: boolean;
+  readonly port: PortState;
+  /** The agent's settings, which readers need for the rule. */
+  readonly rules: Pick<
+    ViewSettings,
+    "viewHoldMs" | "viewShrinkPercent" | "viewShrinkWindowMs"
+  >;
+}
+
+/** The result of the dials so far; see `dials.ts`. */
+export type PortState = "answers" | "silent" | "broken";
 
 /** What a member says about its service, in its tags. */
 export interface Service {
@@ -120,24 +132,20 @@ const NAMED_PORT = "port.";
 /** Most members have no named ports, and share this map to save memory. */
 const NO_PORTS: ReadonlyMap<string, number> = new Map();
 
-/** What this agent knows about the machine of a member. */
-export type Reachability = "reachable" | "unreachable" | "probation";
-
 /**
  * Makes a `ViewMember` by parsing the service tags of a member.
  *
- * @param reachability is ignored unless the member is alive
+ * @param isUnreachable is ignored unless the member is alive
  */
 export function viewMember(
   member: Member,
   sinceMs: number,
-  reachability: Reachability = "reachable",
+  isUnreachable = false,
 ): ViewMember {
   const view = { ...member, service: serviceOf(member), sinceMs };
-  if (member.status !== "alive" || reachability === "reachable") return view;
-  return reachability === "unreachable"
-    ? { ...view, isUnreachable: true }
-    : { ...view, isOnProbation: true };
+  return isUnreachable && member.status === "alive"
+    ? { ...view, isUnreachable }
+    : view;
 }
 
 /**
@@ -174,12 +182,21 @@ export function roleOfMember({ tags }: Pick<Member, "tags">): string {
   return tags.get(ROLE_TAG) ?? "";
 }
 
+/** Whether the agent of a member has failed, is unreachable, is leaving or has left. */
+export function isLost({ status, isUnreachable }: ViewMember): boolean {
+  return status !== "alive" || isUnreachable === true;
+}
+
+export function isLeaving({ status }: ViewMember): boolean {
+  return status === "leaving" || status === "left";
+}
+
 /**
  * A copy of a member as if it were working: alive, reachable and without
  * failing checks.
  */
 export function asWorking(
-  { isUnreachable: _, isOnProbation: __, ...member }: ViewMember,
+  { isUnreachable: _, ...member }: ViewMember,
 ): ViewMember {
   const tags = new Map([...member.tags].filter(([tag]) => !isCheckTag(tag)));
   return viewMember({ ...member, status: "alive", tags }, member.sinceMs);
@@ -282,4 +299,19 @@ export function acceptsTraffic(member: ViewMember, name = ""): boolean {
   const { status, service: { isDraining, checks } } = member;
   return status === "alive" && !isDraining && !member.isUnreachable &&
     (checks.size === 0 || healthOf(member, name).state !== "critical");
+}
+
+/**
+ * Whether a member has stopped accepting traffic for at least one of its
+ * services.
+ */
+export function acceptsLessTraffic(
+  before: ViewMember,
+  after: ViewMember,
+): boolean {
+  if (!acceptsTraffic(before)) return false;
+  return !acceptsTraffic(after) ||
+    after.service.checks.keys().some((name) =>
+      acceptsTraffic(before, name) && !acceptsTraffic(after, name)
+    );
 }

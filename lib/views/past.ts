@@ -3,8 +3,7 @@
  *
  * Most agents have no views until somebody asks for one, often because of an
  * incident. That view must agree with the views that were open all along: a
- * held list is held, a flapping member stays out, and the last servers of a
- * list keep their traffic.
+ * server that has worked has its grade, and a flapping member stays out.
  */
 
 import type { MemberEvent } from "../serf/event.ts";

@@ -12,8 +12,8 @@ import type { Obstacle } from "./traffic.ts";
 /** Why a view does not follow the members at present. */
 export interface Held {
   /**
-   * - `shrink`: too many members of this view failed together.
-   * - `alone`: this agent has lost most members of the cluster.
+   * - `shrink`: the view keeps members that have failed or are critical.
+   * - `alone`: this agent hears no other member, and does not believe failures.
    * - `cold`: the agent has not met the cluster since it started. `members` is
    *   empty and means nothing, so readers should keep the list that they have.
    */
@@ -25,16 +25,14 @@ export interface Held {
    * release ends it.
    */
   readonly untilMs: number | undefined;
-  /**
-   * The present reason for people, such as "6 of 9 members failed within 30 s".
-   */
+  /** Which members are kept, why and until when, for people. */
   readonly text: string;
 }
 
 /** The immutable state of a view at one moment. */
 export interface Published {
   /**
-   * "EPOCH-N". N starts at 1 and counts the changes of this selection only.
+   * "EPOCH-N". N starts at 1 and counts the visible changes of this selection.
    * EPOCH differs after each restart of the agent, so an index never repeats.
    */
   readonly index: string;
@@ -46,11 +44,16 @@ export interface Published {
    */
   readonly current: readonly ViewMember[];
   /**
-   * The members that the floor (`traffic.ts`) keeps if the whole view is one
+   * The members that get traffic without being healthy, if the whole view is one
    * list of servers. They are here even if a selection by status leaves them
    * out of `members`.
    */
-  readonly lastServers: readonly ViewMember[];
+  readonly kept: readonly ViewMember[];
+  /**
+   * Which servers the view or its roles keep, why and until when; empty if all
+   * that get traffic are healthy.
+   */
+  readonly keptText: string;
   /**
    * Members that the node no longer knows and that are not in `members`. A
    * reader that makes several lists from one view adds them, because one of
@@ -61,12 +64,12 @@ export interface Published {
 }
 
 /** The members for a reader that makes one list of servers from its view, sorted by name. */
-export function withLastServers(
-  { members, lastServers }: Published,
+export function withKept(
+  { members, kept }: Published,
 ): readonly ViewMember[] {
-  if (lastServers.length === 0) return members;
+  if (kept.length === 0) return members;
   const names = new Set(members.map(({ name }) => name));
-  const missing = lastServers.filter(({ name }) => !names.has(name));
+  const missing = kept.filter(({ name }) => !names.has(name));
   return [...members, ...missing].sort(byName);
 }
 
@@ -101,19 +104,16 @@ export interface ListReader {
 export interface TrafficStatus {
   readonly getsTraffic: boolean;
   /** The reason against giving it traffic; absent if there is none. */
-  readonly obstacle?: Obstacle | "flapping" | "standby";
+  readonly obstacle?: Obstacle | "standby";
   /**
    * Set if its check was already failing when this agent first saw it. Agents
-   * that saw it working may still hold their lists.
+   * that saw it working may still keep it.
    */
   readonly isUnseen?: true;
-  /** The hold that keeps its traffic in spite of the obstacle. */
-  readonly held?: Held;
-  /**
-   * Set if it gets traffic only because the list would otherwise have no
-   * server.
-   */
-  readonly isLastServer?: true;
+  /** Why and until when it gets traffic in spite of the obstacle: `because ..., until ...`. */
+  readonly kept?: string;
+  /** The live member that has the address of this lost one. */
+  readonly addressOwner?: string;
   /**
    * Why it stays out after it has recovered, such as `failed 3 times within 10
    * min`.
@@ -138,9 +138,8 @@ export interface LiveView {
    */
   trafficStatusOf(name: string, reader?: ListReader): TrafficStatus | undefined;
   /**
-   * Publishes all members as they are: ends a hold, lets flapping members in,
-   * and gives up the last servers that the floor keeps. Giving them up affects
-   * all views of the agent.
+   * Gives up the selected members that are not healthy, and lets flapping
+   * members in, in all views of the agent. A cold view opens.
    */
   release(): void;
   close(): void;

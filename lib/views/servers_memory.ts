@@ -4,14 +4,16 @@
  *
  * A restarted agent learns only of live members. If the servers of a list
  * restart at the same time, as in an upgrade of all machines, it would publish
- * an empty list. With this file, the floor (`traffic.ts`) still has them. Only
+ * an empty list. With this file, the rule (`traffic.ts`) still has them. Only
  * agents that have views write it.
  *
  *     {"members": [{"name": "web1", "addr": "10.0.0.2", "port": 7946, "tags": [["role", "web"]],
- *                   "stopped": 1767225600000}], "saved": 1767225660000, "format": 1, ...}
+ *                   "stopped": 1767225600000, "failed": true, "broken": true}],
+ *      "saved": 1767225660000, "format": 1, ...}
  *
  * Times are milliseconds of the wall clock. A member without `stopped` was
- * working when the file was written.
+ * working when the file was written. `failed` says that its agent was lost
+ * without a leave, and `broken` that its port had a break (`dials.ts`).
  */
 
 import { parseIp } from "../kit/address.ts";
@@ -24,7 +26,10 @@ import { WakeUp } from "../net/wake_up.ts";
 import { FORGOTTEN_MAX } from "./census.ts";
 import {
   acceptsTraffic,
+  isLeaving,
+  isLost,
   roleOfMember,
+  type Stop,
   type ViewMember,
   viewMemberOf,
 } from "./member.ts";
@@ -43,10 +48,13 @@ interface StoredMember {
   readonly port: number;
   readonly tags: readonly (readonly [string, string])[];
   readonly stopped?: number;
+  readonly failed?: unknown;
+  readonly broken?: unknown;
 }
 
 export interface ServersMemoryOptions {
   readonly path: string;
+  readonly rules: Stop["rules"];
   /** Returns all members that the views know, including forgotten ones. */
   members(): readonly ViewMember[];
   /** Converts an instant of the monotonic clock to the wall clock. */
@@ -72,15 +80,16 @@ export class ServersMemory {
   }
 
   /**
-   * Reads the members of the previous run, and gives them the status `left`. An
+   * Reads the members of the previous run, as `left` unless they had failed. An
    * unreadable file causes a warning and an empty result.
    *
-   * @param startedMs when this run began; the time between the runs is not
-   *   counted
+   * @param startedMs when this run began; members that were working count as
+   *   stopped then
    */
   async read(startedMs: number): Promise<readonly ViewMember[]> {
-    const { path, wallMs, warn } = this.#options;
-    const decode = (text: string) => decodeServers(text, startedMs, wallMs);
+    const { path, warn } = this.#options;
+    const decode = (text: string) =>
+      decodeServers(text, startedMs, this.#options);
     try {
       return await readReplicated(path, decode, warn) ?? [];
     } catch (error) {
@@ -143,9 +152,9 @@ function storedOf(
   members: readonly ViewMember[],
   wallMs: (nowMs: number) => number,
 ): StoredMember[] {
-  const workedMs = ({ stoppedMs }: ViewMember) => stoppedMs ?? Number.MAX_VALUE;
+  const workedMs = ({ stop }: ViewMember) => stop?.atMs ?? Number.MAX_VALUE;
   const servers = members.filter((each) =>
-    acceptsTraffic(each) || each.stoppedMs !== undefined
+    acceptsTraffic(each) || each.stop !== undefined
   )
     .sort((a, b) => workedMs(b) - workedMs(a));
   return [...Map.groupBy(servers, roleOfMember).values()]
@@ -156,8 +165,9 @@ function storedOf(
       addr: member.ip,
       port: member.port,
       tags: [...member.tags],
-      ...(member.stoppedMs !== undefined &&
-        { stopped: wallMs(member.stoppedMs) }),
+      ...(member.stop && { stopped: wallMs(member.stop.atMs) }),
+      ...(isLost(member) && !isLeaving(member) && { failed: true }),
+      ...(member.stop?.port === "broken" && { broken: true }),
     }));
 }
 
@@ -165,7 +175,7 @@ function storedOf(
 function decodeServers(
   text: string,
   startedMs: number,
-  wallMs: (nowMs: number) => number,
+  { wallMs, rules }: ServersMemoryOptions,
 ): ViewMember[] | undefined {
   let file: unknown;
   try {
@@ -179,16 +189,24 @@ function decodeServers(
   if (!isValid) return undefined;
   const byName = new Map(members.map((each) => [each.name, each]));
   return [...byName.values()].map(
-    ({ name, addr, port, tags, stopped = saved }) => {
-      const stoppedMs = startedMs - Math.max(0, saved - stopped);
+    ({ name, addr, port, tags, stopped, failed, broken }) => {
+      // The wall clock may be behind after a reboot.
+      const agoMs = Math.max(wallMs(startedMs), saved) - (stopped ?? Infinity);
+      const atMs = startedMs - Math.max(0, agoMs);
+      const stop: Stop = {
+        atMs,
+        isOverdue: false,
+        port: broken === true ? "broken" : "answers",
+        rules,
+      };
       const listed = {
         name,
         addr: parseIp(addr) as Uint8Array,
         port,
-        status: "left",
+        status: failed === true ? "failed" : "left",
         tags: new Map(tags),
       };
-      return { ...viewMemberOf(listed, wallMs(stoppedMs)), stoppedMs };
+      return { ...viewMemberOf(listed, wallMs(atMs)), stop };
     },
   );
 }

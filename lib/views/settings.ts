@@ -41,23 +41,23 @@ export const VIEW_SETTINGS = {
     ...PERCENT,
     key: "views.shrink_percent",
     effect:
-      "If more than this percentage of a view or role fails together, the view keeps those members; 100 turns this off",
+      "If more than this percentage of a list's servers are not healthy but answer at their ports, the list keeps them; 100 turns this off",
   },
   viewShrinkWindowMs: time(
     "views.shrink_window",
     30_000,
-    "Failures within this time count as simultaneous for `views.shrink_percent`",
+    "Servers that stop within this time before the last one are a list's last servers too",
   ),
   viewAlonePercent: {
     ...PERCENT,
     key: "views.alone_percent",
     effect:
-      "If this agent loses more than this percentage of the cluster, all views keep their failed members; 100 turns this off",
+      "With 100, an agent that hears no other member still takes failed members out of its views; any lower value prevents that",
   },
   viewHoldMs: time(
     "views.hold",
     600_000,
-    "Longest time that views keep failed members, unless no member would be left",
+    "Longest time that lists keep servers that are not healthy, unless no server is healthy",
   ),
   viewFlapFailures: {
     kind: "integer",

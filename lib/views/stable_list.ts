@@ -1,72 +1,30 @@
 /**
- * The stabilised list of one view.
- *
- * Programs act on this list: they route requests, write configuration files and
- * raise alarms. A list that is wrong for a moment makes them do harm, and the
- * usual reason for a wrong list is that the agent itself was cut off, or has
- * just started. So the list does not always follow the members:
- *
- *                 the cluster was met              too many members are lost
- *        cold ───────────────────────────▶ open ───────────────────────────▶ held
- *          │                               ▲  ▲                               │
- *          └───────────────────────────────┘  └───────────────────────────────┘
- *            `hold` passed, or released         enough of them return,
- *                                               `hold` passed, or released
- *
- * - **cold**: the agent has started and has not met the cluster. The list is
- *   empty and says so.
- * - **open**: all changes are published.
- * - **held**: losses are held back, so the lost members are shown as they were.
- *   All other changes are published.
- *
- * Neither cold nor held times out if that would leave an empty list. A list
- * stays cold while the agent has met no other member. It stays held while none
- * of its members works, or while the agent has lost all other members.
- *
- * People who look at the cluster need the real state, above all in an incident.
- * So the list also publishes `current`, which is never held back.
+ * The list of one view: it selects members from the census, has `traffic.ts`
+ * judge them, and decides when readers see a change.
  *
  * How soon a change is published, with the names of the settings `views.*`:
  *
  * | Change                                      | Published                          |
  * | ------------------------------------------- | ---------------------------------- |
- * | leaves, drains, is forgotten or deselected  | immediately                        |
- * | is lost: fails, is unreachable or critical  | immediately, unless held back      |
+ * | stops, is forgotten or deselected           | immediately                        |
+ * | loses its grade                             | immediately                        |
  * | joins, returns, has new tags or address     | after `wait_min` without a change, |
  * |                                             | but after `wait_max` at most       |
- * | returns, but flaps (`census.ts`)            | after it has stayed healthy        |
+ * | returns, but flaps (`flaps.ts`)             | after it has stayed healthy        |
  *
- * Too many members are lost if one of two shares exceeds its limit
- * (`guard.ts`). Members that leave or drain count in neither.
+ * A list is **cold** until the agent has met the cluster: it is empty and says
+ * so. It is **held** while it shows members as healthy that are not (`shown.ts`).
+ * That follows from the members and is no state of the list, so a view that is
+ * opened during an incident shows what an older one shows.
  *
- *     shrink:  losses of this view within `shrink_window`
- *              / (these losses + members of this view that accept traffic);
- *              also computed within each role
- *     alone:   members of the cluster that failed within `hold`
- *              / (these failures + live members of the cluster)
- *
- * The first share detects a group of members that vanishes at once. The second
- * also detects the slow case: an agent that is cut off declares the others dead
- * one by one, over minutes.
- *
- * These rules give two guarantees:
- *
- * 1. When losses are published, at most `shrink_percent` of the members that
- *    were live in any list of the last `shrink_window` are lost. Members that
- *    left or drained are not counted.
- * 2. A loss is published at most `hold` after it was noticed, unless the list
- *    would be empty. This overrides rule 1, whose percentage then counts from
- *    the remaining members.
- *
- * So in a network partition, an agent on the larger side publishes the failures
- * of the others, and an agent on the smaller side publishes at most the first
- * half. `traffic.ts` decides which listed members get traffic.
+ * People who look at the cluster need the real state, above all in an incident.
+ * So the list also publishes `current`.
  */
 
-import { defined } from "../kit/assert.ts";
-import type { Census, CensusChange, CensusEntry } from "./census.ts";
-import { Guards } from "./guard.ts";
-import { acceptsTraffic, type ViewMember } from "./member.ts";
+import type { Selector } from "../kit/selection.ts";
+import type { Census, CensusEntry } from "./census.ts";
+import { waitsUntilMs } from "./flaps.ts";
+import { acceptsLessTraffic, isLost, type ViewMember } from "./member.ts";
 import {
   byName,
   type Held,
@@ -75,48 +33,55 @@ import {
   type TrafficStatus,
 } from "./published.ts";
 import {
-  isKeptByFloor,
-  isKnownToWork,
+  isHeld,
+  judgedMember,
+  looksSame,
+  shownMember,
+  withTrafficFlag,
+} from "./shown.ts";
+import { addressOwnerOf, addressOwners } from "./stopped.ts";
+import {
+  isKept,
   offerAt,
+  type Traffic,
   trafficByRole,
   trafficOf,
 } from "./traffic.ts";
 import {
-  hasDeparted,
-  isFailing,
-  keepFlappingOut,
-  type ListItem,
-  trafficStatusIn,
-} from "./list_item.ts";
-import type { Selector } from "../kit/selection.ts";
+  ALONE_REASON,
+  keptReason,
+  keptText,
+  keptUntilMs,
+} from "./traffic_text.ts";
 
-const LIST_NAMES = ["members", "current", "lastServers", "forgotten"] as const;
-type Lists = Pick<Published, typeof LIST_NAMES[number]>;
+const LIST_NAMES = ["members", "current", "kept", "forgotten"] as const;
+type Content = Omit<Published, "index">;
+
+const EMPTY: Content = {
+  members: [],
+  current: [],
+  kept: [],
+  keptText: "",
+  forgotten: [],
+  held: undefined,
+};
 
 export class StableList {
   readonly #census: Census;
   readonly #selector: Selector;
   readonly #epoch: string;
-  readonly #items = new Map<string, ListItem>();
-  /**
-   * A cache: the census's forgotten members when we last read them, and the
-   * selected ones among them.
-   */
-  #forgotten: Record<"all" | "selected", readonly ViewMember[]> = {
-    all: [],
-    selected: [],
-  };
+  /** The selected members, known or forgotten, each as it was at the last publication. */
+  readonly #selected = new Map<string, ViewMember | undefined>();
+  /** The names of the members that got traffic then, without being healthy. */
+  #keptNames: ReadonlySet<string> = new Set();
   #cold: Held | undefined;
-  readonly #guards: Guards;
-  #published: Published;
-  #version = 1;
+  #published: Published = { ...EMPTY, index: "" };
+  #version = 0;
   /** When the oldest unpublished change happened. */
   #changedMs: number | undefined;
   #dueMs = Infinity;
   /** When the next flapping member may return. */
   #returnMs = Infinity;
-  /** When the list was last released. Flaps up to that time no longer count. */
-  #releasedMs = -Infinity;
 
   /** Builds the list from a census that is already up to date. */
   constructor(
@@ -130,23 +95,27 @@ export class StableList {
     this.#selector = selector;
     this.#epoch = epoch;
     this.#cold = cold;
-    this.#guards = new Guards(census);
-    this.#published = {
-      index: `${epoch}-1`,
-      members: [],
-      current: [],
-      lastServers: [],
-      forgotten: [],
-      held: undefined,
-    };
-    this.#replay(nowMs);
-    this.#version = 1;
-    this.#published = { ...this.#published, index: `${epoch}-1` };
+    for (const member of census.all()) {
+      if (selector.hasNameAndTags(member)) {
+        this.#selected.set(member.name, undefined);
+      }
+    }
+    this.publish(nowMs);
   }
 
   /** What readers see now. Each change makes a new value. */
   get published(): Published {
     return this.#published;
+  }
+
+  /** Whether the selection has a member, in any status. */
+  selects(name: string): boolean {
+    return this.#selected.has(name);
+  }
+
+  /** Whether the whole list, or the list of its role, keeps a member that is not healthy. */
+  keeps(name: string): boolean {
+    return this.#keptNames.has(name);
   }
 
   /** Implements `LiveView.trafficStatusOf`. */
@@ -155,146 +124,58 @@ export class StableList {
     nowMs: number,
     reader?: ListReader,
   ): TrafficStatus | undefined {
-    const item = this.#items.get(name);
-    if (item === undefined) return undefined;
-    const all = this.#all();
-    const traffic = reader === undefined ? trafficByRole(all) : trafficOf(
-      all,
+    const members = this.#entries().map((entry) => judgedMember(entry, nowMs));
+    const traffic = reader === undefined ? trafficByRole(members) : trafficOf(
+      members,
       reader.port === undefined ? undefined : offerAt(reader.port),
     );
-    const own = defined(
-      traffic.find(({ member }) => member.name === name),
-      "each item is in the list",
-    );
-    return trafficStatusIn(
-      item,
-      own,
-      this.#guards.heldFor(item, nowMs),
-      this.#census,
-    );
-  }
-
-  /**
-   * The names of the selected members that have stopped working, and so could
-   * be kept as last servers.
-   */
-  get stoppedNames(): string[] {
-    return this.#all().filter(({ stoppedMs }) => stoppedMs !== undefined)
-      .map(({ name }) => name);
-  }
-
-  /**
-   * The selected members in any status as readers see them, in the order of
-   * `#items`, followed by the forgotten members.
-   */
-  #all(): ViewMember[] {
-    const { forgotten } = this.#census;
-    if (this.#forgotten.all !== forgotten) {
-      const selected = forgotten.filter((view) => this.#selects({ view }));
-      this.#forgotten = { all: forgotten, selected };
-    }
-    return [...this.#items.values()].map(({ shown, entry }) =>
-      shown ?? entry.view
-    ).concat(this.#forgotten.selected);
+    const own = traffic.find(({ member }) => member.name === name);
+    return own && statusOf(own, this.#entryOf(name), this.#census, nowMs);
   }
 
   /**
    * When `handleTimeout` must be called next; `Infinity` if nothing is pending.
    */
   get nextDeadlineMs(): number {
-    return Math.min(this.#dueMs, this.#returnMs, this.#guards.endMs);
+    return Math.min(this.#dueMs, this.#returnMs);
   }
 
   handleTimeout(nowMs: number): void {
-    if (nowMs >= this.nextDeadlineMs) this.#publish(nowMs);
+    if (nowMs >= this.nextDeadlineMs) this.publish(nowMs);
   }
 
   /**
-   * Applies changes of the census. They may include members outside of the
-   * selection.
+   * Applies the result of `Census.takeChanges`. It may include members outside of
+   * the selection.
    */
-  update(changes: readonly CensusChange[], nowMs: number): void {
-    // Even a member outside of the selection can end a hold, or displace a
-    // forgotten member.
-    let hasChanged = this.#guards.isHeldWithoutEnd ||
-      this.#forgotten.all !== this.#census.forgotten;
+  update(changes: ReadonlyMap<string, boolean>, nowMs: number): void {
+    let hasChanged = false;
     let isUrgent = false;
-    for (const [name, entry, hasNewTags] of changes) {
-      const item = this.#items.get(name);
+    for (const [name, hasNewTags] of changes) {
+      const member = this.#census.member(name);
+      const published = this.#selected.get(name);
       // Match the selection again only if tags changed: with many views and
       // hundreds of failures, matching is expensive.
-      const isSelected = entry !== undefined &&
-        (hasNewTags ? this.#selects(entry) : item !== undefined);
-      if (isSelected) {
-        hasChanged = true;
-        if (item === undefined) this.#items.set(name, { entry });
-        else {
-          item.entry = entry;
-          isUrgent ||= hasDeparted(item);
-        }
-      } else if (item !== undefined) {
-        hasChanged = true;
-        isUrgent ||= item.shown !== undefined;
-        this.#items.delete(name);
-      }
+      const isSelected = member !== undefined &&
+        (hasNewTags
+          ? this.#selector.hasNameAndTags(member)
+          : this.selects(name));
+      if (!isSelected && !this.#selected.delete(name)) continue;
+      if (isSelected) this.#selected.set(name, published);
+      hasChanged = true;
+      isUrgent ||= published !== undefined &&
+        (!isSelected || !this.#census.entries.has(name) ||
+          isWorse(published, this.#entryOf(name)));
     }
-    if (isUrgent) this.#publish(nowMs);
+    if (isUrgent) this.publish(nowMs);
     else if (hasChanged) this.#schedule(nowMs);
   }
 
+  /** Ends the cold phase. */
   open(nowMs: number): void {
     if (this.#cold === undefined) return;
     this.#cold = undefined;
-    this.#publish(nowMs);
-  }
-
-  /**
-   * Publishes the members as they are. Losses that were held back are accepted,
-   * and flapping members are let in.
-   */
-  release(nowMs: number): void {
-    const { held } = this.#published;
-    const isAnyKeptOut = [...this.#items.values()].some(({ isKeptOut }) =>
-      isKeptOut
-    );
-    if (this.#cold === undefined && (held !== undefined || isAnyKeptOut)) {
-      this.#releasedMs = nowMs;
-      this.#guards.release(nowMs);
-    }
-    this.#cold = undefined;
-    this.#publish(nowMs);
-  }
-
-  /**
-   * Replays the losses of the last `viewHoldMs`, so that a view opened during
-   * an incident shows what it would show if it had been open before.
-   */
-  #replay(nowMs: number): void {
-    const { entries, rules: { viewHoldMs } } = this.#census;
-    const fromMs = this.#cold === undefined ? nowMs - viewHoldMs : Infinity;
-    const lost: CensusEntry[] = [];
-    for (const [name, entry] of entries) {
-      if (!this.#selects(entry)) continue;
-      const { loss } = entry;
-      const isRecent = loss !== undefined && loss.atMs > fromMs;
-      this.#items.set(name, { entry: isRecent ? loss.before : entry });
-      if (isRecent) lost.push(entry);
-    }
-    const losses = [...Map.groupBy(lost, ({ loss }) => loss?.atMs ?? nowMs)]
-      .sort(([a], [b]) => a - b);
-    this.#publish(losses[0]?.[0] ?? nowMs);
-    for (const [atMs, together] of losses) {
-      const changes = together.map((entry): CensusChange => [
-        entry.view.name,
-        entry,
-        false,
-      ]);
-      this.update(changes, atMs);
-    }
-  }
-
-  #selects(entry: CensusEntry): boolean {
-    return this.#selector.hasNameAndTags(entry.view);
+    this.publish(nowMs);
   }
 
   #schedule(nowMs: number): void {
@@ -306,106 +187,119 @@ export class StableList {
     );
   }
 
-  #publish(nowMs: number): void {
+  #entryOf(name: string): CensusEntry {
+    const { entries, forgotten } = this.#census;
+    return entries.get(name) ?? { view: forgotten.get(name) as ViewMember };
+  }
+
+  #entries(): CensusEntry[] {
+    return [...this.#selected.keys()].map((name) => this.#entryOf(name));
+  }
+
+  /** Publishes all changes now. */
+  publish(nowMs: number): void {
+    const entries = this.#entries();
     this.#changedMs = undefined;
-    this.#dueMs = Infinity;
-    const items = [...this.#items.values()];
-    const held = this.#cold ?? this.#update(items, nowMs);
+    this.#dueMs = this.#returnMs = Infinity;
+    for (const entry of entries) {
+      this.#selected.set(entry.view.name, entry.unbelieved ?? entry.view);
+      const untilMs = waitsUntilMs(entry);
+      if (untilMs > nowMs) this.#returnMs = Math.min(this.#returnMs, untilMs);
+    }
     const last = this.#published;
-    const lists = this.#listsOf(items);
-    // An unchanged list keeps its array, so that readers can compare by
-    // identity.
-    const reused = (name: keyof Lists) =>
-      isSameList(lists[name], last[name]) ? last[name] : lists[name];
-    const members = reused("members");
-    const next = {
-      members,
-      current: isSameList(lists.current, members) ? members : reused("current"),
-      lastServers: reused("lastServers"),
-      forgotten: reused("forgotten"),
-    };
-    const isSame = held === last.held &&
-      LIST_NAMES.every((name) => isSameList(next[name], last[name]));
-    if (isSame) return;
-    const index = `${this.#epoch}-${++this.#version}`;
-    this.#published = { index, ...next, held };
+    const next = { ...this.#contentOf(entries, nowMs) };
+    // An unchanged list keeps its array, so that readers can compare by identity.
+    for (const name of LIST_NAMES) {
+      if (isSameList(next[name], last[name])) next[name] = last[name];
+    }
+    if (isSameList(next.current, next.members, looksSame)) {
+      next.current = next.members;
+    }
+    const looksUnchanged = this.#version > 0 && next.held === last.held &&
+      (["members", "current", "kept"] as const).every((name) =>
+        isSameList(next[name], last[name], looksSame)
+      );
+    const isUnchanged = looksUnchanged && next.keptText === last.keptText &&
+      LIST_NAMES.every((name) => next[name] === last[name]);
+    if (isUnchanged) return;
+    if (!looksUnchanged) this.#version++;
+    this.#published = { ...next, index: `${this.#epoch}-${this.#version}` };
   }
 
-  #listsOf(items: readonly ListItem[]): Lists {
-    const all = this.#all();
-    const traffic = trafficByRole(all);
-    const getsTraffic = (i: number) => traffic[i]?.state === "active";
-    const currentList = () =>
-      this.#listOf(
-        items.map(({ entry }, i) =>
-          withTrafficFlag(entry.view, getsTraffic(i))
-        ),
-      );
+  #contentOf(entries: readonly CensusEntry[], nowMs: number): Content {
+    const judged = entries.map((entry) => judgedMember(entry, nowMs));
+    const traffic = trafficByRole(judged);
+    const isKnown = ({ name }: ViewMember) => this.#census.entries.has(name);
+    const current = this.#listOf(
+      entries.map(({ view, unbelieved = view }, i) =>
+        withTrafficFlag(unbelieved, traffic[i] as Traffic)
+      ).filter(isKnown),
+    );
     if (this.#cold !== undefined) {
-      return {
-        members: [],
-        current: currentList(),
-        lastServers: [],
-        forgotten: [],
-      };
+      return { ...EMPTY, current, held: this.#cold };
     }
-    const shown = all.map((member, i) =>
-      withTrafficFlag(member, getsTraffic(i))
+
+    // Usually no member has stopped, and we skip a second pass over thousands.
+    const isAnyStopped = judged.some(({ stop, lastLoss }) => stop ?? lastLoss);
+    const whole = isAnyStopped ? trafficOf(judged, offerAt("")) : traffic;
+    const kept = traffic.flatMap((byRole, i) =>
+      [byRole, whole[i] as Traffic].find(isKept) ?? []
     );
-    // Usually some server works. The floor then keeps none, and we skip a
-    // second pass over thousands of members.
-    const hasServer = traffic.some((each) =>
-      each.port !== undefined && isKnownToWork(each)
+    this.#keptNames = new Set(kept.map(({ member }) => member.name));
+    const hasHealthy = traffic.some(({ grade }) => grade === "A");
+    const held = new Set(
+      kept.length === 0
+        ? []
+        : traffic.filter((each) =>
+          isKnown(each.member) && isHeld(each, hasHealthy)
+        ),
     );
-    const lastServers = hasServer || !this.#selector.hasStatus("alive")
-      ? []
-      : trafficOf(shown, offerAt("")).filter(isKeptByFloor).map(({ member }) =>
-        member
-      );
-    const isLast = new Set(lastServers);
-    const { kept = [], others = [] } = Object.groupBy(
-      shown.slice(items.length),
-      (member) => isLast.has(member) ? "kept" : "others",
+    const shown = entries.map((entry, i) => {
+      const own = traffic[i] as Traffic;
+      return shownMember(entry, own, { isShownHealthy: held.has(own), nowMs });
+    });
+    const keptByWhole = new Set(
+      this.#selector.hasStatus("alive")
+        ? shown.filter((_, i) => isKept(whole[i] as Traffic))
+        : [],
     );
-    const members = this.#listOf(shown.slice(0, items.length).concat(kept));
-    const isCurrent = kept.length === 0 &&
-      items.every(({ entry, shown }) => entry.view === shown);
+    const isMember = (each: ViewMember) =>
+      isKnown(each) || keptByWhole.has(each);
+    const isAlone = entries.some(({ unbelieved }) => unbelieved !== undefined);
+    const { wallMs } = this.#census;
     return {
-      members,
-      current: isCurrent ? members : currentList(),
-      lastServers: lastServers.sort(byName),
-      forgotten: others,
+      members: this.#listOf(shown.filter(isMember)),
+      current,
+      kept: [...keptByWhole].sort(byName),
+      keptText: isAlone ? ALONE_TEXT : keptText(kept, wallMs),
+      forgotten: shown.filter((each) => !isMember(each)),
+      held: this.#heldOf(isAlone, [...held]),
     };
   }
 
-  /**
-   * Updates what readers see of each member.
-   *
-   * @returns why losses are held back, if any are
-   */
-  #update(items: readonly ListItem[], nowMs: number): Held | undefined {
-    this.#returnMs = keepFlappingOut(items, {
-      percentMax: this.#census.rules.viewShrinkPercent,
-      forgivenMs: this.#releasedMs,
-      nowMs,
-    });
-    const held = this.#guards.evaluate(items, nowMs);
-    for (const item of items) this.#show(item, nowMs);
-    return held;
-  }
-
-  #show(item: ListItem, nowMs: number): void {
-    const { entry: { view, loss, flaps }, shown, isKeptOut } = item;
-    if (loss !== undefined && shown && this.#guards.heldFor(item, nowMs)) {
-      const before = isFailing(item) ? shown : loss.before.view;
-      item.shown = before.isHeld
-        ? before
-        : { ...before, isHeld: true, stoppedMs: view.stoppedMs };
-      return;
-    }
-    if (isFailing(item)) item.lostMs = nowMs;
-    else if (loss === undefined && !isKeptOut) item.lostMs = undefined;
-    item.shown = isKeptOut && flaps !== undefined ? flaps.lost : view;
+  /** Describes the hold. It keeps its object while nothing about it changes. */
+  #heldOf(isAlone: boolean, held: readonly Traffic[]): Held | undefined {
+    if (!isAlone && held.length === 0) return undefined;
+    const { wallMs, aloneSinceMs = 0, rules } = this.#census;
+    const last = this.#published.held;
+    const lastMs = held.reduce(
+      (ms, { member }) => Math.max(ms, member.stop?.atMs ?? ms),
+      -Infinity,
+    );
+    const hasEnd = !isAlone &&
+      held.every((each) =>
+        keptUntilMs(each) !== undefined || !isLost(each.member)
+      );
+    const next: Held = {
+      by: isAlone ? "alone" : "shrink",
+      sinceMs: last !== undefined && last.by !== "cold"
+        ? last.sinceMs
+        : wallMs(isAlone ? aloneSinceMs : lastMs),
+      untilMs: hasEnd ? wallMs(lastMs + rules.viewHoldMs) : undefined,
+      text: isAlone ? ALONE_TEXT : keptText(held, wallMs),
+    };
+    const isSame = next.text === last?.text && next.untilMs === last.untilMs;
+    return isSame ? last : next;
   }
 
   /** Keeps the members whose status is selected, and sorts them by name. */
@@ -415,26 +309,61 @@ export class StableList {
   }
 }
 
+/** It names no members, because `/readyz` shows it to anybody. */
+const ALONE_TEXT = `keeps all its servers ${ALONE_REASON}`;
+
+/** Whether a member has stopped, or has lost its grade, since it was published. */
+function isWorse(
+  published: ViewMember,
+  { view, unbelieved = view }: CensusEntry,
+): boolean {
+  const { status, stop } = unbelieved;
+  if (acceptsLessTraffic(published, unbelieved)) return true;
+  if (status !== "alive" && status !== published.status) return true;
+  if (published.stop === undefined || published.stop === stop) return false;
+  return stop === undefined
+    ? published.tags === view.tags && isLost(published) === isLost(view)
+    : stop.isOverdue || stop.port !== "answers";
+}
+
+function statusOf(
+  traffic: Traffic,
+  entry: CensusEntry,
+  census: Census,
+  nowMs: number,
+): TrafficStatus {
+  const { member, state } = traffic;
+  const getsTraffic = state === "active";
+  const isUnbelieved = entry.unbelieved !== undefined;
+  const obstacle = isUnbelieved
+    ? "gone"
+    : state === "standby"
+    ? state
+    : traffic.obstacle;
+  const kept = getsTraffic && isUnbelieved
+    ? ALONE_REASON
+    : isKept(traffic) && keptReason(traffic, census.wallMs);
+  const returnsMs = waitsUntilMs(entry);
+  const flapping = returnsMs > nowMs && entry.flaps?.lost.flapping;
+  const addressOwner = addressOwnerOf(member, addressOwners(census));
+  const isUnseen = obstacle === "check" && !entry.loss && !member.stop;
+  return {
+    getsTraffic,
+    ...(obstacle !== undefined && { obstacle }),
+    ...(isUnseen && { isUnseen }),
+    ...(kept && { kept }),
+    ...(addressOwner !== undefined && { addressOwner }),
+    ...(flapping && { flapping }),
+    ...(flapping && returnsMs < Infinity &&
+      { returnsMs: census.wallMs(returnsMs) }),
+  };
+}
+
 function isSameList(
   a: readonly ViewMember[],
   b: readonly ViewMember[],
+  isSame: (a: ViewMember, b: ViewMember) => boolean = Object.is,
 ): boolean {
-  return a.length === b.length && a.every((member, i) => member === b[i]);
-}
-
-/**
- * Caches the results of `withTrafficFlag`, because lists compare members by
- * identity.
- */
-const flaggedCopies = new WeakMap<ViewMember, ViewMember>();
-
-/**
- * Returns the member itself, or a copy with `getsTraffic` set if that differs
- * from what its own state suggests.
- */
-function withTrafficFlag(member: ViewMember, getsTraffic: boolean): ViewMember {
-  if (getsTraffic === acceptsTraffic(member)) return member;
-  const known = flaggedCopies.get(member) ?? { ...member, getsTraffic };
-  flaggedCopies.set(member, known);
-  return known;
+  return a.length === b.length &&
+    a.every((member, i) => isSame(member, b[i] as ViewMember));
 }

@@ -1,88 +1,116 @@
 /**
- * Decides how long an agent remembers members that have stopped working. The
- * floor (`traffic.ts`) needs them as the last servers of a list.
+ * Decides when an agent gives up a member that has stopped working. No list
+ * keeps such a member until it has worked again.
  *
- *     works ──▶ stopped ──reaped, or the agent restarts──▶ forgotten ──no list needs it──▶ dropped
- *                  │                                           │
- *                  └───────────────▶ given up ◀────────────────┘
- *
- * No timer drops a member that a list needs. A member is given up if an
- * operator forces it out or releases its view, or if a member of another role
- * has taken its address.
+ *     works ──▶ stopped ──`views.hold`──▶ overdue ──lost, and no list keeps it──▶ given up
+ *                  │                                                                 ▲
+ *                  └── forced out, released, or a live member has its address ───────┘
  */
 
-import type { Census, CensusChange } from "./census.ts";
-import { roleOfMember, type ViewMember } from "./member.ts";
-import { isKeptByFloor, LAST_WAVE_MS, trafficByRole } from "./traffic.ts";
+import type { Census } from "./census.ts";
+import { isLeaving, isLost, roleOfMember, type ViewMember } from "./member.ts";
+import { isKept, trafficByRole } from "./traffic.ts";
 
-/**
- * The names of the members that the floor keeps, in the roles that have
- * forgotten members.
- */
-export function neededByRoles(census: Census): string[] {
-  const roles = new Set(census.forgotten.map(roleOfMember));
-  roles.delete("");
-  const members = allOf(census).filter((each) => roles.has(roleOfMember(each)));
-  return trafficByRole(members).filter(isKeptByFloor)
-    .map(({ member }) => member.name);
+/** When the next member becomes overdue; `Infinity` if none will. */
+export function nextOverdueMs({ stopped, rules }: Census): number {
+  return stopped.reduce(
+    (ms, { stop }) =>
+      stop.isOverdue ? ms : Math.min(ms, stop.atMs + rules.viewHoldMs),
+    Infinity,
+  );
 }
 
-/**
- * The names of the stopped members whose gossip address now belongs to a newly
- * arrived member of another role.
- */
-export function displacedBy(
-  census: Census,
-  arrivals: readonly ViewMember[],
-): string[] {
-  if (arrivals.length === 0) return [];
-  const addressOf = ({ ip, port }: ViewMember) => `${ip} ${port}`;
-  const owners = new Map(arrivals.map((each) => [addressOf(each), each]));
-  return allOf(census).filter((member) => {
-    if (member.status === "alive" || member.stoppedMs === undefined) {
-      return false;
-    }
-    const owner = owners.get(addressOf(member));
-    return owner !== undefined && roleOfMember(owner) !== roleOfMember(member);
-  }).map(({ name }) => name);
-}
-
-/**
- * Excludes members from every floor until they have worked again. Members of
- * the same role that stopped long before them are excluded too, because they
- * would otherwise become the last servers.
- *
- * @returns the changes of the census
- */
-export function giveUp(
-  census: Census,
-  names: readonly string[],
-): CensusChange[] {
-  if (names.length === 0) return [];
-  const named = new Set(names);
-  const stopped = allOf(census).filter((each) => each.stoppedMs !== undefined);
-  const lastMs = new Map<string, number>();
-  for (const member of stopped.filter(({ name }) => named.has(name))) {
-    const role = roleOfMember(member);
-    lastMs.set(
-      role,
-      Math.max(lastMs.get(role) ?? -Infinity, member.stoppedMs ?? 0),
-    );
+export function markOverdue(census: Census, nowMs: number): void {
+  for (const { name, stop } of census.stopped) {
+    if (stop.isOverdue || nowMs < stop.atMs + census.rules.viewHoldMs) continue;
+    census.setStop(name, { ...stop, isOverdue: true });
   }
-  const isGivenUp = (member: ViewMember) =>
-    named.has(member.name) || (member.stoppedMs ?? 0) <
-      (lastMs.get(roleOfMember(member)) ?? -Infinity) - LAST_WAVE_MS;
-  census.keepForgotten((member) => !isGivenUp(member));
-  return stopped.filter(isGivenUp).flatMap(({ name }): CensusChange[] => {
-    const known = census.entries.get(name);
-    if (known === undefined) return [];
-    const entry = { ...known, view: { ...known.view, stoppedMs: undefined } };
-    census.setEntry(name, entry);
-    return [[name, entry, false]];
-  });
 }
 
-/** The members that the node knows, followed by the forgotten members. */
-export function allOf({ entries, forgotten }: Census): ViewMember[] {
-  return [...entries.values()].map(({ view }) => view).concat(forgotten);
+/** Gives up the lost and overdue members that neither their role nor a view keeps. */
+export function giveUpOverdue(
+  census: Census,
+  isKeptByView: (name: string) => boolean,
+): void {
+  const overdue = census.stopped.filter((each) =>
+    each.stop.isOverdue && isLost(each) && !isKeptByView(each.name)
+  );
+  if (overdue.length === 0) return;
+  const roles = new Set(overdue.map(roleOfMember));
+  roles.delete("");
+  const members = census.all().filter((each) => roles.has(roleOfMember(each)));
+  const kept = new Set(
+    trafficByRole(members).filter(isKept).map(({ member }) => member),
+  );
+  giveUp(census, overdue.filter((each) => !kept.has(each)));
+}
+
+/** The live members by their gossip addresses, for `addressOwnerOf`. */
+export function addressOwners(
+  { entries }: Census,
+): ReadonlyMap<string, string> {
+  const live = entries.values().map(({ view }) => view).filter((each) =>
+    !isLost(each)
+  );
+  return new Map(live.map((each) => [addressOf(each), each.name]));
+}
+
+/** The name of the live member that has the address of a lost one, if there is one. */
+export function addressOwnerOf(
+  member: ViewMember,
+  owners: ReadonlyMap<string, string>,
+): string | undefined {
+  return isLost(member) ? owners.get(addressOf(member)) : undefined;
+}
+
+function addressOf({ ip, port }: ViewMember): string {
+  return `${ip} ${port}`;
+}
+
+/** Gives up the lost members whose address a live member has. */
+export function giveUpDisplaced(census: Census): void {
+  const lost = census.stopped.filter(isLost);
+  if (lost.length === 0) return;
+  const owners = addressOwners(census);
+  giveUp(
+    census,
+    lost.filter((each) => addressOwnerOf(each, owners) !== undefined),
+  );
+}
+
+/** Gives up these members, and the members that they have outlived. */
+export function giveUp(census: Census, members: readonly ViewMember[]): void {
+  giveUpOutlived(
+    census,
+    members.flatMap((each) =>
+      each.stop ? [[each, each.stop.atMs] as const] : []
+    ),
+  );
+  for (const { name } of members) census.setStop(name, undefined);
+}
+
+/**
+ * Call this when members no longer count for their roles. Members that stopped
+ * long before them would otherwise become the last servers, so they are given up.
+ *
+ * @param gone each member with the time until which it worked
+ */
+export function giveUpOutlived(
+  census: Census,
+  gone: readonly (readonly [ViewMember, untilMs: number])[],
+): void {
+  if (gone.length === 0) return;
+  const lastMs = new Map<string, number>();
+  for (const [member, untilMs] of gone) {
+    const role = roleOfMember(member);
+    lastMs.set(role, Math.max(lastMs.get(role) ?? -Infinity, untilMs));
+  }
+  for (const member of census.stopped) {
+    const { name, stop } = member;
+    const fromMs = (lastMs.get(roleOfMember(member)) ?? -Infinity) -
+      census.rules.viewShrinkWindowMs;
+    const mayHaveGrade = !isLost(member) ||
+      !isLeaving(member) && stop.port === "answers";
+    if (!mayHaveGrade && stop.atMs < fromMs) census.setStop(name, undefined);
+  }
 }

@@ -1,53 +1,57 @@
 /**
- * The one rule for which members get traffic. Plug-ins, DNS, the Consul API,
- * `serf why` and rollouts pass in their list of members, and only translate the
- * result into their format.
+ * The one rule for who gets traffic; `docs/traffic.md` states it for operators.
+ * Plug-ins, DNS, the Consul API, `serf why` and rollouts pass in their members,
+ * and only translate the result into their format.
  *
- * A member is out if one of these obstacles applies. The first that applies is
- * reported:
+ * The rule is a pure function of facts about the members. It reads no clock and
+ * remembers no earlier list. `stopped.ts` keeps the facts, and `dials.ts` finds
+ * out whether a port answers.
  *
- * | Obstacle      | The member                                                  |
- * | ------------- | ----------------------------------------------------------- |
- * | `gone`        | has failed, is leaving or has left                          |
- * | `drain`       | has the tag `drain`                                         |
- * | `unreachable` | is on a machine that answers no member                      |
- * | `check`       | has a critical check                                        |
- * | `port`        | has no port, while the reader needs ports and others do     |
- * | `weight`      | has the weight 0                                            |
- * | `probation`   | answers, but was unreachable again and again a moment ago   |
+ * | Grade | The server                                                 |
+ * | ----- | ---------------------------------------------------------- |
+ * | A     | is healthy                                                 |
+ * | B     | has lost its agent, but its port answers; or it flaps      |
+ * | C     | has a critical check, but its port answers                 |
  *
- * Probation is only a precaution. It does not apply if fewer members work than
- * are on probation.
+ * 1. A list has the best grade. While that is fewer than half of all graded
+ *    servers, it gets the next grade too. Backups serve only if one has a better
+ *    grade than every regular server.
+ * 2. B and C last for `views.hold`. While no server is healthy, their time stands
+ *    still at the moment when the last one stopped.
+ * 3. Without any grade, live servers that answer get the traffic, or else the
+ *    last servers.
  *
- * Among the other members, backups stand by as long as a regular member gets
- * traffic.
+ * An agent that hears nobody does not believe failures at all (`engine.ts`).
  *
- * A member whose loss is held back (`guard.ts`) arrives here as it was before
- * the loss, marked with `isHeld`. It counts as gone if the only members that
- * are known to work are backups, because that is the situation that backups are
- * for.
- *
- * **The floor.** If no member is known to work, the members that stopped last
- * keep the traffic; we call them the last servers. An empty list fails every
- * request for certain, while a member whose agent restarts or is cut off
- * usually still serves. Members that were healthy when they stopped come first,
- * and members with critical checks are used only if there are no others. The
- * floor never overrules an operator: a member that is drained or has the weight
- * 0 stays out.
- *
- * Source: Envoy's panic threshold, here at zero healthy hosts.
+ * Source: Envoy's panic threshold, applied only to servers whose ports answer.
  */
 
-import { ownHealthOf, roleOfMember, type ViewMember } from "./member.ts";
+import {
+  acceptsTraffic,
+  isLeaving,
+  isLost,
+  ownHealthOf,
+  roleOfMember,
+  type Stop,
+  type ViewMember,
+} from "./member.ts";
 
+/** A reason against giving a member traffic. The first that applies is reported. */
 export type Obstacle =
+  /** It has failed, is leaving or has left. */
   | "gone"
   | "drain"
   | "unreachable"
   | "check"
+  /** It has no port, while the reader needs ports and others have one. */
   | "port"
   | "weight"
-  | "probation";
+  | "flapping";
+
+export type Grade = "A" | "B" | "C";
+
+/** Why a list has a server in spite of an obstacle. */
+export type Need = "tooFewHealthy" | "noneHealthy" | "lastServer";
 
 /** The service of a member that a reader is interested in. */
 export interface Offer {
@@ -59,7 +63,7 @@ export interface Offer {
   readonly port: number | undefined;
 }
 
-/** The decision about one member of a list. */
+/** The decision about one member of a list, with its reasons. */
 export interface Traffic {
   readonly member: ViewMember;
   /**
@@ -67,11 +71,11 @@ export interface Traffic {
    * list it as such, and all others leave it out.
    */
   readonly state: "active" | "standby" | "out";
-  /**
-   * The reason against giving the member traffic. If it is not out in spite of
-   * that, the floor keeps it.
-   */
+  /** `undefined` for a healthy server. */
   readonly obstacle: Obstacle | undefined;
+  readonly grade: Grade | undefined;
+  /** Set if it is active in spite of its obstacle. */
+  readonly need: Need | undefined;
   /**
    * The service port; `undefined` if the member has none, or the reader does
    * not use ports.
@@ -79,14 +83,23 @@ export interface Traffic {
   readonly port: number | undefined;
 }
 
-/**
- * The floor includes the members that stopped within this time before the last
- * one. It covers a restart of all machines one after another. The addresses of
- * members that stopped earlier may belong to other machines by now.
- */
-export const LAST_WAVE_MS = 600_000;
+/** A member with the facts that the rule reads. */
+interface Candidate {
+  readonly member: ViewMember;
+  readonly port: number | undefined;
+  readonly obstacle: Obstacle | undefined;
+  /** Whether its tags allow traffic, whatever its status and checks say. */
+  readonly isAllowed: boolean;
+  readonly isBackup: boolean;
+  readonly isCritical: boolean;
+  readonly isLost: boolean;
+  readonly hasLeft: boolean;
+  readonly stop: Stop | undefined;
+  grade: Grade | undefined;
+}
 
 const ADDRESS_ONLY: Offer = { service: "", port: undefined };
+const GRADES: readonly Grade[] = ["A", "B", "C"];
 
 /**
  * Decides which of a group of interchangeable members get traffic.
@@ -102,70 +115,136 @@ export function trafficOf(
 ): Traffic[] {
   const offers = members.map(offerOf);
   const needsPort = offers.some(({ port }) => port !== undefined);
-  const asListed = members.map((member, i): Entry => {
-    const { service, port } = offers[i] as Offer;
-    const isCritical = ownHealthOf(member, service).state === "critical";
-    const lacksPort = needsPort && port === undefined;
-    const obstacle = obstacleOf(member, isCritical, lacksPort);
-    const isEligible = !member.service.isDraining && !lacksPort &&
-      member.service.weight > 0;
-    return { member, port, obstacle, isCritical, isEligible };
-  });
-  const entries = withBackupsFirst(withProbationLifted(asListed));
-  const floor = floorOf(entries);
-  const isIn = (entry: Entry) =>
-    entry.obstacle === undefined || floor.has(entry);
-  const hasRegular = entries.some((entry) =>
-    isIn(entry) && !entry.member.service.isBackup
+  const all = members.map((member, i) =>
+    candidateOf(member, offers[i] as Offer, needsPort)
   );
-  return entries.map((entry) => {
-    const { member, obstacle, port } = entry;
-    const standsBy = hasRegular && member.service.isBackup;
-    const state = !isIn(entry) ? "out" : standsBy ? "standby" : "active";
-    return { member, state, obstacle, port };
+  const allowed = all.filter(({ isAllowed }) => isAllowed);
+  const isAnyHealthy = allowed.some((each) => !each.isLost && !each.isCritical);
+  // Drained members count here. Otherwise draining the last server would bring
+  // back members that stopped long ago.
+  const lastMs = isAnyHealthy ? undefined : all.reduce(
+    (ms, { stop }) => Math.max(ms, stop?.atMs ?? -Infinity),
+    -Infinity,
+  );
+  for (const each of allowed) each.grade = gradeOf(each, lastMs);
+  const { chosen, need } = choose(allowed, lastMs);
+  const active = new Set(chosen);
+  return all.map((each): Traffic => {
+    const { member, obstacle, grade, port } = each;
+    const isActive = active.has(each);
+    const standsBy = each.isBackup && grade === "A";
+    const state = isActive ? "active" : standsBy ? "standby" : "out";
+    const isKept = isActive && obstacle !== undefined;
+    return {
+      member,
+      state,
+      obstacle,
+      grade,
+      need: isKept ? need : undefined,
+      port,
+    };
   });
-}
-
-interface Entry extends Omit<Traffic, "state"> {
-  readonly isCritical: boolean;
-  /** Whether its tags allow traffic, whatever its status and checks say. */
-  readonly isEligible: boolean;
 }
 
 /**
- * Lets the members on probation in, if they outnumber the members that work. A backup does not
- * count against a regular member: a precaution is no reason to fail over.
+ * Point 2, and the definition of the grades.
+ *
+ * @param lastMs when the last server stopped; `undefined` while one is healthy
  */
-function withProbationLifted(entries: readonly Entry[]): readonly Entry[] {
-  const isWaiting = ({ obstacle }: Entry) => obstacle === "probation";
-  const waiting = entries.filter(isWaiting);
-  if (waiting.length === 0) return entries;
-  const isBackup = ({ member }: Entry) => member.service.isBackup;
-  const backupsCount = waiting.every(isBackup);
-  const working = entries.filter((entry) =>
-    isKnownToWork(entry) && (backupsCount || !isBackup(entry))
-  );
-  if (waiting.length <= working.length) return entries;
-  return entries.map((entry) =>
-    isWaiting(entry) ? { ...entry, obstacle: undefined } : entry
-  );
+function gradeOf(
+  { obstacle, isCritical, hasLeft, stop }: Candidate,
+  lastMs: number | undefined,
+): Grade | undefined {
+  if (obstacle === undefined) return "A";
+  if (obstacle === "flapping") return "B";
+  if (stop === undefined || stop.port !== "answers") return undefined;
+  const { viewHoldMs, viewShrinkWindowMs } = stop.rules;
+  const isInTime = lastMs === undefined
+    ? !hasLeft && !stop.isOverdue
+    : stop.atMs >= lastMs - (hasLeft ? viewShrinkWindowMs : viewHoldMs);
+  if (!isInTime) return undefined;
+  return isCritical ? "C" : "B";
 }
 
-/** Marks held members as gone if backups work and no regular member does. */
-function withBackupsFirst(entries: readonly Entry[]): readonly Entry[] {
-  const working = entries.filter(isKnownToWork);
-  const areAllBackups = working.length > 0 &&
-    working.every(({ member }) => member.service.isBackup);
-  if (!areAllBackups) return entries;
-  return entries.map((entry) =>
-    entry.obstacle === undefined && entry.member.isHeld
-      ? { ...entry, obstacle: "gone" }
-      : entry
+/** Points 1 and 3. */
+function choose(
+  allowed: readonly Candidate[],
+  lastMs: number | undefined,
+): { readonly chosen: readonly Candidate[]; readonly need: Need } {
+  const best = GRADES.find((grade) =>
+    allowed.some((each) => each.grade === grade)
   );
+  if (best !== undefined) {
+    const need = lastMs === undefined ? "tooFewHealthy" : "noneHealthy";
+    const isBackup = !allowed.some((each) =>
+      each.grade === best && !each.isBackup
+    );
+    const graded = allowed.filter((each) =>
+      each.grade !== undefined && each.isBackup === isBackup
+    );
+    return { chosen: bestGrades(graded), need };
+  }
+  const live = allowed.filter(({ isLost, stop }) =>
+    !isLost && stop?.port === "answers"
+  );
+  if (live.length > 0) {
+    return { chosen: regularFirst(live), need: "noneHealthy" };
+  }
+  const last = allowed.filter(({ stop, hasLeft }) =>
+    stop !== undefined && !(hasLeft && stop.isOverdue) &&
+    stop.atMs >= (lastMs ?? Infinity) - stop.rules.viewShrinkWindowMs
+  );
+  return { chosen: regularFirst(last), need: "lastServer" };
+}
+
+/** Takes grade after grade, until the servers left out are few enough. */
+function bestGrades(graded: readonly Candidate[]): readonly Candidate[] {
+  // Every server below A has a stop, and all stops have the same rules.
+  const rules = graded.find(({ stop }) => stop !== undefined)?.stop?.rules;
+  const leftOutMax = graded.length * (rules?.viewShrinkPercent ?? 100) / 100;
+  let chosen: readonly Candidate[] = [];
+  for (const grade of GRADES) {
+    chosen = chosen.concat(graded.filter((each) => each.grade === grade));
+    if (chosen.length > 0 && graded.length - chosen.length <= leftOutMax) break;
+  }
+  return chosen;
+}
+
+function regularFirst(servers: readonly Candidate[]): readonly Candidate[] {
+  const regular = servers.filter(({ isBackup }) => !isBackup);
+  return regular.length > 0 ? regular : servers;
+}
+
+function candidateOf(
+  member: ViewMember,
+  { service, port }: Offer,
+  needsPort: boolean,
+): Candidate {
+  const real = member.real ?? member;
+  const { isDraining, isBackup, weight } = real.service;
+  const isCritical = ownHealthOf(real, service).state === "critical";
+  const lacksPort = needsPort && port === undefined;
+  const { lastLoss } = real;
+  const isFlapping = lastLoss !== undefined &&
+    !acceptsTraffic(lastLoss, service);
+  return {
+    member,
+    port,
+    obstacle: obstacleOf(real, isCritical, lacksPort) ??
+      (isFlapping ? "flapping" : undefined),
+    isAllowed: !isDraining && !lacksPort && weight > 0,
+    isBackup,
+    isCritical,
+    isLost: isLost(real),
+    hasLeft: isLeaving(real),
+    // A member without a port was never a server of this list.
+    stop: lacksPort ? undefined : real.stop ?? lastLoss?.stop,
+    grade: undefined,
+  };
 }
 
 function obstacleOf(
-  { status, service, isUnreachable, isOnProbation }: ViewMember,
+  { status, service, isUnreachable }: ViewMember,
   isCritical: boolean,
   lacksPort: boolean,
 ): Obstacle | undefined {
@@ -174,44 +253,12 @@ function obstacleOf(
   if (isUnreachable) return "unreachable";
   if (isCritical) return "check";
   if (lacksPort) return "port";
-  if (service.weight === 0) return "weight";
-  return isOnProbation ? "probation" : undefined;
+  return service.weight === 0 ? "weight" : undefined;
 }
 
-/** The members that keep their traffic although they are gone, unreachable or critical. */
-function floorOf(entries: readonly Entry[]): ReadonlySet<Entry> {
-  if (entries.some(isKnownToWork)) return new Set();
-  const hasHeld = entries.some(({ obstacle }) => obstacle === undefined);
-  // Drained members count here. Otherwise draining the last server would bring
-  // back members that stopped days ago.
-  const lastMs = entries.reduce(
-    (ms, { member }) => Math.max(ms, member.stoppedMs ?? -Infinity),
-    -Infinity,
-  );
-  const lastWave = entries.filter(({ member: { stoppedMs }, ...entry }) =>
-    entry.isEligible && entry.obstacle !== undefined &&
-    stoppedMs !== undefined && stoppedMs >= lastMs - LAST_WAVE_MS
-  );
-  const healthy = lastWave.filter(({ isCritical }) => !isCritical);
-  return new Set(hasHeld || healthy.length > 0 ? healthy : lastWave);
-}
-
-/**
- * Whether a member can really serve traffic, and does not only look so because
- * of a hold.
- */
-export function isKnownToWork(
-  { member, obstacle }: Omit<Traffic, "state">,
-): boolean {
-  return obstacle === undefined && !member.isHeld;
-}
-
-/**
- * Whether a member is in a list only because the list would otherwise have no
- * server.
- */
-export function isKeptByFloor({ state, obstacle }: Traffic): boolean {
-  return state !== "out" && obstacle !== undefined;
+/** Whether a member gets traffic although it is not healthy. */
+export function isKept({ need }: Traffic): boolean {
+  return need !== undefined;
 }
 
 /**

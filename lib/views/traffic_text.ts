@@ -3,15 +3,17 @@
  *
  * `traffic.ts` makes the decision; this file adds what the member reports about
  * its checks. The explanation is certain unless this agent started after the
- * failure, because other agents may then still hold their lists.
+ * failure, because other agents may then still keep the member.
  */
 
 import { DRAIN_REASON_BYTES_MAX } from "../kit/drain_tags.ts";
 import { cutText, shortText } from "../kit/short_text.ts";
 import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
-import type { ViewMember } from "./member.ts";
+import { isLeaving, isLost } from "./member.ts";
+import { timeText } from "./member_json.ts";
 import type { Published, TrafficStatus } from "./published.ts";
+import type { Traffic } from "./traffic.ts";
 
 /**
  * Why a member gets no traffic, or gets traffic in spite of a problem. The
@@ -52,15 +54,9 @@ export interface FailingCheck {
 
 /** A `TrafficStatus` with texts for people. */
 export interface DescribedTraffic
-  extends Omit<TrafficStatus, "held" | "returnsMs"> {
-  /**
-   * Why a hold keeps its traffic, such as `5 of 5 members failed their checks`.
-   */
-  readonly held?: string | undefined;
-  /**
-   * When the hold ends or the flapping member returns, such as `14:02 UTC`;
-   * absent if that is unknown.
-   */
+  extends Omit<TrafficStatus, "returnsMs" | "kept"> {
+  readonly kept?: string | undefined;
+  /** When the flapping member returns, such as `14:02 UTC`; absent if that is unknown. */
   readonly until?: string | undefined;
   /** Since when it has been draining; absent if the agent does not remember. */
   readonly drainsSince?: string | undefined;
@@ -93,11 +89,10 @@ const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
   {
     port: "it has no port in its tags, unlike the others",
     weight: "it has the weight 0",
-    probation:
-      "it is on probation for up to 32 s, because it was unreachable several times",
     standby: "it is a backup, and others get the traffic",
   };
-const MAYBE_HELD = "agents that have seen it work may still hold their lists";
+const MAYBE_HELD =
+  "agents that have seen it work may still keep it in their lists";
 
 /**
  * Finds the cause that affects a member's traffic; `undefined` if there is
@@ -125,8 +120,8 @@ export function explainTraffic({ check, traffic }: {
   const flapping = flappingText(traffic);
   if (check?.isCritical) {
     const text = checkText(check);
-    if (traffic?.held !== undefined || traffic?.isLastServer) {
-      return verdict("held", `${text}: ${heldText(traffic)}`);
+    if (traffic?.kept !== undefined) {
+      return verdict("held", `${text}. Lists keep it ${traffic.kept}`);
     }
     const what = check.service ? ` for ${check.service}` : "";
     const detail = `gets no traffic${what}: ${text}`;
@@ -137,7 +132,10 @@ export function explainTraffic({ check, traffic }: {
       ? verdict("checkFails", `${detail}; ${MAYBE_HELD}`, false)
       : verdict("checkFails", detail);
   }
-  if (traffic?.obstacle === "flapping" && flapping !== undefined) {
+  if (
+    traffic?.obstacle === "flapping" && !traffic.getsTraffic &&
+    flapping !== undefined
+  ) {
     return verdict("flaps", flapping);
   }
   return check && verdict("checkWarns", checkText(check));
@@ -151,18 +149,18 @@ export function trafficText(traffic: DescribedTraffic): string {
     return "it gets no traffic: it is unreachable, because its machine stopped answering";
   }
   if (!traffic.getsTraffic) return "others give it no traffic";
-  return traffic.held === undefined && !traffic.isLastServer
+  return traffic.kept === undefined
     ? "it gets traffic"
-    : `it still gets traffic: ${heldText(traffic)}`;
+    : `it still gets traffic ${traffic.kept}`;
 }
 
 export function trafficReport(
   traffic: DescribedTraffic,
   cause: string,
 ): WorkReport {
-  const { getsTraffic, lists, held, isLastServer } = traffic;
+  const { getsTraffic, lists, kept } = traffic;
   const isInVerdict = cause === "held" ||
-    held === undefined && !isLastServer && unusedText(traffic) === undefined &&
+    kept === undefined && unusedText(traffic) === undefined &&
       traffic.obstacle !== "unreachable";
   const listText = lists.length === 1
     ? `plug-in ${lists[0]} has it in its list`
@@ -178,48 +176,106 @@ export function trafficReport(
   };
 }
 
-/** Says that the floor keeps these members, and how an operator ends that. */
-export function lastServersText(members: readonly ViewMember[]): string {
-  const names = members.slice(0, NAMES_MAX).map(({ name }) => quoteText(name));
-  const more = members.length - names.length;
-  const list = names.join(", ") + (more > 0 ? ` and ${more} more` : "");
-  return `keeps ${list}, which stopped last, because no other server works. For a member that is gone for good, run \`serf force-leave -prune NAME\` at this agent`;
+/** Why an agent that hears nobody keeps a failed member. */
+export const ALONE_REASON =
+  "because this agent hears no other member, until it hears one";
+
+/**
+ * Says why and until when a list keeps a server that is not healthy. The log,
+ * `held`, `serf why` and `serf plugin status` all use these words.
+ *
+ * @param wallMs converts an instant of the monotonic clock to the wall clock
+ */
+export function keptReason(
+  traffic: Traffic,
+  wallMs: (nowMs: number) => number,
+): string {
+  const endMs = keptUntilMs(traffic);
+  const isNone = traffic.need !== "tooFewHealthy";
+  const need = isNone ? "no server is healthy" : "too few servers are healthy";
+  const end = endMs !== undefined
+    ? `${timeText(wallMs(endMs)).slice(11, 19)} UTC at the latest`
+    : isNone
+    ? "one is"
+    : "enough are";
+  return `because ${need} (${stateText(traffic)}), until ${end}`;
+}
+
+/** When time takes a kept server out of its list; `undefined` if it never does. */
+export function keptUntilMs(
+  { member, need, obstacle }: Traffic,
+): number | undefined {
+  const real = member.real ?? member;
+  const hasEnd = need === "tooFewHealthy"
+    ? obstacle !== "flapping"
+    : need === "lastServer" && isLeaving(real);
+  return hasEnd && real.stop
+    ? real.stop.atMs + real.stop.rules.viewHoldMs
+    : undefined;
+}
+
+function stateText({ member, need, obstacle }: Traffic): string {
+  if (obstacle === "flapping") return "flapping";
+  const real = member.real ?? member;
+  const state = isLeaving(real)
+    ? "agent left"
+    : isLost(real)
+    ? "agent lost"
+    : "check critical";
+  return `${state}, ${need === "lastServer" ? "stopped last" : "port answers"}`;
 }
 
 /**
- * Describes a state of a view that no timer ends, as the predicate of a
- * sentence about the view.
+ * Names the kept servers with their reasons: `keeps "a", "b" because ...`. Servers
+ * in the same state share the reason of the one that stays longest.
+ */
+export function keptText(
+  kept: readonly Traffic[],
+  wallMs: (nowMs: number) => number,
+): string {
+  const groups = Map.groupBy(kept, (each) => `${each.need} ${stateText(each)}`);
+  return [...groups.values()].map((group) => {
+    const last = group.reduce((a, b) =>
+      (keptUntilMs(b) ?? 0) > (keptUntilMs(a) ?? 0) ? b : a
+    );
+    const names = group.map(({ member }) => member.name);
+    return `keeps ${namesText(names)} ${keptReason(last, wallMs)}`;
+  }).sort().join("; ");
+}
+
+function namesText(names: readonly string[]): string {
+  const shown = names.toSorted().slice(0, NAMES_MAX).map((name) =>
+    quoteText(name)
+  );
+  const more = names.length - shown.length;
+  return shown.join(", ") + (more > 0 ? ` and ${more} more` : "");
+}
+
+/** Says how an operator ends what `keptText` describes. */
+export const FORCE_LEAVE_ADVICE =
+  "For a member that is gone for good, run `serf force-leave NAME` at this agent";
+
+/**
+ * Describes a state of a view that deserves a warning if it lasts, as the
+ * predicate of a sentence about the view.
  *
- * @returns `undefined` if the view follows the members, or will do so again by
- *   itself
+ * @returns `undefined` if all servers of the view are healthy
  */
 export function lastingProblemOf(
-  { held, members, forgotten, lastServers }: Published,
+  { held, keptText }: Published,
 ): string | undefined {
   if (held?.by === "cold") {
     return `still shows no members, and its readers keep what they have: ${held.text}. \`serf doctor\` looks for the cause`;
   }
-  if (held !== undefined && held.untilMs === undefined) {
-    return `holds failures back until members return: ${held.text}`;
-  }
-  const kept = new Set([
-    ...lastServers,
-    ...[...members, ...forgotten].filter(({ getsTraffic }) =>
-      getsTraffic === true
-    ),
-  ]);
-  return kept.size === 0 ? undefined : lastServersText([...kept]);
+  return keptText === "" ? undefined : `${keptText}. ${FORCE_LEAVE_ADVICE}`;
 }
 
-function unusedText({ obstacle }: DescribedTraffic): string | undefined {
-  return obstacle && UNUSED[obstacle];
-}
-
-/** Why a list keeps a member that does not work. */
-export function heldText({ held, until }: DescribedTraffic): string {
-  if (held === undefined) return "no other server of its list works";
-  const end = until === undefined ? "" : ` until ${until}`;
-  return `${held}, so the list is held${end}`;
+function unusedText(
+  { obstacle, addressOwner }: DescribedTraffic,
+): string | undefined {
+  return addressOwner === undefined
+    ? obstacle && UNUSED[obstacle]
+    : `the live member ${quoteText(addressOwner)} has its address now`;
 }
 
 function flappingText(

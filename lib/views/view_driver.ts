@@ -1,6 +1,6 @@
 /**
  * Connects the view engine to a running agent: reads changed members, runs the
- * timer, notifies readers and logs holds.
+ * timer and the dials, notifies readers and logs holds.
  *
  *     node ──changed names──▶ timer ──changed members──▶ view engine ──▶ subscribers
  *
@@ -8,7 +8,7 @@
  * has closed it, so a reader that only polls still gets a stable list whose
  * index keeps counting.
  *
- * `stable_list.ts` has the rules.
+ * `stable_list.ts` says when a list changes, and `traffic.ts` who gets traffic.
  */
 
 import { Budget } from "../kit/budget.ts";
@@ -16,14 +16,16 @@ import type { LogLevel } from "../kit/log.ts";
 import type { Metrics } from "../kit/metrics.ts";
 import { quoteText } from "../kit/quote.ts";
 import { looseYesTags } from "../kit/service_tags.ts";
-import { monotonicMs, wallMs } from "../net/clock.ts";
+import { monotonicMs, pause, wallMs } from "../net/clock.ts";
 import { yieldToSockets } from "../net/turns.ts";
-import { newRunId } from "../net/entropy.ts";
+import { newRunId, seededRandom } from "../net/entropy.ts";
 import { WakeUp } from "../net/wake_up.ts";
 import type { SerfView } from "../serf/engine.ts";
 import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
+import { DIAL_TIMEOUT_MS } from "./dial_port.ts";
+import type { Dial, Replies } from "./dials.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
-import { type Reachability, viewMember } from "./member.ts";
+import { viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
 import { type PastEvent, replayPast } from "./past.ts";
 import {
@@ -43,8 +45,9 @@ import type {
 import type { ViewSettings } from "./settings.ts";
 import { ServersMemory } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
-import { allOf } from "./stopped.ts";
 import { lastingProblemOf } from "./traffic_text.ts";
+
+export { dialPorts } from "./dial_port.ts";
 
 /**
  * The shortest time between two refreshes for changed members. In a large
@@ -57,6 +60,8 @@ export const REFRESH_INTERVAL_MS = 100;
  * updates arrive in several packets, and each new list wakes all its readers.
  */
 const GATHER_MS = 5;
+/** How often an agent that hears nobody checks whether that has ended. */
+const LISTEN_INTERVAL_MS = 500;
 /**
  * How many members are read for the first view before the agent's other tasks
  * get a turn.
@@ -78,8 +83,8 @@ const VIEWS_MAX = 64;
  */
 const LOG_RATE = { perSecond: 1, burst: VIEWS_MAX };
 /**
- * When the log warns about a view that stays cold, stays held or keeps its last
- * servers. The first warning waits for longer than a restart takes.
+ * When the log warns about a view that stays cold, or keeps servers that are not
+ * healthy. The first warning waits for longer than a restart takes.
  */
 const REMINDERS = { firstMs: 60_000, everyMs: 600_000 };
 
@@ -102,8 +107,12 @@ export interface ViewDriverOptions {
     SerfView,
     "isPruned" | "member" | "members" | "statusMs"
   >;
-  /** Whether the machine of a live member answers. */
-  reachabilityOf?(name: string): Reachability;
+  /** Whether the machine of a live member is silent. */
+  isUnreachable?(name: string): boolean;
+  /** Whether no member has been heard for a while. */
+  hearsNobody?(nowMs: number): boolean;
+  /** Makes the connections of a dial. It never rejects. */
+  dial(dial: Dial, closed: AbortSignal): Promise<Replies>;
   /**
    * The file that keeps the servers across a restart; absent if the agent has
    * no snapshot.
@@ -160,7 +169,9 @@ export class ViewDriver implements ViewSource {
    * before any others.
    */
   #isRestored = false;
-  #isClosed = false;
+  readonly #closed = new AbortController();
+  /** The dials that have ended since the last refresh. */
+  #dialed: (readonly [Dial, Replies])[] = [];
 
   constructor(options: ViewDriverOptions) {
     this.#options = options;
@@ -168,19 +179,21 @@ export class ViewDriver implements ViewSource {
     this.#engine = new ViewEngine({
       ...options,
       wallMs: this.#wallMs,
+      phase: seededRandom().below(1_000) / 1_000,
       isPruned: (name) => options.engine.isPruned(name),
     });
     const { serversPath: path, log } = options;
     this.#memory = path === undefined ? undefined : new ServersMemory({
       path,
-      members: () => allOf(this.#engine.census),
+      members: () => this.#engine.census.all(),
+      rules: options.rules,
       wallMs: this.#wallMs,
       warn: (text) => log("WARN", `agent: ${text}`),
     });
   }
 
   async close(): Promise<void> {
-    this.#isClosed = true;
+    this.#closed.abort();
     this.#wakeUp.set();
     this.#views.clear();
     await this.#memory?.close();
@@ -191,7 +204,7 @@ export class ViewDriver implements ViewSource {
    * know it.
    */
   giveUp(name: string): void {
-    if (this.#isClosed || this.#refreshedMs === -Infinity) return;
+    if (this.#closed.signal.aborted || this.#refreshedMs === -Infinity) return;
     this.#refresh();
     this.#engine.giveUp([name], monotonicMs());
     this.#publish();
@@ -210,7 +223,7 @@ export class ViewDriver implements ViewSource {
   }
 
   rulesChanged(): void {
-    if (this.#isClosed) return;
+    if (this.#closed.signal.aborted) return;
     this.#engine.rulesChanged(monotonicMs());
     this.#refresh();
   }
@@ -225,6 +238,7 @@ export class ViewDriver implements ViewSource {
     await (this.#reading ??= this.#readAll());
     const key = selectionKey(selection);
     let view = this.#views.get(key);
+    const isNew = view === undefined;
     this.#views.delete(key);
     if (this.#followClock()) this.#refresh();
     if (view === undefined) {
@@ -252,7 +266,19 @@ export class ViewDriver implements ViewSource {
     this.#views.set(key, view);
     this.#closeIdle();
     this.#publish();
+    if (isNew) await this.#firstDials();
     return reader;
+  }
+
+  /**
+   * Waits for the first dials of a new view. Otherwise a reader that asks only
+   * once would get servers that have been dead for minutes.
+   */
+  async #firstDials(): Promise<void> {
+    const endMs = monotonicMs() + DIAL_TIMEOUT_MS + 2 * REFRESH_INTERVAL_MS;
+    while (this.#engine.isAnyUntried && monotonicMs() < endMs) {
+      if (!await pause(4 * GATHER_MS, this.#closed.signal)) return;
+    }
   }
 
   /**
@@ -311,7 +337,7 @@ export class ViewDriver implements ViewSource {
       if (this.#views.size <= VIEWS_MAX) return;
       if (readers.size > 0) continue;
       this.#views.delete(key);
-      this.#engine.close(list);
+      this.#engine.close(list, monotonicMs());
     }
   }
 
@@ -339,8 +365,8 @@ export class ViewDriver implements ViewSource {
     const { engine } = this.#options;
     const member = engine.member(name);
     const statusMs = this.#wallMs(engine.statusMs(name) ?? 0);
-    const reachability = this.#options.reachabilityOf?.(name);
-    return [name, member && viewMember(member, statusMs, reachability)];
+    const isUnreachable = this.#options.isUnreachable?.(name);
+    return [name, member && viewMember(member, statusMs, isUnreachable)];
   }
 
   /**
@@ -351,6 +377,10 @@ export class ViewDriver implements ViewSource {
     if (!this.#isRestored) return;
     this.#followClock();
     const nowMs = monotonicMs();
+    this.#engine.handleSilence(
+      this.#options.hearsNobody?.(nowMs) ?? false,
+      nowMs,
+    );
     if (this.#changed.size > 0) {
       const changes = [...this.#changed].map(([name, read]) =>
         read ?? this.#changeOf(name)
@@ -358,6 +388,8 @@ export class ViewDriver implements ViewSource {
       this.#changed.clear();
       for (const change of changes) this.#noteLooseTags(change, nowMs);
       if (this.#refreshedMs === -Infinity) {
+        // The silence of the present says nothing about earlier failures.
+        this.#engine.handleSilence(false, nowMs);
         replayPast(this.#engine, changes, this.#pastEvents(nowMs));
       }
       this.#refreshedMs = nowMs;
@@ -366,8 +398,22 @@ export class ViewDriver implements ViewSource {
         this.#options.log("WARN", `agent: ${quoteText(name)} ${flapping}`);
       }
     }
+    if (this.#dialed.length > 0) {
+      this.#engine.handleDials(this.#dialed.splice(0), nowMs);
+      this.#refreshedMs = nowMs;
+    }
     this.#engine.handleTimeout(nowMs);
+    for (const dial of this.#engine.takeDials(nowMs)) {
+      this.#dial(dial).catch(reportError);
+    }
     this.#publish();
+  }
+
+  async #dial(dial: Dial): Promise<void> {
+    const { signal } = this.#closed;
+    if (signal.aborted) return;
+    const replies = await this.#options.dial(dial, signal);
+    if (this.#dialed.push([dial, replies]) === 1) this.#arm();
   }
 
   /**
@@ -444,7 +490,7 @@ export class ViewDriver implements ViewSource {
     if (held === undefined) {
       log("INFO", `${name} shows the members as they are`);
     } else if (isHolding) {
-      log("WARN", `${name} holds failures back: ${held.text}`);
+      log("WARN", `${name} ${held.text}`);
     } else {
       log("INFO", `${name} shows none yet: ${held.text}`);
     }
@@ -469,14 +515,19 @@ export class ViewDriver implements ViewSource {
   }
 
   #arm(): void {
-    if (this.#isClosed) return;
-    const refreshMs = this.#changed.size > 0
+    if (this.#closed.signal.aborted) return;
+    const refreshMs = this.#changed.size + this.#dialed.length > 0
       ? Math.max(
         this.#refreshedMs + REFRESH_INTERVAL_MS,
         this.#changedMs + GATHER_MS,
       )
       : Infinity;
-    const dueMs = this.#engine.nextDeadlineMs() ?? Infinity;
+    const dueMs = Math.min(
+      this.#engine.nextDeadlineMs() ?? Infinity,
+      this.#engine.nextDialMs,
+      // Hearing a member again need not change any member.
+      this.#engine.hearsNobody ? monotonicMs() + LISTEN_INTERVAL_MS : Infinity,
+    );
     const remindMs = this.#views.values()
       .reduce((ms, { remindMs }) => Math.min(ms, remindMs), Infinity);
     this.#wakeUp.set(Math.min(refreshMs, dueMs, remindMs));

@@ -117,14 +117,14 @@ Deno.test("serf why says what agents can know of members whose checks all fail",
   const known = await whyAt(a);
   assert.match(
     known.verdict,
-    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500": 2 of 2 members with role=web failed their checks.*, so the list is held until [-\d ]*\d\d:\d\d UTC$/,
+    /^b still gets traffic, although its check web has failed since [-\d ]*\d\d:\d\d UTC, with "500"\. Lists keep it because no server is healthy \(check critical, port answers\), until one is$/,
   );
   assert.equal(known.cause, "held");
   // It has not seen them work.
   const { verdict, certain } = await whyAt(late);
   assert.match(
     verdict,
-    /^b gets no traffic: its check web has failed since .*; agents that have seen it work may still hold their lists$/,
+    /^b gets no traffic: its check web has failed since .*; agents that have seen it work may still keep it in their lists$/,
   );
   assert.equal(certain, false);
 });

@@ -29,13 +29,13 @@ async function ask(
 }
 
 Deno.test(
-  "the DNS port waits for the cluster, and keeps a member whose failure is held back",
+  "the DNS port waits for the cluster, and keeps a last server until any view releases it",
   {
     ignore: lacksMoreLoopbacks(),
   },
   async () => {
-    // One of three is too many. Another one must be left to confirm the failure, or it takes long.
-    const settings = { expect: 2, viewShrinkPercent: 30 };
+    // A third member must be left to confirm the failure, or it takes long.
+    const settings = { expect: 2 };
     await using cluster = await DnsCluster.start(settings);
     assert.equal(await ask(cluster, "web.role.serf", "A"), "SERVFAIL");
     const seeds = await ask(cluster, "_serf._udp.serf", "SRV");
@@ -47,8 +47,8 @@ Deno.test(
       "it has an address",
       async () => await address() === "A 127.0.0.3",
     );
-    // The port has the same one.
-    const view = await cluster.first.agent.views.open({});
+    const tags = new Map([["role", "mail"]]);
+    const view = await cluster.first.agent.views.open({ tags });
     await agent.shutdown();
     await until("the view is held", () => view.published.held !== undefined);
     assert.equal(await address(), "A 127.0.0.3");

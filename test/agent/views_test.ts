@@ -13,7 +13,7 @@ import { monotonicMs, pause } from "../../lib/net/clock.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
-import { rosterOf } from "../tools/view/cluster.ts";
+import { acceptDial, rosterOf } from "../tools/view/cluster.ts";
 import { readSettings } from "./read_settings.ts";
 import { TestAgent } from "./test_agent.ts";
 
@@ -30,6 +30,7 @@ function viewsOf(
     startedMs,
     metrics: new Metrics(),
     engine: rosterOf(members, startedMs),
+    dial: acceptDial,
     log: (_, text) => lines.push(text),
   });
   return { views, lines };
@@ -104,8 +105,8 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   assert.equal(shown(view), "b:alive shrink");
   assert.equal(view.published.members[0]?.isHeld, true);
   await a.logged(
-    '[WARN] agent: View of members with "name=b" holds failures back: ' +
-      "1 of 1 members failed within 30 s",
+    '[WARN] agent: View of members with "name=b" keeps "b" because no server is healthy ' +
+      "(agent lost, port answers), until one is",
   );
   assert.equal(held.value, 1);
   view.release();
@@ -131,7 +132,7 @@ Deno.test("the first view of an agent knows what has happened before", async () 
   const { published } = await a.agent.views.open({});
   assert.match(
     published.held?.text ?? "",
-    /^2 of 3 members failed their checks/,
+    /^keeps "b", "c" because no server is healthy/,
   );
   assert.deepEqual(published.members.map(({ isHeld }) => isHeld), [
     undefined,
@@ -207,8 +208,8 @@ Deno.test("members that fail almost together change a list once", async () => {
   const failed = new Set<string>();
   const { views } = viewsOf(
     () =>
-      ["b", "c"].map((name) =>
-        member(name, { status: failed.has(name) ? "failed" : "alive" })
+      ["a", "b", "c"].map((name, port) =>
+        member(name, { port, status: failed.has(name) ? "failed" : "alive" })
       ),
     {
       // Failures are published at once.
@@ -229,7 +230,7 @@ Deno.test("members that fail almost together change a list once", async () => {
   view.subscribe(() => changes++);
   fail("b");
   setTimeout(() => fail("c"));
-  await until("both", () => shown(view) === "b:failed c:failed");
+  await until("both", () => shown(view) === "a:alive b:failed c:failed");
   assert.equal(changes, 1);
   views.close();
 });

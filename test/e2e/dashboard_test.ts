@@ -151,11 +151,11 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await n2.process.kill();
       await row("n2").getByText("failed").waitFor();
       await page.getByText("2 of 3 members failed").waitFor();
-      // No timer ends the hold of an agent that has lost all others.
-      await page.getByText(/^Programs still get an older list: /).waitFor();
+      await page.getByText(/^The list for programs keeps "n2", "n3" /)
+        .waitFor();
       const answer = await fetch(`http://${http.text}/v1/members?status=alive`);
       const { members, current } = await answer.json();
-      assert.deepEqual([members.length, current.length], [2, 1]);
+      assert.deepEqual([members.length, current.length], [3, 1]);
     },
   );
   assert.deepEqual(troubles, []);

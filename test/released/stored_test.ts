@@ -22,6 +22,7 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import { Random } from "../../lib/kit/random.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";
 import { openSnapshotFile } from "../../lib/net/disk/snapshot_disk.ts";
+import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
 import { ServersMemory } from "../../lib/views/servers_memory.ts";
 import { until } from "../tools/until.ts";
@@ -369,13 +370,14 @@ for (const release of SINCE_0_2_1) {
   Deno.test(`an agent finds the drain and the servers that ${release} has stored`, async () => {
     await using folder = new Folder(release);
     const snapshot = `${folder.path}/snapshot`;
-    const drain = await DrainFile.open(snapshot, {
+    const drain = await DrainFile.open(snapshot, "n1", {
       log: (_, text) => assert.fail(text),
     });
     const { operator, rollout } = drain.restored;
     assert.deepEqual([operator, rollout], [{ reason: "new disk" }, "deploy"]);
     const servers = await new ServersMemory({
       path: `${snapshot}.servers`,
+      rules: DEFAULT_SETTINGS,
       members: () => [],
       wallMs: (nowMs) => nowMs,
       warn: assert.fail,

@@ -24,6 +24,7 @@ import { decodeRecord, encodeRecord } from "../../lib/serf/query/key_record.ts";
 import fc, { ANY_BYTES, ANY_TEXT } from "../properties.ts";
 import { Life, readText } from "../tools/serf/snapshots.ts";
 import { member } from "../tools/fake_agent.ts";
+import { RULES } from "../tools/view/cluster.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 /** Each case waits for the disk. */
@@ -70,10 +71,10 @@ Deno.test("the drain file gives back any reason and any name of a rollout", asyn
     ANY_TEXT,
     async (reason, name) => {
       using folder = tempFolder();
-      const first = await DrainFile.open(`${folder.path}/snapshot`, log);
+      const first = await DrainFile.open(`${folder.path}/snapshot`, "a", log);
       await first.save({ operator: { reason }, rollout: name });
       await first.close();
-      const second = await DrainFile.open(`${folder.path}/snapshot`, log);
+      const second = await DrainFile.open(`${folder.path}/snapshot`, "a", log);
       await second.close();
       assert.equal(second.restored.operator?.reason, reason.toWellFormed());
       assert.equal(second.restored.rollout, name.toWellFormed());
@@ -90,6 +91,7 @@ Deno.test("the file of servers gives back any names and tags", async () => {
     );
     const memory = new ServersMemory({
       path: `${folder.path}/servers`,
+      rules: RULES,
       members: () => members,
       wallMs: (nowMs) => nowMs,
       warn: assert.fail,

@@ -29,7 +29,8 @@ export class FakeViews implements ViewSource {
       members,
       current: members,
       held: undefined,
-      lastServers: [],
+      kept: [],
+      keptText: "",
       forgotten: [],
     };
   }

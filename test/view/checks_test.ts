@@ -1,7 +1,8 @@
-/** Members whose checks fail are lost to a view like those that fail, and guarded alike. */
+/** Members whose checks fail are lost to a view like those that fail, and kept alike. */
 
 import assert from "node:assert/strict";
 import { acceptsTraffic } from "../../lib/views/member.ts";
+import { offerAt, trafficOf } from "../../lib/views/traffic.ts";
 import { current, FakeCluster, formed, shown } from "../tools/view/cluster.ts";
 
 const WEB = { role: "web" };
@@ -55,14 +56,15 @@ Deno.test("if the checks of most members fail together, the list stays", () => {
   assert.equal(current(list), "a! b! c! d! e! f!");
   assert.equal(
     list.published.held?.text,
-    "6 of 6 members failed their checks within 30 s",
+    'keeps "a", "b", "c", "d", "e" and 1 more because no server is healthy ' +
+      "(check critical, port answers), until one is",
   );
   cluster.set("alive", "a b c", WEB);
   cluster.advance(250);
   assert.equal(shown(list), "a b c d! e! f!");
 });
 
-Deno.test("a view of all members guards the checks of each role", () => {
+Deno.test("a view of all members grades the checks of each role", () => {
   const cluster = webServers();
   const all = cluster.open();
   const web = () => shown(all).split(" ").slice(0, 6).join(" ");
@@ -72,10 +74,7 @@ Deno.test("a view of all members guards the checks of each role", () => {
   cluster.advance(5_000);
   cluster.set("alive", "d e f", CRITICAL);
   assert.equal(web(), "a* b* c* d* e* f*");
-  assert.equal(
-    all.published.held?.text,
-    "6 of 6 members with role=web failed their checks within 30 s",
-  );
+  assert.equal(all.published.held?.by, "shrink");
   // Other members are not concerned.
   cluster.set("failed", "x1 x2");
   assert.match(shown(all), / x1:failed x2:failed x3 /);
@@ -104,23 +103,19 @@ Deno.test("a failing check does not make an agent think that it is cut off", () 
   assert.equal(shown(list), "a:failed");
 });
 
-Deno.test("the checks of one service are guarded like those of the member", () => {
+Deno.test("the checks of one service are graded in the lists of that service", () => {
   const cluster = webServers();
+  const tags = { ...WEB, "port.admin": "9100" };
+  cluster.set("alive", "a b c d e f", tags);
   const list = cluster.open({ name: "[a-f]" });
-  const tags = {
-    ...WEB,
-    "port.admin": "9100",
-    "check.admin": "critical:login",
-  };
   const admins = () =>
-    list.published.members.filter((each) => acceptsTraffic(each, "admin"))
-      .length;
-  cluster.set("alive", "a", tags);
+    trafficOf(list.published.members, offerAt("admin"))
+      .filter(({ state }) => state === "active").length;
+  const failing = { ...tags, "check.admin": "critical:login" };
+  cluster.set("alive", "a", failing);
   assert.deepEqual([shown(list), admins()], ["a b c d e f", 5]);
-  cluster.set("alive", "b c d e f", tags);
-  assert.deepEqual([shown(list), admins()], ["a* b* c* d* e* f* | shrink", 6]);
-  cluster.set("alive", "b c d e f", { ...tags, check: "critical:http" });
-  assert.equal(shown(list), "a* b* c* d* e* f* | shrink");
+  cluster.set("alive", "b c d", failing);
+  assert.deepEqual([shown(list), admins()], ["a b c d e f", 6]);
 });
 
 Deno.test("a hold because of crashes does not bring back a member whose check fails", () => {

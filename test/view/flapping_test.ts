@@ -1,6 +1,7 @@
 /** Members that flap stay out of views until they have been healthy for a while. */
 
 import assert from "node:assert/strict";
+import { memberJson } from "../../lib/views/member_json.ts";
 import {
   current,
   type FakeCluster,
@@ -30,11 +31,12 @@ Deno.test("a member stays out after its third failure until it is healthy for a 
     list.published.members[0]?.flapping,
     "failed 3 times within 10 min, and stays out until it has been healthy for 1 min",
   );
-  const { members } = list.published;
+  const json = () => list.published.members.map(memberJson);
+  const before = json();
   flap(cluster, "a", 8);
-  assert.equal(list.published.members, members);
+  assert.deepEqual(json(), before);
   cluster.advance(39_999);
-  assert.equal(list.published.members, members);
+  assert.deepEqual(json(), before);
   cluster.advance(1);
   assert.equal(shown(list), "a b c d e");
   assert.equal(list.published.current, list.published.members);
@@ -112,20 +114,8 @@ Deno.test("if most members of a role flap, none of them stays out", () => {
   }
   assert.equal(shown(list), "a b c");
   const lone = cluster.open({ name: "x1" });
-  lone.release(cluster.nowMs);
   flap(cluster, "x1 x2 x3 x4", 3);
   assert.equal(shown(lone), "x1");
-});
-
-Deno.test("a member that was never taken out is not taken out when it returns", () => {
-  const cluster = formed("a b x1 x2 x3 x4");
-  const list = cluster.open({ name: "[ab]" });
-  for (let i = 0; i < 2; i++) flap(cluster, "a");
-  cluster.set("failed", "a b");
-  assert.equal(shown(list), "a* b* | shrink");
-  cluster.set("alive", "a b");
-  cluster.advance(10_000);
-  assert.equal(shown(list), "a b");
 });
 
 Deno.test("a release lets members in that flapped, until they fail again", () => {
@@ -133,9 +123,9 @@ Deno.test("a release lets members in that flapped, until they fail again", () =>
   const list = cluster.open();
   const other = cluster.open();
   flap(cluster, "a", 3);
-  list.release(cluster.nowMs);
+  cluster.engine.release(list, cluster.nowMs);
   assert.equal(shown(list), "a b c d e");
-  assert.equal(shown(other), "a:failed b c d e");
+  assert.equal(shown(other), "a b c d e");
   cluster.advance(1_000);
   flap(cluster, "a");
   assert.equal(shown(list), "a:failed b c d e");

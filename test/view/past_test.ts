@@ -48,6 +48,7 @@ function observed(): {
       ]);
       replayPast(engine, present, events);
       engine.handleMembers(present, nowMs);
+      engine.handleTimeout(nowMs);
       return shown(engine.open(compileSelection({}, undefined), "e", nowMs));
     },
   };

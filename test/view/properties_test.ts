@@ -143,7 +143,7 @@ Deno.test("no sequence of changes breaks a promise to readers", () => {
   );
 });
 
-/** The other guards would hide most mistakes. */
+/** The other points of the rule would hide most mistakes. */
 const SHRINK_ONLY: Partial<ViewSettings> = { viewAlonePercent: 100 };
 const NO_GUARDS: Partial<ViewSettings> = {
   viewAlonePercent: 100,
@@ -157,14 +157,14 @@ const PLANTED: readonly (readonly [
   planted: Partial<ViewSettings>,
   rules?: Partial<ViewSettings>,
 ])[] = [
-  ["has no shrink guard", "shrink", { viewShrinkPercent: 100 }, SHRINK_ONLY],
   [
-    "forgets failures too early",
+    "keeps only the best grade",
     "shrink",
-    { viewShrinkWindowMs: 10_000 },
+    { viewShrinkPercent: 100 },
     SHRINK_ONLY,
   ],
-  ["has no alone guard", "alone", { viewAlonePercent: 100 }],
+  ["forgets failures too early", "shrink", { viewHoldMs: 10_000 }, SHRINK_ONLY],
+  ["believes failures when it is alone", "alone", { viewAlonePercent: 100 }],
   ["holds too long", "released", { viewHoldMs: 601_000 }],
   ["waits too long", "late", { viewWaitMinMs: 6_000, viewWaitMaxMs: 6_000 }],
   ["expects too few members", "cold", { expect: 1 }],

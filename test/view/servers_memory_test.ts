@@ -5,6 +5,7 @@ import { type ViewMember, viewMember } from "../../lib/views/member.ts";
 import { ServersMemory } from "../../lib/views/servers_memory.ts";
 import { FORGOTTEN_MAX } from "../../lib/views/census.ts";
 import { member } from "../tools/fake_agent.ts";
+import { RULES } from "../tools/view/cluster.ts";
 import { tempFolder } from "../tools/folder.ts";
 
 const HOUR_MS = 3_600_000;
@@ -22,6 +23,7 @@ function memoryAt(path: string, members: readonly ViewMember[] = []) {
   const epochMs = Date.now();
   const memory = new ServersMemory({
     path,
+    rules: RULES,
     members: () => members,
     wallMs: (nowMs) => epochMs + nowMs,
     warn: (text) => warnings.push(text),
@@ -46,7 +48,7 @@ Deno.test("the next run gets the members that have worked, and when they stopped
     {
       ...server("old", { role: "web" }),
       status: "failed",
-      stoppedMs: -HOUR_MS,
+      stop: { atMs: -HOUR_MS, isOverdue: true, port: "broken", rules: RULES },
     },
     server("never well", { check: "critical:web" }),
   ]).save();
@@ -58,13 +60,41 @@ Deno.test("the next run gets the members that have worked, and when they stopped
       first?.tags,
       first?.service,
       first?.status,
-      first?.stoppedMs,
+      first?.stop?.atMs,
     ],
     [odd.name, odd.ip, odd.tags, odd.service, "left", 5],
   );
-  assert.equal(second?.name, "old");
-  assert.ok((second?.stoppedMs ?? 0) <= 5 - HOUR_MS);
+  assert.deepEqual([second?.name, second?.status, second?.stop?.port], [
+    "old",
+    "failed",
+    "broken",
+  ]);
+  assert.ok((second?.stop?.atMs ?? 0) <= 5 - HOUR_MS);
   assert.deepEqual(others, []);
+});
+
+Deno.test("the file of 0.2.1 opens, and the time between the runs counts", async () => {
+  const saved = Date.now() - HOUR_MS;
+  const stored = { addr: "10.0.0.2", port: 7946, tags: [["role", "web"]] };
+  const members = [{ name: "a", ...stored }, {
+    name: "b",
+    ...stored,
+    stopped: saved - HOUR_MS,
+  }];
+  using folder = tempFolder({
+    servers: JSON.stringify({ members, saved, format: 1, serf: "0.2.1" }),
+  });
+  const read = await memoryAt(`${folder.path}/servers`).memory.read(0);
+  assert.deepEqual(
+    read.map((
+      { status, stop },
+    ) => [
+      status,
+      stop?.port,
+      Math.round(Math.abs(stop?.atMs ?? NaN) / HOUR_MS),
+    ]),
+    [["left", "answers", 0], ["left", "answers", 2]],
+  );
 });
 
 Deno.test("a large role does not crowd out a small one", async () => {

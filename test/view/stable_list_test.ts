@@ -59,33 +59,22 @@ Deno.test("a member that returns is published after a quiet moment", () => {
   assert.equal(list.published.members[1]?.sinceMs, sinceMs + 1_000);
 });
 
-Deno.test("shrink: more than half of the members failing together are held back", () => {
-  // Most of the cluster is in no view, so the agent is not alone.
-  const cluster = formed("a b c d e x1 x2 x3 x4 x5 x6");
+Deno.test("shrink: if more than half of the members fail, all are shown as they were", () => {
+  const cluster = formed("a b c d e x");
   const list = cluster.open({ name: "[a-e]" });
   cluster.set("failed", "a b");
   assert.equal(shown(list), "a:failed b:failed c d e");
   cluster.advance(10_000);
   cluster.set("failed", "c");
-  assert.equal(shown(list), "a:failed b:failed c* d e | shrink");
+  assert.equal(shown(list), "a* b* c* d e | shrink");
   const sinceMs = cluster.nowMs;
   assert.deepEqual(list.published.held, {
     by: "shrink",
     sinceMs,
     untilMs: sinceMs + 600_000,
-    text: "3 of 5 members failed within 30 s",
+    text: 'keeps "a", "b", "c" because too few servers are healthy ' +
+      "(agent lost, port answers), until 00:11:10 UTC at the latest",
   });
-});
-
-Deno.test("a held list does not shrink further when the window has passed", () => {
-  const cluster = formed("a b c d e x1 x2 x3 x4 x5 x6");
-  const list = cluster.open({ name: "[a-e]" });
-  cluster.set("failed", "a b");
-  cluster.set("failed", "c");
-  cluster.advance(100_000);
-  cluster.set("failed", "d");
-  assert.equal(shown(list), "a:failed b:failed c* d* e | shrink");
-  assert.equal(list.published.held?.text, "4 of 5 members failed");
 });
 
 Deno.test("a held list has the members as they are beside it, and current numbers", () => {
@@ -97,11 +86,11 @@ Deno.test("a held list has the members as they are beside it, and current number
   cluster.advance(10_000);
   const sinceMs = list.published.held?.sinceMs;
   cluster.set("failed", "d");
-  assert.equal(shown(list), "a* b* c* d* e | alone");
+  assert.equal(shown(list), "a* b* c* d* e | shrink");
   assert.equal(current(list), "a:failed b:failed c:failed d:failed e");
-  assert.equal(shown(failed), "| alone");
+  assert.equal(shown(failed), "| shrink");
   assert.equal(current(failed), "a:failed b:failed c:failed d:failed");
-  assert.match(list.published.held?.text ?? "", /^this agent lost 4 of 5 /);
+  assert.match(list.published.held?.text ?? "", /^keeps "a", "b", "c", "d" /);
   assert.equal(list.published.held?.sinceMs, sinceMs);
   cluster.set("alive", "a b c");
   cluster.advance(250);
@@ -114,7 +103,7 @@ Deno.test("failures far apart are not held back", () => {
   const list = cluster.open({ name: "[a-e]" });
   for (const name of ["a", "b", "c"]) {
     cluster.set("failed", name);
-    cluster.advance(31_000);
+    cluster.advance(301_000);
   }
   assert.equal(shown(list), "a:failed b:failed c:failed d e");
 });
@@ -145,7 +134,7 @@ Deno.test("a hold ends after `hold`, and the rest is the new whole", () => {
   cluster.set("failed", "g");
   assert.equal(shown(list), `${failed} g:failed h i`);
   cluster.set("failed", "h");
-  assert.equal(shown(list), `${failed} g:failed h* i | shrink`);
+  assert.equal(shown(list), `${failed} g* h* i | shrink`);
 });
 
 Deno.test("a hold ends when it is released", () => {
@@ -153,7 +142,7 @@ Deno.test("a hold ends when it is released", () => {
   const list = cluster.open();
   cluster.set("failed", "b c");
   assert.equal(shown(list), "a b* c* | alone");
-  list.release(cluster.nowMs);
+  cluster.engine.release(list, cluster.nowMs);
   assert.equal(shown(list), "a b:failed c:failed");
 });
 
@@ -165,27 +154,54 @@ Deno.test("members that leave during a hold are published as left", () => {
   cluster.set("left", "b");
   assert.equal(shown(list), "a b:left c* d* | alone");
   cluster.set("forgotten", "c");
-  assert.equal(shown(list), "a b:left d:failed");
+  assert.equal(shown(list), "a b:left d* | alone");
 });
 
-Deno.test("alone: an agent that loses the others one by one holds all views", () => {
-  const cluster = formed("a b c d e f g h me");
-  const all = cluster.open();
-  const two = cluster.open({ name: "g|^h" });
-  for (const name of ["a", "b", "c", "d"]) {
-    cluster.set("failed", name);
-    cluster.advance(40_000);
+Deno.test("alone: an agent that hears nobody believes no failure, and dials nobody", () => {
+  const cluster = formed("a b c d me");
+  cluster.replies = () => assert.fail("no dial is expected");
+  const [all, others] = [cluster.open(), cluster.open({ name: "d|me" })];
+  cluster.engine.handleSilence(true, cluster.nowMs);
+  cluster.set("failed", "a");
+  assert.equal(shown(all), "a* b c d me | alone");
+  assert.equal(current(all), "a:failed b c d me");
+  assert.equal(shown(others), "d me");
+  cluster.set("failed", "b c d");
+  cluster.engine.handleSilence(false, cluster.nowMs);
+  cluster.advance(86_400_000);
+  assert.equal(shown(all), "a* b* c* d* me | alone");
+  assert.equal(all.published.held?.untilMs, undefined);
+  assert.deepEqual(all.trafficStatusOf("a", cluster.nowMs), {
+    getsTraffic: true,
+    obstacle: "gone",
+    kept: "because this agent hears no other member, until it hears one",
+  });
+  // The others have not rejoined yet, so their ports decide.
+  cluster.replies = ({ name }) => ({
+    gossip: name === "b" ? "none" : "accepted",
+  });
+  cluster.set("alive", "a");
+  cluster.advance(250);
+  assert.equal(shown(all), "a b:failed c:failed d:failed me");
+});
+
+Deno.test("alone: it ends when a member is heard, and is off for two members or by the setting", () => {
+  for (
+    const [names, viewAlonePercent, wanted] of [
+      ["a b c me", 50, "a* b c me | alone"],
+      ["a b c me", 100, "a:failed b c me"],
+      ["a me", 50, "a:failed me"],
+    ] as const
+  ) {
+    const cluster = formed(names, { viewAlonePercent });
+    const list = cluster.open();
+    cluster.engine.handleSilence(true, cluster.nowMs);
+    cluster.set("failed", "a");
+    assert.equal(shown(list), wanted);
+    cluster.engine.handleSilence(false, cluster.nowMs);
+    cluster.advance(250);
+    assert.equal(shown(list), names.replace("a", "a:failed"));
   }
-  assert.equal(shown(all), "a:failed b:failed c:failed d:failed e f g h me");
-  cluster.set("failed", "e");
-  assert.equal(
-    shown(all),
-    "a:failed b:failed c:failed d:failed e* f g h me | alone",
-  );
-  assert.match(all.published.held?.text ?? "", /^this agent lost 5 of 9/);
-  assert.equal(shown(two), "g h");
-  cluster.set("failed", "g");
-  assert.equal(shown(two), "g* h | alone");
 });
 
 Deno.test("draining members may fail", () => {
@@ -201,8 +217,9 @@ Deno.test("a view of the alive members keeps those whose failure is held back", 
   const list = cluster.open({ status: "alive" });
   cluster.set("failed", "b");
   assert.equal(shown(list), "a c d");
-  cluster.set("failed", "c d");
-  assert.equal(shown(list), "a c* d* | alone");
+  cluster.set("failed", "c");
+  cluster.set("failed", "d");
+  assert.equal(shown(list), "a b* c* d* | shrink");
 });
 
 Deno.test("cold: nothing is published before enough members are alive", () => {
@@ -242,7 +259,7 @@ Deno.test("a cold view that has met some is published after `hold`, or when it i
   const cluster = new FakeCluster({ expect: 3 });
   cluster.set("alive", "a b");
   const [list, released] = [cluster.open(), cluster.open()];
-  released.release(cluster.nowMs);
+  cluster.engine.release(released, cluster.nowMs);
   assert.equal(shown(released), "a b");
   cluster.advance(599_999);
   assert.equal(shown(list), "| cold");
@@ -277,4 +294,12 @@ Deno.test("the index counts only changes that this view shows", () => {
   cluster.set("alive", "web1", { weight: "3" });
   cluster.advance(10_000);
   assert.equal(web.published.index, "e1-2");
+  cluster.replies = () => ({ gossip: "none" });
+  cluster.set("failed", "web1");
+  cluster.advance(700_000);
+  assert.equal(
+    web.published.index,
+    "e1-3",
+    "dials and timers that change nothing",
+  );
 });

@@ -38,24 +38,20 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   });
   assert.equal(working(list), "b c d e");
   cluster.set("alive", "b c d e", CRITICAL);
-  const { held, ...work } = trafficStatusOf("a") ?? {};
-  assert.deepEqual(work, { getsTraffic: true, obstacle: "check" });
-  assert.equal(
-    held?.text,
-    "5 of 5 members with role=web failed their checks within 30 s",
-  );
-  assert.equal(held?.untilMs, cluster.nowMs + 600_000);
+  const kept = {
+    getsTraffic: true,
+    obstacle: "check",
+    kept:
+      "because no server is healthy (check critical, port answers), until one is",
+  };
+  assert.deepEqual(trafficStatusOf("a"), kept);
   assert.equal(current(list), "a! b! c! d! e!");
   assert.equal(working(list), "a b c d e");
   const before = list.published;
   cluster.advance(1_000);
   assert.equal(list.published, before, "the list has not changed");
   cluster.advance(600_000);
-  assert.deepEqual(trafficStatusOf("a"), {
-    getsTraffic: true,
-    obstacle: "check",
-    isLastServer: true,
-  });
+  assert.deepEqual(trafficStatusOf("a"), kept);
   cluster.set("alive", "e", WEB);
   cluster.advance(250);
   assert.deepEqual(trafficStatusOf("a"), {
@@ -65,32 +61,16 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
   assert.equal(working(list), "e");
 });
 
-Deno.test("the reason of a hold is that of the member's role", () => {
+Deno.test("the view, its hold and the status of a member give the same reason", () => {
   const cluster = webServers();
   const list = cluster.open();
-  cluster.set("alive", "db", { role: "db", check: "critical:disk" });
-  cluster.set("alive", "a b c d e", CRITICAL);
-  for (
-    const [name, text] of [
-      ["db", "1 of 1 members with role=db failed their checks"],
-      ["a", "5 of 5 members with role=web failed their checks"],
-    ] as const
-  ) {
-    const { held } = list.trafficStatusOf(name, cluster.nowMs) ?? {};
-    assert.equal(held?.text.replace(" within 30 s", ""), text);
-  }
-});
-
-Deno.test("members without a role are called so", () => {
-  const cluster = formed("a b c d e f g");
-  cluster.set("alive", "d e f g", WEB);
-  cluster.advance(60_000);
-  const list = cluster.open();
-  cluster.set("alive", "a b", { check: "critical:http" });
-  assert.equal(
-    list.published.held?.text,
-    "2 of 3 members without a role failed their checks within 30 s",
-  );
+  cluster.set("failed", "a b c");
+  const reason =
+    "because too few servers are healthy (agent lost, port answers), " +
+    "until 00:12:00 UTC at the latest";
+  assert.equal(list.trafficStatusOf("a", cluster.nowMs)?.kept, reason);
+  assert.equal(list.published.held?.text, `keeps "a", "b", "c" ${reason}`);
+  assert.equal(list.published.keptText, `keeps "a", "b", "c" ${reason}`);
 });
 
 Deno.test("a member that drains or has failed gets no traffic", () => {

@@ -34,6 +34,8 @@ const DISK: FailingCheck = {
   output: "95% full",
   since: "14:02 UTC",
 };
+const KEPT =
+  "because no server is healthy (check critical, port answers), until one is";
 const FLAPPING =
   "failed its checks 3 times within 10 min, and stays out until it has been healthy for 1 min";
 
@@ -65,12 +67,11 @@ Deno.test("serf why says whether a member whose check fails gets traffic", () =>
   );
   assert.equal(
     verdictOf({ ...check, isUnseen: true }, WEB),
-    `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it work may still hold their lists`,
+    `maybe checkFails: x gets no traffic: ${failed}; agents that have seen it work may still keep it in their lists`,
   );
-  const held = "5 of 5 members failed their checks";
   assert.equal(
-    verdictOf({ ...check, getsTraffic: true, held, until: "08:56 UTC" }, WEB),
-    `held: x still gets traffic, although ${failed}: ${held}, so the list is held until 08:56 UTC`,
+    verdictOf({ ...check, getsTraffic: true, kept: KEPT }, WEB),
+    `held: x still gets traffic, although ${failed}. Lists keep it ${KEPT}`,
   );
   assert.equal(
     verdictOf(WORKS, { ...WEB, name: "login", service: "admin", output: "" }),
@@ -106,29 +107,25 @@ Deno.test("serf why tells drains, flapping and warnings apart", () => {
 });
 
 Deno.test("trafficText() ends a sentence about the trouble of a member", () => {
-  const held = "5 of 5 members failed their checks";
   const check = { ...IDLE, obstacle: "check" } as const;
   assert.equal(trafficText(check), "others give it no traffic");
   assert.equal(
-    trafficText({ ...check, getsTraffic: true, held, until: "08:56 UTC" }),
-    `it still gets traffic: ${held}, so the list is held until 08:56 UTC`,
+    trafficText({ ...check, getsTraffic: true, kept: KEPT }),
+    `it still gets traffic ${KEPT}`,
   );
   assert.equal(trafficText(WORKS), "it gets traffic");
 });
 
 Deno.test("the report has what the verdict does not say", () => {
-  const held = "3 of 5 members failed";
   const crashed = {
     ...WORKS,
     obstacle: "gone",
-    held,
-    until: "08:56 UTC",
+    kept: KEPT,
   } as const;
   assert.deepEqual(trafficReport(crashed, "crashed"), {
     gets_work: true,
     lists: [],
-    text:
-      "It still gets traffic: 3 of 5 members failed, so the list is held until 08:56 UTC",
+    text: `It still gets traffic ${KEPT}`,
   });
   const one = trafficReport({ ...WORKS, lists: ["haproxy"] }, "healthy");
   assert.equal(one.text, "Plug-in haproxy has it in its list");

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import { ConsulCatalog } from "../../lib/parts/http/routes/consul_catalog.ts";
 import { checksOf } from "../../lib/parts/http/routes/consul_records.ts";
 import { serversOf } from "../../lib/parts/plugins/servers.ts";
-import { type Reachability, viewMember } from "../../lib/views/member.ts";
+import { viewMember } from "../../lib/views/member.ts";
 import { memberJson } from "../../lib/views/member_json.ts";
 import { trafficReport } from "../../lib/views/traffic_text.ts";
 import {
@@ -20,12 +20,11 @@ function silence(
   cluster: FakeCluster,
   names: string,
   tags = {},
-  reachability: Reachability = "unreachable",
 ): void {
   cluster.engine.handleMembers(
     names.split(" ").map((name) => [
       name,
-      viewMember(memberNamed(name, "alive", tags), 0, reachability),
+      viewMember(memberNamed(name, "alive", tags), 0, true),
     ]),
     cluster.nowMs,
   );
@@ -83,7 +82,8 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
   assert.deepEqual(list.trafficStatusOf("a", cluster.nowMs), {
     getsTraffic: true,
     obstacle: "unreachable",
-    isLastServer: true,
+    kept:
+      "because no server is healthy (agent lost, port answers), until one is",
   });
   const catalog = new ConsulCatalog(0);
   catalog.update(list.published.members);
@@ -91,47 +91,14 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
   assert.deepEqual(checks.map(({ Status }) => Status), ["passing", "passing"]);
 });
 
-Deno.test("a member on probation gets traffic only if too few others work", () => {
-  const cluster = formed("a b c d e f g");
-  cluster.set("alive", "a b", WEB);
-  cluster.set("alive", "c", { ...WEB, backup: "yes" });
-  const list = cluster.open();
-  const statusOf = (name: string) => list.trafficStatusOf(name, cluster.nowMs);
-  silence(cluster, "a", WEB, "probation");
-  cluster.advance(1_000);
-  assert.deepEqual(statusOf("a"), {
-    getsTraffic: false,
-    obstacle: "probation",
-  });
-  cluster.set("failed", "b", WEB);
-  assert.deepEqual(statusOf("a"), { getsTraffic: true });
-  assert.deepEqual(statusOf("b"), { getsTraffic: false, obstacle: "gone" });
-});
-
-Deno.test("a backup on probation gets the traffic of dead servers", () => {
-  const cluster = formed("a b c d e f g");
-  const backup = { ...WEB, backup: "yes" };
-  cluster.set("alive", "a b", WEB);
-  cluster.set("alive", "c", backup);
-  const list = cluster.open({ name: "[a-c]" });
-  cluster.set("failed", "a b", WEB);
-  silence(cluster, "c", backup);
-  silence(cluster, "c", backup, "probation");
-  cluster.advance(1_000);
-  const served = ["a", "b", "c"].filter((name) =>
-    list.trafficStatusOf(name, cluster.nowMs)?.getsTraffic
-  );
-  assert.deepEqual(served, ["c"]);
-});
-
-Deno.test("a view is held if too many are unreachable, and brings none of them back", () => {
+Deno.test("a view is held if too many are unreachable", () => {
   const cluster = formed("a b c d e");
   const list = cluster.open();
   silence(cluster, "a b");
   silence(cluster, "c");
-  assert.equal(shown(list), "a! b! c* d e | alone");
+  assert.equal(shown(list), "a* b* c* d e | shrink");
   cluster.set("failed", "a b c");
-  assert.equal(shown(list), "a:failed b:failed c* d e | alone");
+  assert.equal(shown(list), "a* b* c* d e | shrink");
 });
 
 Deno.test("short silences are no flaps, and a silence that ends in a failure is one", () => {

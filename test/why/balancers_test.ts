@@ -72,7 +72,7 @@ Deno.test("a held list gives no traffic to a server that is down", () => {
     traffic: {
       getsTraffic: true,
       obstacle: "check",
-      held: "all failed",
+      kept: "because no server is healthy",
       lists: ["web"],
     },
   });

@@ -247,7 +247,11 @@ Deno.test("a planned or an old restart needs no action", () => {
 Deno.test("a dead member gets no traffic from a list that nobody has", () => {
   const textWith = (lists: readonly string[]) =>
     ask({ x: REFUSED }, {}, {
-      traffic: { getsTraffic: true, isLastServer: true, lists },
+      traffic: {
+        getsTraffic: true,
+        kept: "because no server is healthy",
+        lists,
+      },
     }).work?.text ?? "";
   assert.match(
     textWith([]),

@@ -140,6 +140,7 @@ export class ViewReaders implements ClusterObserver {
       ? agent.members.map(({ name }) => name)
       : changed;
     const changes = changesOf(names, agent);
+    engine.handleSilence(node.engine.swim.hearsNobody?.(nowMs) ?? false, nowMs);
     this.counts.flapping += engine.handleMembers(changes, nowMs).length;
     engine.handleTimeout(nowMs);
     this.#read(node, agent, nowMs);

@@ -1,7 +1,7 @@
 /**
  * What readers of views see under every class of faults.
  *
- * Goal: no reader sees a list lose more members than the guards allow, unless they
+ * Goal: no reader sees a list lose more members than the rule allows, unless they
  * left or the hold has passed; every hold ends in time; and no list shrinks over a
  * restart of its agent. Method: runs of half an hour with random faults, a cut that
  * may outlast the hold, and a power failure.

@@ -407,8 +407,7 @@ function memberRecords(base: Base, type: number, hosts: Hosts): DnsRecord[] {
 }
 
 /**
- * The members with a port that are gone, but are kept as the last servers of
- * their role.
+ * The members with a port that are gone, but still get traffic in their role.
  */
 function goneTargetsOf(hosts: Hosts): ReadonlySet<ViewMember> {
   const offering = hosts.map(({ view }) => view)

@@ -61,7 +61,7 @@ export const MEMBER = object({
 });
 
 export const HELD = nullable(object({
-  by: oneOf(["shrink", "alone", "cold"], "The guard that holds the list"),
+  by: oneOf(["shrink", "alone", "cold"], "Why the list is held"),
   since: text("When the hold began"),
   until: optional(
     text("When the hold ends, unless the members recover earlier"),

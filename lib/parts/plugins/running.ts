@@ -21,9 +21,9 @@ import {
   type LiveView,
   type Published,
   type TrafficStatus,
-  withLastServers,
+  withKept,
 } from "../../views/published.ts";
-import { lastServersText } from "../../views/traffic_text.ts";
+import { FORCE_LEAVE_ADVICE } from "../../views/traffic_text.ts";
 import { Cycle, type CycleOutcome } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
@@ -171,7 +171,7 @@ export class RunningPlugin {
   }
 
   get status(): RpcPlugin {
-    const { members, lastServers } = this.#published;
+    const { members, keptText } = this.#published;
     const followed = this.#followsMembers ? members : [];
     const { name, kind: { name: use } } = this.entry;
     const { file, warnings = [] } = this.#plugin;
@@ -195,8 +195,8 @@ export class RunningPlugin {
         ...(hold?.by === "cold"
           ? [`The plug-in has been ${waitingForClusterText(hold.since)}`]
           : []),
-        ...(this.#followsMembers && lastServers.length > 0
-          ? [`The list ${lastServersText(lastServers)}`]
+        ...(this.#followsMembers && keptText !== "" && keptText !== hold?.text
+          ? [`The list ${keptText}. ${FORCE_LEAVE_ADVICE}`]
           : []),
         ...(fileError ? [fileWarning(fileError)] : []),
         ...(verdict?.is === "unknown" && verdict.text ? [verdict.text] : []),
@@ -226,7 +226,7 @@ export class RunningPlugin {
     return this.#emptyListGuard.held ?? this.#published.held;
   }
 
-  /** Ends any hold on the list, at an operator's request. */
+  /** Takes the servers that are not healthy out of the list, at an operator's request. */
   release(): void {
     this.#emptyListGuard.release();
     this.#host.view.release();
@@ -268,7 +268,7 @@ export class RunningPlugin {
     const isWoken = this.#isWoken;
     this.#isWoken = false;
     this.#schedule.begin();
-    const members = withLastServers(published);
+    const members = withKept(published);
     const heldBefore = this.#emptyListGuard.held;
     if (await this.#emptyListGuard.mustWait(members)) {
       this.#running = undefined;

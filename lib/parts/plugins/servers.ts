@@ -24,7 +24,7 @@ import {
 } from "../../kit/address.ts";
 import { healthOf, type ViewMember } from "../../views/member.ts";
 import {
-  isKeptByFloor,
+  isKept,
   offerAt,
   type Traffic,
   trafficOf,
@@ -86,7 +86,7 @@ function stateOf({ member, state }: Traffic, port: string): ServerState {
 
 /**
  * Returns the members that a proxy should list, even as disabled: all that have not left, and
- * departed members that the view keeps so that the list is never empty.
+ * departed members that still get traffic.
  *
  * @param port the value of the option `PORT`
  */
@@ -95,7 +95,7 @@ export function listedMembers(
   port: string,
 ): ViewMember[] {
   return trafficOf(members, offerAt(port))
-    .filter((each) => each.member.status !== "left" || isKeptByFloor(each))
+    .filter((each) => each.member.status !== "left" || isKept(each))
     .map(({ member }) => member);
 }
 

@@ -7,13 +7,13 @@
  */
 
 import type { ViewMember } from "../../views/member.ts";
-import { isKnownToWork, offerAt, trafficOf } from "../../views/traffic.ts";
+import { offerAt, trafficOf } from "../../views/traffic.ts";
 
 const NOBODY: ReadonlySet<string> = new Set();
 
 /**
  * Returns the names of the members that are healthy and get traffic. A member does not count if it
- * gets traffic only because its list is held, or because no healthy member is left.
+ * gets traffic only because too few members are healthy.
  *
  * @param drained members to count as drained
  * @param undrained members to count as not drained
@@ -30,7 +30,7 @@ export function serversOf(
       : member;
   });
   return trafficOf(assumed, offerAt(""))
-    .filter((each) => each.state === "active" && isKnownToWork(each))
+    .filter((each) => each.state === "active" && each.grade === "A")
     .map(({ member }) => member.name);
 }
 

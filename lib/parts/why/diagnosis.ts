@@ -105,7 +105,9 @@ export async function whyOf(
     reported.add(from, payload);
   }
   const known = inquiry.end(engine.testimony(node, nowMs), nowMs);
-  const isKnown = engine.member(node) !== undefined ||
+  // A list may remember a server that the node has forgotten.
+  const traffic = await trafficStatusOf(agent, node);
+  const isKnown = engine.member(node) !== undefined || traffic !== undefined ||
     [...known.testimonies.values()].some(({ facts, state }) =>
       state !== "none" || facts.length > 0
     );
@@ -115,7 +117,6 @@ export async function whyOf(
       : " that this agent knows. With -all, the other members are asked too";
     throw new RangeError(`There is no member '${node}'${hint}`);
   }
-  const traffic = await trafficStatusOf(agent, node);
   const here = agent.plugins.findings(node).map((each) => ({
     ...each,
     agent: self,
@@ -140,15 +141,13 @@ export async function trafficStatusOf(
   const traffic = (using[0] ?? all[0])?.[1] ??
     await views.trafficStatusOf(node);
   if (traffic === undefined) return undefined;
-  const { held, returnsMs, ...rest } = traffic;
-  const untilMs = held === undefined ? returnsMs : held.untilMs;
+  const { returnsMs, ...rest } = traffic;
   const drainMs = traffic.obstacle === "drain"
     ? drainMsOf(journal, node)
     : undefined;
   return {
     ...rest,
-    held: held?.text,
-    until: untilMs === undefined ? undefined : endText(untilMs),
+    until: returnsMs === undefined ? undefined : endText(returnsMs),
     drainsSince: drainMs === undefined ? undefined : momentText(drainMs),
     drainReason: drainReasonIn(engine.member(node)?.tags ?? new Map()),
     lists: using.map(([name]) => name),

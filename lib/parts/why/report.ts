@@ -16,7 +16,6 @@ import {
 } from "./words.ts";
 import {
   type DescribedTraffic,
-  heldText,
   trafficReport,
   type WorkReport,
 } from "../../views/traffic_text.ts";
@@ -130,20 +129,17 @@ function correctedTraffic(
   const getsNone = balancers.length > 0 && balancers.every(isDown) &&
     traffic.lists.every(isDownIn);
   const report = trafficReport(
-    getsNone ? { ...traffic, getsTraffic: false, held: undefined } : traffic,
+    getsNone ? { ...traffic, getsTraffic: false, kept: undefined } : traffic,
     cause,
   );
-  const isKeptInList = traffic.held !== undefined || traffic.isLastServer;
   // If no plug-in here lists the member, the agent only knows what such a list
   // would do.
   if (
-    isKeptInList && cause !== "held" &&
+    traffic.kept !== undefined && cause !== "held" &&
     traffic.lists.length + balancers.length === 0
   ) {
     const text =
-      `No plug-in at ${asker} has it in a list. A list of its role would keep it: ${
-        heldText(traffic)
-      }`;
+      `No plug-in at ${asker} has it in a list. A list of its role would keep it ${traffic.kept}`;
     return { ...report, text };
   }
   const unmentioned = balancers.filter((each) =>

@@ -43,7 +43,9 @@ Deno.test("readyChecks() say what is missing", () => {
   assert.deepEqual(missing({ status: "leaving" }), ["member: Is leaving"]);
   assert.deepEqual(missing({ isDraining: true }), ["member: Is draining"]);
   assert.deepEqual(missing({ held: heldBy("cold") }), ["seed: is cold"]);
-  assert.deepEqual(missing({ held: heldBy("alone") }), ["connected: is alone"]);
+  assert.deepEqual(missing({ held: heldBy("alone") }), [
+    "connected: Hears no other member",
+  ]);
   // Many others have failed, but this agent is healthy.
   assert.deepEqual(missing({ held: heldBy("shrink") }), []);
 });

@@ -1,6 +1,7 @@
 /** A cluster that exists only as a list of members, for tests of views. */
 
 import type { ViewDriverOptions } from "../../../lib/views/view_driver.ts";
+import type { Dial, Replies } from "../../../lib/views/dials.ts";
 import { type MemberChange, ViewEngine } from "../../../lib/views/engine.ts";
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
 import {
@@ -58,6 +59,11 @@ export function rosterOf(
   };
 }
 
+/** The dials of a view driver whose members are made up: every machine is up. */
+export function acceptDial(): Promise<Replies> {
+  return Promise.resolve({ service: "accepted" });
+}
+
 /** An agent with its views, and a clock that only `advance` moves. */
 export class FakeCluster {
   readonly engine: ViewEngine;
@@ -66,6 +72,8 @@ export class FakeCluster {
   readonly #pruned = new Set<string>();
   #epochs = 0;
   nowMs = 0;
+  /** Set it to have members dialed. Otherwise all count as answering. */
+  replies: ((dial: Dial) => Replies) | undefined;
 
   /** @param rules those that differ from `RULES` */
   constructor(rules: Partial<ViewSettings> = {}) {
@@ -116,12 +124,23 @@ export class FakeCluster {
     const untilMs = this.nowMs + byMs;
     for (
       let next;
-      (next = this.engine.nextDeadlineMs() ?? Infinity) <= untilMs;
+      (next = this.#nextMs) <= untilMs;
     ) {
       this.nowMs = Math.max(this.nowMs, next);
-      this.engine.handleTimeout(this.nowMs);
+      const { engine, replies, nowMs } = this;
+      engine.handleTimeout(nowMs);
+      if (replies === undefined) continue;
+      engine.handleDials(
+        engine.takeDials(nowMs).map((dial) => [dial, replies(dial)]),
+        nowMs,
+      );
     }
     this.nowMs = untilMs;
+  }
+
+  get #nextMs(): number {
+    const dialMs = this.replies ? this.engine.nextDialMs : Infinity;
+    return Math.min(this.engine.nextDeadlineMs() ?? Infinity, dialMs);
   }
 }
 
@@ -137,8 +156,8 @@ export function formed(
 }
 
 /**
- * A list in few words: `a b:failed c* d! | shrink`. A star marks a loss that is held back, a
- * mark a critical check.
+ * A list in few words: `a b:failed c* d! | shrink`. A star marks a member that is held, an
+ * exclamation mark a critical check.
  */
 export function shown({ published }: StableList): string {
   const members = textOf(published.members);

@@ -1,10 +1,9 @@
 /**
  * Checks what the readers of one view see, as `lib/views/stable_list.ts` promises it.
  *
- * 1. *shrink*: when losses are published, all but `viewShrinkPercent` of the members that were live in any recent list are still live. Members that left or
- *    drained do not count.
- * 2. *alone*: no loss is published while the agent has recently lost more than
- *    `viewAlonePercent` of the cluster.
+ * 1. *shrink*: all but `viewShrinkPercent` of the members that are live, or were lost within
+ *    `viewHoldMs`, get traffic. Nothing dials here, so every port counts as answering.
+ * 2. *alone*: no failure is published that leaves the agent, of three members or more, alone.
  * 3. *released*: no loss is held back for longer than `viewHoldMs`, unless no member of the
  *    view works, or the agent has no other member.
  * 4. *late*: leaves are published immediately, and everything else within `viewWaitMaxMs`,
@@ -12,16 +11,16 @@
  * 5. *cold*: nothing is published before `expect` members were met.
  * 6. *index*: a list with another content has the next index.
  * 7. *flapping*: a member that was lost `viewFlapFailures` times within `viewFlapWindowMs` returns
- *    after it was well for `viewFlapWaitMinMs` to `viewFlapWaitMaxMs`, unless most members flap.
+ *    after it was well for `viewFlapWaitMinMs` to `viewFlapWaitMaxMs`, unless too few others are live.
  *
  * A member is lost if it fails, or if a check of it becomes critical.
  *
- * A hold that ends by time or by hand breaks rules 1 and 2 once; then they start
- * anew. The checker knows only the members that the agent sees and the published
+ * The checker knows only the members that the agent sees and the published
  * lists, not how the view came to them.
  */
 
 import type { Member, MemberStatus } from "../../../lib/serf/member/member.ts";
+import { acceptsTraffic } from "../../../lib/views/member.ts";
 import type { Published } from "../../../lib/views/published.ts";
 import type { ViewSettings } from "../../../lib/views/settings.ts";
 import type { Report } from "../../../lib/sim/check/violation.ts";
@@ -38,9 +37,7 @@ export interface ViewCheckerOptions {
 /** What a list says about its members. */
 interface Shown {
   readonly atMs: number;
-  /** Without those that have left or drained since. */
-  readonly live: Set<string>;
-  readonly failed: ReadonlySet<string>;
+  readonly live: ReadonlySet<string>;
 }
 
 /** How steady a member is. */
@@ -52,21 +49,16 @@ interface Past {
   wellMs: number;
 }
 
-/** Rounding of times by the wall clock, ms. */
-const ROUNDING_MS = 1;
-
 export class ViewChecker {
   readonly #options: ViewCheckerOptions;
-  /** The lists of the last window, since the last hold that ended by time. */
-  #recent: Shown[] = [];
+  #last: Shown | undefined;
   #members: readonly Member[] | undefined;
   #published: Published | undefined;
-  /** When the agent lost a member, ms; `undefined` while it is live. */
-  readonly #lostMs = new Map<string, number | undefined>();
   /** Since when a member is shown otherwise than the agent sees it, ms. */
   readonly #staleMs = new Map<string, number>();
   readonly #pasts = new Map<string, Past>();
-  #acceptedMs = -Infinity;
+  /** When the agent was last alone. It may not have counted the losses until then. */
+  #aloneMs = -Infinity;
   #wasMet = false;
   #hasMetAny = false;
   /** Until when the agent knew no other member, ms; `Infinity` while that is so. */
@@ -77,12 +69,6 @@ export class ViewChecker {
 
   constructor(options: ViewCheckerOptions) {
     this.#options = options;
-  }
-
-  /** The hold was ended by hand. */
-  released(nowMs: number): void {
-    this.#recent = [];
-    this.#acceptedMs = nowMs;
   }
 
   /**
@@ -96,6 +82,7 @@ export class ViewChecker {
       published !== this.#published;
     const isDue = this.#staleMs.size > 0 || published.held?.by === "cold";
     if (!hasChanged && !isDue) return;
+    this.#checkAlone(this.#members ?? [], members, published);
     this.#members = members;
     const { expect } = this.#options.rules;
     const met = members.filter(({ status }) => status !== "failed").length;
@@ -104,27 +91,17 @@ export class ViewChecker {
     if (met <= 1 || this.#unmetMs === Infinity) {
       this.#unmetMs = met <= 1 ? Infinity : nowMs;
     }
-    this.#noteLosses(members, nowMs);
     this.#notePasts(members, nowMs);
+    if (members.filter(({ status }) => status === "alive").length <= 1) {
+      this.#aloneMs = nowMs;
+    }
     const previous = this.#published;
     if (published !== previous) {
       this.#checkIndex(previous, published);
       this.#published = published;
-      this.#checkList(members, previous, published, nowMs);
+      this.#checkList(members, published, nowMs);
     }
     this.#checkStaleness(members, published, nowMs);
-  }
-
-  #noteLosses(members: readonly Member[], nowMs: number): void {
-    const known = new Map(this.#lostMs);
-    this.#lostMs.clear();
-    for (const member of members) {
-      const { name, status } = member;
-      if (isHere(member)) this.#lostMs.set(name, undefined);
-      else if (status === "failed" && known.has(name)) {
-        this.#lostMs.set(name, known.get(name) ?? nowMs);
-      }
-    }
   }
 
   #notePasts(members: readonly Member[], nowMs: number): void {
@@ -154,11 +131,12 @@ export class ViewChecker {
       viewShrinkPercent,
     } = rules;
     const watched = members.filter(selects).map(({ name }) => name);
-    const unsteady = watched.filter((name) => this.#mayFlap(name, shown.atMs));
-    const live = watched.filter((name) =>
-      this.#pasts.get(name)?.wasLive || unsteady.includes(name)
+    const steady = watched.filter((name) =>
+      this.#pasts.get(name)?.wasLive && !this.#mayFlap(name, shown.atMs)
     );
-    if (100 * unsteady.length > viewShrinkPercent * live.length) return;
+    const isShort =
+      100 * steady.length < (100 - viewShrinkPercent) * watched.length;
+    if (isShort || steady.length === 0) return;
     for (const name of shown.live) {
       const { wellMs = 0, lossesMs = [] } = this.#pasts.get(name) ?? {};
       const first = lossesMs.at(-viewFlapFailures);
@@ -167,7 +145,7 @@ export class ViewChecker {
       // As the view adds them: a difference could be a little less.
       const isFlapping = spanMs < viewFlapWindowMs &&
         shown.atMs < wellMs + viewFlapWaitMinMs;
-      if (!isFlapping || first <= this.#acceptedMs) continue;
+      if (!isFlapping || first <= this.#aloneMs) continue;
       const waitedMs = shown.atMs - wellMs;
       report("flapping", `${name} is back after ${waitedMs} ms`);
     }
@@ -186,13 +164,16 @@ export class ViewChecker {
     if (previous === undefined) return;
     const [epoch, count] = previous.index.split("-");
     const wanted = `${epoch}-${Number(count) + 1}`;
-    if (next.index === wanted) return;
+    const contentOf = ({ members, current, held }: Published) =>
+      JSON.stringify([members.map(stateOf), current.map(stateOf), held]);
+    const isSame = next.index === previous.index &&
+      contentOf(next) === contentOf(previous);
+    if (next.index === wanted || isSame) return;
     this.#options.report("index", `${next.index} follows ${previous.index}`);
   }
 
   #checkList(
     members: readonly Member[],
-    previous: Published | undefined,
     published: Published,
     nowMs: number,
   ): void {
@@ -203,51 +184,59 @@ export class ViewChecker {
     if (isCold && published.members.length > 0) {
       report("cold", `published ${published.members.length} members too early`);
     }
-    const heldMs = (previous?.held?.sinceMs ?? Infinity) + rules.viewHoldMs;
-    if (nowMs >= heldMs - ROUNDING_MS) this.released(nowMs);
     const shown = shownBy(knownIn(published, members), nowMs);
-    const last = this.#recent.at(-1);
-    const hasNewFailures = last !== undefined &&
-      [...shown.failed].some((name) => last.live.has(name));
-    this.#recent = this.#recent.filter((list, i) =>
-      // A list was visible until the next one.
-      (this.#recent[i + 1]?.atMs ?? nowMs) > nowMs - rules.viewShrinkWindowMs ||
-      list === last
-    );
-    for (const { live } of this.#recent) {
-      for (const name of live) {
-        const hasDeparted = !shown.live.has(name) && !shown.failed.has(name);
-        if (hasDeparted) live.delete(name);
-      }
+    if (this.#last !== undefined) {
+      this.#checkFlapping(this.#last, shown, members);
     }
-    if (last !== undefined) this.#checkFlapping(last, shown, members);
-    if (hasNewFailures && nowMs > this.#acceptedMs) {
-      this.#checkShrink(shown);
-      this.#checkAlone(members, nowMs);
-    }
-    this.#recent.push(shown);
+    this.#last = shown;
+    this.#checkShrink(members, published, nowMs);
   }
 
-  #checkShrink({ live }: Shown): void {
-    const { rules: { viewShrinkPercent }, report } = this.#options;
-    const before = Math.max(...this.#recent.map((list) => list.live.size));
-    if (live.size >= (1 - viewShrinkPercent / 100) * before) return;
-    report("shrink", `the list shrank from ${before} to ${live.size} members`);
-  }
-
-  #checkAlone(members: readonly Member[], nowMs: number): void {
-    const { rules: { viewAlonePercent, viewHoldMs }, report } = this.#options;
-    const fromMs = Math.max(nowMs - viewHoldMs, this.#acceptedMs);
-    const lost =
-      members.filter(({ name }) =>
-        (this.#lostMs.get(name) ?? -Infinity) > fromMs
+  #checkShrink(
+    members: readonly Member[],
+    published: Published,
+    nowMs: number,
+  ): void {
+    const { rules: { viewShrinkPercent, viewHoldMs }, selects, report } =
+      this.#options;
+    const graded = members.filter(selects).filter((member) => {
+      const { wellMs, lossesMs = [] } = this.#pasts.get(member.name) ?? {};
+      const lostMs = wellMs === Infinity ? lossesMs.at(-1) : undefined;
+      return isLive(member) ||
+        isLost(member) && nowMs < (lostMs ?? -Infinity) + viewHoldMs;
+    }).length;
+    const listed =
+      published.members.filter((each) =>
+        each.getsTraffic ?? acceptsTraffic(each)
       ).length;
-    const live = members.filter(isHere).length;
-    if (100 * lost <= viewAlonePercent * (live + lost)) return;
-    report(
-      "alone",
-      `a failure was published after the loss of ${lost} of ${live + lost}`,
+    if (100 * listed >= (100 - viewShrinkPercent) * graded) return;
+    report("shrink", `${listed} of ${graded} members get traffic`);
+  }
+
+  #checkAlone(
+    before: readonly Member[],
+    after: readonly Member[],
+    { members }: Published,
+  ): void {
+    const { rules: { viewAlonePercent }, report } = this.#options;
+    const aliveIn = (list: readonly Member[]) =>
+      new Set(
+        list.filter(({ status }) => status === "alive").map(({ name }) => name),
+      );
+    const [wereAlive, alive] = [aliveIn(before), aliveIn(after)];
+    if (viewAlonePercent >= 100 || wereAlive.size < 3 || alive.size !== 1) {
+      return;
+    }
+    const failed = after.filter(({ name, status }) =>
+      status === "failed" && wereAlive.has(name)
     );
+    if (failed.length !== wereAlive.size - 1) return;
+    const wereLive = new Set(before.filter(isLive).map(({ name }) => name));
+    for (const { name, status, flapping } of members) {
+      const isNew = status === "failed" && flapping === undefined &&
+        wereLive.has(name);
+      if (isNew) report("alone", `the failure of ${name} was published`);
+    }
   }
 
   #checkStaleness(
@@ -257,6 +246,11 @@ export class ViewChecker {
   ): void {
     if (published.held?.by === "cold") {
       this.#checkCold(published, nowMs);
+      return;
+    }
+    // The time of a failure begins when the agent hears a member again.
+    if (published.held?.by === "alone") {
+      this.#staleMs.clear();
       return;
     }
     const { rules, selects, report } = this.#options;
@@ -281,7 +275,14 @@ export class ViewChecker {
         this.#staleMs.delete(name);
         continue;
       }
-      const sinceMs = this.#staleMs.get(name) ?? nowMs;
+      // A return that waits may turn into a loss that is held.
+      const lostMs = truth && isLost(truth)
+        ? this.#pasts.get(name)?.lossesMs.at(-1)
+        : undefined;
+      const sinceMs = Math.max(
+        this.#staleMs.get(name) ?? nowMs,
+        lostMs ?? -Infinity,
+      );
       this.#staleMs.set(name, sinceMs);
       const isLoss = seen !== undefined && isLive(seen) &&
         truth !== undefined && isLost(truth);
@@ -344,13 +345,11 @@ function stateOf(member: Member | undefined): string {
 
 /** The published members, without forgotten ones that stay because they are the last servers. */
 function knownIn(
-  { members, lastServers }: Published,
+  { members, kept }: Published,
   known: readonly Member[],
 ): readonly Member[] {
   const names = new Set(known.map(({ name }) => name));
-  return members.filter((each) =>
-    names.has(each.name) || !lastServers.includes(each)
-  );
+  return members.filter((each) => names.has(each.name) || !kept.includes(each));
 }
 
 function shownBy(members: readonly Member[], atMs: number): Shown {
@@ -361,7 +360,6 @@ function shownBy(members: readonly Member[], atMs: number): Shown {
   return {
     atMs,
     live: namesOf(isLive),
-    failed: namesOf(isLost),
   };
 }
 

@@ -10,10 +10,10 @@
  *     leaving, draining in maintenance: critical, but not failed
  *     left              not in the catalog
  *
- * Consul's clients know neither backups nor the floor (our rule that the last servers keep their
- * traffic even when they are unhealthy), and most ignore weights. They send requests to every
+ * Consul's clients know neither backups nor servers that keep their traffic although they are not
+ * healthy, and most ignore weights. They send requests to every
  * instance whose checks pass. So we express the decision of `lib/views/traffic.ts` as health: a
- * live member that gets no traffic has a critical check. The last servers of a service pass all
+ * live member that gets no traffic has a critical check. The kept servers of a service pass all
  * checks in the lists of that service. The lists of nodes show their real health.
  *
  * Each service has its own index, so a blocking query returns only when its service has changed.
@@ -30,11 +30,7 @@ import {
   roleOfMember,
   type ViewMember,
 } from "../../../views/member.ts";
-import {
-  isKeptByFloor,
-  type Traffic,
-  trafficByRole,
-} from "../../../views/traffic.ts";
+import { isKept, type Traffic, trafficByRole } from "../../../views/traffic.ts";
 
 export interface CatalogMember extends ViewMember {
   /** Why the member gets no traffic, if neither its status nor its checks show that. */
@@ -95,11 +91,8 @@ export class ConsulCatalog {
     const instances = traffic.filter(({ member }) =>
       roleOfMember(member) !== ""
     )
-      .map((each) =>
-        each.state === "active" && isKeptByFloor(each)
-          ? asWorking(each.member)
-          : asNode(each)
-      ).filter(isInCatalog)
+      .map((each) => isKept(each) ? asWorking(each.member) : asNode(each))
+      .filter(isInCatalog)
       .map((each) => entryOf(each, this.#instances.get(each.name), index));
     const nodes = updated(this.nodes, entries.map(memberOf), index);
     const isSame = nodes === this.nodes &&
@@ -171,10 +164,6 @@ function asNode({ member, state, obstacle }: Traffic): CatalogMember {
     ? "The member has no tag port"
     : obstacle === "weight"
     ? "The member has the weight 0"
-    : obstacle === "probation"
-    ? "The member was unreachable several times, and returns soon"
-    : obstacle === "gone" && member.isHeld
-    ? "The member has failed, and a backup gets the traffic"
     : state === "standby"
     ? "The member is a backup, and others get the traffic"
     : undefined;

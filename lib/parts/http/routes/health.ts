@@ -131,8 +131,8 @@ interface Readiness {
   readonly status: MemberStatus;
   readonly isDraining: boolean;
   /**
-   * Why the view of all members is held (keeps failures back), if it is. The agent is not ready if
-   * it has not found the cluster yet, or has lost most of it. A `shrink` hold does not count.
+   * Why the view of all members is held, if it is. The agent is not ready if
+   * it has not found the cluster yet, or hears no other member. A `shrink` hold does not count.
    */
   readonly held: Held | undefined;
   /** How many other members count as alive. */
@@ -158,16 +158,18 @@ export function readyChecks(
       : isDraining
       ? check("member", false, "Is draining")
       : check("member", true, "Is in the cluster"),
-    held?.by === "alone" ? check("connected", false, held.text) : check(
-      "connected",
-      // A partition shows first as many suspects, because members fail only after a timeout.
-      suspects <= (othersAlive + 1) / 2,
-      othersAlive === 0
-        ? "No other member is alive"
-        : suspects === 0
-        ? "Reaches the others"
-        : `Reaches ${othersAlive - suspects} of ${othersAlive} others`,
-    ),
+    held?.by === "alone"
+      ? check("connected", false, "Hears no other member")
+      : check(
+        "connected",
+        // A partition shows first as many suspects, because members fail only after a timeout.
+        suspects <= (othersAlive + 1) / 2,
+        othersAlive === 0
+          ? "No other member is alive"
+          : suspects === 0
+          ? "Reaches the others"
+          : `Reaches ${othersAlive - suspects} of ${othersAlive} others`,
+      ),
   ];
 }
 

@@ -76,7 +76,8 @@ export function addMembers(app: App): void {
           limitMs: waitMs ?? WAIT_DEFAULT_MS,
           members: view.published.members.length,
           hasChanged: !isKnown(),
-          subscribe: (onChange) => view.subscribe(onChange),
+          subscribe: (onChange) =>
+            view.subscribe(() => isKnown() || onChange()),
         });
       }
       const { published } = view;
@@ -109,7 +110,8 @@ export function addMembers(app: App): void {
   });
 
   app.add("POST", "/v1/members/release", {
-    about: "Release a list that is held because too many members failed",
+    about:
+      "Take the selected members that are not healthy out of all lists of this agent",
     scope: "admin",
     query: SELECTION,
     change: () => "release members",

@@ -39,7 +39,6 @@ export function heldOf(held) {
   return held === null ? undefined : {
     isCold: held.by === "cold",
     text: held.text,
-    untilMs: Date.parse(held.until),
   };
 }
 

@@ -9,7 +9,7 @@
 import { Component, render } from "preact";
 import { Agent } from "./agent.js";
 import { entryOf, factsOf, heldOf, memberOf, summaryOf } from "./answers.js";
-import { clockText, countText, visible } from "./format.js";
+import { countText, visible } from "./format.js";
 import { html } from "./html.js";
 import { ClusterMap } from "./map.js";
 import { Mark } from "./marks.js";
@@ -240,10 +240,10 @@ async function read(path) {
 }
 
 /** @param {import("./state.js").Held} held */
-function heldText({ isCold, text, untilMs }) {
-  const what = isCold ? "get no members yet" : "still get an older list";
-  const until = Number.isNaN(untilMs) ? "" : `, until ${clockText(untilMs)}`;
-  return `Programs ${what}${until}: ${text}.`;
+function heldText({ isCold, text }) {
+  return isCold
+    ? `Programs get no members yet: ${text}.`
+    : `The list for programs ${text}.`;
 }
 
 /**

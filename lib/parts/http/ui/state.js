@@ -26,26 +26,6 @@
  * @typedef {object} Held why programs get an older list of members
  * @property {boolean} isCold whether they get none yet
  * @property {string} text
- * @property {number} untilMs when the hold ends; NaN if only a recovery or an operator ends it
- *
- * @typedef {object} State
- * @property {ReadonlyMap<string, Member>} members
- * @property {boolean} isLoaded whether the members have arrived
- * @property {Held | undefined} held
- * @property {import("./stream.js").Failure | undefined} failure why the page is
- * disconnected
- * @property {string | undefined} eventsError why events are missing
- * @property {string} self the name of the agent
- * @property {readonly Entry[]} entries newest first
- * @property {ReadonlyMap<string, import("./layout.js").Coordinate>} coordinates
- * @property {readonly Check[]} checks
- * @property {readonly (readonly [string, string])[]} facts about the agent
- * @property {string} filter
- * @property {ReadonlySet<string>} hidden statuses
- * @property {string | undefined} selected the member in the middle of the map
- * @property {boolean} isSending whether the dialog is open
- * @property {string} tab the panel that a phone shows
- * @property {number} nowMs
  */
 
 /** @type {State} */

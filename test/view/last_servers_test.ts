@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import { viewMember } from "../../lib/views/member.ts";
-import { withForgotten, withLastServers } from "../../lib/views/published.ts";
+import { withForgotten, withKept } from "../../lib/views/published.ts";
 import type { StableList } from "../../lib/views/stable_list.ts";
 import { FORGOTTEN_MAX } from "../../lib/views/census.ts";
 import {
@@ -18,6 +18,7 @@ import {
   FakeCluster,
   formed,
   memberNamed,
+  RULES,
   shown,
 } from "../tools/view/cluster.ts";
 
@@ -55,7 +56,7 @@ class Site {
 }
 
 function servers({ published }: StableList): string {
-  return active(trafficOf(withLastServers(published), offerAt("")));
+  return active(trafficOf(withKept(published), offerAt("")));
 }
 
 function active(traffic: readonly Traffic[]): string {
@@ -78,11 +79,12 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
   assert.deepEqual(site.web.trafficStatusOf("a", 0), {
     getsTraffic: true,
     obstacle: "gone",
-    isLastServer: true,
+    kept:
+      "because no server is healthy (agent left, port answers), until one is",
   });
   assert.match(
     lastingProblemOf(site.all.published) ?? "",
-    /^keeps "a", "b", "c", "d", which/,
+    /^keeps "a", "b", "c", "d" because/,
   );
   site.cluster.set("alive", "b", UNHEALTHY);
   site.expect("a c d");
@@ -104,7 +106,7 @@ Deno.test("neither the end of a hold nor reaping takes the last servers", () => 
   assert.equal(current(site.all), "lb x1 x2 x3 x4");
   site.cluster.set("alive", "e", WEB);
   site.expect("e");
-  assert.deepEqual(site.cluster.engine.census.forgotten, []);
+  assert.equal(site.cluster.engine.census.forgotten.size, 0);
 });
 
 Deno.test("servers whose checks all fail keep their traffic after the hold", () => {
@@ -118,7 +120,7 @@ Deno.test("servers whose checks all fail keep their traffic after the hold", () 
 Deno.test("all readers hold when most members of a role fail", () => {
   const site = new Site();
   for (const name of ["a", "b", "c"]) site.cluster.set("failed", name);
-  site.expect("c d");
+  site.expect("a b c d");
   site.cluster.advance(600_000);
   site.expect("d");
 });
@@ -176,6 +178,25 @@ Deno.test("a last server loses its traffic when another role takes its address",
   site.expect("b c d");
 });
 
+Deno.test("a server is dropped at its failure if its successor came first", () => {
+  const site = new Site();
+  const successor = { ...memberNamed("a", "alive", UNHEALTHY), name: "n" };
+  site.cluster.engine.handleMembers(
+    [["n", viewMember(successor, 0)]],
+    site.cluster.nowMs,
+  );
+  site.cluster.set("failed", "a b c d");
+  site.expect("b c d");
+  assert.equal(site.web.trafficStatusOf("a", 0)?.addressOwner, "n");
+});
+
+Deno.test("a list knows the status of a server that the node has forgotten", () => {
+  const site = new Site();
+  site.cluster.set("failed", "a b c d");
+  site.cluster.set("forgotten", "a b c d");
+  assert.equal(site.all.trafficStatusOf("a", 0)?.getsTraffic, true);
+});
+
 Deno.test("an agent that has met no other member stays cold", () => {
   const cluster = new FakeCluster({ expect: 4 });
   cluster.set("alive", "lb");
@@ -202,11 +223,11 @@ Deno.test("an agent that has lost all others holds until one is back", () => {
   assert.equal(shown(list), "a b:failed c:failed lb");
 });
 
-Deno.test("the servers of the last run are the floor after a restart", () => {
+Deno.test("the servers of the last run are kept after a restart", () => {
   const cluster = new FakeCluster();
   const stored = (name: string) => ({
     ...viewMember(memberNamed(name, "left", WEB), 0),
-    stoppedMs: 0,
+    stop: { atMs: 0, isOverdue: false, port: "answers", rules: RULES } as const,
   });
   cluster.engine.restore(["a", "b"].map(stored));
   cluster.set("alive", "lb");
@@ -227,7 +248,7 @@ Deno.test("roles that come and go do not fill the memory", () => {
   for (const name of names) cluster.set("alive", name, { role: name });
   cluster.set("left", names.join(" "));
   cluster.set("forgotten", names.join(" "));
-  assert.equal(cluster.engine.census.forgotten.length, FORGOTTEN_MAX);
+  assert.equal(cluster.engine.census.forgotten.size, FORGOTTEN_MAX);
 });
 
 Deno.test("without an operator, no sequence of changes empties a list", () => {

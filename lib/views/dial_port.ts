@@ -1,0 +1,54 @@
+/** Makes the connections of a dial (`dials.ts`). Nothing is sent or read. */
+
+import type { HostPort } from "../kit/address.ts";
+import { pause } from "../net/clock.ts";
+import { closeQuietly } from "../net/conn.ts";
+import { isShortage, isSystemError } from "../net/system_error.ts";
+import { connectTcp } from "../platform/mod.ts";
+import type { Dial, Replies, Reply } from "./dials.ts";
+
+/** Long enough for a far member, and for a second SYN, which Linux sends after 1 s. */
+export const DIAL_TIMEOUT_MS = 1_200;
+/** The gossip port is dialed only if the service has not replied by then. */
+const HEAD_START_MS = 200;
+
+/** Ends within `DIAL_TIMEOUT_MS`, or when `closed` aborts. Never rejects. */
+export async function dialPorts(
+  { service, gossip }: Dial,
+  closed: AbortSignal,
+): Promise<Replies> {
+  const ended = new AbortController();
+  const { signal } = ended;
+  const end = () => ended.abort();
+  closed.addEventListener("abort", end);
+  const timer = setTimeout(end, DIAL_TIMEOUT_MS);
+  const dialService = async (to: HostPort): Promise<Reply> => {
+    const reply = await replyOf(to, signal);
+    if (reply !== "none") end();
+    return reply;
+  };
+  const dialGossip = async (to: HostPort): Promise<Reply> => {
+    if (service !== undefined) await pause(HEAD_START_MS, signal);
+    return await replyOf(to, signal);
+  };
+  const [ofService, ofGossip] = await Promise.all([
+    service && dialService(service),
+    gossip && dialGossip(gossip),
+  ]);
+  clearTimeout(timer);
+  closed.removeEventListener("abort", end);
+  return { service: ofService, gossip: ofGossip };
+}
+
+async function replyOf(
+  { host, port }: HostPort,
+  signal: AbortSignal,
+): Promise<Reply> {
+  try {
+    closeQuietly(await connectTcp({ hostname: host, port }, signal));
+    return "accepted";
+  } catch (error) {
+    if (isSystemError(error, "ECONNREFUSED")) return "refused";
+    return isShortage(error) ? "unknown" : "none";
+  }
+}

@@ -1,0 +1,184 @@
+/**
+ * Counts the losses of a member, and decides how long it waits if it flaps.
+ *
+ * A loss is a stop that the member has not announced: it has failed, or one of
+ * its checks is critical. A member that leaves or drains has no loss.
+ *
+ * A member that is lost too often flaps, and views keep it out until it has
+ * been healthy for a while:
+ *
+ *     lost   lost   lost ── healthy for 1 min ─▶ back   lost ── healthy for 2 min ─▶ back
+ *     └── within 10 min ──┘                        └─ within 10 min ─┘
+ *
+ * Being unreachable counts as a flap only if a failure follows, because three
+ * short network cuts must not keep a member out for a minute.
+ *
+ * Source: route flap damping (RFC 2439). RIPE's Routing Working Group found
+ * that damping does more harm than good if it starts after few flaps, so by
+ * default the first two losses have no consequence.
+ */
+
+import { acceptsLessTraffic, isLeaving, type ViewMember } from "./member.ts";
+import type { ViewSettings } from "./settings.ts";
+
+/** A member with the history of its losses. */
+export interface LossRecord {
+  readonly view: ViewMember;
+  /**
+   * The present loss; absent while the member accepts as much traffic as
+   * before.
+   */
+  readonly loss?: Loss;
+  /** Absent if the member was never lost, or has left since. */
+  readonly flaps?: Flaps;
+}
+
+interface Loss {
+  readonly before: ViewMember;
+}
+
+interface Flaps {
+  /** The latest losses, at most `viewFlapFailures` of them. */
+  readonly losses: readonly {
+    readonly atMs: number;
+    /** Whether the member stayed alive, and only a check failed. */
+    readonly isByCheck: boolean;
+  }[];
+  /** How long it must stay healthy before it returns; 0 if it does not flap. */
+  readonly waitMs: number;
+  /** When it became healthy again; `Infinity` while it is lost. */
+  readonly healthySinceMs: number;
+  /**
+   * The member as it was at its last loss. Views show this while they keep it
+   * out.
+   */
+  readonly lost: ViewMember;
+  /** Set by a release. The member need not wait, unless it is lost again. */
+  readonly isForgiven?: true;
+}
+
+/** The record of a member after a change. */
+export function recordAfter(
+  known: LossRecord,
+  view: ViewMember,
+  rules: ViewSettings,
+  nowMs: number,
+): LossRecord {
+  if (isLeaving(view)) return { view };
+  const loss = lossOf(known, view);
+  const flaps = flapsOf(known, view, loss, rules, nowMs);
+  return { view, ...(loss && { loss }), ...(flaps && { flaps }) };
+}
+
+function lossOf(known: LossRecord, view: ViewMember): Loss | undefined {
+  const isLossSince = (before: ViewMember) =>
+    !view.service.isDraining && acceptsLessTraffic(before, view);
+  if (isLossSince(known.view)) return { before: known.view };
+  return known.loss && isLossSince(known.loss.before) ? known.loss : undefined;
+}
+
+function flapsOf(
+  known: LossRecord,
+  view: ViewMember,
+  loss: Loss | undefined,
+  rules: ViewSettings,
+  nowMs: number,
+): Flaps | undefined {
+  const { flaps } = known;
+  if (loss === undefined) {
+    return flaps?.healthySinceMs === Infinity
+      ? { ...flaps, healthySinceMs: nowMs }
+      : flaps;
+  }
+  if (view.isUnreachable) return flaps;
+  // A loss that began as unreachability has not been counted as a flap yet.
+  const isCounted = !known.view.isUnreachable ||
+    flaps?.healthySinceMs === Infinity;
+  if (loss === known.loss && flaps !== undefined && isCounted) {
+    return { ...flaps, lost: lostView(view, flaps, flaps, rules) };
+  }
+  const { viewFlapFailures, viewFlapWindowMs } = rules;
+  if (viewFlapFailures === 0) return undefined;
+  const losses = [
+    ...flaps?.losses.filter(({ atMs }) => atMs > nowMs - viewFlapWindowMs) ??
+      [],
+    { atMs: nowMs, isByCheck: view.status === "alive" },
+  ].slice(-viewFlapFailures);
+  // A member that was flapping recently flaps again after a single loss.
+  const wasFlapping = flaps !== undefined &&
+    stableAtMs(flaps) > nowMs - viewFlapWindowMs;
+  const isFlapping = wasFlapping || losses.length === viewFlapFailures;
+  const waitMs = isFlapping ? nextWaitMs(flaps, rules, nowMs) : 0;
+  const lost = lostView(view, { losses, waitMs }, flaps, rules);
+  return { losses, waitMs, healthySinceMs: Infinity, lost };
+}
+
+/**
+ * The wait after a further loss. It doubles if the member had returned after
+ * the previous wait.
+ */
+function nextWaitMs(
+  flaps: Flaps | undefined,
+  { viewFlapWaitMinMs, viewFlapWaitMaxMs }: ViewSettings,
+  nowMs: number,
+): number {
+  if (flaps === undefined || flaps.waitMs === 0) return viewFlapWaitMinMs;
+  const hasReturned = stableAtMs(flaps) <= nowMs;
+  return hasReturned
+    ? Math.min(2 * flaps.waitMs, viewFlapWaitMaxMs)
+    : flaps.waitMs;
+}
+
+/**
+ * How views show a lost member, with the reason if it flaps. The object is
+ * reused while nothing visible changes, because lists compare members by
+ * identity.
+ */
+function lostView(
+  view: ViewMember,
+  { losses, waitMs }: Pick<Flaps, "losses" | "waitMs">,
+  flaps: Flaps | undefined,
+  { viewFlapFailures, viewFlapWindowMs }: ViewSettings,
+): ViewMember {
+  if (waitMs === 0) return view;
+  const isSame = waitMs === flaps?.waitMs &&
+    appearanceOf(flaps.lost) === appearanceOf(view);
+  if (isSame) return flaps.lost;
+  const isFirst = flaps === undefined || flaps.waitMs === 0;
+  const counted = isFirst ? losses : losses.slice(-1);
+  const what = counted.every(({ isByCheck }) => isByCheck)
+    ? "failed its checks"
+    : counted.some(({ isByCheck }) => isByCheck)
+    ? "failed, or its checks did,"
+    : "failed";
+  const reason = isFirst
+    ? `${what} ${viewFlapFailures} times within ${spanText(viewFlapWindowMs)}`
+    : `${what} again`;
+  const flapping = `${reason}, and stays out until it has been healthy for ${
+    spanText(waitMs)
+  }`;
+  return { ...view, flapping };
+}
+
+function appearanceOf({ status, ip, port, tags }: ViewMember): string {
+  return JSON.stringify([status, ip, port, ...tags]);
+}
+
+/**
+ * When a member no longer counts as flapping: `Infinity` while it is lost, and
+ * `-Infinity` if it does not flap.
+ */
+function stableAtMs({ waitMs, healthySinceMs }: Flaps): number {
+  return waitMs === 0 ? -Infinity : healthySinceMs + waitMs;
+}
+
+/** Until when a member must wait because it flaps; `-Infinity` if it need not. */
+export function waitsUntilMs({ flaps }: LossRecord): number {
+  return flaps === undefined || flaps.isForgiven
+    ? -Infinity
+    : stableAtMs(flaps);
+}
+
+function spanText(ms: number): string {
+  return ms % 60_000 === 0 ? `${ms / 60_000} min` : `${ms / 1_000} s`;
+}

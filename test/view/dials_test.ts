@@ -1,0 +1,145 @@
+/** Who is dialed and how often, in virtual time, and the connections of a dial on loopback. */
+
+import assert from "node:assert/strict";
+import { dialPorts } from "../../lib/views/dial_port.ts";
+import { type Dial, DIALS_MAX, type Replies } from "../../lib/views/dials.ts";
+import { type FakeCluster, formed, shown } from "../tools/view/cluster.ts";
+
+const WEB = { role: "web", port: "80" };
+const CRITICAL = { ...WEB, check: "critical:http" };
+const BY_ROLE = { tags: new Map([["role", "web"]]) };
+
+/** Four web servers and a database. `dialed` grows with the name of each dial. */
+function site(
+  replies: (dial: Dial) => Replies,
+): { cluster: FakeCluster; dialed: string[] } {
+  const cluster = formed("lb x");
+  const dialed: string[] = [];
+  cluster.set("alive", "a b c d", WEB);
+  cluster.set("alive", "db", { role: "db", port: "5432" });
+  cluster.replies = (dial) => {
+    dialed.push(dial.name);
+    return replies(dial);
+  };
+  return { cluster, dialed };
+}
+
+Deno.test("only lost and critical members of a view are dialed, and no drained ones", () => {
+  const { cluster, dialed } = site(() => ({ service: "accepted" }));
+  cluster.open(BY_ROLE);
+  cluster.advance(60_000);
+  assert.equal(cluster.engine.nextDialMs, Infinity);
+  cluster.set("failed", "a db");
+  cluster.set("alive", "b", CRITICAL);
+  cluster.set("alive", "c", { ...CRITICAL, drain: "yes" });
+  cluster.advance(3_000);
+  assert.deepEqual(dialed, ["a", "b", "a", "b"]);
+  cluster.set("alive", "b", WEB);
+  cluster.advance(600_000);
+  assert.equal(cluster.engine.nextDialMs, Infinity);
+});
+
+Deno.test("the replies decide as the table of the page says", () => {
+  const cases: readonly (readonly ["failed" | "alive", Replies, boolean])[] = [
+    ["failed", { service: "accepted", gossip: "none" }, true],
+    ["failed", { service: "refused", gossip: "accepted" }, false],
+    ["failed", { service: "none", gossip: "refused" }, true],
+    ["failed", { service: "none", gossip: "none" }, false],
+    ["failed", { gossip: "refused" }, true],
+    ["failed", { service: "unknown", gossip: "none" }, true],
+    ["alive", { service: "accepted" }, true],
+    ["alive", { service: "refused" }, false],
+    ["alive", { service: "none" }, true],
+  ];
+  for (const [status, replies, isKept] of cases) {
+    const { cluster } = site(() => replies);
+    const list = cluster.open(BY_ROLE);
+    cluster.set(status, "b c d", status === "alive" ? CRITICAL : WEB);
+    cluster.advance(10_000);
+    assert.equal(
+      shown(list) === "a b* c* d* | shrink",
+      isKept,
+      JSON.stringify([status, replies]),
+    );
+  }
+});
+
+Deno.test("after three failed dials a lost member stays out, until its agent is back", () => {
+  for (
+    const [failures, wanted] of [[2, "a b* c* d* | shrink"], [
+      3,
+      "a b:failed c:failed d:failed",
+    ]] as const
+  ) {
+    const { cluster, dialed } = site(() => ({
+      service: dialed.length <= 3 * failures ? "refused" : "accepted",
+    }));
+    const list = cluster.open(BY_ROLE);
+    cluster.set("failed", "b c d");
+    cluster.advance(0);
+    assert.equal(shown(list), "a b:failed c:failed d:failed");
+    cluster.advance(60_000);
+    assert.equal(shown(list), wanted);
+    cluster.set("alive", "b c d", CRITICAL);
+    cluster.advance(1_000);
+    assert.equal(shown(list), "a b* c* d* | shrink");
+  }
+});
+
+Deno.test("5,000 lost members are dialed in turn, and each reader dials seldom", () => {
+  const names = Array.from({ length: 5_000 }, (_, i) => `w${i}`).join(" ");
+  const cluster = formed("lb x");
+  const { engine } = cluster;
+  cluster.set("alive", names, WEB);
+  cluster.open();
+  cluster.set("failed", names);
+  const dialed = new Set<string>();
+  for (let dials; (dials = engine.takeDials(cluster.nowMs)).length > 0;) {
+    assert.ok(dials.length <= DIALS_MAX);
+    assert.deepEqual(engine.takeDials(cluster.nowMs), []);
+    for (const { name } of dials) dialed.add(name);
+    engine.handleDials(
+      dials.map((dial) => [dial, { service: "accepted" }]),
+      cluster.nowMs,
+    );
+  }
+  assert.equal(dialed.size, 5_000);
+  const perSecondOfAllReaders = 5_002 /
+    ((engine.nextDialMs - cluster.nowMs) / 1_000);
+  assert.equal(Math.round(perSecondOfAllReaders), 100);
+});
+
+Deno.test("dialPorts() tells an open port from a closed one, and sends nothing", async () => {
+  using open = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  // The local port of a connection is in use, and refuses others.
+  using client = await Deno.connect({
+    hostname: "127.0.0.1",
+    port: open.addr.port,
+  });
+  using _accepted = await open.accept();
+  const [listening, closed] = [open.addr, client.localAddr].map(({ port }) => ({
+    host: "127.0.0.1",
+    port,
+  }));
+  const { signal } = new AbortController();
+  const first = await dialPorts({
+    name: "a",
+    service: listening,
+    gossip: closed,
+  }, signal);
+  assert.equal(first.service, "accepted");
+  using conn = await open.accept();
+  assert.equal(await conn.read(new Uint8Array(1)), null);
+  const second = await dialPorts({
+    name: "a",
+    service: closed,
+    gossip: undefined,
+  }, signal);
+  assert.deepEqual(second, { service: "refused", gossip: undefined });
+  const third = await dialPorts({
+    name: "a",
+    service: undefined,
+    gossip: closed,
+  }, signal);
+  assert.deepEqual(third, { service: undefined, gossip: "refused" });
+});
