@@ -1,0 +1,181 @@
+/**
+ * The real views of a balancer's agent, in virtual time, with one list of the role
+ * `web` as a plug-in makes it. They come from this checkout or from another, which
+ * may be of release 0.2.1.
+ */
+
+import { pathToFileURL } from "node:url";
+import type { Selector } from "../../lib/kit/selection.ts";
+import { DIAL_TIMEOUT_MS } from "../../lib/views/dial_port.ts";
+import type { Dial, Replies } from "../../lib/views/dials.ts";
+import type { ViewEngine } from "../../lib/views/engine.ts";
+import type { ViewMember } from "../../lib/views/member.ts";
+import type { Published } from "../../lib/views/published.ts";
+import type { StableList } from "../../lib/views/stable_list.ts";
+import { RULES } from "../../test/tools/view/cluster.ts";
+import { BALANCER, type Gossip, type Report } from "./gossip.ts";
+import type { World } from "./world.ts";
+
+export type Views =
+  & typeof import("../../lib/views/agent_views.ts")
+  & typeof import("../../lib/views/engine.ts")
+  & typeof import("../../lib/views/member.ts")
+  & typeof import("../../lib/views/published.ts")
+  & typeof import("../../lib/views/servers_memory.ts")
+  & typeof import("../../lib/views/traffic.ts")
+  /** The name of `withKept` in 0.2.1. */
+  & { withLastServers?(published: Published): readonly ViewMember[] };
+
+/** @param checkout a folder with the sources; this one if absent */
+export async function loadViews(checkout?: string): Promise<Views> {
+  const root = checkout === undefined
+    ? new URL("../../", import.meta.url)
+    : pathToFileURL(`${checkout}/`);
+  const files = [
+    "agent_views",
+    "engine",
+    "member",
+    "published",
+    "servers_memory",
+    "traffic",
+  ];
+  const modules = files.map((file) =>
+    import(new URL(`lib/views/${file}.ts`, root).href)
+  );
+  return Object.assign({}, ...await Promise.all(modules));
+}
+
+const WEB: Selector = {
+  hasNameAndTags: ({ tags }) => tags?.get("role") === "web",
+  hasStatus: () => true,
+};
+const ROUND_TRIP_MS = 1;
+
+export class Balancer {
+  /** The servers that get traffic. They stay while the agent is down or cold. */
+  servers: readonly ViewMember[] = [];
+  /** How many dials the agent has begun. */
+  dialCount = 0;
+  readonly #views: Views;
+  readonly #world: World;
+  readonly #gossip: Gossip;
+  readonly #serversPath: string;
+  #agent:
+    | { readonly engine: ViewEngine; readonly list: StableList }
+    | undefined;
+  #published: Published | undefined;
+  #dials: {
+    readonly endMs: number;
+    readonly result: readonly [Dial, Replies];
+  }[] = [];
+  /** The live members in its snapshot; 0 before the first start. */
+  #aliveBefore = 0;
+  #stoppedMs = 0;
+
+  /** @param serversPath for the file that outlives a restart of the agent */
+  constructor(views: Views, world: World, gossip: Gossip, serversPath: string) {
+    this.#views = views;
+    this.#world = world;
+    this.#gossip = gossip;
+    this.#serversPath = serversPath;
+  }
+
+  get nextMs(): number {
+    const engine = this.#agent?.engine;
+    return Math.min(
+      engine?.nextDeadlineMs() ?? Infinity,
+      engine?.nextDialMs ?? Infinity,
+      ...this.#dials.map(({ endMs }) => endMs),
+    );
+  }
+
+  /** Whether `startOrStop` has work. */
+  get isOutOfStep(): boolean {
+    return this.#world.balancer.isDown === (this.#agent !== undefined);
+  }
+
+  async startOrStop(nowMs: number): Promise<void> {
+    const { ViewEngine, ServersMemory, expectedMembers } = this.#views;
+    const census = this.#agent?.engine.census;
+    const expect = expectedMembers(
+      { alive: this.#aliveBefore, hasSeeds: true },
+      RULES,
+    );
+    const rules = { ...RULES, expect };
+    // The file has the time of its writing by the real clock.
+    const epochMs = Date.now() + (census ? -nowMs : -this.#stoppedMs);
+    const wallMs = (ms: number) => epochMs + ms;
+    const memory = new ServersMemory({
+      path: this.#serversPath,
+      rules,
+      wallMs,
+      members: () =>
+        census
+          ? [
+            ...census.entries.values().map(({ view }) => view),
+            ...census.forgotten.values(),
+          ]
+          : [],
+      warn: console.error,
+    });
+    if (census !== undefined) {
+      memory.saveSoon();
+      await memory.close();
+      this.#aliveBefore = this.#gossip.aliveCount;
+      this.#stoppedMs = nowMs;
+      this.#agent = undefined;
+      this.#dials = [];
+      this.#gossip.restart();
+      return;
+    }
+    const engine = new ViewEngine({ rules, startedMs: nowMs, wallMs });
+    if (this.#aliveBefore > 0) engine.restore(await memory.read(nowMs));
+    engine.handleMembers([[BALANCER.name, this.#memberOf(BALANCER)]], nowMs);
+    this.#agent = { engine, list: engine.open(WEB, "run", nowMs) };
+  }
+
+  /** Feeds the views as `view_driver.ts` does. */
+  step(reports: readonly Report[], nowMs: number): void {
+    if (this.#agent === undefined) return;
+    const { engine, list } = this.#agent;
+    const canDial = "takeDials" in (engine as object);
+    if (canDial) engine.handleSilence(this.#gossip.hearsNobody(nowMs), nowMs);
+    if (reports.length > 0) {
+      engine.handleMembers(
+        reports.map((each) => [each.name, this.#memberOf(each)]),
+        nowMs,
+      );
+    }
+    const ended = this.#dials.filter(({ endMs }) => endMs <= nowMs);
+    this.#dials = this.#dials.filter(({ endMs }) => endMs > nowMs);
+    if (canDial) engine.handleDials(ended.map(({ result }) => result), nowMs);
+    engine.handleTimeout(nowMs);
+    for (const dial of canDial ? engine.takeDials(nowMs) : []) {
+      this.#dial(dial, nowMs);
+    }
+    this.#read(list.published);
+  }
+
+  #dial(dial: Dial, nowMs: number): void {
+    const service = dial.service && this.#world.reply(dial.service);
+    const gossip = dial.gossip && this.#world.reply(dial.gossip);
+    const endMs = nowMs +
+      ((service ?? gossip) === "none" ? DIAL_TIMEOUT_MS : ROUND_TRIP_MS);
+    this.#dials.push({ endMs, result: [dial, { service, gossip }] });
+    this.dialCount++;
+  }
+
+  #read(published: Published): void {
+    if (published === this.#published || published.held?.by === "cold") return;
+    this.#published = published;
+    const { withKept, withLastServers = withKept, trafficOf, offerAt } =
+      this.#views;
+    this.servers = trafficOf(withLastServers(published), offerAt(""))
+      .filter(({ state }) => state === "active").map(({ member }) => member);
+  }
+
+  #memberOf(report: Report): ViewMember {
+    const member = this.#views.viewMemberOf(report);
+    return report.isUnreachable ? { ...member, isUnreachable: true } : member;
+  }
+}
