@@ -16,7 +16,7 @@ import { encodeTags } from "../wire/serf_messages.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { FileExchange } from "../parts/pushed_files/exchange.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
-import { engineProblems } from "./config/engine_config.ts";
+import { engineProblems, fixedTags } from "./config/engine_config.ts";
 import { checkRoomForDrain, OwnDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { OpenParts } from "./open_parts.ts";
@@ -68,6 +68,7 @@ export async function openFiles(
   await locks.takeAll();
   await parts.open("files", context, settings, cleanup);
   const exchange = parts.service("pushedFiles");
+  const fixed = fixedTags(settings, exchange);
   const keyRecord = keyringFile === ""
     ? undefined
     : await readKeyRecord(keyringFile, warn);
@@ -77,7 +78,7 @@ export async function openFiles(
   const tagsFile = ownsTags ? settings.tagsFile : "";
   await checkRoomForDrain(
     { ...settings, tagsFile },
-    new Map([...configured, ...exchange?.tags ?? []]),
+    new Map([...configured, ...fixed]),
   );
   const drain = await OwnDrain.open(
     { ...settings, snapshotPath, tagsFile },
@@ -86,7 +87,7 @@ export async function openFiles(
   cleanup.defer(() => drain.close());
   const fits = (tags: ReadonlyMap<string, string>) =>
     encodeTags(
-      new Map([...tags, ...exchange?.tags ?? []]),
+      new Map([...tags, ...fixed]),
       settings.protocolVersion,
     ).length <= META_BYTES_MAX;
   const tags = await drain.restore(configured, tagsFile, fits);

@@ -28,7 +28,7 @@ import {
   resolveSettings,
   warningsOf,
 } from "./config/settings.ts";
-import { engineProblems } from "./config/engine_config.ts";
+import { engineProblems, fixedTags } from "./config/engine_config.ts";
 import { explainError, originsOf } from "./config/layers.ts";
 import { lostGuards } from "./config/lost_guards.ts";
 import {
@@ -175,8 +175,9 @@ export async function outsideProblems(
     if (!isKnown) problems.push(error);
   };
   await starting("tagsFile", startText(""), async () => {
-    const tags = await openTags(merged, log);
-    if (tags !== merged.tags) metaOf(tags, merged.protocolVersion);
+    const own = await openTags(merged, log);
+    const tags = new Map([...own, ...fixedTags(merged)]);
+    if (own !== merged.tags) metaOf(tags, merged.protocolVersion);
     await checkRoomForDrain(merged, tags);
   }).catch(add);
   await openKeyring({ ...merged, encryptKey: keyOf(merged) }, { log() {} })

@@ -29,7 +29,6 @@ import { readPlugins } from "./config/settings.ts";
 import { parseHandler } from "../parts/handlers/spec.ts";
 import type { ApplySettings, OpenParts } from "./open_parts.ts";
 import { type Pause, pause } from "../net/clock.ts";
-import { CLUSTER_TAG } from "../serf/member/cluster_name.ts";
 
 /**
  * The longest wait for the files, ms. They are small, so only a hung disk or mount takes longer.
@@ -189,17 +188,9 @@ export class Reloader {
 
   /** Returns the given settings, except that those which need a restart keep their values. */
   #applicableNow(given: MergedSettings): MergedSettings {
-    const { clusterName } = this.#current;
-    const tags = new Map(given.tags);
-    if (given.clusterName !== clusterName) {
-      // The name of the cluster needs a restart. With the new name in its tag, the other members
-      // would refuse this one.
-      tags.delete(CLUSTER_TAG);
-      if (clusterName !== "") tags.set(CLUSTER_TAG, clusterName);
-    }
     const kept = SETTINGS.filter(needsRestart)
       .map(({ name }) => [name, this.#current[name]]);
-    return { ...given, tags, ...Object.fromEntries(kept) };
+    return { ...given, ...Object.fromEntries(kept) };
   }
 
   /**

@@ -141,9 +141,9 @@ Deno.test("Reloader fails while a door has its old lock, and applies the rest", 
   }
 });
 
-Deno.test("Reloader keeps the tag of the cluster until a restart", async () => {
+Deno.test("Reloader keeps the name of the cluster until a restart", async () => {
   const target = new FakeTarget();
-  const tags = new Map([["a", "1"], ["cluster", "x"]]);
+  const tags = new Map([["a", "1"]]);
   assert.deepEqual(await target.reload({ clusterName: "x", tags }), [
     BEGINS,
     "tags a,1",

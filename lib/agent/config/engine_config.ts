@@ -17,6 +17,7 @@ import {
   SERF_SETTINGS,
   serfConfig,
 } from "../../serf/config.ts";
+import { CLUSTER_TAG } from "../../serf/member/cluster_name.ts";
 import { metaOf } from "../../serf/member/tags.ts";
 import { PROFILES, SWIM_SETTINGS, swimConfig } from "../../swim/config.ts";
 import type { Keyring } from "../../wire/keyring.ts";
@@ -33,6 +34,18 @@ interface EngineParts {
 }
 
 /**
+ * Returns the tags that follow from other settings, and never change while the
+ * agent runs. They override the user's tags, and are not in the tags file.
+ */
+export function fixedTags(
+  { clusterName }: Pick<PlainSettings, "clusterName">,
+  exchange?: EngineParts["exchange"],
+): ReadonlyMap<string, string> {
+  const tags = new Map(exchange?.tags);
+  return clusterName === "" ? tags : tags.set(CLUSTER_TAG, clusterName);
+}
+
+/**
  * Builds the engine's configuration. Settings with the same name in both are
  * copied by `pickValues`.
  */
@@ -45,7 +58,7 @@ export function engineConfig(
     tags: new Map([
       ...settings.tags,
       ...rolloutTags ?? [],
-      ...exchange?.tags ?? [],
+      ...fixedTags(settings, exchange),
     ]),
     ...AGENT_COALESCING,
     enableNameConflictResolution: !settings.disableNameResolution,
@@ -96,7 +109,7 @@ export function engineProblems(
     advertiseAddr: new Uint8Array(4),
     advertisePort: 0,
   };
-  const { nodeName, validateNodeNames, tags } = settings;
+  const { nodeName, validateNodeNames } = settings;
   const ofSerf = pickValues(SERF_SETTINGS, settings);
   for (const [name, value] of Object.entries(ofSerf)) {
     attempt(name as SettingName, () => serfConfig({ [name]: value, swim }));
@@ -109,6 +122,7 @@ export function engineProblems(
     "nodeName",
     () => serfConfig({ validateNodeNames, swim: { ...swim, name: nodeName } }),
   );
+  const tags = new Map([...settings.tags, ...fixedTags(settings)]);
   attempt("tags", () => metaOf(tags, settings.protocolVersion));
   return problems;
 }

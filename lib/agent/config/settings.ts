@@ -25,7 +25,6 @@ import { type Lookup, resolveBindAddress } from "../../net/resolve.ts";
 import { addressMistake } from "../../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../../net/seed_scheme.ts";
 import type { CheckedEntry, RawEntry } from "../../parts/plugins/entry.ts";
-import { CLUSTER_TAG } from "../../serf/member/cluster_name.ts";
 import { type ProfileName, PROFILES } from "../../swim/config.ts";
 import {
   checkResuming,
@@ -241,7 +240,6 @@ export function mergeSettings(
     say(`Warning: '${name}' is too low. Setting to 1s`);
     return WAIT_MS_MIN;
   };
-  const { clusterName } = merged;
   const result = {
     ...merged,
     eventHandlers: validEntries,
@@ -249,7 +247,6 @@ export function mergeSettings(
     tags: new Map([
       ...merged.tags,
       ...(role === "" ? [] : [["role", role]] as const),
-      ...(clusterName === "" ? [] : [[CLUSTER_TAG, clusterName]] as const),
     ]),
     retryIntervalMs: clampToMinimum("RetryInterval", merged.retryIntervalMs),
     broadcastTimeoutMs: clampToMinimum(

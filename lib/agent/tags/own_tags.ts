@@ -1,6 +1,6 @@
 /**
- * Manages the tags of an agent: the user's tags, fixed tags such as the number
- * of a port, and the tags that parts add.
+ * Manages the tags of an agent: the user's tags, fixed tags such as the name
+ * of the cluster, and the tags that parts add.
  *
  * The user's tags come from the settings or from the tags file, never from
  * both. Changes are serialised: each reads the current set and writes the next,
@@ -133,6 +133,7 @@ export class OwnTags {
     const endsDrain = changes.some(([name]) => name === DRAIN_TAG) &&
       !isDraining(set);
     try {
+      this.#refuseFixed(set);
       await this.#queueChange(async (stored = this.#userTags) => {
         if (endsDrain && stored.has(DRAIN_REASON_TAG)) {
           changes.unshift([DRAIN_REASON_TAG, undefined]);
@@ -244,6 +245,16 @@ export class OwnTags {
     });
     this.#lastChange = change.catch(() => {});
     await (await change).announced;
+  }
+
+  /** @throws {RangeError} if these tags would give a fixed tag another value */
+  #refuseFixed(set: Tags): void {
+    for (const [name, value] of this.#fixed) {
+      if ((set.get(name) ?? value) === value) continue;
+      throw new RangeError(
+        `The tag "${name}" follows from the settings, and cannot be changed`,
+      );
+    }
   }
 
   /**

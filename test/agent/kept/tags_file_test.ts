@@ -4,6 +4,8 @@ import {
   readTagsFile,
   writeTagsFile,
 } from "../../../lib/agent/tags/tags_file.ts";
+import { serf } from "../../tools/command.ts";
+import { TestAgent } from "../test_agent.ts";
 import { run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 
@@ -64,4 +66,29 @@ Deno.test("decodeTagsFile() accepts the same objects as Go", () => {
   for (const [text, message] of Object.entries(cases)) {
     assert.throws(() => decodeTagsFile(text), { message });
   }
+});
+
+Deno.test("the name of the cluster is a fixed tag, also beside a tags file", async () => {
+  using folder = tempFolder({ "serf.json": '{"cluster_name": "shop"}' });
+  for (const tagsFile of ["", folder.at("tags")]) {
+    const layer = { clusterName: "shop", tagsFile };
+    await using agent = await TestAgent.start("a", layer);
+    const tags = () => agent.agent.node.engine.localMember().tags;
+    assert.equal(tags().get("cluster"), "shop");
+    const change = (...flags: string[]) => serf(["tags", ...flags], { agent });
+    assert.equal((await change("-set=a=1", "-delete=cluster")).code, 0);
+    const { code, stdout } = await change("-set=cluster=other");
+    assert.equal(code, 1);
+    assert.match(stdout, /The tag "cluster" follows from the settings/);
+    await agent.reload(layer);
+    await agent.agent.tags.reload(new Map());
+    assert.deepEqual(Object.fromEntries(tags()), { a: "1", cluster: "shop" });
+  }
+  assert.deepEqual(JSON.parse(folder.read("tags")), { a: "1" });
+  const { code, stdout } = await serf([
+    ...["agent", "-check", "-bind=127.0.0.1"],
+    `-config-file=${folder.at("serf.json")}`,
+    `-tags-file=${folder.at("tags")}`,
+  ]);
+  assert.equal(code, 0, stdout);
 });
