@@ -13,6 +13,7 @@ import {
 } from "./frames.ts";
 import { INVITED_MS_MAX } from "./spread.ts";
 import type { HostPort } from "../../kit/address.ts";
+import { monotonicMs } from "../../net/clock.ts";
 import { connectTcp } from "../../net/connect.ts";
 import { FrameConn } from "./frame_conn.ts";
 import { decodePushedTable, type PushedVersion } from "./pushed_table.ts";
@@ -20,6 +21,10 @@ import type { PartialFile } from "./store.ts";
 
 /** Timeout for connecting to another member, ms. */
 const CONNECT_MS_MAX = 3_000;
+/** The longest wait for an invited member, ms. The largest file takes 45 minutes at 6 KiB/s. */
+const TAKE_MS_MAX = 3_600_000;
+/** How often within its time limit an invitation looks whether the file is being sent. */
+const LOOKS = 30;
 
 /**
  * Downloads the missing end of a file from a member, and appends it to `into`. The caller checks
@@ -53,7 +58,8 @@ export async function askForFile(
 }
 
 /**
- * Invites a member to fetch a file from us, and waits until it has done so.
+ * Invites a member to fetch a file from us, and waits until it has done so. Behind a slow link that
+ * takes long, so only the time in which we do not send the file is limited.
  *
  * @returns whether the member now has the file
  */
@@ -62,15 +68,25 @@ export async function askToTake(
   file: Omit<Extract<FileRequest, { kind: "take" }>, "kind">,
   sealer: FrameSealer,
   signal: AbortSignal,
+  { isSending, quietMs = INVITED_MS_MAX }: {
+    isSending(): boolean;
+    readonly quietMs?: number;
+  },
 ): Promise<boolean> {
-  const request = { kind: "take", ...file } as const;
+  const quiet = new AbortController();
+  let endMs = monotonicMs() + quietMs;
+  const watch = setInterval(() => {
+    if (isSending()) endMs = monotonicMs() + quietMs;
+    else if (monotonicMs() >= endMs) quiet.abort();
+  }, quietMs / LOOKS);
   const { answer, conn } = await ask(
     to,
-    request,
+    { kind: "take", ...file },
     sealer,
-    signal,
-    INVITED_MS_MAX,
+    AbortSignal.any([signal, quiet.signal]),
+    TAKE_MS_MAX,
   );
+  clearInterval(watch);
   conn?.close();
   return answer?.kind === "taken";
 }

@@ -456,15 +456,16 @@ export class FileExchange implements AsyncDisposable {
     const peers = [...this.#peers()];
     this.#tools.random.shuffle(peers);
     const file = { sha256, size, from: this.#host?.name ?? "" };
+    const { sealer } = this.#tools;
+    const { signal } = this.#closing;
+    const isSending = () => this.#port.isSending(sha256);
     const takers: string[] = [];
     let refusals = 0;
     const findTaker = async () => {
       while (refusals < REFUSALS_MAX) {
         const [name, at] = peers.pop() ?? [];
         if (name === undefined || at === undefined) return;
-        if (
-          await askToTake(at, file, this.#tools.sealer, this.#closing.signal)
-        ) {
+        if (await askToTake(at, file, sealer, signal, { isSending })) {
           takers.push(name);
           return;
         }

@@ -5,7 +5,7 @@
  *                  ▲      │                   │ no: start again, avoid the senders
  *                  │   refused, or the        │
  *                  │   connection broke       │
- *                  └── backoff ◀──────────────┘        after 10 minutes: give up
+ *                  └── backoff ◀──────────────┘        10 minutes without a byte: give up
  *
  * An interrupted download keeps its bytes, and resumes from the next member. `spread.ts` decides
  * which member to ask, and when.
@@ -35,7 +35,7 @@ export interface WantedFile {
   readonly holders: readonly string[];
   /**
    * Whether a holder has invited us to fetch the file, and waits for us. Such a search asks the
-   * holders first, and gives up after 30 s.
+   * holders first, and gives up after 30 s without a byte.
    */
   readonly isInvited?: boolean;
 }
@@ -120,9 +120,14 @@ export class FileFetcher {
   async #search(wanted: WantedFile): Promise<boolean> {
     const { store, random, sealer, warnings } = this.#tools;
     const { sha256, size, isInvited = false } = wanted;
-    const limitMs = isInvited ? INVITED_MS_MAX : Infinity;
-    const endMs = monotonicMs() + Math.min(this.#searchMsMax, limitMs);
+    const limitMs = Math.min(
+      this.#searchMsMax,
+      isInvited ? INVITED_MS_MAX : Infinity,
+    );
+    let endMs = monotonicMs() + limitMs;
     using partial = await store.continue(sha256, size);
+    /** Bytes that come again after a wrong digest are no progress. */
+    let farthest = partial.offset;
     const senders = new Set<string>();
     const avoided = new Set<string>();
     /** Asks one member, and returns whether the whole file has arrived. */
@@ -145,6 +150,8 @@ export class FileFetcher {
           this.#closing.signal,
         );
         if (partial.offset > before) senders.add(name);
+        if (partial.offset > farthest) endMs = monotonicMs() + limitMs;
+        farthest = Math.max(farthest, partial.offset);
         if (outcome === "wrong") avoided.add(name);
         return outcome === "whole";
       } finally {

@@ -55,6 +55,8 @@ export class FilePort {
   });
   /** The open connections, each with its source address. */
   readonly #connections = new Map<FrameConn, string>();
+  /** The connections on which a file is under way, each with its digest. */
+  readonly #sending = new Map<FrameConn, string>();
   /** Scales a limit on connections down if the process may open only a few files. */
   readonly #fitToFileLimit = CONNECTIONS.claim("files", PEERS_MAX);
   #isClosed = false;
@@ -109,6 +111,11 @@ export class FilePort {
     this.#accept();
   }
 
+  /** Whether this file is under way to a member. */
+  isSending(sha256: string): boolean {
+    return [...this.#sending.values()].includes(sha256);
+  }
+
   close(): void {
     this.#isClosed = true;
     closeQuietly(this.#listener);
@@ -134,6 +141,7 @@ export class FilePort {
       }
     } finally {
       this.#connections.delete(conn);
+      this.#sending.delete(conn);
     }
   }
 
@@ -195,6 +203,7 @@ export class FilePort {
       using file = await store.openFile(sha256);
       if (file === undefined) return false;
       this.#bytes.take(source, size - offset, nowMs);
+      this.#sending.set(conn, sha256);
       await conn.write(encodeAnswer({ kind: "here", size }));
       await file.seek(offset, Deno.SeekMode.Start);
       for await (const chunk of chunksOf(file, CHUNK_BYTES)) {

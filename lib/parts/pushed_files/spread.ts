@@ -31,10 +31,10 @@ const BACKOFF_MIN_MS = 50;
 const BACKOFF_MAX_MS = 2_000;
 const BACKOFF_GROWTH = 1.25;
 
-/** A member gives up a file that it has not found within this time, ms. */
+/** A member gives up a file of which nothing has arrived for this time, ms. */
 export const SEARCH_MS_MAX = 600_000;
 
-/** The shorter limit for an invited search, ms. The inviting member waits no longer than this. */
+/** The shorter limit for an invited search, ms. The inviting member applies it to what it sends. */
 export const INVITED_MS_MAX = 30_000;
 
 export interface Search {
