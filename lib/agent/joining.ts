@@ -135,6 +135,11 @@ export class Joining {
   async atStart(console: AgentConsole): Promise<boolean> {
     const { startJoin, replayOnJoin } = this.#settings;
     if (startJoin.length === 0) return true;
+    this.#agent.setSeeds([], {
+      intervalMs: 0,
+      ignoreOld: !replayOnJoin,
+      isIncomplete: true,
+    });
     console.say(`Joining cluster...(replay: ${replayOnJoin})`);
     try {
       await this.#book.ready;
@@ -183,6 +188,7 @@ export class Joining {
       intervalMs: retryIntervalMs,
       ignoreOld: !replayOnJoin,
       expect,
+      isIncomplete: this.#book.isIncomplete,
     });
   }
 

@@ -4,7 +4,7 @@
  *
  * Unknown fields of an options object are ignored, with a warning if one looks like a
  * misspelled option (`near_misses.ts`). A misspelling is an error only if a key or a token
- * would be lost.
+ * would be lost, or the filter of a query for results.
  */
 
 import { nearMissesIn, type Warn } from "./near_misses.ts";
@@ -115,10 +115,12 @@ const GUARDS: readonly string[] = ["encryptKey", "authKey", "token", "ca"];
  *
  * @param fields the optional fields
  * @param needed the required fields
+ * @param filters the fields without which more members would be affected
  */
 function options(
   fields: Readonly<Record<string, Kind>>,
   needed: Readonly<Record<string, Kind>> = {},
+  filters: readonly string[] = [],
 ): Kind {
   const kinds = { ...needed, ...fields };
   const names = Object.keys(kinds).filter((key) => kinds[key] !== absent);
@@ -132,7 +134,7 @@ function options(
       // A field such as `tokens: 5` cannot have been meant as the token.
       const losesGuard = GUARDS.includes(meant) && given !== "" &&
         kinds[meant]?.(given, name) === undefined;
-      if (losesGuard) return advice;
+      if (losesGuard || filters.includes(meant)) return advice;
       warn?.(advice);
     }
     return undefined;
@@ -218,7 +220,12 @@ export const QUERY_OPTIONS = {
 };
 
 /** The options of `queryResults`. They lack `acks`, because members always ack such a query. */
-export const RESULTS_OPTIONS = { ...QUERY_OPTIONS, acks: absent };
+export function resultsOptions(
+  more: Readonly<Record<string, Kind>> = {},
+): Kind {
+  const fields = { ...QUERY_OPTIONS, acks: absent, onAway: callback, ...more };
+  return optional(options(fields, {}, ["nodes", "tags"]));
+}
 
 const KEY = { key: text };
 
@@ -226,7 +233,7 @@ const KEY = { key: text };
 export const COMMON_CALLS = {
   queryResults: {
     name: text,
-    options: maybe({ ...RESULTS_OPTIONS, onProgress: callback }),
+    options: resultsOptions({ onProgress: callback }),
   },
   installKey: KEY,
   useKey: KEY,

@@ -225,6 +225,10 @@ const EARLIER_QUERY = {
 /** The parameters of each method. `query` checks its own, since it has two signatures. */
 checkCalls(RpcClient, {
   ...COMMON_CALLS,
+  collectResults: {
+    ...COMMON_CALLS.queryResults,
+    wrapUpSignal: is.optional(is.signal),
+  },
   call: { request: is.openOptions({}, { command: is.text }) },
   members: {
     selection: is.maybe({

@@ -12,10 +12,13 @@
 import { base64Text } from "../kit/bytes.ts";
 import { fetcherOf } from "../platform/mod.ts";
 import type { PayloadJson } from "../parts/journal/journal.ts";
-import type { MemberResultJson } from "../control/member_results.ts";
+import {
+  checkResultFilters,
+  type MemberResultJson,
+} from "../control/member_results.ts";
 import { RESULTS_TIMEOUT_MS } from "../wire/query_results.ts";
 import { checkArguments, checkCalls } from "./checked_calls.ts";
-import { is, RESULTS_OPTIONS } from "./argument_kinds.ts";
+import { is, resultsOptions } from "./argument_kinds.ts";
 import { systemErrorText, withCode } from "../net/system_error.ts";
 import { fetchPooled } from "../net/tls_client.ts";
 import type { SocketFetcher } from "../platform/contract.ts";
@@ -174,6 +177,9 @@ export class HttpClient implements Disposable {
     options: HttpQueryOptions = {},
   ): Promise<MemberResultJson[]> {
     const { payload = "", nodes, tags, relayFactor, timeoutMs = 0 } = options;
+    checkResultFilters(textMap(tags));
+    // An agent of 0.2.1 would ask every member.
+    if (nodes?.length === 0) return [];
     const limitMs = (timeoutMs || RESULTS_TIMEOUT_MS) + REQUEST_TIMEOUT_MS;
     const limit = AbortSignal.timeout(Math.min(limitMs, TIMER_MS_MAX));
     const { signal = limit } = options;
@@ -185,10 +191,13 @@ export class HttpClient implements Disposable {
       relay: relayFactor,
       timeout: `${timeoutMs}ms`,
     };
-    const { results } = await this.#request<{ results: MemberResultJson[] }>(
+    const { results, away = [] } = await this.#request<
+      { results: MemberResultJson[]; away?: { name: string }[] }
+    >(
       { method: "POST", path: "/v1/queries/results", body },
       AbortSignal.any([signal, limit]),
     );
+    if (away.length > 0) options.onAway?.(away.map(({ name }) => name));
     return results;
   }
 
@@ -347,7 +356,7 @@ checkCalls(HttpClient, {
     options: is.maybe({ types: is.text, signal: is.signal, lastId: is.text }),
   },
   userEvent: { name: is.text, payload: is.optional(is.payload) },
-  queryResults: { name: is.text, options: is.maybe(RESULTS_OPTIONS) },
+  queryResults: { name: is.text, options: resultsOptions() },
   respond: { id: is.text, payload: is.payload },
   request: { method: is.text, path: is.text },
 });

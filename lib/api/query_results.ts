@@ -1,18 +1,25 @@
 /** Waits for the results of a query, for a node and for a client. */
 
-import { type MemberResult, ResultList } from "../control/member_results.ts";
+import { checkResultFilters, ResultList } from "../control/member_results.ts";
 import type { QueryReplies } from "./query_replies.ts";
-import type { QueryResultsOptions } from "./requests.ts";
+import { type QueryResultsOptions, textMap } from "./requests.ts";
 
-/** Reads replies until the query ends or is aborted, and returns one result for each member. */
+/**
+ * Sends a query unless it is for nobody, and reads replies until it ends or is aborted.
+ *
+ * @throws {RangeError} if an expression is empty
+ */
 export async function collectResults(
-  replies: QueryReplies,
-  { onProgress }: QueryResultsOptions,
-): Promise<MemberResult[]> {
+  { nodes, tags, onProgress, onAway }: QueryResultsOptions,
+  send: () => Promise<QueryReplies>,
+): Promise<ResultList> {
+  checkResultFilters(textMap(tags));
   const list = new ResultList();
-  for await (const reply of replies) {
+  if (nodes?.length === 0) return list;
+  for await (const reply of await send()) {
     list.add(reply);
     onProgress?.(list.waiting);
   }
-  return list.sorted();
+  if (list.away.length > 0) onAway?.(list.away);
+  return list;
 }

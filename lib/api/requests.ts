@@ -56,14 +56,21 @@ export interface QueryOptions {
    * @internal for the questions of `lib/parts/questions.ts`
    */
   readonly isReliable?: true;
+  /** @internal see `QueryParams.areNodesMatched` */
+  readonly areNodesMatched?: boolean;
 }
 
 /** The options of `queryResults`. */
 export interface QueryResultsOptions
-  extends Pick<QueryOptions, "payload" | "nodes" | "tags" | "relayFactor"> {
+  extends Pick<QueryOptions, "payload" | "relayFactor" | "areNodesMatched"> {
+  /** Only these members are asked; absent for all. An empty list asks nobody. */
+  readonly nodes?: readonly string[];
+  /** As for `query`, but an empty expression is refused, because it would match every member. */
+  readonly tags?: TextMap;
   /**
-   * How long to wait at most, ms. By default, handlers may run for a minute, but a member that
-   * reports no running handler gets only the timeout of an ordinary query.
+   * How long to wait for handlers, ms. By default, they may run for a minute, but a member that
+   * reports no running handler gets only the timeout of an ordinary query. Output that still
+   * arrives afterwards is awaited for up to 30 s.
    */
   readonly timeoutMs?: number;
   /**
@@ -76,6 +83,8 @@ export interface QueryResultsOptions
    * set.
    */
   readonly onProgress?: (waiting: ReadonlySet<string>) => void;
+  /** Called at the end with the members that were not asked because they have just left, if any. */
+  readonly onAway?: (names: readonly string[]) => void;
 }
 
 /** Converts the options of a query to the engine's parameters, which the RPC protocol shares. */
@@ -84,7 +93,16 @@ export function queryParams(
   options: QueryOptions,
 ):
   & QueryParams
-  & Required<Omit<QueryParams, "payload" | "filterTags" | "wantsResults">> {
+  & Required<
+    Omit<
+      QueryParams,
+      | "payload"
+      | "filterTags"
+      | "wantsResults"
+      | "wantsAway"
+      | "areNodesMatched"
+    >
+  > {
   const { payload, tags } = options;
   return {
     name,

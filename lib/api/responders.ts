@@ -11,9 +11,9 @@
 
 import { RateLimitedLog } from "../net/rate_limited_log.ts";
 import { reportError } from "../platform/mod.ts";
-import { type Outcome, StateError } from "../serf/engine.ts";
+import { type Outcome, type Progress, StateError } from "../serf/engine.ts";
 import type { ReceivedQuery } from "./node_event.ts";
-import type { Payload } from "./requests.ts";
+import { type Payload, payloadBytes } from "./requests.ts";
 
 /**
  * Answers one query, or returns `undefined` to send no answer. Errors are logged,
@@ -24,7 +24,7 @@ export type Responder = (
 ) => Payload | undefined | Promise<Payload | undefined>;
 
 /** Reports a query's progress to a sender that wants results; see `SerfEngine.report`. */
-export type Report = (progress: "running" | Outcome) => void;
+export type Report = (progress: Progress) => void;
 
 export const NO_RESPONDER: Outcome = { state: "no-handler" };
 
@@ -61,11 +61,15 @@ export class Responders {
     };
   }
 
-  /** Starts the responder for a query, if there is one. Never throws. */
-  handle(query: ReceivedQuery, report: Report = () => {}): void {
+  /**
+   * Starts the responder for a query, if there is one. Never throws.
+   *
+   * @param report given if the sender wants results
+   */
+  handle(query: ReceivedQuery, report?: Report): void {
     const entry = this.#byName.get(query.name);
     if (entry === undefined) {
-      report(NO_RESPONDER);
+      report?.(NO_RESPONDER);
       return;
     }
     if (this.#running >= RUNNING_MAX) {
@@ -74,28 +78,31 @@ export class Responders {
         "respond",
         `Query "${query.name}" from ${query.from} was not answered: ${error}`,
       );
-      report({ state: "failed", error });
+      report?.({ state: "failed", error });
       return;
     }
-    report("running");
+    report?.({ cutShort: (error) => ({ state: "timeout", error }) });
     this.#answer(query, entry.responder, report).catch(reportError);
   }
 
   async #answer(
     query: ReceivedQuery,
     responder: Responder,
-    report: Report,
+    report: Report | undefined,
   ): Promise<void> {
     this.#running++;
     try {
       // Awaited only if needed, so that a synchronous answer leaves immediately.
       const given = responder(query);
       const payload = given instanceof Promise ? await given : given;
-      if (payload === undefined) report({ state: "ok" });
-      else query.respond(payload);
+      const isPayload = typeof payload === "string" ||
+        payload instanceof Uint8Array;
+      if (payload === undefined) report?.({ state: "ok" });
+      else if (report === undefined || !isPayload) query.respond(payload);
+      else report({ state: "ok", output: payloadBytes(payload) });
     } catch (error) {
       const reason = error instanceof Error ? error.message : String(error);
-      report({ state: "failed", error: reason });
+      report?.({ state: "failed", error: reason });
       this.#logFailure(
         `Query "${query.name}" from ${query.from} was not answered: ${reason}`,
         error,

@@ -26,7 +26,7 @@ import { defined } from "../kit/assert.ts";
 import type { Coordinate } from "../coordinate/coordinate.ts";
 import { KeyError } from "../net/key_error.ts";
 import { decodeEvent, decodeLine, decodeReply } from "../control/records.ts";
-import type { MemberResult } from "../control/member_results.ts";
+import type { MemberResult, ResultList } from "../control/member_results.ts";
 import { decodeBody, type Request } from "../control/request.ts";
 import type { RpcEventPart } from "../control/requests.ts";
 import * as requests from "../control/requests.ts";
@@ -378,22 +378,49 @@ export class RpcClient {
    * @returns sorted by name; empty if no member matches, and then nothing was sent
    * @throws {UnsupportedCommandError} if the agent is HashiCorp's or older than 0.2.1. It has
    * sent no query, and closes the connection
+   * @throws {RangeError} if the expression for a tag is empty
    * @throws {Error} with the agent's text when it refuses the query
    */
   async queryResults(
     name: string,
     options: QueryResultsOptions = {},
   ): Promise<MemberResult[]> {
-    const replies = await this.#ask(requests.queryResults, name, options);
+    return (await this.collectResults(name, options)).sorted();
+  }
+
+  /**
+   * Works like `queryResults`.
+   *
+   * @param wrapUpSignal ends the query as its deadline would
+   * @internal for `serf query -results`
+   */
+  async collectResults(
+    name: string,
+    options: QueryResultsOptions,
+    wrapUpSignal?: AbortSignal,
+  ): Promise<ResultList> {
+    // Copy before the first `await`, because the caller may then reuse its array.
+    const payload = options.payload && payloadBytes(options.payload);
     // Loaded here, because few clients ask for results.
     const { collectResults } = await import("./query_results.ts");
-    return await collectResults(replies, options);
+    const stops = [options.signal ?? [], wrapUpSignal ?? []].flat();
+    return await collectResults(
+      options,
+      () =>
+        this.#ask(
+          requests.queryResults,
+          name,
+          { ...options, payload },
+          AbortSignal.any(stops),
+        ),
+    );
   }
 
   async #ask(
     request: typeof requests.queryResults,
     name: string,
     options: QueryOptions,
+    stopSignal?: AbortSignal,
   ): Promise<QueryReplies> {
     const replies = new QueryReplies(
       options.signal,
@@ -402,19 +429,32 @@ export class RpcClient {
     if (replies.isEnded) return replies;
     this.#subscriptions.add(replies);
     const { payload, filterTags, ...query } = queryParams(name, options);
-    const { isReliable } = options;
-    const args = { ...query, payload, filterTags, isReliable };
+    const { isReliable, areNodesMatched = false } = options;
+    const args = {
+      ...query,
+      payload,
+      filterTags,
+      isReliable,
+      areNodesMatched,
+      wantsAway: true,
+    };
+    let stop = () => {};
     try {
-      await this.#caller.openStream(request, args, (body, seq) => {
+      const seq = await this.#caller.openStream(request, args, (body, seq) => {
         const record = decodeReply(body);
         // HashiCorp's agents send replies without a sender at the end of a query.
         if (record?.kind === "done") {
+          stopSignal?.removeEventListener("abort", stop);
           this.#caller.forgetStream(seq);
           replies.end();
         } else if (record !== undefined && record.from !== "") {
           replies.add(record);
         }
       });
+      // This fails when the connection has ended, and the query with it.
+      stop = () => void this.call(requests.stop, { seq }).catch(() => {});
+      if (stopSignal?.aborted) stop();
+      else if (!replies.isEnded) stopSignal?.addEventListener("abort", stop);
     } catch (error) {
       replies.end();
       throw error;

@@ -5,6 +5,7 @@
 
 import { base64Text, equalBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
 import { compareText } from "../kit/json_writer.ts";
+import { quoteText } from "../kit/quote.ts";
 import type { QueryReply } from "../serf/output.ts";
 import {
   bareResult,
@@ -35,6 +36,8 @@ export interface MemberResult {
   readonly outputBytes: Uint8Array;
   /** The standard error of its handlers. */
   readonly stderr: string;
+  /** The same as raw bytes; present only if it is not valid UTF-8. */
+  readonly stderrBytes?: Uint8Array;
   /** Whether some or all of `output` or `stderr` is missing. */
   readonly isTruncated: boolean;
   /** Why the state is not `ok`, in one line; empty if it is `ok`. */
@@ -67,6 +70,8 @@ export type MemberResultJson = {
   readonly output_base64?: string;
   /** The standard error of its handlers. */
   readonly stderr: string;
+  /** The raw standard error; present only if it is not valid UTF-8. */
+  readonly stderr_base64?: string;
   /** Whether some or all of `output` or `stderr` is missing. */
   readonly truncated: boolean;
   /** Why the state is not `ok`, in one line; empty if it is `ok`. */
@@ -81,6 +86,18 @@ export type MemberResultJson = {
 export class ResultList {
   readonly #waiting = new Set<string>();
   readonly #results: MemberResult[] = [];
+  readonly #away: string[] = [];
+  #unsentCount = 0;
+
+  /** The sorted names of the members that were not asked, because they have just left. */
+  get away(): string[] {
+    return this.#away.toSorted(compareText);
+  }
+
+  /** Whether the query may have reached a member. If not, it is safe to send it again. */
+  get isSent(): boolean {
+    return this.#waiting.size + this.#results.length > this.#unsentCount;
+  }
 
   /** The members whose results are missing. The set changes with each reply. */
   get waiting(): ReadonlySet<string> {
@@ -98,7 +115,10 @@ export class ResultList {
       this.#waiting.add(reply.from);
       return;
     }
-    this.#results.push(memberResult(reply.from, decodeResult(reply.payload)));
+    const result = decodeResult(reply.payload);
+    if (result.isAway) return void this.#away.push(reply.from);
+    if (result.isUnsent) this.#unsentCount++;
+    this.#results.push(memberResult(reply.from, result));
     this.#waiting.delete(reply.from);
   }
 
@@ -109,7 +129,7 @@ export class ResultList {
   sorted(): MemberResult[] {
     const missing = bareResult(
       "unknown",
-      "the wait for its result was cut short",
+      "the wait for its result was cut short; a handler that has begun goes on",
     );
     return [
       ...this.#results,
@@ -129,6 +149,7 @@ function memberResult(node: string, result: WholeResult): MemberResult {
     // Copy the bytes, because they are a view into a buffer that may be reused.
     outputBytes: output.slice(),
     stderr: utf8Text(result.stderr),
+    ...(!isText(result.stderr) && { stderrBytes: result.stderr.slice() }),
     isTruncated,
     error,
     ms,
@@ -136,21 +157,56 @@ function memberResult(node: string, result: WholeResult): MemberResult {
   };
 }
 
+function isText(bytes: Uint8Array): boolean {
+  return equalBytes(utf8Bytes(utf8Text(bytes)), bytes);
+}
+
+/**
+ * Refuses the filters of a query for results that would select more than was meant.
+ *
+ * @throws {RangeError} if an expression is empty, as that of a variable which is not set
+ */
+export function checkResultFilters(
+  tags: ReadonlyMap<string, string> = new Map(),
+): void {
+  for (const [tag, expression] of tags) {
+    if (expression !== "") continue;
+    throw new RangeError(
+      `The expression for the tag ${quoteText(tag)} is empty, and would ` +
+        "match every member. Write ^$ for members without this tag",
+    );
+  }
+}
+
 export function resultJson(result: MemberResult): MemberResultJson {
-  const { node, state, output, outputBytes, failedSinceMs } = result;
-  const isText = equalBytes(utf8Bytes(output), outputBytes);
+  const { node, state, output, outputBytes, stderrBytes, failedSinceMs } =
+    result;
   return {
     node,
     state,
     exit_code: result.exitCode ?? null,
     output,
-    ...(!isText && { output_base64: base64Text(outputBytes) }),
+    ...(!isText(outputBytes) && { output_base64: base64Text(outputBytes) }),
     stderr: result.stderr,
+    ...(stderrBytes && { stderr_base64: base64Text(stderrBytes) }),
     truncated: result.isTruncated,
     error: result.error,
     ms: result.ms ?? null,
     ...(failedSinceMs !== undefined &&
       { failed_since: new Date(failedSinceMs).toISOString() }),
+  };
+}
+
+/** What the JSON of the command and of the HTTP port have in common. */
+export function listJson(list: ResultList): {
+  results: MemberResultJson[];
+  sent: boolean;
+  away: { name: string; status: string }[];
+} {
+  return {
+    results: list.sorted().map(resultJson),
+    sent: list.isSent,
+    away: list.away.map((name) => ({ name, status: "left" })),
   };
 }
 

@@ -184,7 +184,9 @@ export interface RpcEventPage {
 }
 
 /** A query as a client asks it. The agent chooses the default timeout. */
-export type RpcQuery = Required<Omit<QueryParams, "wantsResults">>;
+export type RpcQuery = Required<
+  Omit<QueryParams, "wantsResults" | "wantsAway" | "areNodesMatched">
+>;
 
 /** A change of the keys of the cluster, or a request to list them. */
 export type RpcKeyRequest =

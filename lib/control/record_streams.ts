@@ -204,6 +204,13 @@ export class RecordStreams {
     return this.#rotation.filter(({ content }) => content === RESULTS).length;
   }
 
+  /** Whether this is the sequence number of an open query for results. */
+  hasResults(seq: bigint): boolean {
+    return this.#rotation.some((stream) =>
+      stream.seq === seq && stream.content === RESULTS
+    );
+  }
+
   /** The rights that the open queries need. */
   get queryScopes(): readonly Scope[] {
     return this.#rotation.flatMap((stream) => this.#scopes.get(stream) ?? []);

@@ -94,7 +94,7 @@ export const monitor = request("monitor", {
   scope: "admin",
 });
 
-/** Ends a stream of events or a monitor. */
+/** Ends a stream of events or a monitor, or wraps up a query for results. */
 export const stop = request("stop", { args: struct({ seq: ["Stop", u64] }) });
 
 // --- Members and their state --------------------------------------------------------
@@ -322,7 +322,10 @@ export const query = request("query", {
  * sending an ordinary query.
  */
 export const queryResults = request("query-results", {
-  args: struct(queryFields),
+  args: struct(queryFields, {
+    wantsAway: ["Away", bool],
+    areNodesMatched: ["Matched", bool],
+  }),
   form: "records",
   scope: ({ name, payload = EMPTY_BYTES }) => queryScopes(name, payload),
   change: ({ name, payload = EMPTY_BYTES }) => queryChange(name, payload),

@@ -519,6 +519,9 @@ export class ServerSession {
     if (this.streams.monitorSeq === seq) {
       this.#outputs.push({ kind: "closeMonitor" });
     }
+    if (this.streams.hasResults(seq)) {
+      this.#outputs.push({ kind: "wrapUpQuery", seq });
+    }
     this.streams.stop(seq);
     this.#respond("");
   }

@@ -13,6 +13,8 @@ export type SessionOutput =
   /** Follow the log at this level: call `startMonitor`, then `offerLog`. */
   | { readonly kind: "openMonitor"; readonly level: LogLevel }
   | { readonly kind: "closeMonitor" }
+  /** End the query for results with this sequence number, as its deadline would. */
+  | { readonly kind: "wrapUpQuery"; readonly seq: bigint }
   /**
    * Call `compareToken` or `refuseToken` when the rate limit on guesses allows
    * it.

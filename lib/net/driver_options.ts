@@ -84,6 +84,8 @@ export type CloseReason = "shutdown" | "nameLost";
 export interface QueryListener {
   onReply(reply: QueryReply): void;
   onDone(): void;
+  /** Ends a query for results as its deadline would, when it is aborted. */
+  readonly wrapUpSignal?: AbortSignal;
 }
 
 /** No address could be contacted. The message is a list in Go's format. */

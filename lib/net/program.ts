@@ -172,6 +172,8 @@ export interface RunOptions {
   readonly killSignal?: AbortSignal | undefined;
   /** Called once if the program is still running after a second. */
   onSlow?(): void;
+  /** Called when the program has started, with a view of its output. */
+  onStart?(output: Pick<ProgramOutput, "peek">): void;
   /** How much of the end of the output is kept, bytes; 8 KiB unless given. */
   readonly outputBytesMax?: number;
   /** Whether standard error goes into `errorOutput` instead of `output`. */
@@ -220,6 +222,7 @@ export async function runProgram(
   }
   const startMs = monotonicMs();
   const output = new ProgramOutput(program, options);
+  options.onStart?.(output);
   const stopFeeding = input && feedProgram(program.stdin, input);
   const end = await awaitEnd(program, options);
   stopFeeding?.();

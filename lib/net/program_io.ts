@@ -104,6 +104,11 @@ export class ProgramOutput {
   /** The end of the output so far. Later output is discarded. */
   take(): { output: Uint8Array; errorOutput?: Uint8Array; isCut: boolean } {
     this.#isTaken = true;
+    return this.peek();
+  }
+
+  /** The end of the output so far. */
+  peek(): ReturnType<ProgramOutput["take"]> {
     return {
       isCut: [this.#tail, this.#errorTail]
         .some((tail) => (tail?.bytesTotal ?? 0) > this.#bytesMax),

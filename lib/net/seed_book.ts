@@ -128,6 +128,11 @@ export class SeedBook {
     return this.#seeds.flatMap((seed) => seed.liveTargets ?? seed.targets);
   }
 
+  /** Whether a seed has no address so far. */
+  get isIncomplete(): boolean {
+    return this.#seeds.some(({ targets }) => targets.length === 0);
+  }
+
   /**
    * The addresses that some of the seeds stand for, as users write them.
    *

@@ -1,20 +1,40 @@
 /** Lists an agent's members over RPC, in the form that `lib/views/traffic.ts` takes. */
 
 import type { RpcClient } from "../api/rpc_client.ts";
+import type { Selection } from "../kit/selection.ts";
 import type { Member } from "../serf/member/member.ts";
 import { MISSING_SECTION } from "../parts/away.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
+ * The keys for the name and the status among the conditions of a rollout. `-where` cannot name such
+ * tags, and commands of earlier releases find no member that has them.
+ */
+const NAME_KEY = "=name";
+const STATUS_KEY = "=status";
+
+/** Converts a selection to the conditions in the plan of a rollout. */
+export function planConditions(
+  { name, status, tags = new Map() }: Selection,
+): Record<string, string> {
+  return {
+    ...Object.fromEntries(tags),
+    ...(name !== undefined && { [NAME_KEY]: name }),
+    ...(status !== undefined && { [STATUS_KEY]: status }),
+  };
+}
+
+/**
  * Lists the members in any status. Their addresses and times are left empty.
  *
- * @param tags regular expressions that their tags must match; all members by default
+ * @param where the conditions of a plan; all members by default
  */
 export async function listMembers(
   client: Pick<RpcClient, "members">,
-  tags?: Readonly<Record<string, string>>,
+  where: Readonly<Record<string, string>> = {},
 ): Promise<readonly ViewMember[]> {
-  return (await client.members(tags && { tags })).map((member) =>
+  const { [NAME_KEY]: name = "", [STATUS_KEY]: status = "", ...tags } = where;
+  return (await client.members({ name, status, tags })).map((member) =>
     viewMember({
       ...member,
       ip: "",

@@ -49,9 +49,8 @@ export class ClientCluster {
   async alive(
     tags?: Readonly<Record<string, string>>,
   ): Promise<readonly string[]> {
-    const selection = { status: "alive", ...(tags && { tags }) };
-    const names = (await this.client.members(selection))
-      .map(({ name }) => name);
+    const names = (await listMembers(this.client, tags))
+      .filter(({ status }) => status === "alive").map(({ name }) => name);
     const able = tags && this.able;
     return able ? names.filter((name) => able.has(name)) : names;
   }

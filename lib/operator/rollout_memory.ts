@@ -3,6 +3,7 @@
 import { newRunId } from "../net/entropy.ts";
 import type {
   MemberState,
+  PrintedText,
   RolloutAnswer,
   RolloutPlan,
   RolloutRequest,
@@ -82,6 +83,26 @@ export async function readRollout(
   };
   const members = new Map(selected.map((node) => [node, reportOf(node)]));
   return { id, plan, members, gone: goneCount(plan, selected) };
+}
+
+/**
+ * Fetches what the handlers of failed members have printed. A member that does not answer is left
+ * out, because the report of the rollout matters more.
+ */
+export async function readOutputs(
+  cluster: RolloutCluster,
+  { id, members }: Rollout,
+): Promise<ReadonlyMap<string, PrintedText>> {
+  const of = [...members].filter(([, { hasOutput }]) => hasOutput)
+    .map(([node]) => node);
+  if (of.length === 0) return new Map();
+  const replies = await cluster.ask({ do: "output", id }, { of })
+    .catch(() => undefined);
+  return new Map(of.flatMap((node) => {
+    const printed = replies?.answers.get(node)?.printed;
+    if (printed === undefined) return [];
+    return [[node, { output: printed.output, stderr: printed.stderr }]];
+  }));
 }
 
 /** Returns by how many members a rollout has shrunk since it began. */

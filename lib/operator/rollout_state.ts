@@ -9,7 +9,7 @@ import type {
 
 export type MemberReport = Pick<
   RolloutAnswer,
-  "state" | "text" | "ms" | "isDrained"
+  "state" | "text" | "ms" | "isDrained" | "hasOutput"
 >;
 
 export interface Rollout {

@@ -194,7 +194,7 @@ export class Steering {
       ? given
       : { ...given, total: selected.length };
     if (selected.length === 0) {
-      throw new RolloutError("No live member has these tags");
+      throw new RolloutError("No live member matches");
     }
     if (plan.canary !== "" && !selected.includes(plan.canary)) {
       throw new RolloutError(`The canary ${plan.canary} is not among them`);

@@ -41,7 +41,7 @@ export interface Question<Asked, Answer> {
    * agents do.
    */
   readonly acks?: boolean;
-  /** Whether it is sent as a query for results, so that lost packets are asked for again. */
+  /** Whether it is sent as a query for results, which survives loss, and is never run late. */
   readonly isReliable?: boolean;
   /** How many other members relay a copy of each answer; none by default. */
   readonly relays?: number;
@@ -73,6 +73,7 @@ export const DRAIN: AgentQuestion<boolean, string> = {
   encode: (isDraining) => utf8Bytes(isDraining ? "yes" : ""),
   decode: utf8Text,
   acks: true,
+  isReliable: true,
 };
 
 /**
@@ -84,6 +85,7 @@ export const DRAIN_NOTE: AgentQuestion<string, DrainReport> = {
   name: "serf-drain-note",
   encode: utf8Bytes,
   decode: decodeDrainReport,
+  isReliable: true,
 };
 
 /** Asks how far a member has come in turning encryption on, or tells it to take the next step. */

@@ -28,7 +28,6 @@ import type { EncryptionRules } from "../wire/codec_config.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { LiveSettings, SerfConfig } from "./config.ts";
 import {
-  refusalOf,
   type SerfCore,
   type SerfSeeds,
   type SerfState,
@@ -39,14 +38,14 @@ import { Node } from "./node.ts";
 import type { Output } from "./output.ts";
 import type { Obstacles, SeedOptions } from "./member/finder.ts";
 import { type Member, unknownSelf } from "./member/member.ts";
-import type { Outcome } from "./query/kept_results.ts";
+import type { Progress } from "./query/kept_results.ts";
 import type { KeyRequestParams } from "./query/key_manager.ts";
 import type { QueryParams } from "./query/running_query.ts";
 import { testimonyOf } from "./query/why_query.ts";
 
 export { type SerfSeeds, type SerfState, StateError } from "./core.ts";
 export type { Obstacles, SeedOptions } from "./member/finder.ts";
-export type { Outcome } from "./query/kept_results.ts";
+export type { Handling, Outcome, Progress } from "./query/kept_results.ts";
 export type { KeyRequestParams } from "./query/key_manager.ts";
 export type { QueryParams } from "./query/running_query.ts";
 export type { EngineSeeds, JoinTarget, SwimView } from "../swim/engine.ts";
@@ -370,6 +369,25 @@ export class SerfEngine implements Engine<Output> {
   }
 
   /**
+   * Ends a query for results as its deadline would: no more handlers begin, and members report what
+   * they have so far. Does nothing for other queries.
+   */
+  wrapUpQuery(operation: OperationId, nowMs: number): void {
+    this.#at(nowMs, () => this.#node.queries.wrapUp(operation));
+  }
+
+  /**
+   * Asks the sender of a query with `wantsResult` whether a handler may still begin. Call this
+   * unless the handler begins as soon as the query is delivered. After an error it must not begin.
+   *
+   * @throws {StateError} after a shutdown
+   */
+  confirmQuery(query: QueryEvent, nowMs: number): OperationId {
+    const { queries } = this.#node;
+    return this.#request("run a query", nowMs, () => queries.confirm(query));
+  }
+
+  /**
    * Answers a query, once.
    *
    * @param query the event that carried it
@@ -384,16 +402,10 @@ export class SerfEngine implements Engine<Output> {
 
   /**
    * Tells the asker of a query with `wantsResult` that a handler is running, or how it has ended.
-   * `respond` reports a success. Does nothing for other queries, after a result was reported, or
-   * after the deadline.
+   * `respond` reports a success. Does nothing for other queries, or if the query has its result.
    */
-  report(
-    query: QueryEvent,
-    progress: "running" | Outcome,
-    nowMs: number,
-  ): void {
-    const { queries } = this.#node;
-    this.#at(nowMs, () => refusalOf(() => queries.report(query, progress)));
+  report(query: QueryEvent, progress: Progress, nowMs: number): void {
+    this.#at(nowMs, () => this.#node.queries.report(query, progress));
   }
 
   /**

@@ -69,13 +69,13 @@ export class Node {
     this.core = core;
     this.tags = new OwnTags(core);
     this.ownEvents = new OwnEvents(core);
-    this.#pushPulls = new PushPulls(core, this.ownEvents);
     this.intents = new OwnIntents(core);
     const onNameLost = () => {
       this.shutdown();
       core.emit({ kind: "stopped" });
     };
-    this.queries = new Queries(core, onNameLost);
+    this.queries = new Queries(core, onNameLost, () => this.finder.isSearching);
+    this.#pushPulls = new PushPulls(core, this.ownEvents, this.queries);
     this.#inbox = new Inbox(core, this.queries, this.intents);
     this.joins = new Joins(core, this.intents);
     this.departures = new Departures(core, this.intents);

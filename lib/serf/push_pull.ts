@@ -25,6 +25,7 @@ import { WireError } from "../wire/wire_error.ts";
 import type { SerfCore } from "./core.ts";
 import { type LamportClock, nextLTime } from "./lamport.ts";
 import type { OwnEvents } from "./own_events.ts";
+import type { Queries } from "./query/query.ts";
 import { userMessage } from "./queues.ts";
 
 /** The most members per push/pull to which we send a leave intent so that they can refute it. */
@@ -45,8 +46,10 @@ export interface Exchange {
 export class PushPulls {
   readonly #core: SerfCore;
   readonly #ownEvents: OwnEvents;
+  readonly #queries: Queries;
 
-  constructor(core: SerfCore, ownEvents: OwnEvents) {
+  constructor(core: SerfCore, ownEvents: OwnEvents, queries: Queries) {
+    this.#queries = queries;
     this.#core = core;
     this.#ownEvents = ownEvents;
   }
@@ -106,6 +109,10 @@ export class PushPulls {
     const { ignoreOld, isReply, states } = exchange;
     const isMember = statusLTimes.has(name) && !leftMembers.includes(name);
     past.stateArrived({ eventLTime, ignoreOld, isMember });
+    // A node that is still alone has joined itself.
+    if (core.roster.size > 1) {
+      this.#queries.stateArrived(remote.queryLTime, isReply && !isMember);
+    }
     this.#ownEvents.stateArrived(!isReply && this.#comesToUs(states));
     // The ages in a state that has waited through our pause are too small. The next state decides.
     if (core.swim.inputWaitedMs > 0) return;

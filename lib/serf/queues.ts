@@ -47,7 +47,7 @@ const DEPTH_WARNING = 128;
  * A query is gossiped for at least this long, ms. With a very short timeout, its sender wants
  * the handlers to run, and does not wait for answers.
  */
-const QUERY_LIFETIME_MS_MIN = 1_000;
+export const QUERY_LIFETIME_MS_MIN = 1_000;
 
 export type QueueName = "Intent" | "Query" | "Event";
 

@@ -30,8 +30,6 @@ export class SeenMessages<T> {
   readonly #buffer: LTimeRingBuffer<T>;
   /** The wraps of the clock that we have taken into account. */
   #wraps = 0;
-  /** Messages before this time are silently ignored. */
-  #minTime = 0n;
 
   constructor(core: SerfBase, options: SeenMessagesOptions<T>) {
     this.#core = core;
@@ -39,15 +37,9 @@ export class SeenMessages<T> {
     this.#buffer = new LTimeRingBuffer(options);
   }
 
-  /** From now on silently ignores messages before `ltime`. For user events, see `past.ts`. */
-  ignoreBefore(ltime: bigint): void {
-    if (ltime > this.#minTime) this.#minTime = ltime;
-  }
-
   /** The first time of which we should know all messages. */
   get firstTime(): bigint {
-    const first = this.#buffer.firstTime(this.#options.clock.time);
-    return first > this.#minTime ? first : this.#minTime;
+    return this.#buffer.firstTime(this.#options.clock.time);
   }
 
   /** Whether a message is new. Its time moves the clock in any case. */
@@ -55,7 +47,6 @@ export class SeenMessages<T> {
     const { clock, nouns: [noun] } = this.#options;
     clock.witness(ltime);
     this.#followClock();
-    if (ltime < this.#minTime) return false;
     if (ltime >= this.#buffer.firstTime(clock.time)) {
       return !this.#buffer.has(ltime, key);
     }
@@ -108,7 +99,6 @@ export class SeenMessages<T> {
     if (wraps === this.#wraps) return;
     this.#wraps = wraps;
     this.#buffer.restart();
-    this.#minTime = 0n;
   }
 }
 

@@ -2,13 +2,16 @@
  * The messages of a query for results, which is an ordinary query with `QueryFlag.results`.
  *
  *     asker ──query, by gossip──▶ member       HashiCorp's agents ack and answer as usual
- *           ◀──ack, report 0─────              how it has ended, and the first piece of output
+ *           ◀──request───────────              whether handlers may begin; 0.2.1 sends an ack
+ *           ──confirmation─────▶
+ *           ◀──report 0──────────              how it has ended, and the first piece of output
  *           ──reminder─────────▶               if something is missing
  *           ◀──reports───────────              further pieces, or whether it still runs
  *
  * A report is the payload of a response with `ResponseFlag.report`. A reminder is the payload of
  * a query that goes directly to one member. Its filter matches nobody, so agents that don't know
- * reminders drop it without a log line.
+ * reminders drop it without a log line. A confirmation and its request are responses with flags of
+ * their own, so that members can relay them.
  *
  * Source: our own; see `docs/protocol/differences.md`.
  */
@@ -42,6 +45,8 @@ export const RESULT_STDERR_BYTES_MAX = 8_192;
 export const PIECE_BYTES = 768;
 /** Most pieces that one reminder may ask for. */
 export const PIECES_AT_ONCE_MAX = 16;
+/** Set in the `id` of a confirmation and its request, so that no agent takes them for answers. */
+export const CONFIRMATION_ID_BIT = 0x8000_0000;
 
 export const RESULT_STATES: readonly ResultState[] = [
   "ok",
@@ -50,6 +55,8 @@ export const RESULT_STATES: readonly ResultState[] = [
   "timeout",
   "no-answer",
   "unknown",
+  "not-started",
+  "incomplete",
 ];
 
 /**
@@ -61,6 +68,8 @@ export const RESULT_STATES: readonly ResultState[] = [
  * - `timeout`: a handler was killed after its own timeout, or still ran when the query ended
  * - `no-answer`: it has not confirmed the query, or has failed or left before its result
  * - `unknown`: it has the query, but does not say what became of it
+ * - `not-started`: its handlers still waited for their turn when the query ended, and never begin
+ * - `incomplete`: its handlers have succeeded, but a part of their output has not arrived
  */
 export type ResultState =
   | "ok"
@@ -68,7 +77,9 @@ export type ResultState =
   | "no-handler"
   | "timeout"
   | "no-answer"
-  | "unknown";
+  | "unknown"
+  | "not-started"
+  | "incomplete";
 
 /** A later release may have more states. They are read as `unknown`, never as a success. */
 const STATE: Type<ResultState> = converted(
@@ -117,8 +128,32 @@ const REMINDER = struct({
   query: ["Query", bytesOrNil],
   /** How long ago the query began, ms. */
   ageMs: ["Age", u32],
+}, {
+  /** Whether the query is over, so that the member should report what it has so far. */
+  isLast: ["Last", bool],
 });
 export type Reminder = Of<typeof REMINDER>;
+
+/** A confirmation repeats the fields of its request. It has a lease unless the query is over. */
+const CONFIRMATION = struct({
+  nonce: ["Nonce", u32],
+  /** When the request was sent, ms on the clock of the member. */
+  sentMs: ["Sent", f64],
+  /** Whether another member should relay a copy. */
+  isRelayed: ["Relay", bool],
+}, {
+  lease: [
+    "Lease",
+    struct({
+      /** How long ago the query began, and how long it still runs, ms. */
+      ageMs: ["Age", f64],
+      leftMs: ["Left", f64],
+      /** For how long a handler may begin, ms. */
+      beginMs: ["Begin", f64],
+    }),
+  ],
+});
+export type Confirmation = Of<typeof CONFIRMATION>;
 
 /** The result of one member, as the engine hands it out and the control port sends it. */
 const RESULT = struct({
@@ -129,6 +164,10 @@ const RESULT = struct({
   ...OUTCOME_OPTIONS,
   /** When the asker saw the member fail, ms since 1970. */
   failedSinceMs: ["FailedSince", f64],
+  /** Whether the query was sent to no member at all. */
+  isUnsent: ["Unsent", bool],
+  /** Marks a note instead of a result: the member was not asked, because it has just left. */
+  isAway: ["Away", bool],
 });
 export type WholeResult = Of<typeof RESULT>;
 
@@ -162,6 +201,16 @@ export function encodeReminder(reminder: Reminder): Uint8Array {
 /** @throws {WireError} if the bytes are no reminder */
 export function decodeReminder(bytes: Uint8Array): Reminder {
   return decodeStruct(REMINDER, bytes, "Failed to decode reminder of a query");
+}
+
+export function encodeConfirmation(confirmation: Confirmation): Uint8Array {
+  return encodeStruct(VERSION, CONFIRMATION, confirmation);
+}
+
+/** @throws {WireError} if the bytes are neither a confirmation nor a request for one */
+export function decodeConfirmation(bytes: Uint8Array): Confirmation {
+  const context = "Failed to decode confirmation of a query";
+  return decodeStruct(CONFIRMATION, bytes, context);
 }
 
 export function encodeResult(result: WholeResult): Uint8Array {

@@ -80,6 +80,8 @@ export const QueryFlag = {
   results: 0x100,
   /** Our own: the payload is a reminder of such a query. */
   reminder: 0x200,
+  /** Our own: the sender confirms the query on request, and no handler may begin without that. */
+  confirmed: 0x400,
 } as const;
 
 /** Bits of a response's flags; others are ignored. */
@@ -88,6 +90,10 @@ export const ResponseFlag = {
   ack: 1,
   /** Our own: the payload is a report. In an ack: reports will follow. */
   report: 0x100,
+  /** Our own: a member asks whether a query still runs; see `query_results.ts`. */
+  confirmationRequest: 0x200,
+  /** Our own: the sender of the query answers that. */
+  confirmation: 0x400,
 } as const;
 
 const writer = new MsgpackWriter();

@@ -8,7 +8,7 @@ import { HttpClient, type MemberResult } from "../../lib/mod.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { EventHandlers } from "../../lib/parts/handlers/event_handlers.ts";
 import { WAITING_MAX } from "../../lib/parts/handlers/lane.ts";
-import type { Outcome } from "../../lib/serf/engine.ts";
+import type { Progress } from "../../lib/serf/engine.ts";
 import { queryEvent } from "../tools/fake_agent.ts";
 import { Nodes, sees } from "../api/serf_nodes.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
@@ -133,7 +133,7 @@ Deno.test("a node, a client and the HTTP port get the same results", async (t) =
 });
 
 Deno.test("a query that loses its place among the waiting events has failed", async () => {
-  const reports: (string | Outcome)[] = [];
+  const reports: Progress[] = [];
   const release = Promise.withResolvers<void>();
   const handlers = new EventHandlers({
     handlers: [{
@@ -153,7 +153,9 @@ Deno.test("a query that loses its place among the waiting events has failed", as
     },
   });
   const states = () =>
-    reports.flatMap((news) => typeof news === "string" ? [] : news.state);
+    reports.flatMap((news) =>
+      news === "running" || "cutShort" in news ? [] : news.state
+    );
   for (let i = 0; i < WAITING_MAX + 2; i++) {
     handlers.handle(queryEvent({ wantsResult: true }));
   }

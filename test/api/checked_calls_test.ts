@@ -56,6 +56,7 @@ const NODE: Calls = {
 
 const CLIENT: Calls = {
   call: [{ command: "stats" }],
+  collectResults: ["load", {}, signal],
   ...KEYS,
   listKeys: [],
   members: [{ name: "a", status: "alive", tags }],

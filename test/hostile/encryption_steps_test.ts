@@ -32,10 +32,14 @@ testCluster("members take no step for a stranger", async (cluster, step) => {
     "keyring.json",
     JSON.stringify([randomKey(32)]),
   );
+  // An agent that is alone runs no query of others at all.
+  const join = [
+    (await cluster.start({ kind: "ours", name: "peer" })).gossip.text,
+  ];
   const start = (name: string, settings: Record<string, unknown>) => {
     const config = cluster.writeFile(`${name}.json`, JSON.stringify(settings));
     const extraArgs = [`-config-file=${config}`];
-    return cluster.start({ kind: "ours", name, extraArgs });
+    return cluster.start({ kind: "ours", name, join, extraArgs });
   };
   using stranger = new Stranger();
 

@@ -37,6 +37,8 @@ export class VictimEngine {
       ...options,
     });
     this.engine = new SerfEngine(config, {
+      // A node that has not joined yet would ask for a confirmation of each query.
+      formedRows: new Map(),
       random: new Random(1),
       nextNonce: () => new Uint8Array(12),
       ...(compileExpression && { compileExpression }),

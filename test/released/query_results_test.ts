@@ -8,7 +8,11 @@ import assert from "node:assert/strict";
 import type { MemberResultJson } from "../../lib/mod.ts";
 import { SerfEngine } from "../../lib/serf/engine.ts";
 import { type Agent, testCluster } from "../tools/e2e/harness.ts";
-import { prints, ResultCluster } from "../serf/query/result_cluster.ts";
+import {
+  outputOf,
+  prints,
+  ResultCluster,
+} from "../serf/query/result_cluster.ts";
 import { serf } from "../tools/command.ts";
 import { hasRelease, ReleasedProgram } from "./releases.ts";
 
@@ -120,7 +124,7 @@ testCluster(
       // An ordinary query ends after 1.6 s in this profile.
       expect(await ask(a, "slow"), 0, both({ state: "ok", output: "done\n" }));
       expect(await ask(a, "-timeout=1s", "-node=a", "slow"), 1, {
-        a: { state: "timeout", error: "still running after 1s" },
+        a: { state: "timeout", error: "still running after 1s, and goes on" },
       });
       expect(await ask(a, "-tag=role=wbe", "version"), 1, {});
       expect(await ask(a, "-node=n9", "version"), 1, {
@@ -280,5 +284,35 @@ Deno.test(
       "ours fails: failed",
       "ours succeeds: ok",
     ]);
+  },
+);
+
+Deno.test(
+  "agents of 0.2.1 get and give long outputs, also when packets are lost",
+  { ignore },
+  async () => {
+    await using release = await ReleasedProgram.of("ade7060");
+    const earlier = await import(release.moduleUrl("lib/engine.ts"));
+    for (const names of [["n0", "n1"], ["n2", "n3"]]) {
+      const cluster = new ResultCluster(4, {
+        seed: 1,
+        link: { loss: 0.1 },
+        makeEngine: (config, seeds) =>
+          names.includes(config.swim.name)
+            ? new earlier.SerfEngine(config, seeds)
+            : new SerfEngine(config, seeds),
+      });
+      cluster.handlerOf = (name) => prints(outputOf(name, 60_000));
+      const { results } = cluster.ask();
+      assert.deepEqual(
+        results.map(({ state, output }) => [state, output]),
+        cluster.runs.sort().map((name) => ["ok", outputOf(name, 60_000)]),
+      );
+      assert.equal(results.length, 4);
+      const complaints = cluster.complaints.filter((text) =>
+        /quer/i.test(text)
+      );
+      assert.deepEqual(complaints, []);
+    }
   },
 );

@@ -24,7 +24,7 @@ function namesHeard({ events }: Node): string[] {
   );
 }
 
-Deno.test("a member that joins gets the queries that still run, and no others", () => {
+Deno.test("a member that joins runs no query from before its join, even if it still runs", () => {
   const cluster = new Cluster();
   const a = cluster.start("a");
   ask(cluster, a, ["over"], 2_000);
@@ -34,7 +34,9 @@ Deno.test("a member that joins gets the queries that still run, and no others", 
   const b = cluster.start("b");
   cluster.finish(b, cluster.join(b, a, true));
   cluster.settle();
-  assert.deepEqual(namesHeard(b), ["running"]);
+  ask(cluster, a, ["fresh"], 2_000);
+  cluster.settle();
+  assert.deepEqual(namesHeard(b), ["fresh"]);
 });
 
 Deno.test("a retired key does not come back to a member that joins right after the change", () => {

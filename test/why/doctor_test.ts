@@ -363,3 +363,22 @@ Deno.test("doctor advises the profile wan only where it is not in use", () => {
   assert.match(adviceWith(500), /-profile=wan/);
   assert.equal(adviceWith(3_000), "");
 });
+
+Deno.test("doctor names a handler that keeps other events waiting", () => {
+  const checkOf = (runningMs: number, waiting: number) => {
+    const lane = {
+      script: "sleep 99",
+      event: "query:slow",
+      runningMs,
+      waiting,
+    };
+    return examine({ ...HEALTHY, blockedLanes: [lane] }).checks
+      .find(({ name }) => name === "handlers");
+  };
+  assert.equal(
+    checkOf(20_000, 3)?.text,
+    "'sleep 99' has run for 20 s for query:slow, and 3 events wait behind it",
+  );
+  const levels = [checkOf(1_000, 3), checkOf(20_000, 0), checkOf(700_000, 0)];
+  assert.deepEqual(levels.map((check) => check?.level), ["ok", "ok", "warn"]);
+});

@@ -33,6 +33,7 @@ export const HEALTHY: Observations = {
   otherPlugins: [],
   otherDisks: new Map(),
   configWarnings: [],
+  blockedLanes: [],
   losses: [],
   testimonies: new Map(),
   verdicts: new Map(),

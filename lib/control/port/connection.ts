@@ -98,6 +98,8 @@ export class Connection {
   readonly #session: ServerSession;
   #closeMonitor: (() => void) | undefined;
   readonly #queryCancels = new Set<() => void>();
+  /** For each running query, by its sequence number. */
+  readonly #wrapUps = new Map<bigint, AbortController>();
   #writing: SessionWrite["of"] | undefined;
   #isWriteLoopRunning = false;
   #isProcessing = false;
@@ -309,6 +311,9 @@ export class Connection {
         this.#closeMonitor?.();
         this.#closeMonitor = undefined;
         return;
+      case "wrapUpQuery":
+        this.#wrapUps.get(output.seq)?.abort();
+        return;
       case "holdToken":
         this.#holdToken();
         return;
@@ -411,7 +416,9 @@ export class Connection {
     // The client may have gone while its request waited.
     if (this.#isDropped) return;
     let lastReplyMs = -Infinity;
+    const wrapUp = new AbortController();
     let cancel = start({
+      wrapUpSignal: wrapUp.signal,
       onReply: (reply) => {
         // HashiCorp's command never asks for results, so their end needs no
         // delay.
@@ -421,6 +428,7 @@ export class Connection {
       },
       onDone: () => {
         this.#queryCancels.delete(cancel);
+        this.#wrapUps.delete(stream.seq);
         // A disconnected client has already cancelled the query.
         if (this.#isDropped) return;
         const end = () => {
@@ -440,6 +448,7 @@ export class Connection {
     });
     this.#queryCancels.add(cancel);
     const stream = this.#session.openQuery();
+    this.#wrapUps.set(stream.seq, wrapUp);
   }
 
   async #writeAll(): Promise<void> {

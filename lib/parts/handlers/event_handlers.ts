@@ -12,7 +12,8 @@
  * with the option `resume` reads its events from the journal instead (`resumed_handlers.ts`).
  *
  * If the sender of a query asked for results, it also gets failures, and standard error separately
- * (`pending_result.ts`).
+ * (`pending_result.ts`). A handler that has waited for its turn then begins only if the sender
+ * confirms that it still waits for the result.
  *
  * `handle` never waits and never fails, so scripts cannot delay gossip or the control port.
  *
@@ -32,7 +33,7 @@ import { cutText } from "../../kit/short_text.ts";
 import { monotonicMs, setPeerTimeout } from "../../net/clock.ts";
 import { isEventWanted } from "../../control/event_filter.ts";
 import { RESULT_OUTPUT_BYTES_MAX } from "../../wire/query_results.ts";
-import type { Outcome } from "../../serf/engine.ts";
+import type { Outcome, Progress } from "../../serf/engine.ts";
 import type { QueryEvent, SerfEvent } from "../../serf/event.ts";
 import {
   handlerEnvironment,
@@ -41,7 +42,7 @@ import {
   type SelfFacts,
 } from "./input.ts";
 import { HandlerLane } from "./lane.ts";
-import { PendingResult } from "./pending_result.ts";
+import { PendingResult, type Printed } from "./pending_result.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
 import { scriptProblem } from "./script_problems.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
@@ -83,7 +84,9 @@ export interface EventHandlersOptions {
    */
   respond(query: QueryEvent, payload: Uint8Array): void;
   /** Reports the progress or the outcome of a query whose sender asked for results. */
-  report?(query: QueryEvent, progress: "running" | Outcome): void;
+  report?(query: QueryEvent, progress: Progress): void;
+  /** Asks the sender of such a query whether a handler may still begin. The default is yes. */
+  mayBegin?(query: QueryEvent): Promise<boolean>;
   /** Whether a program at one of the agent's ports may answer the query. */
   hasResponder?(query: QueryEvent): boolean;
   readonly metrics: Metrics;
@@ -106,6 +109,8 @@ export interface EventHandlersOptions {
 
 export interface HandlerResult {
   readonly output: Uint8Array;
+  /** Standard error, if it was captured separately from the output. */
+  readonly stderr?: Uint8Array | undefined;
   /**
    * Why the script failed: its status, and its last line or a diagnosis. Absent after a success.
    */
@@ -115,8 +120,6 @@ export interface HandlerResult {
 /** One run of a script. */
 interface Run extends HandlerResult {
   readonly end: ProgramEnd;
-  /** Standard error, if it was captured separately from the output. */
-  readonly stderr: Uint8Array | undefined;
 }
 
 interface RunOptions {
@@ -125,12 +128,27 @@ interface RunOptions {
   readonly killSignal?: AbortSignal | undefined;
   /** Whether the output becomes a query result, which has a larger limit and a separate stderr. */
   readonly isForResult?: boolean;
+  onStart?(printed: Printed): void;
+}
+
+/** A script that has run for a while in a lane, which takes no other event meanwhile. */
+export interface BlockedLane {
+  readonly script: string;
+  /** The event that it runs for, as in a filter: `query:slow`. */
+  readonly event: string;
+  readonly runningMs: number;
+  /** How many events wait for it. */
+  readonly waiting: number;
 }
 
 /** The handlers that share one queue of events. */
 interface Lane {
   handlers: readonly EventHandler[];
   readonly queue: HandlerLane<SerfEvent>;
+  /** The scripts that run, oldest first. */
+  readonly running: Set<{ script: string; event: string; sinceMs: number }>;
+  /** The event of the script that has begun last. */
+  busyWith: string;
 }
 
 export class EventHandlers {
@@ -148,6 +166,8 @@ export class EventHandlers {
   #own: readonly Lane[] = [];
   readonly #resumed: ResumedHandlers | undefined;
   #handlers: readonly EventHandler[] = [];
+  /** The event that `handle` is handing to the lanes. */
+  #arriving: SerfEvent | undefined;
   #haveFinished: Promise<unknown> | undefined;
 
   constructor(options: EventHandlersOptions) {
@@ -171,9 +191,22 @@ export class EventHandlers {
     const lanes = [this.#shared, ...this.#own]
       .filter(({ handlers }) => isWantedByAny(handlers, event));
     if (event.type === "query" && event.wantsResult) {
-      this.#beginResult(event, lanes.length);
+      this.#beginResult(event, lanes);
     }
+    this.#arriving = event;
     for (const { queue } of lanes) queue.push(event);
+    this.#arriving = undefined;
+  }
+
+  /** For each lane that is fully occupied, the script that has run there for the longest time. */
+  blockedLanes(): BlockedLane[] {
+    return [this.#shared, ...this.#own].flatMap(({ queue, running }) => {
+      const [oldest] = running;
+      if (oldest === undefined || !queue.isOccupied) return [];
+      const { script, event, sinceMs } = oldest;
+      const runningMs = monotonicMs() - sinceMs;
+      return [{ script, event, runningMs, waiting: queue.waitingCount }];
+    });
   }
 
   hasHandlerFor(event: Pick<QueryEvent, "type" | "name">): boolean {
@@ -194,10 +227,10 @@ export class EventHandlers {
     let result: HandlerResult = { output: EMPTY_BYTES };
     for (const handler of this.#handlers) {
       if (!isEventWanted(handler.filters, event)) continue;
-      const { output, failure } =
-        await this.#run(handler, event, { killSignal }) ??
+      const { output, stderr, failure }: HandlerResult =
+        await this.#run(handler, event, { killSignal, isForResult: true }) ??
           { output: EMPTY_BYTES, failure: "the agent has ended" };
-      result = { output, ...(failure !== undefined && { failure }) };
+      result = { output, stderr, ...(failure !== undefined && { failure }) };
       if (result.failure !== undefined) break;
     }
     return result;
@@ -275,11 +308,11 @@ export class EventHandlers {
   /**
    * Starts to collect the result of a query, or reports at once that it has no handler.
    *
-   * @param lanes how many lanes get the query
+   * @param lanes those that get the query
    */
-  #beginResult(query: QueryEvent, lanes: number): void {
+  #beginResult(query: QueryEvent, lanes: readonly Lane[]): void {
     const { report, hasResponder } = this.#options;
-    if (lanes === 0) {
+    if (lanes.length === 0) {
       if (!hasResponder?.(query)) report?.(query, { state: "no-handler" });
       return;
     }
@@ -287,8 +320,9 @@ export class EventHandlers {
       // During a shutdown the outcome is unknown, because abandoned scripts keep running.
       if (!this.#stopping.signal.aborted) report?.(query, outcome);
     };
-    this.#pending.set(query, new PendingResult(lanes, end));
-    report?.(query, "running");
+    const pending = new PendingResult(lanes, end);
+    this.#pending.set(query, pending);
+    report?.(query, pending);
   }
 
   /**
@@ -300,18 +334,20 @@ export class EventHandlers {
     const { concurrency = 1, onFull = "wait" } = handlers[0]?.own ?? {};
     const lane: Lane = {
       handlers,
+      running: new Set(),
+      busyWith: label,
       queue: new HandlerLane({
         concurrency,
         onFull,
         label,
         run: async (event) => {
-          await this.#invokeAll(lane.handlers, event);
-          this.#pending.get(event)?.endLane();
+          await this.#invokeAll(lane, event);
+          this.#pending.get(event)?.endLane(lane);
         },
         onSkipped: (event) => {
           const error = `it did not get its turn with ${label}`;
-          this.#pending.get(event)?.add({ state: "failed", error });
-          this.#pending.get(event)?.endLane();
+          this.#pending.get(event)?.add(lane, { state: "failed", error });
+          this.#pending.get(event)?.endLane(lane);
         },
         warn: (text) => this.#warn(text),
         onLost: () => this.#counts.lost.add(),
@@ -321,24 +357,48 @@ export class EventHandlers {
     return lane;
   }
 
-  async #invokeAll(
-    handlers: readonly EventHandler[],
-    event: SerfEvent,
-  ): Promise<void> {
-    for (const handler of handlers) {
+  async #invokeAll(lane: Lane, event: SerfEvent): Promise<void> {
+    const pending = this.#pending.get(event);
+    for (const handler of lane.handlers) {
       // A script runs once for each of its filters that matches.
       for (const filter of handler.filters) {
         if (this.#stopping.signal.aborted) return;
         if (!isEventWanted([filter], event)) continue;
-        const pending = this.#pending.get(event);
-        const isForResult = pending !== undefined;
-        const run = await this.#run(handler, event, { isForResult });
-        if (run === undefined || event.type !== "query") continue;
-        if (pending !== undefined) pending.add(outcomeOf(run));
-        else if (run.failure === undefined && run.output.length > 0) {
-          this.#respond(event, run.output);
+        if (pending !== undefined && event !== this.#arriving) {
+          const mayBegin = !pending.isOver &&
+            await this.#options.mayBegin?.(event as QueryEvent) !== false;
+          if (!mayBegin || pending.isOver) {
+            this.#warn(
+              `Not starting '${handler.script}': ${filterOf(event)} is over`,
+            );
+            return pending.drop(lane);
+          }
         }
+        await this.#invoke(lane, handler, event);
       }
+    }
+  }
+
+  /** Runs one script in a lane, and gives a query its answer. */
+  async #invoke(
+    lane: Lane,
+    handler: EventHandler,
+    event: SerfEvent,
+  ): Promise<void> {
+    const pending = this.#pending.get(event);
+    lane.busyWith = filterOf(event);
+    const { script } = handler;
+    const running = { script, event: lane.busyWith, sinceMs: monotonicMs() };
+    lane.running.add(running);
+    pending?.begin(lane, () => ({}));
+    const run = await this.#run(handler, event, {
+      isForResult: pending !== undefined,
+      onStart: (printed) => pending?.begin(lane, printed),
+    }).finally(() => lane.running.delete(running));
+    if (run === undefined || event.type !== "query") return;
+    if (pending !== undefined) pending.add(lane, outcomeOf(run));
+    else if (run.failure === undefined && run.output.length > 0) {
+      this.#respond(event, run.output);
     }
   }
 
@@ -350,7 +410,7 @@ export class EventHandlers {
   async #run(
     { script, own }: EventHandler,
     event: ScriptEvent,
-    { id, killSignal, isForResult }: RunOptions,
+    { id, killSignal, isForResult, onStart }: RunOptions,
   ): Promise<Run | undefined> {
     const { log, self, metrics, run = runScript, inputOf } = this.#options;
     const input = inputOf === undefined
@@ -374,6 +434,11 @@ export class EventHandlers {
       }),
       signal: this.#stopping.signal,
       killSignal,
+      onStart: (live) =>
+        onStart?.(() => {
+          const { output, errorOutput: stderr = EMPTY_BYTES } = live.peek();
+          return { output, stderr };
+        }),
       onSlow: () =>
         this.#warn(`Script '${script}' slow, execution exceeding 1s`),
       leftovers: this.#leftovers,
@@ -446,6 +511,11 @@ function outcomeOf({ end, output, stderr, failure }: Run): Outcome {
     stderr: stderr ?? EMPTY_BYTES,
     ...(end.kind === "exited" && { exitCode: end.code }),
   };
+}
+
+/** Names an event as the filter of a handler would. */
+function filterOf(event: SerfEvent): string {
+  return "name" in event ? `${event.type}:${event.name}` : event.type;
 }
 
 function isWantedByAny(

@@ -57,11 +57,20 @@ export class HandlerLane<T> {
     this.#options = options;
   }
 
+  /** Whether a new event would have to wait. */
+  get isOccupied(): boolean {
+    return this.#running >= this.#options.concurrency;
+  }
+
+  get waitingCount(): number {
+    return this.#waiting.length;
+  }
+
   /** Starts to handle an event, or queues it, or drops an event if the queue is full. */
   push(event: T): void {
-    const { concurrency, onSkipped } = this.#options;
+    const { onSkipped } = this.#options;
     if (this.#isClosed) onSkipped?.(event);
-    else if (this.#running < concurrency) {
+    else if (!this.isOccupied) {
       this.#runWorker(event).catch(reportError);
     } else if (this.#makeSpace()) this.#waiting.push(event);
     else onSkipped?.(event);

@@ -34,6 +34,9 @@ export const part: LoadedPart<Settings, HandlingAgent, EventHandlers> = {
         agent.node.callEngine((engine, nowMs) =>
           engine.report(query, state, nowMs)
         ),
+      mayBegin: (query) =>
+        agent.node.request((engine, nowMs) => engine.confirmQuery(query, nowMs))
+          .then(() => true, () => false),
       hasResponder: (query) => agent.hasResponder(query),
       metrics,
       ...(eventLog !== "" && { resuming: { journal, folder: eventLog } }),

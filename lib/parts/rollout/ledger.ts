@@ -36,6 +36,7 @@ import { formatDuration } from "../../kit/duration.ts";
 import { forgetOldest } from "../../kit/newest.ts";
 import {
   type MemberState,
+  type PrintedText,
   type RolloutAnswer,
   rolloutNameOf,
   type RolloutPlan,
@@ -88,7 +89,7 @@ export interface MemberRollout {
   /** Records that the handlers have succeeded, but a check does not pass yet. */
   waitForCheck(text: string): void;
   /** Records the result of the handlers and checks, and how long they took. */
-  ended(isOk: boolean, text: string, ms: number): void;
+  ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void;
   /** Replaces the text of the result, and keeps the state. */
   explain(text: string): void;
 }
@@ -106,6 +107,8 @@ class RolloutRecord implements MemberRollout {
   waitsFor: string | undefined;
   /** The last line of the handlers' output, or why they failed. */
   text: string;
+  /** What the handlers have printed, if the deploy has failed. */
+  printed: PrintedText | undefined;
   /** How long the deploy took, ms. */
   ms = 0;
 
@@ -131,6 +134,7 @@ class RolloutRecord implements MemberRollout {
       state,
       ...(text !== "" && { text }),
       ...(ms > 0 && { ms }),
+      ...(state === "failed" && this.printed && { hasOutput: true }),
     };
   }
 
@@ -162,7 +166,8 @@ class RolloutRecord implements MemberRollout {
     this.text = text;
   }
 
-  ended(isOk: boolean, text: string, ms: number): void {
+  ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void {
+    this.printed = isOk ? undefined : printed;
     this.state = isOk ? "ok" : "failed";
     this.waitsFor = undefined;
     this.text = text;
@@ -224,6 +229,11 @@ export class RolloutLedger {
         return { answer: this.#begin(request, nowMs, wallMs) };
       case "abort":
         return this.#abort(request, nowMs);
+      case "output": {
+        const { printed } = this.#rollouts.get(request.id) ?? {};
+        const answer = this.#answerOf(request.id);
+        return { answer: { ...answer, ...(printed && { printed }) } };
+      }
       case "recall": {
         const known = [...this.#rollouts.get(request.id)?.notes ?? []];
         const notes = Object.fromEntries(

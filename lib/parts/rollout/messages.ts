@@ -2,7 +2,7 @@
  * The messages between the command `serf rollout` and the agents.
  *
  * A request is the payload of a query, and an answer is the payload of its response. Both are JSON
- * and must fit into 1 KiB. Either may get lost, so every request is idempotent.
+ * and must fit into 1 KiB, except for the answer to `output`. Either may get lost, so every request is idempotent.
  */
 
 import { utf8Bytes } from "../../kit/bytes.ts";
@@ -30,7 +30,7 @@ function amount(about: string): Schema<number> {
 const PLAN = openObject({
   name: text("Of the query whose handlers run"),
   payload: text("For the handlers"),
-  where: record(text("RE2"), "Conditions on tags, as `serf members -tag`"),
+  where: record(text("RE2"), "Conditions on members; see `planConditions`"),
   batch: text("Members at a time: a number, or a share such as `1/3`"),
   canary: text("The member that goes first; empty for none"),
   maxFailed: amount("Failed members that do not stop the rollout"),
@@ -101,6 +101,8 @@ const REQUESTS = {
   note: { ...SENDER, notes: NOTES },
   /** Asks for those notes, and for the member's own state, drain and health. */
   recall: { id: SENDER.id, nodes: NODES },
+  /** Asks what the handlers have printed. Send it only to a member that says `hasOutput`. */
+  output: { id: SENDER.id },
   /**
    * Ends all rollouts of the name at once, whichever command runs them. Handlers are killed, and
    * members that were only drained get traffic again. The answer comes after the handlers have
@@ -132,11 +134,21 @@ const ANY_REQUEST = openObject({
   name: optional(text("Of the query whose handlers the rollout runs")),
 });
 
+const PRINTED = openObject({
+  output: text("The end of standard output"),
+  stderr: text("The end of standard error"),
+});
+
+/** What the handlers of a failed member have printed. */
+export type PrintedText = ValueOf<typeof PRINTED>;
+
 const ANSWER = openObject({
   id: text("The rollout that it is about; empty if there is none"),
   state: STATE,
   text: optional(text("The end of the output, or why the handlers failed")),
   ms: optional(number("How long the handlers took")),
+  hasOutput: optional(flag("Whether it has failed, and keeps its output")),
+  printed: optional(PRINTED),
   refused: optional(text("Why the request was refused")),
   inability: optional(text("To `begin`: why the member cannot be deployed")),
   hasNotes: optional(flag("To `begin`: whether it has notes about others")),
@@ -184,7 +196,8 @@ export function encodeAnswer(answer: RolloutAnswer): Uint8Array {
   const bytes = encodeMessage(answer);
   const key = (["text", "refused", "inability", "waitsFor"] as const)
     .find((each) => answer[each]);
-  if (bytes.length <= ANSWER_BYTES_MAX || key === undefined) return bytes;
+  const fits = bytes.length <= ANSWER_BYTES_MAX || answer.printed !== undefined;
+  if (fits || key === undefined) return bytes;
   const text = answer[key] ?? "";
   const shorter = cutText(text, Math.floor(text.length * 0.8));
   return encodeAnswer({ ...answer, [key]: shorter });

@@ -34,7 +34,7 @@
  */
 
 import { unreachable } from "../../kit/assert.ts";
-import { utf8Bytes, utf8Text } from "../../kit/bytes.ts";
+import { EMPTY_BYTES, utf8Bytes, utf8Text } from "../../kit/bytes.ts";
 import { formatDuration } from "../../kit/duration.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { monotonicMs, pause, wallMs } from "../../net/clock.ts";
@@ -66,7 +66,7 @@ import type { RolloutSettings } from "./part.ts";
 import { groupsOf } from "../../kit/name_groups.ts";
 import { cutText } from "../../kit/short_text.ts";
 import { reportError } from "../../platform/mod.ts";
-import { leftLately } from "../away.ts";
+import { leftLately } from "../../serf/query/meant_members.ts";
 import { DRAIN, DRAIN_NOTE } from "../questions.ts";
 import {
   DRAIN_DONE,
@@ -87,6 +87,8 @@ import {
 
 /** The longest text in an answer, such as the output of a handler, characters. */
 const TEXT_MAX = 200;
+/** The most that is kept of each output of a failed deploy, bytes of JSON. */
+const OUTPUT_JSON_BYTES_MAX = 16_384;
 /** The space in an answer for the names of members that a load balancer has marked down, bytes. */
 const DOWN_BYTES_MAX = 400;
 
@@ -411,7 +413,8 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (drains) await tags.stepRollout("deploy", name);
     const failingBefore = this.#agent.health?.failing() ?? [];
     const event = { ...query, name, payload: utf8Bytes(payload) };
-    let { output, failure } = await handlers.perform(event, stopSignal);
+    const result = await handlers.perform(event, stopSignal);
+    let { failure } = result;
     const { failedRollout, isByOperator } = drainReportOf(tags.drainReport);
     // A successful rollout of the same name also ends the drain that a failed one has left.
     const endsDrain = drains || failedRollout === name;
@@ -431,7 +434,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       if (failure === undefined) this.#ledger.drainEnded(monotonicMs());
       await tags.stepRollout(failure === undefined ? "succeed" : "fail", name);
     }
-    return { output, ...(failure !== undefined && { failure }) };
+    return { ...result, ...(failure !== undefined && { failure }) };
   }
 
   /** Waits for `drainMs` if the plan has a drain, deploys the member, and records the result. */
@@ -457,11 +460,18 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (drainReportOf(this.#agent.tags.drainReport).rollout !== undefined) {
       this.#undrain(rollout, `Rollout ${id} is over`);
     }
-    const { output, failure } = result;
+    const { output, stderr = EMPTY_BYTES, failure } = result;
     const isOk = failure === undefined;
-    const text = cutText(failure ?? lastLineOf(output), TEXT_MAX);
+    const text = cutText(
+      failure ?? (lastLineOf(output) || lastLineOf(stderr)),
+      TEXT_MAX,
+    );
     const ms = Math.round(monotonicMs() - startMs);
-    rollout.ended(isOk, text, ms);
+    const printed = output.length + stderr.length === 0 ? undefined : {
+      output: tailOf(output, OUTPUT_JSON_BYTES_MAX),
+      stderr: tailOf(stderr, OUTPUT_JSON_BYTES_MAX),
+    };
+    rollout.ended(isOk, text, ms, printed);
     const what = `Rollout ${id} of ${plan.name}`;
     const took = formatDuration(ms);
     if (isOk) {
@@ -473,4 +483,16 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       );
     }
   }
+}
+
+/** The end of an output as text, which takes at most so many bytes in JSON. */
+function tailOf(
+  output: Uint8Array,
+  bytesMax: number,
+  length = bytesMax,
+): string {
+  const text = utf8Text(output.subarray(-length));
+  return utf8Bytes(JSON.stringify(text)).length <= bytesMax
+    ? text
+    : tailOf(output, bytesMax, Math.floor(0.9 * length));
 }

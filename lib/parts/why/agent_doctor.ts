@@ -29,6 +29,9 @@ const TAG_BYTES_MAX = 512;
 const TAG_WARN_SHARE = 0.8;
 const LOOP_DELAY_MS = 100;
 const QUEUED_MAX = 128;
+/** After this time, a script is named if events wait for it, and if none do, ms. */
+const BLOCKING_MS = 5_000;
+const HANGING_MS = 600_000;
 /**
  * With fewer free file descriptors, a burst of connections may use them all.
  */
@@ -86,6 +89,7 @@ export function examine(seen: Observations): DoctorReport {
     namesOf(seen),
     tagsOf(seen),
     configOf(seen),
+    handlersOf(seen),
     ACCUSERS,
   ];
   const level =
@@ -446,6 +450,23 @@ function filesOf({ files }: Observations): Check {
     "Correct the rights of the file and its folder, or free space.";
   const problem = anyOf(bad, "fail", advice, "Cannot write ");
   return check("files", "The agent can write its files", problem);
+}
+
+/** Names the scripts that keep other events waiting. */
+function handlersOf({ blockedLanes }: Observations): Check {
+  const blocking = blockedLanes
+    .filter(({ runningMs, waiting }) =>
+      runningMs >= (waiting > 0 ? BLOCKING_MS : HANGING_MS)
+    )
+    .map(({ script, event, runningMs, waiting }) =>
+      `'${script}' has run for ` +
+      `${Math.round(runningMs / 1_000)} s for ${event}, and ${waiting} ` +
+      `${waiting === 1 ? "event waits" : "events wait"} behind it`
+    );
+  const advice = "End its process if it hangs. With the option `timeout`, a " +
+    "handler gets a queue of its own, and is killed after that time.";
+  const problem = anyOf(blocking, "warn", advice);
+  return check("handlers", "No handler blocks its queue", problem);
 }
 
 /**

@@ -4,6 +4,7 @@
  * the conclusion.
  */
 
+import type { EventHandlers } from "../handlers/event_handlers.ts";
 import type { Journal } from "../journal/journal.ts";
 import { DRAIN_REASON_TAG } from "../../kit/drain_tags.ts";
 import { isYes } from "../../kit/service_tags.ts";
@@ -51,6 +52,7 @@ export interface ExaminedAgent extends PartAgent {
     readonly warnings: readonly string[];
     recentMetrics(): RpcMetricsReport;
   };
+  readonly handlers: Pick<EventHandlers, "blockedLanes">;
   readonly journal: Pick<Journal, "recent">;
   readonly plugins: Pick<AgentPlugins, "trafficStatusOf" | "findings">;
   readonly views: ViewSource & Pick<AgentViews, "trafficStatusOf">;

@@ -38,6 +38,7 @@ import { diskErrorIn } from "./disk_note.ts";
 import { TestimonyCollector } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";
+import { shownCommand } from "../../access/command_line.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../../control/port/answers.ts";
 import { type ExaminedAgent, trafficStatusOf } from "./diagnosis.ts";
@@ -193,6 +194,9 @@ async function observeAll(
         text.startsWith(`The plug-in ${name} cannot write `)
       )
     ),
+    blockedLanes: agent.handlers.blockedLanes().map((lane) => (
+      { ...lane, script: shownCommand(lane.script, asker.rights) }
+    )),
     losses: lossesOf(recent),
     descriptors: process.descriptors?.count(),
     receiveBuffer: buffer && {

@@ -75,6 +75,8 @@ export interface SeedOptions {
   readonly ignoreOld: boolean;
   /** Members that should be alive. While some are missing, the waits do not grow. */
   readonly expect?: number;
+  /** Whether there are more seeds, whose addresses are not known yet. */
+  readonly isIncomplete?: boolean;
 }
 
 /** An address at which a member may be. */
@@ -182,6 +184,16 @@ export class Finder {
     this.#options = { ...this.#options, ignoreOld };
     this.#waiting.push(this.#add("mdns", target));
     this.advance();
+  }
+
+  /** Whether another member may be at a seed that has not answered. */
+  get isSearching(): boolean {
+    const { name, roster } = this.#core;
+    return this.#options.isIncomplete === true ||
+      [...this.#candidates.values()].some(({ from, error, target }) =>
+        from === "seed" && error !== "" &&
+        roster.entryAt(target.address)?.node.name !== name
+      );
   }
 
   /** The errors of the seeds whose last attempt failed. */

@@ -29,6 +29,12 @@ import type { QueryEvent } from "../event.ts";
 /** Begins every error of an answer, even if the query has nothing to do with keys. */
 const RESPOND_ERROR = "failed to respond to key query: ";
 
+/** A query, and the node that gets our messages about it. */
+type Recipient = Pick<
+  QueryEvent,
+  "ltime" | "id" | "sourceNode" | "sourceAddr" | "sourcePort" | "relayFactor"
+>;
+
 export class Answers {
   readonly #core: SerfCore;
   readonly #handleOwn: (response: QueryResponse) => void;
@@ -64,7 +70,7 @@ export class Answers {
     const flags = ResponseFlag.ack |
       (query.wantsResult ? ResponseFlag.report : 0);
     const message = this.#message(query, flags, EMPTY_BYTES);
-    const problem = this.#send(query, message);
+    const problem = this.#send(query, message, "charged");
     if (problem !== undefined) {
       core.refuse("ERR", `failed to send ack: ${problem}`);
       return;
@@ -85,7 +91,7 @@ export class Answers {
       );
     }
     this.checkOpen(query);
-    const problem = this.#send(query, message);
+    const problem = this.#send(query, message, costOfAnswer(query));
     if (problem !== undefined) {
       throw new StateError(`${RESPOND_ERROR}${problem}`);
     }
@@ -108,20 +114,32 @@ export class Answers {
     }
   }
 
-  /** Sends the first report of a result, which counts as the answer. It is also relayed. */
-  announce(query: QueryEvent, report: Uint8Array): void {
+  /** Makes further answers to a query fail. */
+  markAnswered(query: QueryEvent): void {
     this.#answered.add(query);
-    const message = this.#message(query, ResponseFlag.report, report);
+  }
+
+  /** Sends the first report of a result. It is also relayed. */
+  announce(query: QueryEvent, report: Uint8Array): void {
     // The asker sends a reminder if it does not arrive.
-    if (this.#send(query, message) === undefined) this.#relay(query, message);
+    this.exchange(query, ResponseFlag.report, report, costOfAnswer(query));
   }
 
   /** Sends a report that a reminder has asked for, unless the budget is used up. */
   repeat(query: QueryEvent, report: Uint8Array): void {
-    // `#send` does not charge answers to queries between members. An empty name makes sure that
-    // this report is charged, whatever its query is called.
     const message = this.#message(query, ResponseFlag.report, report);
-    this.#send({ ...query, name: "" }, message);
+    this.#send(query, message, "charged");
+  }
+
+  /** Sends and relays a message that is asked for again if it is lost, so a failure is ignored. */
+  exchange(
+    to: Recipient,
+    flags: number,
+    payload: Uint8Array,
+    cost: "charged" | "free",
+  ): void {
+    const message = this.#message(to, flags, payload);
+    if (this.#send(to, message, cost) === undefined) this.#relay(to, message);
   }
 
   /**
@@ -147,7 +165,7 @@ export class Answers {
   }
 
   #message(
-    query: QueryEvent,
+    query: Recipient,
     flags: number,
     payload: Uint8Array,
   ): QueryResponse {
@@ -161,7 +179,11 @@ export class Answers {
    *
    * @returns why it was not sent; `undefined` if it was
    */
-  #send(query: QueryEvent, message: QueryResponse): string | undefined {
+  #send(
+    query: Recipient,
+    message: QueryResponse,
+    cost: "charged" | "free",
+  ): string | undefined {
     const core = this.#core;
     const { sourceAddr: addr, sourcePort: port, sourceNode: name } = query;
     const { advertiseAddr, advertisePort } = core.config.swim;
@@ -171,9 +193,7 @@ export class Answers {
     }
     const address = datagramAddress({ addr, port });
     if (address === undefined) return "no such address";
-    const isAck = (message.flags & ResponseFlag.ack) !== 0;
-    const isAdmitted = !isAck && isMemberQuery(query.name);
-    const mayReply = isAdmitted ||
+    const mayReply = cost === "free" ||
       core.swim.mayReply("queryReplies", { name, address });
     if (!mayReply) return `too many go to ${address}`;
     core.swim.sendUserMessage(address, encodeSerfMessage(message));
@@ -185,7 +205,7 @@ export class Answers {
    *
    * @returns the error; `undefined` if there was none
    */
-  #relay(query: QueryEvent, message: QueryResponse): string | undefined {
+  #relay(query: Recipient, message: QueryResponse): string | undefined {
     const core = this.#core;
     const { relayFactor, sourceAddr, sourcePort, sourceNode } = query;
     if (relayFactor === 0 || core.roster.size < relayFactor + 1) {
@@ -215,6 +235,11 @@ export class Answers {
     }
     return undefined;
   }
+}
+
+/** The answer to a query between members was charged when the query was admitted. */
+function costOfAnswer({ name }: QueryEvent): "charged" | "free" {
+  return isMemberQuery(name) ? "free" : "charged";
 }
 
 /** Names of network interfaces. */

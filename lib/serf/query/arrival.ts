@@ -1,12 +1,22 @@
 /**
  * Queries as they arrive, our own included: recognized, filtered, acked, delivered.
  *
- *     new? --> for us? --> ack --> may we answer? --> internal: handled here
- *      |         |                       |            else: to the application
- *      no        no                      no
+ *     new? --> for us? --> confirmed? --> ack --> may we answer? --> internal: handled here
+ *      |         |             |                        |            else: to the application
+ *      no        no            no                       no
  *
  * A query is recognized by its Lamport time and number, and is passed on once, whether it is
  * for us or not: other members have their own budgets for filters.
+ *
+ * A query for results always needs a confirmation by its asker (`confirmation.ts`). Any other
+ * query needs one only if it may be old, and is then not passed on. It may be old if
+ *
+ * - we have not got the state of another member yet,
+ * - its time is below the *boundary*: the query clock of our snapshot and of that first state, or
+ * - our process was paused for longer than the query runs, so it may have waited in the socket.
+ *
+ * A fresh query is below the boundary if the clock of its asker is behind. HashiCorp's agents and
+ * ours before 0.2.2 confirm nothing, so such a query of theirs does not run here.
  *
  * The compiler for filters with expressions may be missing at first. Queries that need it then
  * wait, at most `WAITING_MAX` of them; further ones don't match us. Neither do queries whose
@@ -20,10 +30,17 @@ import { millisecondsOf } from "../../kit/duration.ts";
 import type { CompileExpression } from "../../kit/expression.ts";
 import { QueryFlag, type QueryMessage } from "../../wire/serf_messages.ts";
 import type { Answers } from "./answer.ts";
+import { echoes } from "../../wire/serf_tags.ts";
+import type { Confirmations, Verdict } from "./confirmation.ts";
 import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 import { Expressions, type QuerySource } from "./expressions.ts";
-import { INTERNAL_PREFIX, type InternalHandler } from "./member_queries.ts";
+import {
+  INTERNAL_PREFIX,
+  type InternalHandler,
+  isReadOnly,
+} from "./member_queries.ts";
+import { QUERY_LIFETIME_MS_MIN } from "../queues.ts";
 import { SeenMessages } from "../seen_messages.ts";
 import { evaluateFilters } from "./filter.ts";
 
@@ -34,8 +51,13 @@ const WAITING_MAX = 64;
 export interface ArrivalParts {
   readonly core: SerfCore;
   readonly answers: Answers;
-  /** Called for each query for results that is for us, before it is acked. */
-  readonly onResultWanted?: (query: QueryEvent) => void;
+  readonly confirmations: Confirmations;
+  /** Hears of each query for results that is for us, and of each that is not confirmed. */
+  readonly results: {
+    open(query: QueryEvent, flags: number): void;
+    refuse(query: QueryEvent, verdict: Verdict): void;
+    hasResult(query: QueryEvent): boolean;
+  };
   /** Handlers of the internal queries, by full name. */
   readonly internal: ReadonlyMap<string, InternalHandler>;
 }
@@ -43,8 +65,10 @@ export interface ArrivalParts {
 interface WaitingQuery {
   readonly event: QueryEvent;
   readonly filters: readonly Uint8Array[];
-  readonly wantsAck: boolean;
+  readonly flags: number;
   readonly source: QuerySource;
+  /** Whether it may have waited in our socket for longer than it runs. */
+  readonly mayHaveExpired: boolean;
 }
 
 export class ArrivedQueries {
@@ -52,11 +76,15 @@ export class ArrivedQueries {
   readonly #seen: SeenMessages<number>;
   readonly #expressions: Expressions;
   #waiting: WaitingQuery[] = [];
+  /** It has no meaning after another wrap of the clock. */
+  #boundary = { ltime: 0n, wraps: 0 };
+  #hasState: boolean;
 
   constructor(parts: ArrivalParts) {
     this.#parts = parts;
     const { core } = parts;
     const { config: { limits }, dependencies } = core;
+    this.#hasState = dependencies.formedRows !== undefined;
     this.#expressions = new Expressions(limits, dependencies.compileExpression);
     this.#seen = new SeenMessages(core, {
       clock: core.queryClock,
@@ -70,9 +98,38 @@ export class ArrivedQueries {
     });
   }
 
-  /** From now on, silently ignores queries with a lower Lamport time. */
-  ignoreBefore(ltime: bigint): void {
-    this.#seen.ignoreBefore(ltime);
+  /** Whether the state of another member has reached us since our start. */
+  get hasState(): boolean {
+    return this.#hasState;
+  }
+
+  /** From now on, a query with a lower Lamport time may be old. */
+  raiseBoundary(ltime: bigint): void {
+    const { time, wraps } = this.#parts.core.queryClock;
+    // The clock has refused a time that is ahead of it.
+    if (ltime <= time && !this.#isBelowBoundary(ltime)) {
+      this.#boundary = { ltime, wraps };
+    }
+  }
+
+  /** See `Queries.stateArrived`. */
+  stateArrived(queryLTime: bigint, isJoin: boolean): void {
+    const isFirst = !this.#hasState;
+    if (!isFirst && !isJoin) return;
+    this.#hasState = true;
+    this.raiseBoundary(queryLTime);
+    if (isFirst) this.#parts.confirmations.joined();
+  }
+
+  #isBelowBoundary(ltime: bigint): boolean {
+    const { wraps } = this.#parts.core.queryClock;
+    return wraps === this.#boundary.wraps && ltime < this.#boundary.ltime;
+  }
+
+  #mayBeOld({ event, source, mayHaveExpired }: WaitingQuery): boolean {
+    if (source === undefined || isReadOnly(event.name)) return false;
+    return mayHaveExpired || !this.#hasState ||
+      this.#isBelowBoundary(event.ltime);
   }
 
   /** Call this before each packet, because the work for filters is limited per packet. */
@@ -89,14 +146,15 @@ export class ArrivedQueries {
     const isNew = this.#seen.isNew(query, query.id) &&
       this.#seen.add(query, query.id);
     if (!isNew) return false;
-    this.#parts.core.metrics.queries.add(query.name);
-    this.#evaluate({
-      event: eventOf(query, this.#parts.core.nowMs),
-      filters: query.filters,
-      wantsAck: (query.flags & QueryFlag.ack) !== 0,
-      source,
-    });
-    return (query.flags & QueryFlag.noBroadcast) === 0;
+    const { metrics, nowMs, swim } = this.#parts.core;
+    metrics.queries.add(query.name);
+    const { filters, flags, timeoutNs } = query;
+    const mayHaveExpired = swim.inputWaitedMs >=
+      Math.max(millisecondsOf(timeoutNs), QUERY_LIFETIME_MS_MIN);
+    const event = eventOf(query, nowMs);
+    const arrived = { event, filters, flags, source, mayHaveExpired };
+    this.#evaluate(arrived);
+    return (flags & QueryFlag.noBroadcast) === 0 && !this.#mayBeOld(arrived);
   }
 
   /** The compiler for regular expressions; `undefined` until the driver has provided it. */
@@ -120,7 +178,7 @@ export class ArrivedQueries {
     const verdict = evaluateFilters(query.filters, core, test);
     switch (verdict.kind) {
       case "match":
-        return this.#deliver(query);
+        return this.#confirm(query);
       case "noMatch":
         if (verdict.complaint === undefined) return;
         core.refuse("WARN", verdict.complaint);
@@ -150,12 +208,48 @@ export class ArrivedQueries {
     this.#waiting.push({ ...query, filters });
   }
 
+  /** Delivers a query that is for us, after a confirmation if it needs one. */
+  #confirm(given: WaitingQuery): void {
+    const { core, confirmations, results } = this.#parts;
+    // The filters are views into a packet, and the query is kept longer than that.
+    const query = { ...given, filters: [] };
+    const { event, flags, source } = query;
+    const isAlways = source !== undefined &&
+      (flags & QueryFlag.confirmed) !== 0;
+    if (event.wantsResult) results.open(event, flags);
+    if (!isAlways && !this.#mayBeOld(query)) return this.#deliver(query);
+    if (!isAlways && !this.#hasState) core.swim.wantPushPull("query", source);
+    const onEnd = (verdict: Verdict) => {
+      if (verdict.kind !== "confirmed") {
+        core.log("DEBUG", `Not running the old query ${event.name}`);
+        return results.refuse(event, verdict);
+      }
+      // The asker's last reminder may have overtaken its confirmation.
+      if (results.hasResult(event)) return;
+      const { deadlineMs } = verdict;
+      // The asker takes our request for an ack.
+      const rest = isAlways ? flags & ~QueryFlag.ack : flags;
+      this.#deliver({ ...query, event: { ...event, deadlineMs }, flags: rest });
+    };
+    confirmations.ask(event, {
+      untilMs: Math.max(event.deadlineMs, core.nowMs + QUERY_LIFETIME_MS_MIN),
+      onEnd,
+      ...(!isAlways && {
+        isCleared: () => !this.#mayBeOld(query),
+        // HashiCorp's agents would log a warning for each request.
+        mayAsk: () => {
+          const meta = core.roster.entry(event.sourceNode)?.node.meta;
+          return meta !== undefined && echoes(meta);
+        },
+      }),
+    });
+  }
+
   #deliver(query: WaitingQuery): void {
     const { core, answers, internal } = this.#parts;
-    const { event, wantsAck, source } = query;
-    if (event.wantsResult) this.#parts.onResultWanted?.(event);
+    const { event, flags, source } = query;
     // The ack goes first, so that the asker knows that we have the query.
-    if (wantsAck) answers.ack(event);
+    if ((flags & QueryFlag.ack) !== 0) answers.ack(event);
     const isOwn = source === undefined;
     if (!isOwn && !answers.admits(event)) return;
     if (!event.name.startsWith(INTERNAL_PREFIX)) {

@@ -1,16 +1,17 @@
 /**
- * A member's side of queries for results: it keeps each result until the query's deadline, so
- * that the asker can fetch the output in pieces, and ask again for what got lost.
+ * A member's side of queries for results: it keeps each result, so that the asker can fetch the
+ * output in pieces, and ask again for what got lost.
  *
- *     received ──a handler begins──▶ running ──it ends──▶ result ──deadline──▶ forgotten
- *         └──────────────────an answer, or no handler───────▲
+ *     received ──handlers have it──▶ running ──they end──▶ result ──`KEPT_MS`──▶ forgotten
+ *         │                             └──the last reminder──▶ ▲
+ *         └──────────────an answer, or no handler───────────────┘
  *
  * The first piece is sent at once, like any answer. Further pieces are sent only on request, only
- * to a live member at its announced address, and are charged to the budget of answers.
+ * to a live member at its announced address, and are charged to the budget of answers. The answer
+ * of a program does not end a result while handlers run: it is added to their output.
  *
  * A reminder carries the whole query to a member that has missed it. The query then passes the
- * usual check for duplicates. A restart forgets which queries were seen, so a query that may be
- * older than this process is not run. Thus a reminder never runs a handler twice.
+ * usual checks (`arrival.ts`), but is not gossiped, because others may have restarted meanwhile.
  *
  * At most `QUERIES_MAX` queries and `BYTES_MAX` of output are kept. Beyond that, the oldest
  * result is forgotten; an asker that still lacks it gets `unknown`, or no output.
@@ -18,7 +19,7 @@
 
 import { concatBytes, EMPTY_BYTES, utf8Bytes } from "../../kit/bytes.ts";
 import type { Timer } from "../../kit/deadlines.ts";
-import { nanosecondsOf } from "../../kit/duration.ts";
+import { formatDuration, nanosecondsOf } from "../../kit/duration.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import {
   decodeReminder,
@@ -40,21 +41,28 @@ import type { SerfCore } from "../core.ts";
 import type { QueryEvent } from "../event.ts";
 import { type Answers, datagramAddress } from "./answer.ts";
 import { eventOf } from "./arrival.ts";
+import type { Verdict } from "./confirmation.ts";
+import { WRAP_UP_MS_MAX } from "./result_collector.ts";
 
 const QUERIES_MAX = 1_024;
 export const BYTES_MAX = 8 * 1024 * 1024;
+const NOT_CONFIRMED = "the asking agent has not confirmed the query in time";
+const JUST_STARTED = "its agent has just started, and knows nothing of it";
+const FORGOTTEN = "its agent has forgotten the result";
 const NO_HANDLER = "it has no handler for this query";
 /** Longest reason of a failure, bytes. */
 const ERROR_BYTES_MAX = 240;
 /** The time that a reminder may have spent in transit, ms. It is added to the age of its query. */
 const TRANSIT_MS = 500;
+/** How long a result is kept after the deadline, ms. The asker may fetch it for that long. */
+const KEPT_MS = WRAP_UP_MS_MAX;
 /** The largest number that the field for the duration holds. */
 const DURATION_MS_MAX = 0xffff_ffff;
 
 /** How the handlers of a query have ended. */
 export interface Outcome {
-  /** `timeout` means that a handler was stopped because it took too long. */
-  readonly state: "ok" | "failed" | "no-handler" | "timeout";
+  /** `timeout` means that a handler took too long, and `not-started` that none began in time. */
+  readonly state: "ok" | "failed" | "no-handler" | "timeout" | "not-started";
   /** Why it is not `ok`, in one line. The first 240 bytes are sent. */
   readonly error?: string;
   /** Of a script that has exited by itself. */
@@ -65,6 +73,19 @@ export interface Outcome {
   readonly stderr?: Uint8Array;
 }
 
+/** Handlers that have a query. They report an outcome when they have ended. */
+export interface Handling {
+  /**
+   * The outcome if the query ends now. No handler may begin after this call.
+   *
+   * @param stillRunning the error if a handler still runs
+   */
+  cutShort(stillRunning: string): Outcome;
+}
+
+/** What the application reports of a query. With `"running"`, its answer is the outcome. */
+export type Progress = "running" | Handling | Outcome;
+
 interface Result {
   readonly head: ResultHead;
   /** Standard output, then standard error. */
@@ -73,10 +94,16 @@ interface Result {
 
 interface Entry {
   readonly key: string;
-  readonly arrivedMs: number;
-  /** Removes the entry at the deadline of the query. */
+  /** When the query arrived, or when it reached the handlers after its confirmation. */
+  arrivedMs: number;
+  /** Whether the asker gives leases. */
+  readonly isConfirmed: boolean;
+  /** Removes the entry. */
   readonly timer: Timer;
-  progress: "received" | "running" | Result;
+  progress: "received" | "running" | Handling;
+  /** The answer of a program, while handlers run. */
+  answer?: Uint8Array;
+  result?: Result;
 }
 
 export class KeptResults {
@@ -98,7 +125,7 @@ export class KeptResults {
   }
 
   /** Returns the entry of a matching query for results, and creates it if there is none. */
-  open(query: QueryEvent): Entry {
+  open(query: QueryEvent, flags = 0): Entry {
     const { deadlines, nowMs } = this.#core;
     const key = keyOf(query);
     const known = this.#entries.get(key);
@@ -106,7 +133,11 @@ export class KeptResults {
     const entry: Entry = {
       key,
       arrivedMs: nowMs,
-      timer: deadlines.add(query.deadlineMs, () => this.#forget(entry)),
+      isConfirmed: (flags & QueryFlag.confirmed) !== 0,
+      timer: deadlines.add(
+        query.deadlineMs + KEPT_MS,
+        () => this.#forget(entry),
+      ),
       progress: "received",
     };
     this.#entries.set(key, entry);
@@ -114,25 +145,76 @@ export class KeptResults {
     return entry;
   }
 
+  /** Whether a handler of this query needs a lease to begin. A forgotten query may need one. */
+  needsLease(query: QueryEvent): boolean {
+    return this.#entries.get(keyOf(query))?.isConfirmed ?? true;
+  }
+
+  hasResult(query: QueryEvent): boolean {
+    return this.#entries.get(keyOf(query))?.result !== undefined;
+  }
+
+  /** Gives a query that was not confirmed its result, if it wants one. */
+  refuse(query: QueryEvent, { kind }: Verdict): void {
+    const entry = this.#entries.get(keyOf(query));
+    if (entry === undefined || entry.result !== undefined) return;
+    // An earlier process may have run it, so we never say that it has not begun.
+    const why = kind === "beforeJoin" ? JUST_STARTED : NOT_CONFIRMED;
+    entry.result = lostResult(why);
+    if (kind !== "beforeJoin") return;
+    this.#answers.repeat(query, encodeReport(pieceOf(entry.result, 0)));
+  }
+
   /**
-   * Notes that a handler is running, or stores its result and sends the first piece.
+   * Takes the answer of a program.
    *
-   * @throws {StateError} if the query has a result already, or its time is over
+   * @throws {StateError} if the query has an answer or a result already, or its time is over
    */
-  report(query: QueryEvent, progress: "running" | Outcome): void {
-    if (!query.wantsResult || this.#core.state === "shutdown") return;
+  respond(query: QueryEvent, output: Uint8Array): void {
     this.#answers.checkOpen(query);
-    // It may have been forgotten to make room.
     const entry = this.open(query);
-    if (progress === "running") {
+    if (typeof entry.progress === "string") {
+      return this.report(query, { state: "ok", output });
+    }
+    this.#answers.markAnswered(query);
+    if (entry.result !== undefined) return;
+    // The additional byte shows that the output is too long.
+    entry.answer = output.slice(-RESULT_OUTPUT_BYTES_MAX - 1);
+    this.#bytes += entry.answer.length;
+    this.#makeRoom(entry);
+  }
+
+  /** Notes that handlers run, or stores their result and sends the first piece. */
+  report(query: QueryEvent, progress: Progress): void {
+    const { nowMs, state } = this.#core;
+    if (!query.wantsResult || state === "shutdown") return;
+    const isOver = nowMs > query.deadlineMs;
+    // It may have been forgotten to make room.
+    const entry = isOver ? this.#entries.get(keyOf(query)) : this.open(query);
+    if (entry === undefined || entry.result !== undefined) return;
+    if (progress === "running" || "cutShort" in progress) {
+      if (entry.progress === "received") entry.arrivedMs = nowMs;
       entry.progress = progress;
       return;
     }
-    const result = resultOf(progress, this.#core.nowMs - entry.arrivedMs);
-    entry.progress = result;
-    this.#bytes += result.body.length;
-    this.#makeRoom(entry);
+    const result = this.#store(entry, progress);
+    this.#answers.markAnswered(query);
+    // An asker of 0.2.1 would log a warning about a late report.
+    if (isOver && !entry.isConfirmed) return;
     this.#answers.announce(query, encodeReport(pieceOf(result, 0)));
+  }
+
+  #store(entry: Entry, outcome: Outcome): Result {
+    const { answer = EMPTY_BYTES, arrivedMs } = entry;
+    const output = concatBytes([outcome.output ?? EMPTY_BYTES, answer]);
+    const ms = this.#core.nowMs - arrivedMs;
+    const result = entry.result = resultOf({ ...outcome, output }, ms);
+    delete entry.answer;
+    // This releases the handlers, with their copies of the output.
+    entry.progress = "running";
+    this.#bytes += result.body.length - answer.length;
+    this.#makeRoom(entry);
+    return result;
   }
 
   /**
@@ -145,24 +227,45 @@ export class KeptResults {
     if (!this.#isFromLiveMember(message)) return undefined;
     const reminder = core.read(() => decodeReminder(message.payload));
     if (reminder === undefined) return undefined;
-    const { ltime, id, ageMs, query } = reminder;
+    const { ltime, id, ageMs, query, pieces, isLast } = reminder;
     const asker = { ...eventOf(message, core.nowMs), ltime, id };
     const send = (report: Report) =>
       this.#answers.repeat(asker, encodeReport(report));
-    const progress = this.#entries.get(keyOf(asker))?.progress;
-    if (typeof progress === "string") {
-      send({ index: 0, piece: EMPTY_BYTES, isRunning: progress === "running" });
-    } else if (progress !== undefined) {
-      for (const index of reminder.pieces.slice(0, PIECES_AT_ONCE_MAX)) {
-        const report = pieceOf(progress, index);
-        if (index === 0 || report.piece.length > 0) send(report);
-      }
-    } else if (core.nowMs - this.#startedMs < ageMs + TRANSIT_MS) {
-      send(lostReport("its agent has just started, and knows nothing of it"));
-    } else if (query.length === 0) {
-      send(lostReport("its agent has forgotten the result"));
-    } else return this.#missedQuery(reminder);
+    const entry = this.#entries.get(keyOf(asker));
+    if (entry === undefined) {
+      const missed = query.length > 0 ? this.#missedQuery(reminder) : undefined;
+      const mayBeOlder = core.nowMs - this.#startedMs < ageMs + TRANSIT_MS;
+      // An asker of 0.2.1 gives no confirmation that would tell us exactly.
+      const isConfirmed = ((missed?.flags ?? 0) & QueryFlag.confirmed) !== 0;
+      if (isConfirmed || !mayBeOlder && query.length > 0) return missed;
+      const why = mayBeOlder ? JUST_STARTED : FORGOTTEN;
+      send(pieceOf(lostResult(why), 0));
+      return undefined;
+    }
+    if (isLast) this.#cutShort(entry, ageMs);
+    const { progress, result } = entry;
+    if (result === undefined) {
+      const isRunning = progress !== "received";
+      send({ index: 0, piece: EMPTY_BYTES, isRunning });
+      return undefined;
+    }
+    for (const index of pieces.slice(0, PIECES_AT_ONCE_MAX)) {
+      const report = pieceOf(result, index);
+      if (index === 0 || report.piece.length > 0) send(report);
+    }
     return undefined;
+  }
+
+  /** Gives a query whose time is over the result that it has so far. */
+  #cutShort(entry: Entry, ageMs: number): void {
+    const { progress, result } = entry;
+    if (result !== undefined) return;
+    const error = `still running after ${formatDuration(ageMs)}`;
+    if (progress === "received") {
+      entry.result = lostResult("it has the query, but has not answered");
+    } else if (progress === "running") {
+      this.#store(entry, { state: "timeout", error });
+    } else this.#store(entry, progress.cutShort(error));
   }
 
   /** The query in a reminder, with the time that it has left. */
@@ -171,9 +274,10 @@ export class KeptResults {
     if (message?.kind !== "query") return undefined;
     const timeoutNs = message.timeoutNs - nanosecondsOf(ageMs);
     const isReminder = (message.flags & QueryFlag.reminder) !== 0;
+    const flags = message.flags | QueryFlag.noBroadcast;
     return isReminder || timeoutNs <= 0n
       ? undefined
-      : { ...message, timeoutNs };
+      : { ...message, flags, timeoutNs };
   }
 
   #isFromLiveMember(message: QueryMessage): boolean {
@@ -190,17 +294,17 @@ export class KeptResults {
       this.#entries.size > QUERIES_MAX || this.#bytes > BYTES_MAX;
     for (const entry of this.#entries.values()) {
       if (!isFull()) return;
-      const hasResult = typeof entry.progress !== "string";
-      if (hasResult && entry !== spared) this.#forget(entry);
+      const hasOutput = (entry.result ?? entry.answer) !== undefined;
+      if (hasOutput && entry !== spared) this.#forget(entry);
     }
     const [oldest] = this.#entries.values();
     if (isFull() && oldest !== undefined) this.#forget(oldest);
   }
 
-  #forget({ key, timer, progress }: Entry): void {
+  #forget({ key, timer, answer, result }: Entry): void {
     timer.close();
     this.#entries.delete(key);
-    if (typeof progress !== "string") this.#bytes -= progress.body.length;
+    this.#bytes -= (answer?.length ?? 0) + (result?.body.length ?? 0);
   }
 }
 
@@ -221,12 +325,12 @@ function resultOf(outcome: Outcome, ms: number): Result {
   const stderr = allStderr.subarray(-RESULT_STDERR_BYTES_MAX);
   const head: ResultHead = {
     state,
-    error: firstBytes(error, ERROR_BYTES_MAX),
+    error: firstBytes(error.replace(/\s*[\r\n]\s*/g, " "), ERROR_BYTES_MAX),
     isTruncated: output.length < allOutput.length ||
       stderr.length < allStderr.length,
     outputBytes: output.length,
     stderrBytes: stderr.length,
-    ...(state !== "no-handler" &&
+    ...(state !== "no-handler" && state !== "not-started" &&
       { ms: Math.min(Math.round(ms), DURATION_MS_MAX) }),
     ...(exitCode !== undefined && { exitCode }),
   };
@@ -234,7 +338,7 @@ function resultOf(outcome: Outcome, ms: number): Result {
 }
 
 /** Says that there will be no result. */
-function lostReport(error: string): Report {
+function lostResult(error: string): Result {
   const head: ResultHead = {
     state: "unknown",
     error,
@@ -242,7 +346,7 @@ function lostReport(error: string): Report {
     outputBytes: 0,
     stderrBytes: 0,
   };
-  return { index: 0, piece: EMPTY_BYTES, head };
+  return { head, body: EMPTY_BYTES };
 }
 
 function pieceOf({ head, body }: Result, index: number): Report {

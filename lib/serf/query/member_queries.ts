@@ -129,6 +129,11 @@ export function isMemberQuery(name: string): name is MemberQueryName {
   return Object.hasOwn(MEMBER_QUERIES, name);
 }
 
+/** Whether this is a query between members that does no harm if it is repeated. */
+export function isReadOnly(name: string): boolean {
+  return isMemberQuery(name) && MEMBER_QUERIES[name].changes === "nothing";
+}
+
 export function isQuiet(name: string): boolean {
   return isMemberQuery(name) && "isQuiet" in MEMBER_QUERIES[name];
 }

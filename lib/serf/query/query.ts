@@ -12,7 +12,7 @@
  *      └──▶ NameConflicts, KeyQueries (internal queries)
  *
  * In a query for results, a `ResultCollector` takes the responses, and `KeptResults` stands
- * between the application and `Answers`.
+ * between the application and `Answers`. `Confirmations` holds back the queries that may be old.
  *
  * A query of our own is also handled here, exactly like one of another member.
  *
@@ -22,12 +22,21 @@
 import type { CompileExpression } from "../../kit/expression.ts";
 import type { SwimMember } from "../../swim/protocol/member.ts";
 import type { NodeDescriptor } from "../../wire/messages.ts";
-import type { QueryMessage, QueryResponse } from "../../wire/serf_messages.ts";
+import {
+  type QueryMessage,
+  type QueryResponse,
+  ResponseFlag,
+} from "../../wire/serf_messages.ts";
 import type { OperationId } from "../../swim/output.ts";
-import { RESULTS_TIMEOUT_MS } from "../../wire/query_results.ts";
+import {
+  bareResult,
+  encodeResult,
+  RESULTS_TIMEOUT_MS,
+} from "../../wire/query_results.ts";
 import { Answers } from "./answer.ts";
 import { NameConflicts } from "./conflict.ts";
-import type { SerfCore } from "../core.ts";
+import { Confirmations } from "./confirmation.ts";
+import { type SerfCore, StateError } from "../core.ts";
 import {
   CONFLICT_QUERY,
   type InternalHandler,
@@ -35,12 +44,10 @@ import {
   WHY_QUERY,
 } from "./member_queries.ts";
 import type { QueryEvent } from "../event.ts";
-import { KeptResults, type Outcome } from "./kept_results.ts";
-import {
-  askedMembers,
-  type HeldOutput,
-  ResultCollector,
-} from "./result_collector.ts";
+import { KeptResults, type Progress } from "./kept_results.ts";
+import { meantMembers, namesMembers } from "./meant_members.ts";
+import { OutputFetcher } from "./output_fetcher.ts";
+import { ResultCollector, WRAP_UP_MS_MAX } from "./result_collector.ts";
 import { KeyManager, type KeyRequestParams } from "./key_manager.ts";
 import { KeyQueries } from "./key_query.ts";
 import { whyHandler } from "./why_query.ts";
@@ -53,6 +60,14 @@ import {
   type StartedQuery,
 } from "./running_query.ts";
 
+const NOT_JOINED = "This node has seeds, but has not met another member yet. " +
+  "No query was sent";
+/** The note about a member that has just left. */
+const AWAY = {
+  ...bareResult("no-answer", "the member has left"),
+  isAway: true,
+};
+
 export class Queries {
   readonly #running: RunningQueries;
   readonly #answers: Answers;
@@ -64,16 +79,28 @@ export class Queries {
   readonly #core: SerfCore;
   /** Lamport times of the application's running queries. */
   readonly #ltimes = new Map<OperationId, bigint>();
-  readonly #heldOutput: HeldOutput = { bytes: 0 };
+  /** The collectors of those that ask for results. */
+  readonly #collectors = new Map<OperationId, ResultCollector>();
+  readonly #confirmations: Confirmations;
+  readonly #fetcher: OutputFetcher;
+  readonly #isSearching: () => boolean;
 
-  /** @param onNameLost called when the cluster has given our name to another node */
-  constructor(core: SerfCore, onNameLost: () => void) {
+  /**
+   * @param onNameLost called when the cluster has given our name to another node
+   * @param isSearching whether we look for members at addresses that have not answered
+   */
+  constructor(
+    core: SerfCore,
+    onNameLost: () => void,
+    isSearching = () => false,
+  ) {
     this.#core = core;
+    this.#isSearching = isSearching;
     this.#running = new RunningQueries(core);
-    this.#answers = new Answers(
-      core,
-      (response) => this.#running.handleResponse(response),
-    );
+    this.#answers = new Answers(core, (own) => this.handleResponse(own));
+    this.#confirmations = new Confirmations(core, this.#answers);
+    this.#kept = new KeptResults(core, this.#answers);
+    this.#fetcher = new OutputFetcher(core);
     const ask = (request: QueryRequest) =>
       this.#send(this.#running.start(request));
     this.#conflicts = new NameConflicts({
@@ -95,19 +122,30 @@ export class Queries {
       core,
       answers: this.#answers,
       internal,
-      onResultWanted: (query) => this.#kept.open(query),
+      confirmations: this.#confirmations,
+      results: this.#kept,
     });
-    this.#kept = new KeptResults(core, this.#answers);
   }
 
   /** Call this when the node starts. */
   start(): void {
     this.#kept.start();
+    this.#confirmations.start();
   }
 
-  /** From now on, silently ignores queries with a lower Lamport time. */
-  ignoreBefore(ltime: bigint): void {
-    this.#arrived.ignoreBefore(ltime);
+  /** Notes that queries with a lower Lamport time may have run here before a restart. */
+  restored(ltime: bigint): void {
+    this.#arrived.raiseBoundary(ltime);
+  }
+
+  /**
+   * Notes that the queries which a peer knows may be older than our join.
+   *
+   * @param queryLTime what its query clock shows
+   * @param isJoin whether we have asked for the state, and the peer did not list us as a member
+   */
+  stateArrived(queryLTime: bigint, isJoin: boolean): void {
+    this.#arrived.stateArrived(queryLTime, isJoin);
   }
 
   /** The address of the last other node that claimed our name. */
@@ -131,9 +169,16 @@ export class Queries {
     return this.#arrived.handle(query, from);
   }
 
-  /** Handles an ack or an answer to one of our queries. */
+  /** Handles an ack or an answer to one of our queries, a confirmation, or a request for one. */
   handleResponse(response: QueryResponse): void {
-    this.#running.handleResponse(response);
+    if ((response.flags & ResponseFlag.confirmation) !== 0) {
+      this.#confirmations.handleConfirmation(response);
+    } else if ((response.flags & ResponseFlag.confirmationRequest) !== 0) {
+      this.#confirmations.handleRequest(
+        response,
+        (ltime, id, member) => this.#running.grant(ltime, id, member),
+      );
+    } else this.#running.handleResponse(response);
   }
 
   /**
@@ -173,8 +218,27 @@ export class Queries {
   }
 
   /** Tells the asker how the handlers of a query are doing; see `SerfEngine.report`. */
-  report(query: QueryEvent, progress: "running" | Outcome): void {
+  report(query: QueryEvent, progress: Progress): void {
     this.#kept.report(query, progress);
+  }
+
+  /** Asks whether a handler that has waited may still begin; see `SerfEngine.confirmQuery`. */
+  confirm(query: QueryEvent): OperationId {
+    const core = this.#core;
+    const operation = core.begin();
+    const end = (mayBegin: boolean) =>
+      core.finish(operation, mayBegin ? {} : { error: "The query is over" });
+    if (core.nowMs >= query.deadlineMs) end(false);
+    else if (!this.#kept.needsLease(query)) end(true);
+    else {
+      // Other handlers may wait for this one.
+      const limitMs = core.nowMs + this.#running.timeoutMs(undefined);
+      this.#confirmations.ask(query, {
+        untilMs: Math.min(query.deadlineMs, limitMs),
+        onEnd: ({ kind }) => end(kind === "confirmed"),
+      });
+    }
+    return operation;
   }
 
   /** Asks the cluster; see `SerfEngine.query`. */
@@ -202,7 +266,9 @@ export class Queries {
     if (timeoutMs < 0) {
       throw new RangeError(`Cannot wait ${timeoutMs} ms for results`);
     }
-    const asked = askedMembers(core, given, this.#arrived.compiler);
+    const meant = meantMembers(core, given, this.#arrived.compiler);
+    const isAlone = !this.#arrived.hasState && this.#isSearching();
+    if (isAlone && !namesMembers(given)) throw new StateError(NOT_JOINED);
     const params = {
       ...given,
       requestAck: true,
@@ -211,13 +277,19 @@ export class Queries {
     const sink: QuerySink = {
       reply: (reply) => core.emit({ kind: "queryReply", operation, reply }),
       hear: (response) => collector.hear(response),
+      grant: (member, untilMs) => collector.grant(member, untilMs),
       done: (error) => {
         collector.end(error);
+        this.#collectors.delete(operation);
         this.#ltimes.delete(operation);
         core.finish(operation, error === undefined ? {} : { error });
       },
     };
-    const query = this.#running.start({ params, sink });
+    const query = this.#running.start({
+      params,
+      sink,
+      overtimeMs: WRAP_UP_MS_MAX,
+    });
     const { message } = query;
     const operation = core.begin();
     this.#ltimes.set(operation, message.ltime);
@@ -225,20 +297,30 @@ export class Queries {
       core,
       query: message,
       patienceMs: this.#running.timeoutMs(timeoutMs),
-      held: this.#heldOutput,
+      timeoutMs: params.timeoutMs,
+      fetcher: this.#fetcher,
       reply: sink.reply,
       remindSelf: (reminder) => void this.#kept.handleReminder(reminder),
       onComplete: () => this.#running.complete(message.ltime),
     });
+    this.#collectors.set(operation, collector);
+    for (const from of given.wantsAway ? meant.left : []) {
+      sink.reply({ kind: "response", from, payload: encodeResult(AWAY) });
+    }
     // If no live member matches, nothing is sent.
-    if (collector.begin(asked)) this.#send(query);
+    if (collector.begin(meant)) this.#send(query);
     return operation;
   }
 
   /** Answers a query; see `SerfEngine.respond`. */
   respond(query: QueryEvent, payload: Uint8Array): void {
     if (!query.wantsResult) return this.#answers.respond(query, payload);
-    this.#kept.report(query, { state: "ok", output: payload });
+    this.#kept.respond(query, payload);
+  }
+
+  /** Moves the deadline of a query for results to now; see `SerfEngine.wrapUpQuery`. */
+  wrapUp(operation: OperationId): void {
+    this.#collectors.get(operation)?.wrapUp();
   }
 
   /** Ends a query early; see `SerfEngine.giveUpQuery`. */

@@ -2,34 +2,35 @@
  * The asker's side of a query for results. It produces exactly one result for each member that is
  * asked, and ends the query with the last one. `lib/wire/query_results.ts` has the messages.
  *
- *     silent ──ack──▶ received ──▶ running ──head──▶ fetching ──last piece──▶ result
+ *     silent ──gets a lease──▶ received ──▶ running ──head──▶ fetching ──last piece──▶ result
  *        └──ack of an agent without results──▶ foreign ──its answer──▶ result
  *
  * A member may skip phases. If it stops in one, we produce a substitute result. Our *patience* is
  * the timeout of the query, or Serf's default timeout if the caller gave none.
  *
- * | Phase             | When                                        | Result             |
- * | ----------------- | ------------------------------------------- | ------------------ |
- * | silent            | our patience is over                        | `no-answer`        |
- * | received, foreign | our patience is over                        | `unknown`          |
- * | running           | the deadline                                | `timeout`          |
- * | fetching          | the deadline, or the member fails or leaves | without its output |
- * | any other         | the member fails or leaves                  | `no-answer`        |
+ * | Phase             | When                                        | Result       |
+ * | ----------------- | ------------------------------------------- | ------------ |
+ * | silent            | our patience is over                        | `no-answer`  |
+ * | received, foreign | our patience is over                        | `unknown`    |
+ * | running           | the end                                     | `timeout`    |
+ * | fetching          | the end, or the member fails or leaves      | `incomplete` |
+ * | any other         | the member fails or leaves                  | `no-answer`  |
  *
- * We ask the members that match the filters by the tags that we know, failed members included. Any
- * other member that replies is added then, because its tags are newer than those we know.
+ * A member gets no lease after its result, and no substitute while its lease lasts. So no handler
+ * begins after we have reported (`confirmation.ts`).
  *
- * We send a member reminders for whatever is missing, so we also decide how fast output arrives.
- * At most `WINDOW` packets are under way to us, which leaves room for pings in the socket's
- * buffer. Output beyond `QUERY_BYTES_MAX` or `HELD_BYTES_MAX` is not fetched.
+ * At the deadline we *wrap up*: members report what their handlers have printed so far. The end
+ * comes when nothing has arrived for `QUIET_MS`, and after `WRAP_UP_MS_MAX` at the latest.
+ *
+ * We ask the members of `meant_members.ts`. Any other member that replies is added then, because
+ * its tags are newer than those we know. We send reminders to members whose result is missing, and
+ * `output_fetcher.ts` asks for the pieces of outputs.
  */
 
-import { concatBytes, copyBytes, EMPTY_BYTES } from "../../kit/bytes.ts";
+import { EMPTY_BYTES } from "../../kit/bytes.ts";
 import { formatEndpoint } from "../../kit/address.ts";
 import type { Timer } from "../../kit/deadlines.ts";
-import { formatDuration, millisecondsOf } from "../../kit/duration.ts";
-import type { CompileExpression } from "../../kit/expression.ts";
-import { filterMembers, needsCompiler } from "../../kit/selection.ts";
+import { formatDuration } from "../../kit/duration.ts";
 import { NAME_LENGTH_MAX } from "../../swim/config.ts";
 import {
   bareResult,
@@ -37,7 +38,6 @@ import {
   encodeReminder,
   encodeResult,
   PIECE_BYTES,
-  PIECES_AT_ONCE_MAX,
   type Report,
   RESULT_OUTPUT_BYTES_MAX,
   RESULT_STDERR_BYTES_MAX,
@@ -52,114 +52,97 @@ import {
   type QueryResponse,
   ResponseFlag,
 } from "../../wire/serf_messages.ts";
-import { type SerfCore, StateError } from "../core.ts";
+import type { SerfCore } from "../core.ts";
 import type { QueryReply } from "../output.ts";
-import { type QueryParams, SPARE_REPLIES } from "./running_query.ts";
+import type { MeantMembers } from "./meant_members.ts";
+import type { Fetch, OutputFetcher } from "./output_fetcher.ts";
+import { SPARE_REPLIES } from "./running_query.ts";
 
 /** Most output of one query, besides the outputs that come in one packet, bytes. */
 export const QUERY_BYTES_MAX = 16 * 1024 * 1024;
-/** Most output that all queries of a node are fetching at a time, bytes. */
-const HELD_BYTES_MAX = 64 * 1024 * 1024;
-/** Most packets that we have asked for and still expect. */
-const WINDOW = 64;
+/** Most reminders that wait for an answer. This leaves room for pings in the socket's buffer. */
+const REMINDED_MAX = 64;
 /** Longest pause between two reminders of a member, ms. */
 const PAUSE_MS_MAX = 2_000;
 /**
- * This many reminders are sent without backoff, and we never give up on a silent member earlier. If a
- * fifth of all packets is lost, all of them fail once in 200,000 times.
+ * This many reminders are sent without backoff, and we never give up on a silent member
+ * earlier. If a fifth of all packets is lost, all of them fail once in 200,000 times.
  */
 const QUICK_TRIES = 12;
 /** The `id` of every reminder. It cannot collide with that of a query, which has only 31 bits. */
 const REMINDER_ID = 0x8000_0000;
-
-/** Counts the output that the collectors of a node are fetching. */
-export interface HeldOutput {
-  bytes: number;
-}
+/** See above, ms. */
+const QUIET_MS = 2_000;
+export const WRAP_UP_MS_MAX = 30_000;
 
 export interface CollectorOptions {
   readonly core: SerfCore;
   readonly query: QueryMessage;
+  /** How long handlers may take, ms. */
+  readonly timeoutMs: number;
   /** How long to wait for members that don't say that a handler runs, ms. */
   readonly patienceMs: number;
-  readonly held: HeldOutput;
+  readonly fetcher: OutputFetcher;
   /** Gets an ack for each member that is asked, and a response with its result. */
   reply(reply: QueryReply): void;
   /** Delivers a reminder to this node without the network. */
   remindSelf(reminder: QueryMessage): void;
-  /** Called when every member has a result. */
+  /** Called when every member has a result, or the end has come. */
   onComplete(): void;
-}
-
-interface Fetching {
-  readonly kind: "fetching";
-  readonly head: ResultHead;
-  /** By index; `undefined` for those that are missing. */
-  readonly pieces: (Uint8Array | undefined)[];
 }
 
 type Phase =
   | { readonly kind: "silent" | "received" | "running" | "foreign" }
-  | Fetching;
+  | {
+    readonly kind: "fetching";
+    readonly head: ResultHead;
+    readonly fetch: Fetch;
+  };
 
 /** A member whose result is missing. */
 interface Awaited {
   readonly name: string;
-  /** Ends the wait for packets, or the pause before the next reminder. */
+  /** Ends the wait for an answer, or the pause before the next reminder. */
   readonly timer: Timer;
   phase: Phase;
-  /** Packets that the last reminder has asked for, and that have not come. */
-  expected: number;
-  /** Reminders since its last packet. */
+  /** Reminders since its last report. */
   tries: number;
-}
-
-/**
- * The names of the members that a query is for. Those that have left count only if they are named.
- *
- * @throws {SyntaxError} if an expression is malformed or too large
- * @throws {StateError} if an expression needs the compiler, and there is none
- */
-export function askedMembers(
-  { roster }: SerfCore,
-  { filterNodes = [], filterTags: tags = new Map() }: QueryParams,
-  compile: CompileExpression | undefined,
-): string[] {
-  if (compile === undefined && needsCompiler({ tags })) {
-    throw new StateError("Cannot match tags before there is a compiler");
-  }
-  const named = new Set(filterNodes);
-  const candidates = roster.members().filter(({ name, status }) =>
-    named.size > 0 ? named.has(name) : status !== "left"
-  );
-  const matching = filterMembers(candidates, { tags }, compile, {
-    isWhole: false,
-  });
-  const unknown = [...named].filter((name) => !roster.has(name));
-  return [...matching.map(({ name }) => name), ...unknown];
+  /** Until when a handler may begin there without asking again, ms. */
+  leasedUntilMs: number;
 }
 
 export class ResultCollector {
   readonly #options: CollectorOptions;
   readonly #core: SerfCore;
   readonly #beganMs: number;
-  /** How long the packets of a reminder may take, ms. */
+  /** How long the answer to a reminder may take, ms. */
   readonly #retryMs: number;
   readonly #asked = new Set<string>();
   readonly #awaited = new Map<string, Awaited>();
-  /** Members that get a reminder as soon as the window has room, in order. */
+  /** Members that get a reminder as soon as there is room, in order. */
   readonly #due = new Set<Awaited>();
+  /** Members whose answer to a reminder we expect. */
+  readonly #reminded = new Set<Awaited>();
+  /** Fires at the deadline, and then at the end. */
+  readonly #timer: Timer;
+  /** How old the query was when we began to wrap up, ms. */
+  #wrapUpAgeMs: number | undefined;
+  /** When the last head of a result came, or the wrap-up began. */
+  #heardMs = -Infinity;
   #askedMax = 0;
-  #expected = 0;
   #fetchedBytes = 0;
   #isReminding = false;
 
   constructor(options: CollectorOptions) {
-    const { core } = options;
+    const { core, timeoutMs } = options;
     this.#options = options;
     this.#core = core;
     this.#beganMs = core.nowMs;
     this.#retryMs = core.config.swim.profile.probeTimeoutMs / 2;
+    this.#timer = core.deadlines.add(core.nowMs + timeoutMs, () => {
+      if (this.#wrapUpAgeMs === undefined) this.wrapUp();
+      else this.#endIfQuiet();
+    });
   }
 
   /**
@@ -167,32 +150,54 @@ export class ResultCollector {
    *
    * @returns whether a live member is among them; otherwise the query is already complete
    */
-  begin(asked: readonly string[]): boolean {
-    this.#askedMax = asked.length + this.#core.roster.size + SPARE_REPLIES;
+  begin({ asked, unmet }: MeantMembers): boolean {
+    const { roster } = this.#core;
+    this.#askedMax = asked.length + roster.size + SPARE_REPLIES;
     // All members are reported before the first result, so that a client never mistakes the first
     // results for all of them.
-    for (const member of asked.map((name) => this.#add(name))) {
-      const absence = this.#core.roster.has(member.name)
-        ? this.#absence(member.name)
-        : bareResult("no-answer", "there is no such member");
-      if (absence !== undefined) this.#conclude(member, absence);
+    const absences = asked.map((name) => {
+      const why = unmet.has(name)
+        ? "the asking agent has not met it since its start"
+        : "there is no such member";
+      const absence = roster.has(name)
+        ? this.#absence(name)
+        : bareResult("no-answer", why);
+      return [this.#add(name), absence] as const;
+    });
+    const isSent = absences.some(([, absence]) => absence === undefined);
+    for (const [member, absence] of absences) {
+      if (absence === undefined) continue;
+      this.#conclude(member, isSent ? absence : { ...absence, isUnsent: true });
     }
-    if (this.#awaited.size > 0) return true;
-    this.#options.onComplete();
-    return false;
+    if (!isSent) this.#options.onComplete();
+    return isSent;
+  }
+
+  /**
+   * Decides whether handlers may begin at a member.
+   *
+   * @param untilMs when the lease would end
+   */
+  grant(name: string, untilMs: number): boolean {
+    const member = this.#wrapUpAgeMs === undefined && this.#find(name);
+    if (!member || member.phase.kind === "fetching") return false;
+    if (this.#absence(name) !== undefined) return false;
+    // Otherwise a member that hears none of our leases would keep us waiting.
+    const isDeaf = member.phase.kind !== "running" &&
+      member.tries >= 2 * QUICK_TRIES;
+    if (isDeaf && this.#isPatienceOver) return false;
+    member.leasedUntilMs = untilMs;
+    this.#onAck(member, "received");
+    return true;
   }
 
   /** Handles an ack, an answer or a report. */
   hear({ from, flags, payload }: QueryResponse): void {
-    const isNew = !this.#asked.has(from) && from.length <= NAME_LENGTH_MAX &&
-      this.#asked.size < this.#askedMax;
-    const member = isNew ? this.#add(from) : this.#awaited.get(from);
+    const member = this.#find(from);
     if (member === undefined) return;
     const isOurs = (flags & ResponseFlag.report) !== 0;
     if ((flags & ResponseFlag.ack) !== 0) {
-      if (member.phase.kind !== "silent") return;
-      this.#core.metrics.queryAcks.add();
-      member.phase = { kind: isOurs ? "received" : "foreign" };
+      this.#onAck(member, isOurs ? "received" : "foreign");
     } else if (isOurs) {
       const report = this.#core.read(() => decodeReport(payload));
       if (report !== undefined) this.#onReport(member, report);
@@ -204,27 +209,70 @@ export class ResultCollector {
     this.#proceed();
   }
 
+  /** Lets no more handlers begin, and asks the members for what they have so far. */
+  wrapUp(): void {
+    if (this.#wrapUpAgeMs !== undefined) return;
+    const { nowMs } = this.#core;
+    this.#wrapUpAgeMs = Math.min(this.#ageMs, this.#options.timeoutMs);
+    this.#heardMs = nowMs;
+    this.#timer.set(nowMs + QUIET_MS);
+    for (const member of [...this.#awaited.values()]) {
+      const { kind } = member.phase;
+      if (kind === "silent" || kind === "foreign") {
+        this.#conclude(member, this.#substitute(member));
+      } else if (kind !== "fetching") this.#enqueue(member);
+    }
+    this.#proceed();
+  }
+
   /**
    * Produces a substitute for each missing result.
    *
    * @param error why the query was interrupted, if it was
    */
   end(error?: string): void {
+    this.#timer.close();
     for (const member of [...this.#awaited.values()]) {
       const result = error === undefined || member.phase.kind === "fetching"
         ? this.#substitute(member)
         : bareResult("unknown", "the asking agent has shut down");
       this.#conclude(member, result);
     }
+    // The outputs of other queries may have waited for the window.
+    if (error === undefined) this.#options.fetcher.proceed();
+  }
+
+  #endIfQuiet(): void {
+    let endMs = this.#heardMs + QUIET_MS;
+    for (const { phase, leasedUntilMs } of this.#awaited.values()) {
+      const fetchedUntilMs = phase.kind === "fetching"
+        ? this.#options.fetcher.progressMs + QUIET_MS
+        : -Infinity;
+      endMs = Math.max(endMs, leasedUntilMs, fetchedUntilMs);
+    }
+    if (this.#core.nowMs >= endMs) this.#options.onComplete();
+    else this.#timer.set(endMs);
   }
 
   get #ageMs(): number {
     return this.#core.nowMs - this.#beganMs;
   }
 
+  get #isPatienceOver(): boolean {
+    return this.#ageMs >= this.#options.patienceMs;
+  }
+
   /** The pause before the next reminder grows with the age of the query. */
   get #pauseMs(): number {
+    if (this.#wrapUpAgeMs !== undefined) return this.#retryMs;
     return Math.max(this.#retryMs, Math.min(this.#ageMs / 4, PAUSE_MS_MAX));
+  }
+
+  /** The member with this name, unless it has its result. An unexpected one is added. */
+  #find(name: string): Awaited | undefined {
+    const isNew = !this.#asked.has(name) && name.length <= NAME_LENGTH_MAX &&
+      this.#asked.size < this.#askedMax;
+    return isNew ? this.#add(name) : this.#awaited.get(name);
   }
 
   #add(name: string): Awaited {
@@ -233,8 +281,8 @@ export class ResultCollector {
       name,
       timer: deadlines.add(nowMs + this.#retryMs, () => this.#onTimer(member)),
       phase: { kind: "silent" },
-      expected: 0,
       tries: 0,
+      leasedUntilMs: -Infinity,
     };
     this.#asked.add(name);
     this.#awaited.set(name, member);
@@ -244,14 +292,22 @@ export class ResultCollector {
 
   // --- Reports ----------------------------------------------------------------
 
+  #onAck(member: Awaited, kind: "received" | "foreign"): void {
+    if (member.phase.kind !== "silent") return;
+    this.#core.metrics.queryAcks.add();
+    member.phase = { kind };
+  }
+
   #onReport(member: Awaited, report: Report): void {
     const { phase } = member;
     const { head, index, piece, isRunning } = report;
     if (phase.kind === "fetching") {
+      if (head?.state !== "unknown") {
+        return this.#options.fetcher.handlePiece(phase.fetch, index, piece);
+      }
       // The member has restarted, or has dropped the result to make room.
-      if (head?.state === "unknown") {
-        this.#conclude(member, withoutOutput(phase.head));
-      } else this.#onPiece(member, phase, report);
+      const { received } = phase.fetch;
+      this.#conclude(member, withOutput(phase.head, received, head.error));
     } else if (head !== undefined) {
       this.#onHead(member, head, piece);
     } else if (index === 0) {
@@ -259,100 +315,101 @@ export class ResultCollector {
         member.phase = { kind: isRunning ? "running" : "received" };
       }
       member.tries = 0;
-      this.#pause(member);
+      // Agents of 0.2.1 have nothing more to say. Ours answer the last reminder with a head.
+      const isLast = this.#wrapUpAgeMs !== undefined &&
+        member.leasedUntilMs === -Infinity && member.name !== this.#core.name;
+      if (isLast) this.#conclude(member, this.#substitute(member));
+      else this.#pause(member);
     }
   }
 
-  #onHead(member: Awaited, head: ResultHead, piece: Uint8Array): void {
-    const { held } = this.#options;
+  #onHead(member: Awaited, head: ResultHead, first: Uint8Array): void {
     const bytes = sizeOf(head);
     this.#core.metrics.queryResponses.add();
-    if (bytes === piece.length && bytes <= PIECE_BYTES) {
-      return this.#conclude(member, withOutput(head, piece));
+    this.#heardMs = this.#core.nowMs;
+    if (bytes === first.length && bytes <= PIECE_BYTES) {
+      return this.#conclude(member, withOutput(head, first));
     }
     const isWanted = head.outputBytes <= RESULT_OUTPUT_BYTES_MAX &&
       head.stderrBytes <= RESULT_STDERR_BYTES_MAX &&
-      bytes > PIECE_BYTES && piece.length === PIECE_BYTES &&
-      this.#fetchedBytes + bytes <= QUERY_BYTES_MAX &&
-      held.bytes + bytes <= HELD_BYTES_MAX;
-    if (!isWanted) return this.#conclude(member, withoutOutput(head));
+      bytes > PIECE_BYTES && first.length === PIECE_BYTES &&
+      this.#fetchedBytes + bytes <= QUERY_BYTES_MAX;
+    const fetch: Fetch | undefined = !isWanted
+      ? undefined
+      : this.#options.fetcher.open({
+        bytes,
+        first,
+        request: (pieces) => this.#remind(member, pieces),
+        onComplete: () => this.#conclude(member, this.#substitute(member)),
+      });
+    if (fetch === undefined) {
+      const kept = first.subarray(0, Math.max(0, bytes - 1));
+      const why = "the outputs of all members are too large";
+      return this.#conclude(member, withOutput(head, kept, why));
+    }
     this.#fetchedBytes += bytes;
-    held.bytes += bytes;
-    const pieces = new Array(Math.ceil(bytes / PIECE_BYTES)).fill(undefined);
-    // The piece is a view into a packet, and is kept longer than that.
-    pieces[0] = copyBytes(piece);
-    member.phase = { kind: "fetching", head, pieces };
-    member.tries = 0;
-    this.#enqueue(member);
-  }
-
-  #onPiece(member: Awaited, phase: Fetching, { index, piece }: Report): void {
-    const { head, pieces } = phase;
-    const length = Math.min(PIECE_BYTES, sizeOf(head) - index * PIECE_BYTES);
-    const isMissing = index < pieces.length && pieces[index] === undefined;
-    if (!isMissing || piece.length !== length) return;
-    pieces[index] = copyBytes(piece);
-    member.tries = 0;
-    this.#expect(member, Math.max(0, member.expected - 1));
-    if (pieces.every((each) => each !== undefined)) {
-      this.#conclude(member, withOutput(head, concatBytes(pieces)));
-    } else if (member.expected === 0) this.#enqueue(member);
+    member.phase = { kind: "fetching", head, fetch };
+    // It has its result, so no handler begins there any more.
+    member.leasedUntilMs = -Infinity;
+    this.#pause(member);
   }
 
   // --- Reminders --------------------------------------------------------------
 
   #onTimer(member: Awaited): void {
-    const { name, phase, tries, expected } = member;
-    const isForeign = phase.kind === "foreign";
-    const isAtWork = phase.kind === "running" || phase.kind === "fetching";
+    const { name, phase: { kind }, tries, leasedUntilMs } = member;
+    const isAtWork = kind === "running" || kind === "fetching";
     // The member has answered the last reminder, or has ignored enough of them.
-    const hadItsChance = isForeign || tries >= QUICK_TRIES ||
-      tries === 0 && phase.kind === "received";
-    const isGivenUp = !isAtWork && hadItsChance &&
-      this.#ageMs >= this.#options.patienceMs;
-    if (isGivenUp || this.#absence(name) !== undefined) {
+    const hadItsChance = kind === "foreign" || tries >= QUICK_TRIES ||
+      tries === 0 && kind === "received";
+    const isGivenUp = this.#absence(name) !== undefined ||
+      !isAtWork && hadItsChance && this.#isPatienceOver;
+    // While results keep arriving, this one may be in the same queue. A reminder would double it.
+    const { nowMs } = this.#core;
+    const mayBeQueued = nowMs < this.#heardMs + this.#retryMs / 2;
+    const backsOff = mayBeQueued && kind !== "silent" ||
+      this.#reminded.has(member) && tries >= QUICK_TRIES;
+    if (isGivenUp && nowMs >= leasedUntilMs) {
       this.#conclude(member, this.#substitute(member));
-    } else if (isForeign || expected > 0 && tries >= QUICK_TRIES) {
+    } else if (kind === "foreign" || kind === "fetching" || backsOff) {
       this.#pause(member);
     } else this.#enqueue(member);
     this.#proceed();
   }
 
-  #expect(member: Awaited, packets: number): void {
-    this.#expected += packets - member.expected;
-    member.expected = packets;
-  }
-
   #pause(member: Awaited): void {
-    this.#expect(member, 0);
+    this.#reminded.delete(member);
     this.#due.delete(member);
     member.timer.set(this.#core.nowMs + this.#pauseMs);
   }
 
   #enqueue(member: Awaited): void {
-    this.#expect(member, 0);
+    this.#reminded.delete(member);
     member.timer.clear();
     this.#due.add(member);
   }
 
-  /** Sends the reminders that the window has room for, and ends the query if it is complete. */
+  /** Sends the reminders that there is room for, and ends the query if it is complete. */
   #proceed(): void {
     // Our own reports arrive while their reminder is being sent.
     if (this.#isReminding) return;
     this.#isReminding = true;
     for (const member of this.#due) {
-      const pieces = missingPieces(member.phase);
-      if (this.#expected + pieces.length > WINDOW) break;
+      if (this.#reminded.size >= REMINDED_MAX) break;
       this.#due.delete(member);
-      this.#remind(member, pieces);
+      this.#reminded.add(member);
+      member.tries++;
+      member.timer.set(this.#core.nowMs + this.#retryMs);
+      this.#remind(member, [0]);
     }
+    this.#options.fetcher.proceed();
     this.#isReminding = false;
     if (this.#awaited.size === 0) this.#options.onComplete();
   }
 
   #remind(member: Awaited, pieces: readonly number[]): void {
     const { query, remindSelf } = this.#options;
-    const { name, nowMs, queryClock, roster, swim } = this.#core;
+    const { name, queryClock, roster, swim } = this.#core;
     const isSilent = member.phase.kind === "silent";
     const reminder: QueryMessage = {
       ...query,
@@ -367,12 +424,13 @@ export class ResultCollector {
         id: query.id,
         pieces,
         query: isSilent ? encodeSerfMessage(query) : EMPTY_BYTES,
-        ageMs: Math.min(Math.ceil(this.#ageMs), 0xffff_ffff),
+        ageMs: Math.min(
+          Math.ceil(this.#wrapUpAgeMs ?? this.#ageMs),
+          0xffff_ffff,
+        ),
+        ...(this.#wrapUpAgeMs !== undefined && { isLast: true }),
       }),
     };
-    member.tries++;
-    member.timer.set(nowMs + this.#retryMs);
-    this.#expect(member, pieces.length);
     if (member.name === name) return remindSelf(reminder);
     const known = roster.member(member.name);
     if (known === undefined) return;
@@ -399,8 +457,11 @@ export class ResultCollector {
 
   /** The result of a member for which we wait no longer; see the table above. */
   #substitute({ name, phase }: Awaited): WholeResult {
-    if (phase.kind === "fetching") return withoutOutput(phase.head);
     const absence = this.#absence(name);
+    if (phase.kind === "fetching") {
+      const why = absence?.error ?? "the rest did not come in time";
+      return withOutput(phase.head, phase.fetch.received, why);
+    }
     if (absence !== undefined) return absence;
     switch (phase.kind) {
       case "silent":
@@ -413,8 +474,8 @@ export class ResultCollector {
           "it has the query, but its agent reports only answers",
         );
       case "running": {
-        const timeoutMs = millisecondsOf(this.#options.query.timeoutNs);
-        const error = `still running after ${formatDuration(timeoutMs)}`;
+        const ms = Math.round(this.#wrapUpAgeMs ?? this.#ageMs);
+        const error = `still running after ${formatDuration(ms)}`;
         return bareResult("timeout", error);
       }
     }
@@ -423,12 +484,10 @@ export class ResultCollector {
   #conclude(member: Awaited, result: WholeResult): void {
     const { name, phase, timer } = member;
     timer.close();
-    this.#expect(member, 0);
+    this.#reminded.delete(member);
     this.#due.delete(member);
     this.#awaited.delete(name);
-    if (phase.kind === "fetching") {
-      this.#options.held.bytes -= sizeOf(phase.head);
-    }
+    if (phase.kind === "fetching") this.#options.fetcher.close(phase.fetch);
     const payload = encodeResult(result);
     this.#options.reply({ kind: "response", from: name, payload });
   }
@@ -438,19 +497,18 @@ function sizeOf({ outputBytes, stderrBytes }: ResultHead): number {
   return outputBytes + stderrBytes;
 }
 
-/** What the next reminder asks for. */
-function missingPieces(phase: Phase): number[] {
-  if (phase.kind !== "fetching") return [0];
-  return [...phase.pieces.keys()]
-    .filter((index) => phase.pieces[index] === undefined)
-    .slice(0, PIECES_AT_ONCE_MAX);
-}
-
-function withOutput(head: ResultHead, body: Uint8Array): WholeResult {
+/**
+ * Builds a result from its head and the beginning of its output.
+ *
+ * @param why the reason if a part of the output is missing
+ */
+function withOutput(head: ResultHead, body: Uint8Array, why = ""): WholeResult {
   const output = body.subarray(0, head.outputBytes);
-  return { ...head, output, stderr: body.subarray(head.outputBytes) };
-}
-
-function withoutOutput(head: ResultHead): WholeResult {
-  return { ...withOutput(head, EMPTY_BYTES), isTruncated: true };
+  const result = { ...head, output, stderr: body.subarray(head.outputBytes) };
+  if (body.length === sizeOf(head)) return result;
+  const loss = `only ${body.length} of ${sizeOf(head)} bytes of output ` +
+    `have arrived: ${why}`;
+  return head.state === "ok"
+    ? { ...result, isTruncated: true, state: "incomplete", error: loss }
+    : { ...result, isTruncated: true, error: `${head.error}; ${loss}` };
 }

@@ -53,6 +53,7 @@ import {
   type QueryResponse,
   ResponseFlag,
 } from "../../wire/serf_messages.ts";
+import type { Confirmation } from "../../wire/query_results.ts";
 import { type SerfCore, StateError } from "../core.ts";
 import type { QueryReply } from "../output.ts";
 import { userMessage } from "../queues.ts";
@@ -82,6 +83,19 @@ export interface QueryParams {
    * @internal programs call `queryResults` of a node or a client
    */
   readonly wantsResults?: boolean;
+  /**
+   * With `wantsResults`: also asks for a response with `isAway` for each member that has just left.
+   *
+   * @internal
+   */
+  readonly wantsAway?: boolean | undefined;
+  /**
+   * With `wantsResults`: whether a pattern has chosen `filterNodes`. Members that have left, and
+   * those that we have not met, are then treated as if no member were named.
+   *
+   * @internal
+   */
+  readonly areNodesMatched?: boolean | undefined;
 }
 
 /** Receives what comes back. `done` is called once, and last. */
@@ -89,6 +103,8 @@ export interface QuerySink {
   reply(reply: QueryReply): void;
   /** If present, gets every response as it arrives, duplicates included, instead of `reply`. */
   hear?(response: QueryResponse): void;
+  /** Whether handlers may begin at a member until this instant; yes unless given. */
+  grant?(member: string, untilMs: number): boolean;
   /** Whether the query may end although members still owe answers. */
   isSatisfied?(): boolean;
   /** @param error why the query was interrupted; absent after a normal end */
@@ -105,6 +121,8 @@ export interface QueryRequest {
   readonly timeoutMsMin?: number;
   /** Whether it may end before its deadline, see above; yes unless given. */
   readonly mayEndEarly?: boolean;
+  /** How long after the deadline replies are still taken, ms. */
+  readonly overtimeMs?: number;
 }
 
 /** A query that runs, and has yet to be handled here and gossiped. */
@@ -123,7 +141,9 @@ interface RunningQuery {
   readonly id: number;
   readonly request: QueryRequest;
   readonly broadcast: Uint8Array;
-  /** When its time is over. */
+  readonly beganMs: number;
+  readonly deadlineMs: number;
+  /** When it is forgotten. */
   readonly timer: Timer;
   readonly repliesMax: number;
   readonly ackedBy: Set<string>;
@@ -143,13 +163,16 @@ export class RunningQueries {
   /** Starts a query; see `SerfEngine.query`. Nothing comes back before it is handled. */
   start(request: QueryRequest): StartedQuery {
     const core = this.#core;
-    const { params } = request;
+    const { params, overtimeMs = 0 } = request;
     const timeoutMs = this.timeoutMs(params.timeoutMs, request.timeoutMsMin);
     const message = this.#message(params, timeoutMs);
     const body = encodeSerfMessage(message);
     const limit = core.config.queryBytesMax;
     if (body.length > limit) {
-      throw new RangeError(`query exceeds limit of ${limit} bytes`);
+      const remedy = params.wantsResults && message.filters.length > 0
+        ? "; its filters count too, so name fewer members, or select them by a tag"
+        : "";
+      throw new RangeError(`query exceeds limit of ${limit} bytes${remedy}`);
     }
     this.#makeRoom();
     const { ltime, id } = message;
@@ -161,7 +184,9 @@ export class RunningQueries {
       id,
       request,
       broadcast: userMessage(body),
-      timer: core.deadlines.add(core.nowMs + timeoutMs, timedOut),
+      beganMs: core.nowMs,
+      deadlineMs: core.nowMs + timeoutMs,
+      timer: core.deadlines.add(core.nowMs + timeoutMs + overtimeMs, timedOut),
       repliesMax: core.roster.size + SPARE_REPLIES,
       ackedBy: new Set(),
       answeredBy: new Set(),
@@ -199,6 +224,23 @@ export class RunningQueries {
       : { kind: "response", from, payload: copyBytes(response.payload) };
     sink.reply(reply);
     if (this.#isComplete(query)) this.complete(ltime);
+  }
+
+  /**
+   * Lets handlers of a query begin at a member, for as long as an ordinary query runs.
+   *
+   * @returns `undefined` if the query is over, at least for this member
+   */
+  grant(ltime: bigint, id: number, member: string): Confirmation["lease"] {
+    const { nowMs } = this.#core;
+    const query = this.#queries.get(ltime);
+    if (query?.id !== id || query.hasEnded) return undefined;
+    const leftMs = query.deadlineMs - nowMs;
+    const beginMs = Math.min(leftMs, this.timeoutMs(undefined));
+    const isGranted = leftMs > 0 &&
+      query.request.sink.grant?.(member, nowMs + beginMs) !== false;
+    const ageMs = nowMs - query.beganMs;
+    return isGranted ? { ageMs, leftMs, beginMs } : undefined;
   }
 
   /** Ends a query that has all its replies, and stops gossiping it; `done` is called. */
@@ -264,7 +306,7 @@ export class RunningQueries {
       sourceNode: config.swim.name,
       filters,
       flags: (params.requestAck ? QueryFlag.ack : 0) |
-        (params.wantsResults ? QueryFlag.results : 0),
+        (params.wantsResults ? QueryFlag.results | QueryFlag.confirmed : 0),
       relayFactor,
       timeoutNs: nanosecondsOf(timeoutMs),
       name: params.name,

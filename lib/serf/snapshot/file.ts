@@ -104,6 +104,8 @@ export interface RestoredSnapshot {
   readonly clock: bigint;
   readonly eventClock: bigint;
   readonly queryClock: bigint;
+  /** What the query clock was before a leave has cleared it; absent if none has. */
+  readonly queryClockAtLeave?: bigint;
   /** Complaints for the log, in order. */
   readonly complaints: readonly SnapshotComplaint[];
   /** Whether something was cut out, so that the file should be rewritten. */
@@ -220,6 +222,7 @@ class Reader {
   readonly #failed = new Map<string, string>();
   readonly #left = new Map<string, number>();
   #clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
+  #queryClockAtLeave: bigint | undefined;
   readonly #complaints: SnapshotComplaint[] = [];
   #omitted = 0;
   /** The number of the line that was read last; the first one is 1. */
@@ -272,6 +275,8 @@ class Reader {
       failed: this.#failed,
       ...(this.#left.size > 0 && { left: this.#left }),
       ...this.#clocks,
+      ...(this.#queryClockAtLeave !== undefined &&
+        { queryClockAtLeave: this.#queryClockAtLeave }),
       complaints,
       isDamaged: this.#cuts > 0,
       bytes,
@@ -354,6 +359,8 @@ class Reader {
     this.#members.clear();
     this.#failed.clear();
     this.#left.clear();
+    const { queryClock } = this.#clocks;
+    if (queryClock > 0n) this.#queryClockAtLeave = queryClock;
     this.#clocks = { clock: 0n, eventClock: 0n, queryClock: 0n };
   }
 

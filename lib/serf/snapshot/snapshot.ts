@@ -5,7 +5,7 @@
  *     events -------> append lines ---too many---> replace the file by its summary
  *     member clock --500 ms--^
  *     leave ---> "leave", on the disk before the process ends;
- *                from then on only the member clock
+ *                from then on only the clocks of members and queries
  *
  * - Member events are recorded before they are coalesced, and internal queries are recorded like
  *   any other. A user event is recorded when it is delivered: if the process dies while the event
@@ -128,7 +128,7 @@ export class Snapshot implements EarlierMembers {
   constructor(
     core: SerfCore,
     config: SnapshotConfig,
-    queries: { ignoreBefore(ltime: bigint): void },
+    queries: { restored(ltime: bigint): void },
   ) {
     this.#core = core;
     core.setRecorder((event) => this.record(event));
@@ -147,13 +147,19 @@ export class Snapshot implements EarlierMembers {
     this.#eventClock = clockOf("eventClock");
     this.#queryClock = clockOf("queryClock");
     core.past.restored(nextLTime(this.#eventClock.time));
-    queries.ignoreBefore(nextLTime(this.#queryClock.time));
+    queries.restored(nextLTime(this.#queryClock.time));
+    // A handler that makes its agent leave must not run again after the next start.
+    const { queryClockAtLeave = 0n } = restored;
+    if (!core.queryClock.isFarAhead(queryClockAtLeave)) {
+      core.queryClock.witness(queryClockAtLeave);
+      queries.restored(nextLTime(queryClockAtLeave));
+    }
     if (restored.isDamaged) this.rewrite();
   }
 
   record(event: SerfEvent): void {
     this.#startMs ??= this.#core.nowMs;
-    if (this.#hasLeft) return;
+    if (this.#hasLeft && event.type !== "query") return;
     switch (event.type) {
       case "user":
         return this.#recordTime(this.#eventClock, event.ltime);
@@ -198,7 +204,7 @@ export class Snapshot implements EarlierMembers {
     this.#append(this.#clock.line);
   }
 
-  /** Records our leave. From now on, only the member clock is recorded. */
+  /** Records our leave. From now on, only the clocks of members and queries are recorded. */
   leave(): void {
     this.#hasLeft = true;
     this.#append(LEAVE_LINE, true);
@@ -353,7 +359,7 @@ export class Snapshot implements EarlierMembers {
     }
     const clockLine = this.#clock.line;
     lines.push(clockLine, this.#eventClock.line, this.#queryClock.line);
-    // After a leave, only the member clock counts.
+    // A leave resets the clocks.
     if (this.#hasLeft) lines.push(LEAVE_LINE, clockLine);
     lines.push("");
     return lines.join("\n");

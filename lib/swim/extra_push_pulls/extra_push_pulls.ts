@@ -10,6 +10,7 @@
  * | `farAhead`     | A member's message only makes sense if we have missed very many updates    |
  * | `digest`       | A member's digest of recent user events differs from ours                  |
  * | `gap`          | A user event that should have arrived is missing                           |
+ * | `query`        | A query has come before any state, which would tell whether it is old      |
  *
  * All reasons share one timer and one budget. Each reason has at most one wish waiting, and the
  * wishes take turns, so a peer that forges one reason cannot starve the others.
@@ -51,7 +52,8 @@ export type PushPullReason =
   | "addressForm"
   | "farAhead"
   | "digest"
-  | "gap";
+  | "gap"
+  | "query";
 
 interface Wish {
   /** The earliest instant for the push/pull, ms. */

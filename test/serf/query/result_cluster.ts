@@ -9,7 +9,7 @@ import {
 import {
   type Outcome,
   type QueryParams,
-  SerfEngine,
+  type SerfEngine,
 } from "../../../lib/serf/engine.ts";
 import type { QueryEvent } from "../../../lib/serf/event.ts";
 import { Cluster, type ClusterOptions } from "../../../lib/sim/mod.ts";
@@ -101,8 +101,9 @@ export class ResultCluster {
       this.sim.after(afterMs, () => {
         if (node.life !== life || !node.isUp) return;
         this.sim.call(node, (engine, nowMs) => {
-          if (engine instanceof SerfEngine) engine.report(query, news, nowMs);
-          else if (news !== "running" && news.output?.length) {
+          if ("report" in engine) {
+            (engine as SerfEngine).report(query, news, nowMs);
+          } else if (news !== "running" && news.output?.length) {
             // The engine of an earlier release knows only answers.
             engine.respond(query, news.output, nowMs);
           }

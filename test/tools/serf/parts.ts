@@ -135,8 +135,14 @@ export class Parts {
       this.core,
       () => this.lostAtMs.push(this.core.nowMs),
     );
+    // As in a node that has joined, queries need no confirmation.
+    this.queries.stateArrived(0n, true);
     this.intents = new OwnIntents(this.core);
-    this.pushPulls = new PushPulls(this.core, new OwnEvents(this.core));
+    this.pushPulls = new PushPulls(
+      this.core,
+      new OwnEvents(this.core),
+      this.queries,
+    );
   }
 
   set nowMs(nowMs: number) {

@@ -6,7 +6,7 @@ import { filterMembers, needsCompiler } from "../../../kit/selection.ts";
 import type { RpcQuery } from "../../../control/protocol.ts";
 import {
   haveAllSucceeded,
-  resultJson,
+  listJson,
   ResultList,
 } from "../../../control/member_results.ts";
 import { RESULT_STATES } from "../../../wire/query_results.ts";
@@ -35,7 +35,12 @@ import { readDuration } from "../wait.ts";
 const QUERY = object({
   name: text("Name of the query", { minLength: 1 }),
   ...PAYLOAD,
-  nodes: optional(list(text("A name"), "Only these members answer")),
+  nodes: optional(
+    list(
+      text("A name"),
+      "Only these members answer. An empty list means all, but nobody for /v1/queries/results",
+    ),
+  ),
   tags: optional(
     record(
       text("Expression (RE2)"),
@@ -57,6 +62,11 @@ const QUERY = object({
 
 const RESULTS = object({
   ok: flag("Whether at least one member was asked, and all have succeeded"),
+  sent: flag("Whether the query was sent. If not, no handler has run"),
+  away: list(
+    object({ name: text("The member"), status: text("Always left") }),
+    "Members that were not asked, because they have just left",
+  ),
   results: list(
     object({
       node: text("The member"),
@@ -67,6 +77,7 @@ const RESULTS = object({
       output: text("Standard output of its handlers, or its answer"),
       output_base64: optional(text("The output in base64, if it is not text")),
       stderr: text("Standard error of its handlers"),
+      stderr_base64: optional(text("The same in base64, if it is not text")),
       truncated: flag("Whether some or all of its output is missing"),
       error: text("Why it is not ok; empty if it is"),
       ms: nullable(
@@ -103,8 +114,8 @@ export function addQueries(app: App): void {
     needs: "query:NAME",
     body: QUERY,
     answer: RESULTS,
-    args: ({ body }) => queryOf(body),
-  }, async ({ reserveStream, request }, ask) => {
+    args: ({ body }) => ({ ...queryOf(body), wantsAway: true }),
+  }, async ({ body, reserveStream, request }, ask) => {
     const list = new ResultList();
     const { promise: ended, resolve: end } = Promise.withResolvers<void>();
     const release = reserveStream(() => end());
@@ -113,6 +124,8 @@ export function addQueries(app: App): void {
     try {
       await ask({
         openQuery(start) {
+          // The rights are checked and audited, although nobody is asked.
+          if (body.nodes?.length === 0) return end();
           giveUp = start({ onReply: (reply) => list.add(reply), onDone: end });
         },
       });
@@ -121,11 +134,7 @@ export function addQueries(app: App): void {
       giveUp();
       release();
     }
-    const results = list.sorted();
-    return json({
-      ok: haveAllSucceeded(results),
-      results: results.map(resultJson),
-    });
+    return json({ ok: haveAllSucceeded(list.sorted()), ...listJson(list) });
   });
 
   app.add("GET", "/v1/queries", {

@@ -1,0 +1,88 @@
+/**
+ * Outputs over a slow link with a long queue, in virtual time. All packets to the asker pass
+ * one queue.
+ */
+
+import assert from "node:assert/strict";
+import { SerfEngine } from "../../../lib/serf/engine.ts";
+import { outputOf, prints, ResultCluster } from "./result_cluster.ts";
+
+const OUTPUT_BYTES = 60_000;
+/** The headers of IP and UDP. */
+const HEADER_BYTES = 28;
+
+interface Link {
+  readonly kbitPerSecond: number;
+  readonly queueMs: number;
+  readonly roundTripMs: number;
+}
+
+/** Asks seven members, and measures the traffic of the asker. */
+function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
+  let freeMs = 0;
+  let bytes = 0;
+  let longestWaitMs = 0;
+  let isNarrow = false;
+  class Asker extends SerfEngine {
+    override handlePacket(from: string, packet: Uint8Array, nowMs: number) {
+      if (!isNarrow) return super.handlePacket(from, packet, nowMs);
+      bytes += packet.length + HEADER_BYTES;
+      if (freeMs - nowMs > queueMs) return;
+      freeMs = Math.max(freeMs, nowMs) +
+        8 * (packet.length + HEADER_BYTES) / kbitPerSecond;
+      longestWaitMs = Math.max(longestWaitMs, freeMs - nowMs);
+      sim.after(
+        freeMs - nowMs,
+        () => sim.call(asker, (_, ms) => super.handlePacket(from, packet, ms)),
+      );
+    }
+  }
+  const cluster = new ResultCluster(8, {
+    seed: 1,
+    keys: [new Uint8Array(32)],
+    pathMs: (from, to) => from === 0 || to === 0 ? roundTripMs / 2 : 0.25,
+    makeEngine: (config, seeds) =>
+      new (config.swim.name === "n0" ? Asker : SerfEngine)(config, seeds),
+  });
+  const { sim } = cluster;
+  const asker = sim.node(0);
+  sim.runUntil(sim.nowMs + 20_000);
+  isNarrow = true;
+  let suspicions = 0;
+  sim.observers.push({
+    onSettled: ({ engine }) =>
+      void (suspicions += (engine as SerfEngine).swim.suspectCount),
+  });
+  cluster.handlerOf = (name) => prints(outputOf(name, OUTPUT_BYTES));
+  const before = { ...asker.traffic };
+  const filterNodes = sim.nodes.slice(1).map(({ name }) => name);
+  const { results, ms } = cluster.ask({ filterNodes });
+  bytes += asker.traffic.bytesOut - before.bytesOut +
+    HEADER_BYTES * (asker.traffic.packetsOut - before.packetsOut);
+  const share = bytes / (filterNodes.length * OUTPUT_BYTES);
+  return { results, ms, share, longestWaitMs, suspicions };
+}
+
+for (
+  const link of [
+    { kbitPerSecond: 128, queueMs: 2_000, roundTripMs: 40 },
+    { kbitPerSecond: 512, queueMs: 2_000, roundTripMs: 300 },
+    { kbitPerSecond: 512, queueMs: 100, roundTripMs: 40 },
+    { kbitPerSecond: 100_000, queueMs: 100, roundTripMs: 300 },
+  ]
+) {
+  const { kbitPerSecond, queueMs, roundTripMs } = link;
+  Deno.test(`seven outputs of 60 KB over ${kbitPerSecond} kbit/s, a queue of ${queueMs} ms and a round trip of ${roundTripMs} ms arrive without a flood`, () => {
+    const { results, ...measured } = askOver(link);
+    const text = JSON.stringify(measured);
+    for (const { node, state, output } of results) {
+      assert.ok(
+        state === "ok" && output === outputOf(node, OUTPUT_BYTES),
+        text,
+      );
+    }
+    assert.ok(measured.share <= 1.5, text);
+    assert.ok(measured.longestWaitMs < 600, text);
+    assert.equal(measured.suspicions, 0, text);
+  });
+}
