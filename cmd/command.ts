@@ -8,6 +8,7 @@
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
+import type { JsonValue } from "../lib/kit/json_writer.ts";
 import { argumentAdvice, ignoredAdvice, wordAdvice } from "./advice.ts";
 import {
   FlagError,
@@ -261,6 +262,9 @@ export interface ClientOptions {
  * error return the exit code.
  */
 export class AgentCall<Table extends FlagTable = FlagTable> {
+  /** The fields that the JSON document of an error has besides `error`. */
+  errorFields: Readonly<Record<string, JsonValue>> = {};
+
   constructor(
     private readonly command: Command,
     readonly terminal: Terminal,
@@ -295,7 +299,8 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
   }
 
   fail(text: string, advice: readonly string[] = []): number {
-    return fail(this.values.format, text, this.terminal, advice);
+    const { values, terminal, errorFields } = this;
+    return fail(values.format, text, terminal, advice, errorFields);
   }
 
   /**
@@ -321,6 +326,7 @@ export class AgentCall<Table extends FlagTable = FlagTable> {
 
   failUsage(errorText: string): number {
     const { format } = this.values;
+    if (format === "json") return this.fail(errorText);
     return failUsage(this.command, errorText, this.terminal, format);
   }
 

@@ -64,6 +64,7 @@ export const ADVICE = "\n    ";
  *
  * @param text the message, without a final newline
  * @param advice lines to print indented below it
+ * @param fields more fields for the JSON document
  * @returns the exit code 1
  */
 export function fail(
@@ -71,13 +72,14 @@ export function fail(
   text: string,
   terminal: Terminal,
   advice: readonly string[] = [],
+  fields: Readonly<Record<string, JsonValue>> = {},
 ): number {
   const parts = [text, ...advice];
   // The text may contain an agent's message. Escape it so that it cannot
   // imitate our own lines.
   const shown = terminal.isTerminal ? parts.map(visibleEntry) : parts;
   const line = `${shown.join(ADVICE)}\n`;
-  const json = { error: parts.join(ADVICE).trimEnd() };
+  const json = { error: parts.join(ADVICE).trimEnd(), ...fields };
   terminal.out(render(format ?? "text", { text: line, json }));
   if (format === "json") terminal.err(line);
   return 1;

@@ -10,13 +10,20 @@ import { checkFormat, renderColumns, trimmed } from "./format.ts";
 import { booleanFlag, pairFlag, parsePairs, textFlag } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
 import { watch } from "./watch.ts";
+import {
+  readWhere,
+  selectWhere,
+  warnOfRepeatedTags,
+  whereFlag,
+} from "./where.ts";
 
 export const command: Command = agentCommand({
   help: `members [options]
     Lists the members that a running agent knows.
-    $ serf members -status=alive -tag role=web
+    $ serf members -where status=alive -where role=web
     $ serf members -format=json`,
   flags: {
+    "where": whereFlag(),
     "detailed": booleanFlag(`
       Also show the protocol versions of each member; JSON
       output always has them.`),
@@ -30,8 +37,8 @@ export const command: Command = agentCommand({
       or failed.`),
     "tag": pairFlag(`tag <key>=<regexp>
       Only members whose tag <key> has a matching value; a
-      missing tag counts as an empty one. May be given several
-      times, and then all of them must match.`),
+      missing tag counts as an empty one. May be given for
+      several tags.`),
     "watch": booleanFlag(`
       Keep running, and show the list again whenever it has
       changed, until interrupted.`),
@@ -51,13 +58,16 @@ export const command: Command = agentCommand({
       tagTexts.push(`role=${role}`);
     }
     const filter = { tags: parsePairs(tagTexts), status, name };
+    warnOfRepeatedTags(values.tag, terminal);
+    const conditions = await readWhere(values.where, terminal);
     await checkExpressions(filter, { isWhole: true });
     for (const text of wildcardAdvice(filter)) terminal.err(`${text}\n`);
     return await call.withClient("Error retrieving members", async (client) => {
       const list = async () => {
         // HashiCorp's agents list their members in no particular order.
-        const members = (await client.members(filter))
-          .sort((a, b) => compareText(a.name, b.name));
+        const members =
+          (await selectWhere(await client.members(filter), conditions))
+            .sort((a, b) => compareText(a.name, b.name));
         if (members.length === 0 && terminal.isTerminal) {
           terminal.err("No member matches.\n");
         }

@@ -3,8 +3,8 @@
  * role=web` also reaches the role `webhook`.
  *
  * The expressions of a query match any part of a value, as in HashiCorp's Serf.
- * The expressions of `serf members` and `serf rollout` must match the whole
- * value, so users expect the same here.
+ * Those of `-where` and of `serf members -tag` must match the whole value, so
+ * users expect the same here.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
@@ -53,7 +53,7 @@ export async function notePartialMatches(
       if (others.size === 0) continue;
       terminal.err(
         `-tag ${key}=${text} also matches ${shortList([...others].sort())}. ` +
-          `For the whole value: -tag '${key}=^${whole}$'\n`,
+          `For the whole value: -where '${key}=${text}'\n`,
       );
     }
   } catch {

@@ -5,7 +5,6 @@ import { renderJson } from "../lib/kit/json_writer.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import type { QueryReply } from "../lib/control/records.ts";
 import { agentCommand, type Command } from "./command.ts";
-import { checkExpressions } from "./expressions.ts";
 import {
   booleanFlag,
   durationFlag,
@@ -18,8 +17,10 @@ import { formatFlag } from "./format.ts";
 import { AGENT_FLAG_NAMES } from "./late_flags.ts";
 import { notePartialMatches } from "./partial_matches.ts";
 import { queryLimitMs } from "./progress.ts";
+import { readTargets } from "./query_targets.ts";
 import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
+import { whereFlag } from "./where.ts";
 
 const RELAY_FACTOR_MAX = 255;
 const NO_RESULTS = "-results needs an agent of 0.2.1 or later, and not " +
@@ -37,16 +38,16 @@ export const command: Command = agentCommand({
     member, takes 64 KiB of output from each, and exits with 1 unless all have
     succeeded. All members run at the same time; 'serf rollout' goes in waves.
     $ serf query load
-    $ serf query -results -tag 'role=^web$' restart`,
+    $ serf query -results -where role=web restart`,
   waitsForStart: true,
   flags: {
+    "where": whereFlag(),
     "node": listFlag(`node <name>
       Only this member may answer. May be given several times
       to name several members.`),
     "tag": pairFlag(`tag <key>=<regexp>
-      Only members whose tag <key> contains a match may
-      answer; a missing tag counts as an empty one. May be
-      given several times, and then all of them must match.`),
+      Only members whose tag <key> contains a match: role=web
+      also selects webhook. May be given for several tags.`),
     "timeout": durationFlag(
       `timeout=15s
       How long to wait for answers. Without it, the agent
@@ -57,7 +58,11 @@ export const command: Command = agentCommand({
     ),
     "results": booleanFlag(`
       Show one result for each member that is asked: ok,
-      failed, no-handler, timeout, no-answer or unknown.`),
+      failed, no-handler, not-started, timeout, incomplete,
+      no-answer or unknown.`),
+    "group": booleanFlag(`
+      With -results, show equal results once, and the members
+      that differ last.`),
     "no-ack": booleanFlag("Do not ask members to acknowledge the query."),
     "relay-factor": integerFlag(`relay-factor=0
       Through how many other members each answer is sent as
@@ -68,13 +73,13 @@ export const command: Command = agentCommand({
   },
   checksFormatLate: true,
   takesArguments: true,
-  refusesLate: [...AGENT_FLAG_NAMES, "node", "tag", "results"],
+  refusesLate: [...AGENT_FLAG_NAMES, "where", "node", "tag", "results"],
   refusesAllLate: (values) => values.results,
 
   async run(call) {
     const { terminal, values } = call;
-    const tags = parsePairs(values.tag);
-    await checkExpressions({ tags }, { isWhole: false });
+    if (values.results) call.errorFields = { sent: false };
+    const findTargets = await readTargets(values, terminal);
     const relayFactor = values["relay-factor"];
     if (relayFactor < 0 || relayFactor > RELAY_FACTOR_MAX) {
       return call.fail(
@@ -97,23 +102,31 @@ export const command: Command = agentCommand({
     if (values.results && !acks) {
       return call.fail("Error: -results needs the acks that -no-ack turns off");
     }
-    const options = {
-      payload,
-      nodes: values.node,
-      tags,
-      relayFactor,
-      timeoutMs: values.timeout,
-    };
+    if (values.group && (!values.results || values.format === "json")) {
+      return call.fail("Error: -group is for the text that -results prints");
+    }
     return await call.withClient("Error sending query", async (client) => {
       if (values.format !== "json" && values.format !== "text") {
         terminal.out(`Invalid format: ${values.format}\n`);
         terminal.err("    -format takes text or json\n");
         return 1;
       }
-      await notePartialMatches(call, client, values.node, tags);
+      await notePartialMatches(
+        call,
+        client,
+        values.node,
+        parsePairs(values.tag),
+      );
+      const targets = await findTargets(client);
+      const timeoutMs = values.timeout;
+      const options = { ...targets, payload, relayFactor, timeoutMs };
       if (values.results) {
         const { askForResults } = await import("./query_results.ts");
-        return await askForResults(call, client, name, options);
+        return await askForResults(call, client, name, options, values.group);
+      }
+      // For an ordinary query, an empty list means all members.
+      if (targets.nodes?.length === 0) {
+        return call.fail("No member matches, so none was asked");
       }
       const answers = new Answers(terminal, values.format === "json");
       const ask = async () => {

@@ -1,52 +1,82 @@
 /** `serf query -results`: one result for each member that is asked, and an exit code. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
+import {
+  RefusedError,
+  UnsupportedCommandError,
+} from "../lib/api/rpc_caller.ts";
 import type { QueryResultsOptions } from "../lib/api/requests.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import { shortList, visibleLine } from "../lib/kit/visible.ts";
 import {
   haveAllSucceeded,
+  listJson,
   type MemberResult,
   resultJson,
   RESULTS_TIMEOUT_MS,
 } from "../lib/control/member_results.ts";
+import { reportError } from "../lib/platform/mod.ts";
 import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
 
 const INDENT = "    ";
 /** Wide enough for `999ms`, so that the columns are the same in most runs. */
 const TIME_WIDTH_MIN = 5;
+/** How long an interrupted command waits for what the handlers have printed so far, ms. */
+const WRAP_UP_MS = 3_000;
 const DAY_MS = 86_400_000;
 
 /**
- * Sends the query and prints the results. After Ctrl-C it prints the results
- * received so far.
+ * Sends the query and prints the results. Ctrl-C and SIGTERM end the query as its deadline would.
+ * A second one prints the results received so far.
+ *
+ * @param isGrouped whether the text shows equal results once
  */
 export async function askForResults(
-  call: Pick<AgentCall, "conclude" | "countDown" | "terminal">,
+  call: Pick<AgentCall, "conclude" | "countDown" | "errorFields" | "terminal">,
   client: RpcClient,
   name: string,
   options: QueryResultsOptions,
+  isGrouped = false,
 ): Promise<number> {
-  const interrupt = new AbortController();
-  const stopListening = call.terminal.onInterrupt(() => interrupt.abort());
+  const wrapUp = new AbortController();
+  const giveUp = new AbortController();
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  const stopListening = call.terminal.onInterrupt(() => {
+    if (wrapUp.signal.aborted) return giveUp.abort();
+    wrapUp.abort();
+    timer = setTimeout(() => giveUp.abort(), WRAP_UP_MS);
+  }, { includesTermination: true });
+  let isClosed = false;
+  client.closed.then(() => isClosed = true).catch(reportError);
   let waiting: ReadonlySet<string> = new Set();
   const wait = {
     what: () => `Waiting for ${shortList([...waiting])}`,
     limitMs: options.timeoutMs || RESULTS_TIMEOUT_MS,
   };
   try {
-    const results = await call.countDown(wait, () =>
-      client.queryResults(name, {
+    const list = await call.countDown(wait, () =>
+      client.collectResults(name, {
         ...options,
-        signal: interrupt.signal,
+        signal: giveUp.signal,
         onProgress: (members) => waiting = members,
-      }));
+      }, wrapUp.signal));
+    const results = list.sorted();
+    if (results.length === 0 && (isClosed || giveUp.signal.aborted)) {
+      throw new Error("the agent has not said whom it has asked");
+    }
+    const render = isGrouped ? renderGroups : renderResults;
     return call.conclude({
-      text: renderResults(results, new Date()),
-      json: { results: results.map(resultJson) },
+      text: render(results, new Date(), list.away),
+      json: listJson(list),
     }, haveAllSucceeded(results) ? undefined : summaryOf(results));
+  } catch (error) {
+    const isRefused = error instanceof RefusedError ||
+      error instanceof UnsupportedCommandError;
+    call.errorFields = { sent: !isRefused };
+    throw error;
   } finally {
+    clearTimeout(timer);
     stopListening();
   }
 }
@@ -59,6 +89,7 @@ export async function askForResults(
 export function renderResults(
   results: readonly MemberResult[],
   now: Date,
+  away: readonly string[] = [],
 ): string {
   const times = results.map(({ ms }) =>
     ms === undefined ? "" : ms === 0 ? "0ms" : formatDuration(ms)
@@ -76,10 +107,61 @@ export function renderResults(
     const time = (times[i] ?? "").padStart(width);
     return [
       `${heads[i]}${time}  ${visibleLine(remark)}`.trimEnd(),
-      ...below.map((line) => `${INDENT}${visibleLine(line)}`),
+      ...indented(below),
     ];
   });
-  return [...lines, summaryOf(results), ""].join("\n");
+  return [...lines, ...endLines(results, away), ""].join("\n");
+}
+
+/**
+ * Renders each distinct result once, below the names of its members. Successes come before other
+ * results, and large groups before small ones.
+ */
+export function renderGroups(
+  results: readonly MemberResult[],
+  now: Date,
+  away: readonly string[] = [],
+): string {
+  const groups = Map.groupBy(results, (result) => {
+    const { node: _node, ms: _ms, ...rest } = resultJson(result);
+    return JSON.stringify(rest);
+  });
+  const isOk = ([first]: MemberResult[]) => Number(first?.state === "ok");
+  const lines = [...groups.values()]
+    .sort((a, b) => isOk(b) - isOk(a) || b.length - a.length)
+    .flatMap((group) => {
+      const first = group[0] as MemberResult;
+      const { remark, below } = detailsOf(first, now);
+      const names = group.map(({ node }) => node).join(" ");
+      const isOutput = first.state === "ok";
+      const why = isOutput || remark === "" ? "" : `, ${remark}`;
+      const hasLine = isOutput && remark !== "";
+      return [
+        visibleLine(`${names} (${group.length}): ${first.state}${why}`),
+        ...indented(hasLine ? [remark, ...below] : below),
+      ];
+    });
+  return [...lines, ...endLines(results, away), ""].join("\n");
+}
+
+/** The lines that a handler has printed, to be shown below the line of its member. */
+export function printedLines(output: string, stderr: string): string[] {
+  return [
+    ...linesOf(output),
+    ...linesOf(stderr).map((line) => `stderr: ${line}`),
+  ];
+}
+
+export function indented(lines: readonly string[]): string[] {
+  return lines.map((line) => `${INDENT}${visibleLine(line)}`);
+}
+
+function endLines(
+  results: readonly MemberResult[],
+  away: readonly string[],
+): string[] {
+  const note = `Not asked, because they have just left: ${shortList(away)}`;
+  return [...(away.length > 0 ? [note] : []), summaryOf(results)];
 }
 
 function summaryOf(results: readonly MemberResult[]): string {
@@ -106,8 +188,7 @@ function detailsOf(
   const stderr = linesOf(result.stderr);
   const all = [
     ...(isTruncated ? ["[output truncated]"] : []),
-    ...output,
-    ...stderr.map((line) => `stderr: ${line}`),
+    ...printedLines(result.output, result.stderr),
   ];
   if (state !== "ok") {
     // The error already ends with the handler's last line, so do not repeat a

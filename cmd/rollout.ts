@@ -13,14 +13,7 @@ import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import type { PushEnd } from "./config/push.ts";
-import {
-  booleanFlag,
-  durationFlag,
-  integerFlag,
-  pairFlag,
-  parsePairs,
-  textFlag,
-} from "./flags.ts";
+import { booleanFlag, durationFlag, integerFlag, textFlag } from "./flags.ts";
 import {
   ClientCluster,
   type RolloutCluster,
@@ -32,23 +25,34 @@ import {
   countsText,
   doneText,
   membersJson,
+  outputsText,
   reportJson,
   statusText,
   steer,
 } from "./rollout_output.ts";
 import { missedMembers, takeCensus } from "../lib/operator/rollout_away.ts";
-import { abortRollouts, readRollout } from "../lib/operator/rollout_memory.ts";
+import {
+  abortRollouts,
+  readOutputs,
+  readRollout,
+} from "../lib/operator/rollout_memory.ts";
 import {
   namesIn,
   RolloutError,
   statusList,
 } from "../lib/operator/rollout_state.ts";
 import type { Task } from "../lib/operator/steering.ts";
+import { planConditions } from "../lib/operator/members.ts";
+import {
+  type Conditions,
+  readWhere,
+  selectionOf,
+  tagKey,
+  whereFlag,
+} from "./where.ts";
 
 const FLAGS = {
-  "where": pairFlag(`where <key>=<regexp>
-    Only members whose tag <key> matches as a whole. May be
-    given several times, and then all of them must match.`),
+  "where": whereFlag(),
   "batch": textFlag(
     `
     How many members are in one wave: a number, or a
@@ -163,15 +167,40 @@ export const command: Command = agentCommand({
       if (!(error instanceof SyntaxError)) throw error;
       return call.fail(`Error: ${error.message}`);
     }
-    return await call.withClient(
-      "Error in the rollout",
-      (client) => deploy(call, client, name, task),
-    );
+    const conditions = await readWhere(values.where, terminal);
+    return await call.withClient("Error in the rollout", async (client) => {
+      if (task.kind !== "new") return await deploy(call, client, name, task);
+      const where = await whereOf(call, conditions, client);
+      const plan = { ...task.plan, where };
+      return await deploy(call, client, name, { kind: "new", plan });
+    });
   },
 });
 
+/** Converts `-where` for a plan. `name` and `status` mean tags if members have such tags. */
+async function whereOf(
+  { terminal }: Call,
+  given: Conditions,
+  client: RpcClient,
+): Promise<RolloutPlan["where"]> {
+  const conditions = new Map(given);
+  for (const key of ["name", "status"]) {
+    const expressions = given.get(key);
+    if (expressions === undefined) continue;
+    if (!(await client.members()).some(({ tags }) => tags?.has(key))) continue;
+    terminal.err(
+      `Warning: -where ${key}= means the tag '${key}' here, because members ` +
+        `have it. Write ${tagKey(key)}=, which means that in all commands.\n`,
+    );
+    conditions.delete(key);
+    const others = given.get(tagKey(key)) ?? [];
+    conditions.set(tagKey(key), [...others, ...expressions]);
+  }
+  return planConditions(await selectionOf(conditions, client));
+}
+
 /**
- * Builds the plan of a new rollout from the flags.
+ * Builds the plan of a new rollout from the flags, except for `-where`.
  *
  * @throws {SyntaxError} if `-batch` or `-max-failed` is invalid
  */
@@ -187,7 +216,7 @@ function planOf(
   return {
     name,
     payload,
-    where: Object.fromEntries(parsePairs(values.where)),
+    where: {},
     batch: values.batch,
     canary: values.canary,
     maxFailed: values["max-failed"],
@@ -216,9 +245,10 @@ async function deploy(
       );
       return await membersWithTrials(client, pushedName);
     });
+  const cluster = new ClientCluster(client, name, able);
   const { steering, error: reason } = await steer(
     call,
-    new ClientCluster(client, name, able),
+    cluster,
     task,
     // The waves of a staged push only try the file, so the real push still has
     // to follow.
@@ -236,13 +266,14 @@ async function deploy(
   if (rollout === undefined) return call.fail(error ?? "Nothing has begun");
   const advice = error === undefined ? "" : adviceText(rollout, steering);
   if (push?.isFine === false) error ??= "Not all members use the file";
+  const outputs = await readOutputs(cluster, rollout);
   return call.conclude({
-    text: (push?.text ?? "") +
+    text: outputsText(outputs) + (push?.text ?? "") +
       `${error ?? doneText(steering)}: ${
         countsText(rollout.members, rollout.gone)
       }\n${absenceText(rollout, steering)}${advice}`,
     json: {
-      ...reportJson(rollout, error),
+      ...reportJson(rollout, error, outputs),
       ...absenceJson(steering),
       ...(push && { push: push.json }),
     },
@@ -283,8 +314,10 @@ async function showStatus(
   const missed = missedMembers(await takeCensus(cluster, plan.where), members);
   const absences = { missed, unconfirmed: new Map<string, string>() };
   const away = missed.size === 0 ? "" : `Away: ${statusList(missed)}\n`;
+  const outputs = await readOutputs(cluster, rollout);
   return call.print({
-    text: statusText(`Rollout ${id} of ${plan.name}`, members, gone) + away,
-    json: { ...reportJson(rollout), ...absenceJson(absences) },
+    text: statusText(`Rollout ${id} of ${plan.name}`, members, gone) + away +
+      outputsText(outputs),
+    json: { ...reportJson(rollout, null, outputs), ...absenceJson(absences) },
   });
 }

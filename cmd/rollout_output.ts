@@ -21,9 +21,13 @@ import {
   Steering,
   type Task,
 } from "../lib/operator/steering.ts";
-import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
+import type {
+  PrintedText,
+  RolloutPlan,
+} from "../lib/parts/rollout/messages.ts";
 import type { AgentCall } from "./command.ts";
 import { renderColumns } from "./format.ts";
+import { indented, printedLines } from "./query_results.ts";
 import type { Terminal } from "./terminal.ts";
 import { untilInterrupted } from "./watch.ts";
 
@@ -33,6 +37,7 @@ const CLEAR_LINE = "\r\x1b[2K";
 const NAMES_MAX = 5;
 
 type Members = Rollout["members"];
+type Outputs = ReadonlyMap<string, PrintedText>;
 
 /**
  * Runs a rollout until it ends or the user interrupts it, and prints its
@@ -258,15 +263,29 @@ export function absenceJson(
 export function reportJson(
   { id, plan: { name, payload }, members, gone }: Rollout,
   error: string | null = null,
+  outputs: Outputs = new Map(),
 ): Readonly<Record<string, JsonValue>> {
-  return { id, name, payload, error, members: membersJson(members), gone };
+  const list = membersJson(members, outputs);
+  return { id, name, payload, error, members: list, gone };
 }
 
-export function membersJson(members: Members): JsonValue {
+/** Shows what the handlers of failed members have printed. */
+export function outputsText(outputs: Outputs): string {
+  return [...outputs].flatMap(([node, { output, stderr }]) => [
+    `Output of ${oneLine(node)}:`,
+    ...indented(printedLines(output, stderr)),
+  ]).map((line) => `${line}\n`).join("");
+}
+
+export function membersJson(
+  members: Members,
+  outputs: Outputs = new Map(),
+): JsonValue {
   return [...members].map(([name, { state, text = "", ms = 0 }]) => ({
     name,
     state,
     text,
     seconds: ms / 1_000,
+    ...outputs.get(name),
   }));
 }

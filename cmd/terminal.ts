@@ -118,9 +118,13 @@ export abstract class Terminal implements Environment {
   /**
    * Calls `listener` on SIGINT, which then no longer ends the process.
    *
+   * @param options.includesTermination the same for SIGTERM, which `timeout` and CI systems send
    * @returns a function that stops listening
    */
-  abstract onInterrupt(listener: () => void): () => void;
+  abstract onInterrupt(
+    listener: () => void,
+    options?: { readonly includesTermination?: boolean },
+  ): () => void;
   /** Permanently drops all permissions except these and the network. */
   abstract keepOnly(permissions: readonly Permission[]): void;
   /**
@@ -221,9 +225,17 @@ export class ProcessTerminal extends Terminal {
     return this.#variables.getOrInsertComputed(name, readVariable);
   }
 
-  onInterrupt(listener: () => void): () => void {
-    Deno.addSignalListener("SIGINT", listener);
-    return () => Deno.removeSignalListener("SIGINT", listener);
+  onInterrupt(
+    listener: () => void,
+    { includesTermination = false } = {},
+  ): () => void {
+    const signals = includesTermination && Deno.build.os !== "windows"
+      ? ["SIGINT", "SIGTERM"] as const
+      : ["SIGINT"] as const;
+    for (const signal of signals) Deno.addSignalListener(signal, listener);
+    return () => {
+      for (const signal of signals) Deno.removeSignalListener(signal, listener);
+    };
   }
 
   keepOnly(permissions: readonly Permission[]): void {

@@ -93,7 +93,7 @@ export function renderTour(
     `Dashboard: http://${httpAddress}/ui/`,
     `Try these in another terminal, in ${folder ?? "this folder"}:`,
     `  ${serf} members${flag}`,
-    `  ${serf} query${flag} -results -tag role=web load`,
+    `  ${serf} query${flag} -results -where role=web load`,
     `  ${serf} event${flag} deploy v1.2`,
   ];
 }

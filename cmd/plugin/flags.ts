@@ -5,9 +5,9 @@ import { booleanFlag, listFlag, pairFlag, textFlag } from "../flags.ts";
 
 export const FLAGS = {
   "where": pairFlag(`where=KEY=VALUE
-    For install and render: selects members by name,
-    status, role or tag.NAME, such as -where=role=web. May be
-    given several times.`),
+    For install and render: only members whose name, status
+    or tag KEY matches as a whole, such as -where=role=web.
+    May be given for several keys.`),
   "set": listFlag(`set=KEY=VALUE
     For install and render: an option of the plug-in; \`serf
     plugin show\` lists them. May be given several times.`),

@@ -23,7 +23,7 @@ import type { Finding, PluginKind } from "../../lib/parts/plugins/plugin.ts";
 import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import type { RpcPlugin } from "../../lib/control/protocol.ts";
 import { addEntry, writeEntry, WRITING } from "../entry_file.ts";
-import { parsePairs } from "../flags.ts";
+import { readWhere, tagKey } from "../where.ts";
 import { givenOptions } from "../given_options.ts";
 import type { PluginCall } from "./flags.ts";
 import { reportOf, statusText } from "./status.ts";
@@ -40,7 +40,7 @@ const POLL_INTERVAL_MS = 100;
 export async function install(call: PluginCall, use: string): Promise<number> {
   const { dir, "dry-run": isDry } = call.values;
   const kind = await loadKind(use);
-  const given = entryOf(call, kind);
+  const given = await entryOf(call, kind);
   const { entry, findings } = await call.countDown(
     { what: `Looking at ${use}`, limitMs: INSPECTION_MS_MAX },
     () => completed(kind, given),
@@ -168,11 +168,21 @@ async function firstStatus(
  *
  * @throws {SyntaxError} if an option is unknown or invalid
  */
-export function entryOf(
-  { values }: PluginCall,
+export async function entryOf(
+  { values, terminal }: PluginCall,
   kind: PluginKind,
-): RawEntry {
-  const where = parsePairs(values.where, "-where takes KEY=VALUE, not");
+): Promise<RawEntry> {
+  const where = new Map<string, string>();
+  for (const [key, expressions] of await readWhere(values.where, terminal)) {
+    const [expression = "", other] = new Set(expressions);
+    // The plug-in follows members that do not exist yet, so it needs one expression for each key.
+    if (other !== undefined) {
+      throw new SyntaxError(
+        `-where has two conditions on ${key}. For either value, write 'A|B'`,
+      );
+    }
+    where.set(key === tagKey("role") ? "role" : key, expression);
+  }
   const entry = new Map<string, JsonRead>([["use", kind.name]]);
   if (values.name !== "") entry.set("name", values.name);
   if (where.size > 0) entry.set("where", where);

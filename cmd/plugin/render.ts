@@ -28,7 +28,7 @@ import { reportOf } from "./status.ts";
 export async function render(call: PluginCall, name: string): Promise<number> {
   const { dir, members: path, set } = call.values;
   const given = KIND_NAMES.includes(name) && set.length > 0
-    ? entryOf(call, await loadKind(name))
+    ? await entryOf(call, await loadKind(name))
     : undefined;
   // Report invalid options before connecting to an agent.
   if (given !== undefined) await checkedEntry(given);
@@ -97,7 +97,9 @@ async function configured(
 ): Promise<RawEntry> {
   const found = await configuredEntry(paths, "plugins", name);
   if (found !== undefined) return found.entry;
-  if (KIND_NAMES.includes(name)) return entryOf(call, await loadKind(name));
+  if (KIND_NAMES.includes(name)) {
+    return await entryOf(call, await loadKind(name));
+  }
   throw new Error(
     `no configuration file has a plug-in '${name}', and no kind has that name`,
   );

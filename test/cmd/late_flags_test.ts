@@ -145,9 +145,9 @@ Deno.test("serf query says at a terminal when -tag matches a part of a value", a
   };
   assert.equal(
     await stderrOf(["-tag=role=web"]),
-    "-tag role=web also matches webhook. For the whole value: -tag 'role=^web$'\n",
+    "-tag role=web also matches webhook. For the whole value: -where 'role=web'\n",
   );
-  assert.match(await stderrOf(["-tag=role=web|db"]), /'role=\^\(web\|db\)\$'/);
+  assert.match(await stderrOf(["-tag=role=web|db"]), /-where 'role=web\|db'/);
   assert.equal(await stderrOf(["-tag=role=web"], false), "");
   for (
     const flags of [

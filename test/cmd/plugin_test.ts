@@ -92,7 +92,6 @@ Deno.test("serf plugin explains mistakes and changes nothing", async () => {
     [install, /"file" is missing: The file to write/],
     [[...install, "-set=file=/x", "-set=format=xml"], /must be json, yaml or/],
     [[...install, "-set=file=/x", "-set=port=65536"], /must be a number from/],
-    [[...install, "-set=file=/x", "-where=dc=east"], /did you mean "tag.dc"\?/],
     [[...install, "-set=file=/x", "-where=role=("], /missing closing \)/],
     [["install", "haprxy", dir], /did you mean "haproxy"\?/],
     [[], /^The action must be one of list, show/],

@@ -83,6 +83,7 @@ Deno.test("serf rollout goes in waves, stops, and is resumed elsewhere", async (
       "  n4 ok after T: v42 runs\n" +
       "Wave 2: n1\n" +
       "  n1 failed after T: exit status 1: v42 runs\n" +
+      "Output of n1:\n    v42 runs\n" +
       "Stopped, because 1 failed: 1 failed, 2 waiting, 1 ok\n" +
       "'serf rollout -resume -retry deploy' also runs it again where it has failed\n",
   );
@@ -246,7 +247,7 @@ Deno.test("serf rollout begins only if all members can take part", async () => {
       ["deploy", "-drain"],
       /\nn2: its agent does not allow a drain; see allow_drain\n/,
     ],
-    [["deploy", "-where", "role=db"], /^No live member has these tags\n/],
+    [["deploy", "-where", "role=db"], /^No live member matches\n/],
     [["deploy", "-canary=n9"], /^The canary n9 is not among them\n/],
     [["deploy", "-batch=1/0"], /^Error: '1\/0' is neither a number/],
     [["deploy", "-batch=3/2"], /^Error: '3\/2' is neither a number/],

@@ -23,11 +23,11 @@ Deno.test("renderTour() names the agent unless the commands find it by default",
     ).find((line) => line.includes(" query "));
   assert.equal(
     queryAt("127.0.0.1:7373"),
-    "  dist/serf query -results -tag role=web load",
+    "  dist/serf query -results -where role=web load",
   );
   assert.equal(
     queryAt("127.0.0.1:40000"),
-    "  dist/serf query -rpc-addr=127.0.0.1:40000 -results -tag role=web load",
+    "  dist/serf query -rpc-addr=127.0.0.1:40000 -results -where role=web load",
   );
   assert.match(
     queryAt("127.0.0.1:7373", "10.0.0.1:7373") ?? "",
