@@ -21,3 +21,15 @@ for (const [name, link] of Object.entries(LINKS)) {
     });
   }
 }
+
+Deno.test("spikes that cause suspicions take traffic away only until they are known", () => {
+  const spikes = LINKS["40 ms, and 1.5 s for 3 s in 10"];
+  assert.ok(spikes);
+  for (const seed of [1, 2]) {
+    const { removals, suspicions } = playFar(seed, spikes);
+    assert.ok(
+      suspicions > 10 && removals < suspicions / 2,
+      `${removals} of ${suspicions}`,
+    );
+  }
+});

@@ -25,12 +25,16 @@ const ROUND_TRIPS = 1.5;
 const DEVIATIONS = 4;
 /** Weight of a new change in the deviation. */
 const DEVIATION_GAIN = 1 / 4;
+/** For this many probe intervals, we remember an ack that came after the end of its probe. */
+const LATE_INTERVALS = 60;
 
 export class RoundTrips {
   readonly #core: SwimCore;
   readonly #isOn: boolean;
   /** The latest round trip of each live member that has one, ms, by name. */
   readonly #latestMs = new Map<string, number>();
+  /** When a live member last answered after the end of its probe, ms, by name. */
+  readonly #lateAtMs = new Map<string, number>();
   #deviationMs = 0;
 
   /** @param isOn if false, no member counts as measured; only the simulator does that */
@@ -40,9 +44,10 @@ export class RoundTrips {
   }
 
   record(name: string, measuredMs: number): void {
-    const { config, members } = this.#core;
+    const { config, members, nowMs } = this.#core;
     const { probeIntervalMs, probeTimeoutMs } = config.profile;
     if (!this.#isOn || !members.get(name)?.isLive) return;
+    if (measuredMs > probeIntervalMs) this.#lateAtMs.set(name, nowMs);
     // The ack of a paused process takes as long as the pause, which says nothing about its distance.
     const rttMs = Math.min(measuredMs, probeIntervalMs);
     const beforeMs = this.#latestMs.get(name) ?? rttMs;
@@ -69,6 +74,14 @@ export class RoundTrips {
   /** Call this when a member has failed or left. It may come back at another place. */
   forget(name: string): void {
     this.#latestMs.delete(name);
+    this.#lateAtMs.delete(name);
+  }
+
+  /** Whether the member has lately answered a probe only after its end, as in a spike of delay. */
+  wasLate(name: string): boolean {
+    const { config, nowMs } = this.#core;
+    const agoMs = nowMs - (this.#lateAtMs.get(name) ?? -Infinity);
+    return agoMs < LATE_INTERVALS * config.profile.probeIntervalMs;
   }
 
   /** How long to wait for an answer, ms. It exceeds the probe timeout only for a far member. */

@@ -155,6 +155,8 @@ export class SilenceEvidence {
     const { name, address, suspicion } = member;
     if (!this.#isReader || !this.#isOn) return;
     if (suspicion === undefined || this.#checked.has(suspicion)) return;
+    // No short check can tell such a delay from silence, so the suspicion decides.
+    if (this.#roundTrips.wasLate(name)) return;
     const controls = core.members.pick(
       CONTROLS,
       ({ state }) => state === "alive",
