@@ -19,8 +19,11 @@ export const KNOWN_MEMBER = 64;
 
 /** The cost of one slice. It takes about 10 ms if all members are new to us. */
 const PIECE = 128 * NEW_MEMBER;
-/** The pause between two slices, ms. */
-const PAUSE_MS = 1;
+/**
+ * The pause between two slices, ms. A shorter one is over before the outputs of a slice have been
+ * handled, and the run-time then hardly reads its sockets.
+ */
+const PAUSE_MS = 5;
 /**
  * The most chores that may wait. Each holds the state of a peer in memory, so beyond this number
  * they run without pauses.

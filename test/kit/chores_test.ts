@@ -24,7 +24,7 @@ Deno.test("a short chore is done at once, a long one in pieces, in their order",
     moment.nowMs = nowMs;
     deadlines.takeDue(nowMs)?.(nowMs);
   }
-  assert.deepEqual(ended.slice(1), [["long", 2], ["second", 2]]);
+  assert.deepEqual(ended.slice(1), [["long", 10], ["second", 10]]);
 });
 
 Deno.test("a chore may start any number of others", () => {
