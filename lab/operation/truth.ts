@@ -304,5 +304,17 @@ export function excusedSpans(
         untilMs: absence.untilMs,
       }))
     );
-  return [...unfit.map((span) => through(span, blind)), ...unlucky];
+  // A backup stands by until the list has noticed that the others are lost.
+  const standingBy = history.troubles
+    .filter(({ kind, machines }) =>
+      kind === "backup" && machines.includes(server)
+    )
+    .flatMap((backup) =>
+      losses.filter((loss) => overlap(loss, withGrace(backup)))
+    );
+  return [
+    ...unfit.map((span) => through(span, blind)),
+    ...unlucky,
+    ...standingBy,
+  ];
 }
