@@ -91,7 +91,7 @@ function rowText(row: RpcPlugin): string {
   if (held !== null) {
     const effect = held.by === "cold"
       ? "ends the wait, and may leave the list empty"
-      : "lets go of it";
+      : "takes them out of all lists";
     addField("held", [held.text, `\`serf plugin release ${name}\` ${effect}`]);
   }
   if (change !== null) {

@@ -84,8 +84,8 @@ export async function roleThatNeeds(
 
 export function lastServerWarning(node: string, role: string): string {
   return oneLine(
-    `${node} was the last server of role ${role} that got traffic. If others ` +
-      "failed or left within the last 10 minutes, lists now use those",
+    `${node} was the last server of role ${role} that got traffic. Lists ` +
+      "now use servers that are not healthy, or are empty",
   );
 }
 

@@ -159,7 +159,7 @@ export function trafficReport(
   cause: string,
 ): WorkReport {
   const { getsTraffic, lists, kept } = traffic;
-  const isInVerdict = cause === "held" ||
+  const isInVerdict = cause === "held" || cause === "replaced" ||
     kept === undefined && unusedText(traffic) === undefined &&
       traffic.obstacle !== "unreachable";
   const listText = lists.length === 1

@@ -136,3 +136,27 @@ Deno.test("the report has what the verdict does not say", () => {
   );
   assert.equal(trafficReport(WORKS, "healthy").text, "");
 });
+
+Deno.test("serf why knows a server that only a list remembers", () => {
+  const { verdict, work } = reportOf({
+    subject: "x",
+    asker: "a",
+    testimonies: new Map([["a", { ...ALIVE, state: "none" }]]),
+    trials: new Map(),
+    checks: [],
+    traffic: {
+      getsTraffic: true,
+      obstacle: "gone",
+      kept: KEPT,
+      lists: ["web"],
+    },
+  });
+  assert.match(
+    verdict,
+    /^x is no longer a member, but the lists of this agent remember it/,
+  );
+  assert.equal(
+    work?.text,
+    `It still gets traffic ${KEPT}; plug-in web has it in its list`,
+  );
+});

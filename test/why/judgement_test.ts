@@ -259,3 +259,14 @@ Deno.test("a dead member gets no traffic from a list that nobody has", () => {
   );
   assert.match(textWith(["web"]), /^It still gets traffic/);
 });
+
+Deno.test("a lost member is gone if a live member has its address", () => {
+  const { cause, verdict, certain } = ask({ x: REFUSED }, {}, {
+    traffic: { getsTraffic: false, addressOwner: "api", lists: [] },
+  });
+  assert.deepEqual([cause, verdict, certain], [
+    "replaced",
+    "x is gone, and the live member api has its address now",
+    true,
+  ]);
+});

@@ -128,6 +128,16 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       return { isCertain: true, detail: operator };
     },
   },
+  replaced: {
+    beats: SILENCE,
+    holds({ answers, own, traffic }) {
+      const owner = traffic?.addressOwner;
+      if (answers || own.state === "left" || owner === undefined) {
+        return undefined;
+      }
+      return { isCertain: true, detail: owner };
+    },
+  },
   crashed: {
     holds(e) {
       if (e.answers || e.stream !== "refused") return undefined;
@@ -363,6 +373,9 @@ export function explain(given: Case): readonly [Verdict, ...Verdict[]] {
   const isFlawless = trial === undefined ||
     trial.stream === "answered" && isSteady(trial);
   const cause = answers ? "healthy" : "unknown";
+  const isRemembered = !answers && given.traffic !== undefined &&
+    evidence.own.state === "none";
+  if (isRemembered) return [{ ...usual, cause: "remembered", isCertain: true }];
   return [{ ...usual, cause, isCertain: answers && isFlawless, blamed: [] }];
 }
 

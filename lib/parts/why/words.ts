@@ -54,6 +54,8 @@ export type Cause =
   // The member is gone.
   | "left"
   | "forced"
+  | "replaced"
+  | "remembered"
   | "crashed"
   | "hung"
   | "turnsAway"
@@ -105,6 +107,17 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who, { detail }) =>
       `${who} was gone, and an operator at ${detail} forced it out`,
     advice: "If it should be back, start its agent.",
+  },
+  replaced: {
+    says: (who, { detail }) =>
+      `${who} is gone, and the live member ${detail} has its address now`,
+    advice: "`serf force-leave -prune NODE` removes it from the members.",
+  },
+  remembered: {
+    says: (who) =>
+      `${who} is no longer a member, but the lists of this agent remember it as a server`,
+    advice:
+      "If it is gone for good, `serf force-leave NODE` at this agent drops it.",
   },
   crashed: {
     says: (who) =>
