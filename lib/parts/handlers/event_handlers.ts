@@ -45,6 +45,7 @@ import { HandlerLane } from "./lane.ts";
 import { PendingResult, type Printed } from "./pending_result.ts";
 import { ResumedHandlers, type ResumingOptions } from "./resumed_handlers.ts";
 import { scriptProblem } from "./script_problems.ts";
+import { systemdRefusal } from "./systemd_refusal.ts";
 import { describeHandlers, type EventHandler } from "./spec.ts";
 import { failureText, type ProgramEnd } from "../../net/program.ts";
 import { Leftovers } from "../../net/program_io.ts";
@@ -462,7 +463,7 @@ export class EventHandlers {
     this.#counts.failed.add();
     const isNotRun = end.kind === "exited" && NOT_RUN_CODES.includes(end.code);
     const problem = isNotRun ? await scriptProblem(script) : undefined;
-    const reason = problem ??
+    const reason = problem ?? systemdRefusal(stderr ?? output) ??
       (lastLineOf(stderr ?? EMPTY_BYTES) || lastLineOf(output));
     const failure = reason === "" ? status : `${status}: ${reason}`;
     log("ERR", `agent: Error invoking script '${script}': ${failure}`);

@@ -1,0 +1,21 @@
+/**
+ * Recognises a handler that has failed because systemd refused its `systemctl`, as it does for the
+ * user of the packaged service. The last line of such output names neither cause nor remedy.
+ *
+ * Source: systemd, `src/systemctl/systemctl-start-unit.c`.
+ */
+
+import { utf8Text } from "../../kit/bytes.ts";
+
+/** Matches the refusal with polkit, without it, and without D-Bus, at the end of an output. */
+const REFUSAL =
+  /(?:^|\n)(Failed to (?:(?:start|stop|[a-z-]*restart|reload) [\w@:.\\-]+: (?:Access denied|Interactive authentication required)|connect to bus: [A-Za-z ]+))\.?\n(?:See system logs .*\n)?$/;
+/** Enough for these two lines with a usual name of a unit. */
+const END_BYTES = 512;
+const PAGE = "/usr/share/doc/serf/docs/handler-rights.md";
+
+/** Returns the refusal and the page that helps, or `undefined` if the output ends otherwise. */
+export function systemdRefusal(output: Uint8Array): string | undefined {
+  const [, refusal] = REFUSAL.exec(utf8Text(output.subarray(-END_BYTES))) ?? [];
+  return refusal && `${refusal}. See ${PAGE}`;
+}
