@@ -1,7 +1,8 @@
 /**
  * A Debian machine to install packages on: this one, as far as its files go, with a layer
  * on top that takes all changes. It has a loopback of its own and no other network, only
- * its own processes, and an init that only buries the dead.
+ * its own processes, and an init that only buries the dead, or systemd.
+ * `debian_cluster.ts` connects several of them.
  *
  * Needs root on Debian, and `unshare`, `nsenter` and `ip`.
  */
@@ -78,6 +79,36 @@ exec chroot . sh -c 'umount -l /before
     /lib/systemd/systemd --unit=multi-user.target --log-target=null --show-status=no' \
   < /dev/null > /dev/null 2>&1`;
 
+/**
+ * Runs the script $2 in a control group of its own, named like the folder $1. In a shared
+ * group, the units of the same name on two machines would be one.
+ */
+const OWN_GROUP = `
+mount -t cgroup2 none "$1"
+mkdir "$1/\${1##*/}"
+echo 0 > "$1/\${1##*/}/cgroup.procs"
+umount "$1"
+exec unshare -C sh -ec "$2" sh "$1"`;
+
+/** Removes that group. It fails while processes of the machine are left. */
+const REMOVE_GROUP = `
+mount -t cgroup2 none "$1"
+[ ! -d "$1/\${1##*/}" ] || find "$1/\${1##*/}" -depth -type d -exec rmdir {} +`;
+
+let builtPackage: Promise<Uint8Array> | undefined;
+
+/** The program under test as a package for Debian. */
+async function buildPackage(): Promise<Uint8Array> {
+  const release = { version: VERSION, files: await commonFiles("") };
+  const executable = Deno.readFileSync(SERF_FILE[0]);
+  // The other one is for RPM.
+  const packages = linuxPackages(TARGET, executable, release);
+  const { value: made } = await packages.next();
+  await packages.return(undefined);
+  assert.ok("bytes" in made && made.name.endsWith(".deb"), made.name);
+  return made.bytes;
+}
+
 export interface MachineOptions {
   /** Whether systemd is its init. It needs the package `systemd`. */
   readonly hasSystemd?: boolean;
@@ -85,18 +116,22 @@ export interface MachineOptions {
 
 export class DebianMachine implements AsyncDisposable {
   readonly #folder: string;
+  readonly #hasSystemd: boolean;
   readonly #child: Deno.ChildProcess;
   readonly #output: ReadableStreamDefaultReader<Uint8Array>;
   /** Of the init, as this machine sees it. */
   #pid = 0;
 
-  private constructor(init: string) {
+  private constructor(hasSystemd: boolean) {
+    this.#hasSystemd = hasSystemd;
     this.#folder = Deno.makeTempDirSync({ prefix: "serf_machine_" });
     const namespaces = ["-m", "-n", "-p", "-u", "-i", "-C"];
     this.#child = new Deno.Command("unshare", {
       args: [
         ...[...namespaces, "-f", "--kill-child"],
-        ...["sh", "-ec", init, "sh", this.#folder],
+        ...hasSystemd
+          ? ["sh", "-ec", OWN_GROUP, "sh", this.#folder, SYSTEMD]
+          : ["sh", "-ec", INIT, "sh", this.#folder],
       ],
       stdin: "null",
       stdout: "piped",
@@ -107,35 +142,48 @@ export class DebianMachine implements AsyncDisposable {
   static async boot(
     { hasSystemd = false }: MachineOptions = {},
   ): Promise<DebianMachine> {
-    const machine = new DebianMachine(hasSystemd ? SYSTEMD : INIT);
-    const { value } = await machine.#output.read();
+    const machine = new DebianMachine(hasSystemd);
+    try {
+      await machine.#waitForBoot();
+      return machine;
+    } catch (error) {
+      await machine[Symbol.asyncDispose]();
+      throw error;
+    }
+  }
+
+  async #waitForBoot(): Promise<void> {
+    const { value } = await this.#output.read();
     assert.equal(new TextDecoder().decode(value), "ready\n");
-    const { pid } = machine.#child;
+    const { pid } = this.#child;
     const children = Deno.readTextFileSync(`/proc/${pid}/task/${pid}/children`);
-    machine.#pid = Number(children);
+    this.#pid = Number(children);
     await until("the root is the layer", async () => {
-      const { code } = await machine.run("test ! -e /upper && test -e /usr");
+      const { code } = await this.run("test ! -e /upper && test -e /usr");
       return code === 0;
     });
-    if (hasSystemd) {
+    if (this.#hasSystemd) {
       await until("systemd has started", async () => {
-        const { stdout } = await machine.run("systemctl is-system-running");
+        const { stdout } = await this.run("systemctl is-system-running");
         return /running|degraded/.test(stdout);
       });
     }
-    return machine;
+  }
+
+  /** The process id of its init, which also names its namespaces. */
+  get pid(): number {
+    return this.#pid;
+  }
+
+  /** Puts our package there, without installing it. */
+  async addPackage(path: string): Promise<void> {
+    const bytes = await (builtPackage ??= buildPackage());
+    await Deno.writeFile(this.path(path), bytes);
   }
 
   /** Puts our package there, as /opt/serf.deb, and the same as version 99, /opt/next.deb. */
   async addPackages(): Promise<void> {
-    const release = { version: VERSION, files: await commonFiles("") };
-    const executable = Deno.readFileSync(SERF_FILE[0]);
-    for await (const made of linuxPackages(TARGET, executable, release)) {
-      assert.ok("bytes" in made && made.name.endsWith(".deb"), made.name);
-      Deno.writeFileSync(this.path("/opt/serf.deb"), made.bytes);
-      // The other one is for RPM.
-      break;
-    }
+    await this.addPackage("/opt/serf.deb");
     await this.call(`
       dpkg-deb --raw-extract /opt/serf.deb /tmp/next
       sed -i 's/^Version: .*/Version: 1:99.0.0~rc.1/' /tmp/next/DEBIAN/control
@@ -174,8 +222,19 @@ export class DebianMachine implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    this.#child.kill("SIGKILL");
+    try {
+      this.#child.kill("SIGKILL");
+    } catch {
+      // It has failed to boot, or was powered off.
+    }
     await Promise.all([this.#child.status, this.#output.cancel()]);
+    if (this.#hasSystemd) {
+      const script = ["sh", "-ec", REMOVE_GROUP, "sh", this.#folder];
+      await until(
+        "the processes of the machine have ended",
+        async () => (await run(["unshare", "-m", "-C", ...script])).code === 0,
+      );
+    }
     Deno.removeSync(this.#folder, { recursive: true });
   }
 }
@@ -197,4 +256,14 @@ export function lacksDebianMachine(): boolean {
     stderr: "null",
   }).outputSync();
   return lacksAbility("Debian with its package serf on one disk", success);
+}
+
+/** Whether such a machine cannot boot with systemd here, which is noted. */
+export function lacksBootedMachine(): boolean {
+  if (lacks("systemd-analyze") || lacksDebianMachine()) return true;
+  const { success } = new Deno.Command("unshare", {
+    args: ["-m", "-C", "sh", "-ec", "mount -t cgroup2 none /tmp; test -w /tmp"],
+    stderr: "null",
+  }).outputSync();
+  return lacksAbility("the right to make control groups", success);
 }

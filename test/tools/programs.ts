@@ -219,6 +219,11 @@ const PROGRAMS = {
     use: "a look at the systemd unit",
     isInstalled: false,
   },
+  pkaction: {
+    debian: "polkitd",
+    use: "handlers that restart a unit",
+    isInstalled: false,
+  },
   "dpkg-deb": {
     debian: "dpkg",
     use: "the packages for Debian",

@@ -14,17 +14,24 @@ export interface Page {
   readonly needsRelease?: boolean;
   /** Whether the commands need a machine that has booted with systemd. */
   readonly hasSystemd?: boolean;
-  /** What the reader has done before, as commands. */
+  /**
+   * The host names of several such machines, see `tools/debian_cluster.ts`. Each has our
+   * package in the reader's folder. Commands run on all of them until a note says `on`.
+   */
+  readonly machines?: readonly string[];
+  /** What the reader has done before, as commands; on each of the `machines`. */
   readonly before?: string;
   /** By the beginning of a block or a command. */
   readonly notes?: Readonly<Record<string, Note>>;
-  /** What must work at the end. */
+  /** What must work at the end; on each of the `machines`. */
   readonly after?: string;
 }
 
 export interface Note {
   /** Why it does not run. */
   readonly skipped?: string;
+  /** Those of the page's `machines` on which this block and the following ones run. */
+  readonly on?: readonly string[];
   /** What is done directly before. */
   readonly first?: string;
   /** Flags of the agent that the page names in prose, or in its settings. */
@@ -47,6 +54,9 @@ const INSTALLED = `
 const PACKAGE = `
   dpkg --install /mnt/serf_*.deb
   until serf info -ready; do sleep 0.1; done`;
+
+const THREE_ALIVE =
+  "until [ $(serf members -status=alive -tag role=web | wc -l) = 3 ]; do sleep 0.1; done";
 
 /** 16 bytes. */
 const KEY = "AAECAwQFBgcICQoLDA0ODw==";
@@ -116,6 +126,37 @@ END`,
     notes: {
       "deno task compile": { skipped: BUILT },
     },
+  },
+  "docs/handler-rights.md": {
+    needs: ["pkaction"],
+    machines: ["web1", "web2", "web3"],
+    // A cluster, and a service that reads its release when it starts, as another user.
+    before: `
+      apt install ./serf_*.deb
+      echo '{ "retry_join": ["10.0.0.1", "10.0.0.2"], "retry_interval": "1s",
+        "tags": { "role": "web" }, "event_handlers": [
+          "query:restart=systemctl restart web", "query:stop=systemctl stop web",
+          "query:other=systemctl restart other" ] }' > /etc/serf/serf.json
+      printf '%s\\n' [Service] User=nobody RuntimeDirectory=%N 'ExecStart=sleep 600' \\
+        'ExecStartPre=-cp /srv/web/release /run/%N/' |
+        tee /etc/systemd/system/other.service > /etc/systemd/system/web.service
+      systemctl daemon-reload && systemctl start web other && systemctl restart serf`,
+    notes: {
+      "serf query -results restart": { on: ["web1"], first: THREE_ALIVE },
+      "apt install polkitd": { on: ["web1", "web2", "web3"] },
+      "serf rollout": {
+        on: ["web1"],
+        first: THREE_ALIVE,
+        // Without the pauses of ten seconds.
+        fill: { v42: "v42 -settle 0s" },
+      },
+    },
+    after: `
+      grep -x v42 /run/web/release &&
+        serf query -results stop | grep -x '0 of 3 succeeded.*' &&
+        serf query -results other | grep -x '0 of 3 succeeded.*' &&
+        systemctl is-active web &&
+        ! setpriv --reuid=nobody --clear-groups --regid=nogroup systemctl restart web`,
   },
   "docs/http.md": {
     needs: ["curl"],

@@ -63,7 +63,7 @@ function typed(text: string): Typed[] {
   for (const line of text.trimEnd().split("\n")) {
     if (open === "" && (line === "" || line.startsWith("#"))) continue;
     open += line;
-    if (/(\\|\||&&)$/.test(line)) {
+    if (/(\\|\||&&)$/.test(line) || isInHereDocument(open)) {
       open += "\n";
     } else {
       commands.push({ kind: "command", text: open });
@@ -71,6 +71,12 @@ function typed(text: string): Typed[] {
     }
   }
   return commands;
+}
+
+/** Whether a command has begun a text with `<< END`, and has not ended it. */
+function isInHereDocument(command: string): boolean {
+  const [, end] = /(?<!<)<< ?'?(\w+)/.exec(command) ?? [];
+  return end !== undefined && !command.split("\n").includes(end);
 }
 
 /**

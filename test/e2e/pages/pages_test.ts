@@ -10,15 +10,18 @@ import { ROOT, run } from "../../tools/run.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { testAtOnce } from "../../tools/steps.ts";
 import { filesBelow, read } from "../../packaging/tools.ts";
-import { lacksDebianMachine } from "../../tools/debian_machine.ts";
+import { DebianCluster } from "../../tools/debian_cluster.ts";
+import { lacksBootedMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import { type Note, type Page, PAGES } from "./notes.ts";
 import { lacksSandbox, Sandbox } from "./sandbox.ts";
 
-const PATHS = [
+/** With SERF_PAGE=docs/keys.md, only that page. */
+const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
   "README.md",
-  ...filesBelow("docs").filter((path) => /^docs\/[^/]+\.md$/.test(path)),
+  ...filesBelow("docs")
+    .filter((path) => /^docs\/(guides\/)?[^/]+\.md$/.test(path)),
 ];
 /** May be repeated until they show what has just happened elsewhere. */
 const ONLY_READS =
@@ -53,11 +56,13 @@ testAtOnce(
     return !blocks.some(isTyped) ? [] : [{
       name: path,
       ignore: lacksMachine || lacks(...page.needs ?? []) ||
-        page.hasSystemd === true && lacksDebianMachine(),
+        (page.hasSystemd === true || page.machines !== undefined) &&
+          (SERF_FILE.length > 1 || lacksBootedMachine()),
       async fn() {
+        if (page.machines) return await followOnMachines(page, blocks);
         if (page.needsRelease) await (isPacked ??= packRelease(shared.path));
         await using sandbox = await Sandbox.open(shared.path, page);
-        await new Reader(sandbox, page).follow(blocks);
+        await follow(page, blocks, new Map([["", new Reader(sandbox)]]));
       },
     }];
   }),
@@ -91,32 +96,68 @@ async function packRelease(folder: string): Promise<void> {
   );
 }
 
+async function followOnMachines(
+  page: Page,
+  blocks: readonly Block[],
+): Promise<void> {
+  await using cluster = await DebianCluster.boot(page.machines ?? []);
+  await using terminals = new AsyncDisposableStack();
+  const readers = new Map<string, Reader>();
+  for (const [name, machine] of cluster.machines) {
+    readers.set(name, new Reader(terminals.use(Sandbox.on(machine))));
+  }
+  await follow(page, blocks, readers);
+}
+
+/** @param readers one for each machine, by its name */
+async function follow(
+  page: Page,
+  blocks: readonly Block[],
+  readers: ReadonlyMap<string, Reader>,
+): Promise<void> {
+  const all = [...readers.keys()];
+  const doOn = async (
+    names: readonly string[],
+    act: (reader: Reader) => Promise<void>,
+  ): Promise<void> => {
+    for (const name of names) {
+      const reader = readers.get(name);
+      assert.ok(reader, `the page has no machine ${name}`);
+      await act(reader).catch((error: Error) => {
+        throw name === "" ? error : new Error(`On ${name}`, { cause: error });
+      });
+    }
+  };
+  await doOn(all, (reader) => reader.succeed(page.before));
+  let names: readonly string[] = all;
+  for (const block of blocks) {
+    const note = noteFor(page, block);
+    names = note.on ?? names;
+    if (note.skipped !== undefined) continue;
+    await doOn(names, (reader) => reader.follow(block, note));
+  }
+  await doOn(all, (reader) => reader.succeed(page.after));
+}
+
+/** Sits at one machine. */
 class Reader {
   readonly #sandbox: Sandbox;
-  readonly #page: Page;
 
-  constructor(sandbox: Sandbox, page: Page) {
+  constructor(sandbox: Sandbox) {
     this.#sandbox = sandbox;
-    this.#page = page;
   }
 
-  async follow(blocks: readonly Block[]): Promise<void> {
-    const { before, after } = this.#page;
-    if (before !== undefined) await this.#succeed(before);
-    for (const block of blocks) {
-      const note = noteFor(this.#page, block);
-      if (note.skipped !== undefined) continue;
-      if (note.first !== undefined) await this.#succeed(note.first);
-      if (block.kind === "command") {
-        await this.#type(block, note);
-      } else if (note.file !== undefined) {
-        await this.#succeed(`cat > ${note.file} << 'END'\n${block.text}END`);
-      }
+  async follow(block: Block, note: Note): Promise<void> {
+    await this.succeed(note.first);
+    if (block.kind === "command") {
+      await this.#type(block, note);
+    } else if (note.file !== undefined) {
+      await this.succeed(`cat > ${note.file} << 'END'\n${block.text}END`);
     }
-    if (after !== undefined) await this.#succeed(after);
   }
 
-  async #succeed(commands: string): Promise<void> {
+  async succeed(commands: string | undefined): Promise<void> {
+    if (commands === undefined) return;
     const { code, text } = await this.#sandbox.run(commands);
     assert.equal(code, 0, `${commands}\n${text}`);
   }

@@ -9,7 +9,8 @@
  *     machine web2 2 -tag role=web      starts an agent there, and waits for it
  *     machine web1 1                    the same on this machine
  *
- * With systemd, the machine is a `DebianMachine`, which has booted.
+ * With systemd, the machine is a `DebianMachine`, which has booted. `Sandbox.on` opens a
+ * terminal on a machine of a `DebianCluster` instead, and sets nothing up.
  *
  * Needs Linux and the right to make namespaces: `lacksSandbox()`.
  */
@@ -147,6 +148,11 @@ export class Sandbox implements AsyncDisposable {
     throw new Error(`Cannot set up the machine: ${text}`);
   }
 
+  /** A terminal of root on a machine, which stays when the terminal is disposed of. */
+  static on(machine: DebianMachine): Sandbox {
+    return new Sandbox(shellOn(machine), () => Promise.resolve());
+  }
+
   static #copy(shared: string): Sandbox {
     const folder = Deno.makeTempDirSync({ prefix: "serf_pages_" });
     const shell = `${SET_UP}
@@ -173,7 +179,7 @@ export class Sandbox implements AsyncDisposable {
       machine.path("/root/serf/dist/serf"),
     );
     return new Sandbox(
-      [...machine.enter, "LANG=C.UTF-8", "TERM=dumb", "bash", "-c", SHELL],
+      shellOn(machine),
       () => machine[Symbol.asyncDispose](),
     );
   }
@@ -281,6 +287,10 @@ export class Sandbox implements AsyncDisposable {
     await this.#shell.status;
     await this.#end();
   }
+}
+
+function shellOn({ enter }: DebianMachine): string[] {
+  return [...enter, "LANG=C.UTF-8", "TERM=dumb", "bash", "-c", SHELL];
 }
 
 /** Puts our program on the PATH. */

@@ -1,0 +1,101 @@
+/**
+ * Several Debian machines that have booted with systemd, on one switch. They are 10.0.0.1,
+ * 10.0.0.2 and so on, know each other's names, and reach nothing else.
+ *
+ * Each is as a new user finds it: no `serf` is installed, and our package lies in /root under
+ * its name in a release. A test that uses them has `ignore: lacksBootedMachine()`, and needs a
+ * program under test that is a single file.
+ */
+
+import assert from "node:assert/strict";
+import { VERSION } from "../../lib/kit/version.ts";
+import { DebianMachine } from "./debian_machine.ts";
+import { run } from "./run.ts";
+
+const PACKAGE = `/root/serf_${VERSION}_${
+  Deno.build.arch === "aarch64" ? "arm64" : "amd64"
+}.deb`;
+
+/** Keeps a network with a bridge until its input ends. */
+const SWITCH = `
+ip link add switch type bridge
+ip link set switch up
+echo ready
+exec cat`;
+
+export class DebianCluster implements AsyncDisposable {
+  /** By host name, in the order of their addresses. */
+  readonly machines: ReadonlyMap<string, DebianMachine>;
+  readonly #parts: AsyncDisposableStack;
+
+  private constructor(
+    machines: ReadonlyMap<string, DebianMachine>,
+    parts: AsyncDisposableStack,
+  ) {
+    this.machines = machines;
+    this.#parts = parts;
+  }
+
+  /** @param names the host names, at most 254 */
+  static async boot(names: readonly string[]): Promise<DebianCluster> {
+    assert.equal(new Set(names).size, names.length, "two names are the same");
+    for (const name of names) assert.match(name, /^[a-z][a-z\d-]*$/);
+    const hosts = names.map((name, i) => `${addressOf(i)} ${name}`).join("\n");
+    await using parts = new AsyncDisposableStack();
+    const switchPid = await startSwitch(parts);
+    const machines = new Map<string, DebianMachine>();
+    for (const [i, name] of names.entries()) {
+      const machine = parts.use(await DebianMachine.boot({ hasSystemd: true }));
+      const { code, stderr } = await run([
+        ...["nsenter", `--target=${switchPid}`, "-n", "sh", "-ec"],
+        `ip link add port${i} type veth peer name eth0 netns ${machine.pid}
+        ip link set port${i} master switch up`,
+      ]);
+      assert.equal(code, 0, stderr);
+      await machine.call(`
+        ip addr add ${addressOf(i)}/24 dev eth0
+        ip link set eth0 up
+        hostname ${name}
+        echo ${name} > /etc/hostname
+        echo '127.0.0.1 localhost\n${hosts}' > /etc/hosts
+        dpkg --purge serf
+        rm -rf /etc/serf /var/lib/serf /usr/local/bin/serf`);
+      await machine.addPackage(PACKAGE);
+      machines.set(name, machine);
+    }
+    return new DebianCluster(machines, parts.move());
+  }
+
+  at(name: string): DebianMachine {
+    const machine = this.machines.get(name);
+    assert.ok(machine, `there is no machine ${name}`);
+    return machine;
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#parts.disposeAsync();
+  }
+}
+
+/** The address of the machine with this index, counted from 0. */
+export function addressOf(index: number): string {
+  return `10.0.0.${index + 1}`;
+}
+
+/** @returns the id of a process in the network of the switch */
+async function startSwitch(parts: AsyncDisposableStack): Promise<number> {
+  const child = new Deno.Command("unshare", {
+    args: ["-n", "sh", "-ec", SWITCH],
+    stdin: "piped",
+    stdout: "piped",
+  }).spawn();
+  const output = child.stdout.getReader();
+  parts.defer(async () => {
+    await child.stdin.close();
+    await Promise.all([child.status, output.cancel()]);
+  });
+  // Before this line, the process may still be in the network of this machine.
+  const { value } = await output.read();
+  assert.equal(new TextDecoder().decode(value), "ready\n");
+  return child.pid;
+}
