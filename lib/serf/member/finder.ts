@@ -359,7 +359,7 @@ export class Finder {
   /** Schedules the next check of a candidate at which no member was found, with backoff. */
   #missed(candidate: Candidate): void {
     if (candidate.from === "mdns") return this.#drop(candidate);
-    const { config, metrics, nowMs } = this.#core;
+    const { config, roster, nowMs } = this.#core;
     const intervalMs = candidate.from === "seed"
       ? this.#options.intervalMs
       : config.reconnectIntervalMs;
@@ -369,8 +369,7 @@ export class Finder {
       return this.#checkAfter(waitMs, candidate);
     }
     const waitMs = intervalMs * 2 ** Math.min(candidate.misses, 30);
-    const isComplete =
-      metrics.membersAlive.value >= (this.#options.expect ?? 0);
+    const isComplete = roster.aliveCount >= (this.#options.expect ?? 0);
     candidate.misses = isComplete ? candidate.misses + 1 : 0;
     const longestMs = Math.max(intervalMs, BACKOFF_MS_MAX);
     this.#checkAfter(Math.min(waitMs, longestMs), candidate);
