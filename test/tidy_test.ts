@@ -158,6 +158,8 @@ const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
   "lib/swim/silence": [...SWIM_BASE, "lib/swim/round_trips"],
   "lib/swim/trials": SWIM_BASE,
   "lib/serf/member": [],
+  "lib/serf/order": [],
+  "lib/serf/old_events": ["lib/serf/order", "lib/serf/snapshot"],
   "lib/serf/query": ["lib/serf/member"],
   "lib/serf/snapshot": ["lib/serf/member"],
   "lib/sim/check": [],

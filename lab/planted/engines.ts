@@ -164,7 +164,7 @@ const EVENTS: readonly Mistake[] = [
   },
   {
     effect: "a new member runs the deploys of last week",
-    file: "lib/serf/past.ts",
+    file: "lib/serf/old_events/past.ts",
     right: "sentMs >= phase.sinceMs",
     wrong: "true",
     tests: ["test/serf/past_test.ts"],
@@ -185,14 +185,14 @@ const EVENTS: readonly Mistake[] = [
   },
   {
     effect: "a node that came during a cut misses the events of the other side",
-    file: "lib/serf/past.ts",
+    file: "lib/serf/old_events/past.ts",
     right: "sentMs !== undefined && sentMs > boundary.atMs",
     wrong: "false",
     tests: ["lab/sim/faults_sweep_test.ts"],
   },
   {
     effect: "an event from before the first join keeps its Lamport time",
-    file: "lib/serf/own_events.ts",
+    file: "lib/serf/old_events/own_events.ts",
     right: "if (!isSynced && (awaitsState || !swim.hasGossipTargets)) {",
     wrong: "if (false) {",
     tests: ["lab/sim/faults_sweep_test.ts"],
@@ -214,7 +214,7 @@ const EVENTS: readonly Mistake[] = [
   {
     effect:
       "events that arrive together are delivered in the order of the packet",
-    file: "lib/serf/event_order.ts",
+    file: "lib/serf/order/event_order.ts",
     right: "this.#held.splice(this.#indexFor(held), 0, held);",
     wrong: "this.#held.push(held);",
     tests: ["test/serf/event_order_test.ts"],

@@ -12,7 +12,7 @@ import { SerfBase } from "./base.ts";
 import type { SerfConfig } from "./config.ts";
 import { Coordinates } from "./coordinates.ts";
 import { type KnownEntry, Roster } from "./member/roster.ts";
-import { Past } from "./past.ts";
+import { Past } from "./old_events/past.ts";
 import { Queues } from "./queues.ts";
 import { UserEvents } from "./user_events.ts";
 

@@ -29,7 +29,7 @@ import { Departures } from "./member/leave.ts";
 import { nodeNameProblem } from "./member/node_name.ts";
 import { OwnIntents } from "./member/own_intent.ts";
 import { OwnTags } from "./member/tags.ts";
-import { OwnEvents } from "./own_events.ts";
+import { OwnEvents } from "./old_events/own_events.ts";
 import { PushPulls } from "./push_pull.ts";
 import { Queries } from "./query/query.ts";
 import { Snapshot } from "./snapshot/snapshot.ts";

@@ -24,7 +24,7 @@ import type { NodeState } from "../wire/messages.ts";
 import { WireError } from "../wire/wire_error.ts";
 import type { SerfCore } from "./core.ts";
 import { type LamportClock, nextLTime } from "./lamport.ts";
-import type { OwnEvents } from "./own_events.ts";
+import type { OwnEvents } from "./old_events/own_events.ts";
 import type { Queries } from "./query/query.ts";
 import { userMessage } from "./queues.ts";
 

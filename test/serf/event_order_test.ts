@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import fc from "../properties.ts";
 import type { UserEvent } from "../../lib/serf/event.ts";
-import type { LinkedEvent } from "../../lib/serf/event_link.ts";
-import { EventOrder } from "../../lib/serf/event_order.ts";
-import { MissedEvents } from "../../lib/serf/missed_events.ts";
+import type { LinkedEvent } from "../../lib/serf/order/event_link.ts";
+import { EventOrder } from "../../lib/serf/order/event_order.ts";
+import { MissedEvents } from "../../lib/serf/order/missed_events.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
 import {
   decodeSerfMessage,

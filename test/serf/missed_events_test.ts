@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { MissedEvents } from "../../lib/serf/missed_events.ts";
+import { MissedEvents } from "../../lib/serf/order/missed_events.ts";
 import { encodeMessage } from "../../lib/wire/messages.ts";
 import { encodeSerfMessage } from "../../lib/wire/serf_messages.ts";
 import { type Cluster, joined, type Node } from "../tools/serf/cluster.ts";

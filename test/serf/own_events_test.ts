@@ -1,7 +1,7 @@
 /** An event that a node sends before its first join is run by all members, once. */
 
 import assert from "node:assert/strict";
-import { EARLY_MS_MAX } from "../../lib/serf/own_events.ts";
+import { EARLY_MS_MAX } from "../../lib/serf/old_events/own_events.ts";
 import { readSnapshot } from "../../lib/serf/snapshot/file.ts";
 import { Cluster, joined, type Node } from "../tools/serf/cluster.ts";
 

@@ -5,7 +5,7 @@
 
 import { Random } from "../../../lib/kit/random.ts";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
-import { WAIT_MAX_MS } from "../../../lib/serf/missed_events.ts";
+import { WAIT_MAX_MS } from "../../../lib/serf/order/missed_events.ts";
 import { OrderChecker } from "../../../lib/sim/check/event_checkers.ts";
 import { Cluster } from "../../../lib/sim/cluster.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";

@@ -28,8 +28,8 @@
 
 import type { SerfConfig } from "../../serf/config.ts";
 import type { SwimView } from "../../serf/engine.ts";
-import { WAIT_MAX_MS } from "../../serf/missed_events.ts";
-import { EARLY_MS_MAX } from "../../serf/own_events.ts";
+import { WAIT_MAX_MS } from "../../serf/order/missed_events.ts";
+import { EARLY_MS_MAX } from "../../serf/old_events/own_events.ts";
 import { isMemberEvent, type SerfEvent } from "../../serf/event.ts";
 import type { SwimMember } from "../../swim/protocol/member.ts";
 import type { NodeStateName } from "../../wire/messages.ts";

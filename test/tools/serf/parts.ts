@@ -11,7 +11,7 @@ import { SerfCore } from "../../../lib/serf/core.ts";
 import type { Output } from "../../../lib/serf/output.ts";
 import type { RecentIntents } from "../../../lib/serf/member/intent.ts";
 import { OwnIntents } from "../../../lib/serf/member/own_intent.ts";
-import { OwnEvents } from "../../../lib/serf/own_events.ts";
+import { OwnEvents } from "../../../lib/serf/old_events/own_events.ts";
 import { PushPulls } from "../../../lib/serf/push_pull.ts";
 import { Queries } from "../../../lib/serf/query/query.ts";
 import type { Queues } from "../../../lib/serf/queues.ts";

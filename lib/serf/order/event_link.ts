@@ -4,7 +4,7 @@
  * `user_events.ts`.
  */
 
-import { hashOf, utf8Bytes } from "../kit/bytes.ts";
+import { hashOf, utf8Bytes } from "../../kit/bytes.ts";
 
 /** The event that a link points to. */
 export interface LinkedEvent {

@@ -16,10 +16,10 @@
  * HashiCorp's agents gossip an early event with its first time, however long it has waited.
  */
 
-import type { SerfCore } from "./core.ts";
-import type { UserEvent } from "./event.ts";
-import { userMessage } from "./queues.ts";
-import type { SentEvent } from "./user_events.ts";
+import type { SerfCore } from "../core.ts";
+import type { UserEvent } from "../event.ts";
+import { userMessage } from "../queues.ts";
+import type { SentEvent } from "../user_events.ts";
 
 /**
  * The longest time that an early event waits for the first join, ms: two attempts of `-retry-join`.

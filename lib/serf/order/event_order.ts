@@ -1,7 +1,7 @@
 /** Delivers user events in the order of their Lamport times; see `user_events.ts`. */
 
-import { Budget } from "../kit/budget.ts";
-import type { UserEvent } from "./event.ts";
+import { Budget } from "../../kit/budget.ts";
+import type { UserEvent } from "../event.ts";
 import type { LinkedEvent } from "./event_link.ts";
 import type { MissedEvents } from "./missed_events.ts";
 

@@ -28,11 +28,11 @@
  * Source of the boundary: serf `serf.go` (eventMinTime). The ages are our own.
  */
 
-import { putNewest } from "../kit/newest.ts";
-import type { SerfBase } from "./base.ts";
-import { eventId, type LinkedEvent, linkKey } from "./event_link.ts";
-import { nextLTime } from "./lamport.ts";
-import { hasOthers } from "./snapshot/file.ts";
+import { putNewest } from "../../kit/newest.ts";
+import type { SerfBase } from "../base.ts";
+import { eventId, type LinkedEvent, linkKey } from "../order/event_link.ts";
+import { nextLTime } from "../lamport.ts";
+import { hasOthers } from "../snapshot/file.ts";
 
 /**
  * After we restart, the older members should have found us within two reconnect intervals, and
