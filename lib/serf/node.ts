@@ -161,7 +161,7 @@ export class Node {
         const coordinate = this.core.coordinates.ackPayload;
         // Receivers look for the digest behind the coordinate, so it cannot be sent alone.
         if (coordinate.length === 0) return coordinate;
-        const digest = this.core.userEvents.digest();
+        const digest = this.core.userEvents.digest.encode();
         return concatBytes([coordinate, digest], transient);
       },
       isPruned: (name) => this.core.roster.isPruned(name),
@@ -201,7 +201,7 @@ export class Node {
         if (this.core.roster.has(event.member.name)) {
           this.core.coordinates.pingCompleted(event.member.name, event);
         }
-        if (this.core.userEvents.isDifferent(event.payload)) {
+        if (this.core.userEvents.digest.isDifferent(event.payload)) {
           this.core.swim.wantPushPull("digest", event.member.address);
         }
         return;

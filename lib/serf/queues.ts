@@ -189,6 +189,12 @@ export class Queues {
     queue.queue(message, origin, { token: onSpread });
   }
 
+  /** Queues our own leave intent as a fresh message, even if its first copy is still queued. */
+  repeatLeave(message: Uint8Array): void {
+    const key = `again ${keyOfMessage(message)}`;
+    this.#leaves.own.queue(message, "own", { key });
+  }
+
   /** Leave intents for one packet; see `SwimHost.takeUrgent`. */
   takeUrgent(options: TakeOptions): Uint8Array[] {
     if (this.#leaveCount === 0) return [];

@@ -17,15 +17,15 @@ function hear(parts: Parts, events: string, nowMs = 0): void {
 
 /** The payload of an ack, with a coordinate of a single byte. */
 function ackOf(parts: Parts): Uint8Array {
-  return Uint8Array.of(1, 0xc0, ...parts.userEvents.digest());
+  return Uint8Array.of(1, 0xc0, ...parts.userEvents.digest.encode());
 }
 
 /** Whether each notices that the other knows other events, a second later. */
 function differences(a: Parts, b: Parts, nowMs = 1_000): [boolean, boolean] {
   a.nowMs = b.nowMs = nowMs;
   return [
-    a.userEvents.isDifferent(ackOf(b)),
-    b.userEvents.isDifferent(ackOf(a)),
+    a.userEvents.digest.isDifferent(ackOf(b)),
+    b.userEvents.digest.isDifferent(ackOf(a)),
   ];
 }
 
@@ -69,16 +69,19 @@ Deno.test("members compare only times that both should know", () => {
 
 Deno.test("acks have no digest in a quiet cluster, and HashiCorp's have none at all", () => {
   const parts = new Parts();
-  assert.equal(parts.userEvents.digest().length, 0);
+  assert.equal(parts.userEvents.digest.encode().length, 0);
   hear(parts, "1a");
   parts.nowMs = 10_000;
-  assert.ok(parts.userEvents.digest().length > 0);
+  assert.ok(parts.userEvents.digest.encode().length > 0);
   parts.nowMs = 10_001;
-  assert.equal(parts.userEvents.digest().length, 0);
+  assert.equal(parts.userEvents.digest.encode().length, 0);
   for (const payload of [NO_BYTES, Uint8Array.of(1, 0xc0)]) {
-    assert.equal(parts.userEvents.isDifferent(payload), false);
+    assert.equal(parts.userEvents.digest.isDifferent(payload), false);
   }
-  assert.equal(parts.userEvents.isDifferent(Uint8Array.of(1, 0xc0, 7)), false);
+  assert.equal(
+    parts.userEvents.digest.isDifferent(Uint8Array.of(1, 0xc0, 7)),
+    false,
+  );
   assert.equal(parts.takeLog().length, 1);
 });
 
@@ -88,5 +91,5 @@ Deno.test("a member that has joined after the first events can compare the recen
   joiner.core.past.restored(3n);
   hear(a, "3c", 60_000);
   a.nowMs = joiner.nowMs = 61_000;
-  assert.equal(joiner.userEvents.isDifferent(ackOf(a)), true);
+  assert.equal(joiner.userEvents.digest.isDifferent(ackOf(a)), true);
 });

@@ -134,3 +134,12 @@ Deno.test("Queues drops messages beyond its depth and logs it at the next check"
   queues.check();
   assert.deepEqual(parts.takeLog(), ["[WARN] serf: Event queue depth: 200"]);
 });
+
+Deno.test("Queues.repeatLeave() makes a leave fresh that is still being gossiped", () => {
+  const { queues } = new Parts();
+  queues.putLeave("own", message(10, 1));
+  queues.takeUrgent(room(100));
+  assert.equal(queues.backlog.own, 0);
+  queues.repeatLeave(message(10, 1));
+  assert.equal(queues.backlog.own, 1);
+});

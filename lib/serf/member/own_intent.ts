@@ -4,7 +4,6 @@
  * `serf.go` (broadcastJoin, Leave, forceLeave).
  */
 
-import { copyBytes } from "../../kit/bytes.ts";
 import { encodeSerfMessage } from "../../wire/serf_messages.ts";
 import type { SerfCore } from "../core.ts";
 import { nextLTime } from "../lamport.ts";
@@ -69,6 +68,8 @@ export class OwnIntents {
     onSpread: () => void,
   ): Uint8Array | undefined {
     const { clock } = this.#core;
+    // Right after a wrap the clock shows 0, which is no newer than any status time.
+    if (clock.time === 0n) clock.increment();
     const intent = { kind: "leave", ltime: clock.time, node, prune } as const;
     clock.increment();
     const verdict = this.#core.roster.leaveIntent(intent);
@@ -81,6 +82,6 @@ export class OwnIntents {
 
   /** Gossips a message that `announceLeave` has returned once more. */
   repeatLeave(message: Uint8Array): void {
-    this.#core.queues.putLeave("own", copyBytes(message));
+    this.#core.queues.repeatLeave(message);
   }
 }

@@ -495,11 +495,9 @@ export class Roster {
 
   /** After a wrap of the clock, the old status times would hide all new intents. */
   #followClock(): void {
-    const { clock } = this.#core;
-    if (clock.wraps === this.#wraps) return;
-    this.#wraps = clock.wraps;
-    // An intent with the time 0 would be no newer than the status times that we set here.
-    if (clock.time === 0n) clock.increment();
+    const { wraps } = this.#core.clock;
+    if (wraps === this.#wraps) return;
+    this.#wraps = wraps;
     for (const name of this.#entries.keys()) {
       (this.#change(name) as RosterEntry).statusLTime = 0n;
     }

@@ -79,6 +79,7 @@ class Bench extends FinderBench {
   constructor(seeds: readonly string[], options: Partial<SeedOptions> = {}) {
     super();
     const roster: Partial<Roster> = {
+      aliveCount: 1,
       addresses: () => this.alive,
       has: () => false,
       isPruned: () => false,
