@@ -99,15 +99,15 @@ function sectionsIn(
   const sections: Section[] = [];
   let conditionals: readonly Conditional[] = [];
   for (const [index, line] of lines.entries()) {
+    if (line === "") continue;
     const place = `${path}:${index + 1}`;
     const section = sections.at(-1);
     const [kind = "", name = kind] = section?.heading.words ?? [];
-    const here = new Map([
-      [".FILE", path],
-      [".LINE", `${index + 1}`],
-      [".SECTION", name],
-    ]);
-    const valueOf = (name: string) => here.get(name) ?? variables.valueOf(name);
+    const valueOf = (variable: string): Value => {
+      if (variable === ".FILE") return path;
+      if (variable === ".LINE") return `${index + 1}`;
+      return variable === ".SECTION" ? name : variables.valueOf(variable);
+    };
     const { words, unknown } = readLine(line, valueOf);
     const [keyword, ...rest] = words;
     if (keyword === undefined) continue;
@@ -235,6 +235,10 @@ function readLine(
   line: string,
   valueOf: (name: string) => Value,
 ): { words: string[]; unknown: string | undefined } {
+  // Files can have tens of thousands of lines, and most have only plain words.
+  if (!/["'\\#]/.test(line)) {
+    return { words: line.match(/\S+/g) ?? [], unknown: undefined };
+  }
   const words: string[] = [];
   let unknown: string | undefined;
   let word: string | undefined;

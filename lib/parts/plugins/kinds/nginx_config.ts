@@ -28,6 +28,7 @@ export interface Directive {
 export interface ConfigFile {
   readonly path: string;
   readonly text: string;
+  /** `NginxConfig` leaves them out if none is a block, `include`, `pid` or `server`. */
   readonly directives: readonly Directive[];
   /** Where the reader has lost its way, as `PATH:LINE`; absent if it has understood the file. */
   readonly unclearAt: string | undefined;
@@ -61,12 +62,12 @@ export class NginxConfig {
       const isAsked = isNew &&
         includes.values().some((each) => each.test(path));
       const last = isAsked ? undefined : files.at(-1);
-      let file = last && readFile(last.path, `${last.text}#\n${text}`);
+      let file = last && readIfNeeded(last.path, `${last.text}#\n${text}`);
       const mayHaveMissed = file !== undefined && isNew &&
         files.some((each) =>
           each.unclearAt && (each !== last || file?.unclearAt)
         );
-      if (file === undefined || mayHaveMissed) file = readFile(path, text);
+      if (file === undefined || mayHaveMissed) file = readIfNeeded(path, text);
       else files.pop();
       files.push(file);
       paths.add(file.path);
@@ -128,6 +129,13 @@ export class NginxConfig {
       return /(?!)/;
     }
   }
+}
+
+/** Tables for `geo` and `map` can have megabytes, and reading them would hold up the agent. */
+function readIfNeeded(path: string, text: string): ConfigFile {
+  return /include|pid|server|[{}]/.test(text)
+    ? readFile(path, text)
+    : { path, text, directives: [], unclearAt: undefined };
 }
 
 function* allIn(directives: readonly Directive[]): Generator<Directive> {
