@@ -2,20 +2,13 @@
 
 import { oneLine, shortList, visibleEntry } from "../lib/kit/visible.ts";
 import type { RpcEventPage } from "../lib/control/protocol.ts";
+import { isInternalQuery, Story } from "../lib/parts/http/ui/story.js";
 import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
-import { textFlag } from "./flags.ts";
+import { booleanFlag, textFlag } from "./flags.ts";
 
 /** Parses a line of the audit log; see `docs/access.md`. */
 const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
-
-const MEMBER_TEXTS: Readonly<Record<string, string>> = {
-  "member-join": "joined",
-  "member-leave": "left",
-  "member-failed": "failed",
-  "member-update": "changed tags",
-  "member-reap": "forgotten",
-};
 
 export const command: Command = agentCommand({
   help: `timeline [options]
@@ -30,24 +23,33 @@ export const command: Command = agentCommand({
       '2026-12-20 12:21Z', or the cursor of a record.`,
       "24h",
     ),
+    "internal": booleanFlag(`
+      Also shows the queries that agents answer themselves, such as each
+      step of a rollout. JSON always has them.`),
   },
 
   async run(call) {
-    const { format, since } = call.values;
+    const { format, since, internal } = call.values;
     if (/^\+?0\D*$/.test(since)) {
       call.terminal.err(`-since=${since} reaches back no time; try 1h.\n`);
     }
     return await call.withClient("Error reading events", async (client) => {
       const records: TimelineRecord[] = [];
+      const story = new Story();
       let lost = 0;
       let retention: Pick<RpcEventPage, "inMemorySince"> = {};
       for await (const page of pagesOf(client, since)) {
         retention = page;
         lost += page.lost;
+        if (page.lost > 0) story.skip();
         for (const json of page.records) {
           const record = JSON.parse(json) as TimelineRecord;
           if (format === "json") records.push(record);
-          else call.terminal.out(`${timelineLine(record)}\n`);
+          else {
+            for (const line of timelineLines(record, story, internal)) {
+              call.terminal.out(`${line}\n`);
+            }
+          }
         }
       }
       if (format === "json") {
@@ -70,30 +72,30 @@ export interface TimelineRecord {
   readonly [field: string]: string | number | boolean | null;
 }
 
-interface MemberRecord {
-  readonly name: string;
-  readonly tags?: Readonly<Record<string, string>>;
-}
-
-export function timelineLine(record: TimelineRecord): string {
-  const at = shownTime(String(record["at"]));
-  return visibleEntry(oneLine(`${at}  ${whatHappened(record)}`));
-}
-
-function whatHappened(record: TimelineRecord): string {
+/**
+ * The lines for a record. An internal query that tells nothing has none.
+ *
+ * @param story has got the earlier records
+ */
+export function timelineLines(
+  record: TimelineRecord,
+  story: Story,
+  showsInternal = false,
+): string[] {
   const type = String(record["type"]);
-  const told = MEMBER_TEXTS[type];
-  const members = record["members"] as unknown as readonly MemberRecord[];
-  // A record that was damaged on disk may lack the field.
-  if (told !== undefined && Array.isArray(members)) {
-    const names = shortList(members.map(({ name }) => name));
-    const checks = Object.entries(members[0]?.tags ?? {})
-      .filter(([tag]) => /^check(\.|$)/.test(tag))
-      .map((pair) => pair.join("="));
-    const isAboutChecks = type === "member-update" && members.length === 1 &&
-      checks.length > 0;
-    return `${names} ${told}${isAboutChecks ? `: ${checks.join(", ")}` : ""}`;
+  const texts = story.tell(type, record)
+    ?.map(({ names, text }) => `${shortList(names)} ${text}`) ??
+    [whatHappened(type, record)];
+  const isInternal = type === "query" && isInternalQuery(`${record["name"]}`);
+  if (isInternal && showsInternal) {
+    const payload = record["payload"] ?? "";
+    texts.unshift(`${whatHappened(type, record)} ${payload}`.trimEnd());
   }
+  const at = shownTime(String(record["at"]));
+  return texts.map((text) => visibleEntry(oneLine(`${at}  ${text}`)));
+}
+
+function whatHappened(type: string, record: TimelineRecord): string {
   switch (type) {
     case "user":
       return `event ${record["name"]} ${record["payload"] ?? ""}`.trimEnd();

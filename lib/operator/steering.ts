@@ -28,6 +28,7 @@ import { formatDuration } from "../kit/duration.ts";
 import { newRunId } from "../net/entropy.ts";
 import { LEASE_MS } from "../parts/rollout/ledger.ts";
 import type {
+  MemberResult,
   MemberState,
   RolloutAnswer,
   RolloutPlan,
@@ -42,6 +43,7 @@ import {
   notedReport,
   recallStates,
 } from "./rollout_memory.ts";
+import { outcomeOf, RolloutNews } from "./rollout_news.ts";
 import {
   failedCount,
   hasEnded,
@@ -97,6 +99,9 @@ export class Steering {
   #rollout: Rollout | undefined;
   #traffic: RolloutTraffic | undefined;
   readonly #late: string[] = [];
+  readonly #news = new RolloutNews();
+  /** Why the command has not succeeded, for the members' timelines. */
+  #error: string | undefined = "Interrupted";
   #needsForce = false;
   #missed: ReadonlyMap<string, string> = new Map();
 
@@ -150,7 +155,9 @@ export class Steering {
       this.screen?.begun(rollout);
       await this.#runWaves(rollout, traffic);
       await conclude?.(rollout.plan);
+      this.#error = undefined;
     } catch (error) {
+      this.#error = (error as Error).message;
       this.#needsForce = error instanceof LastServerError;
       throw error;
     } finally {
@@ -168,12 +175,26 @@ export class Steering {
   async end(isCancelled = false): Promise<void> {
     if (this.#ended.signal.aborted || this.#id === "") return;
     this.#ended.abort();
-    const { answers } = await this.#askRecorders({
+    const groups = this.#news.drain();
+    // The last results travel with the end, so that no timeline has them after it.
+    const news = {
+      results: groups.pop() ?? [],
+      outcome: outcomeOf(this.#rollout, this.#error),
+    };
+    await this.#announce(groups);
+    const request = {
       do: "end",
       ...this.#sender,
       ...(isCancelled && { isCancelled }),
       ...(this.needsForce && { givesBack: true }),
-    }, this.needsForce ? 3 : 1);
+    } as const;
+    const rounds = this.needsForce ? 3 : 1;
+    const { answers } = await this.#askRecorders(
+      { ...request, ...news },
+      rounds,
+    )
+      // With long names or a low `query_size_limit`, only the bare request fits.
+      .catch(() => this.#askRecorders(request, rounds));
     // Members that were only drained get traffic again, and return to `waiting`.
     for (const node of namesIn(this.#members, "draining")) {
       const answer = answers.get(node);
@@ -224,6 +245,7 @@ export class Steering {
       refuseUnable(plan, selected, answers);
       await this.#readStates(selected, answers, { isResumed, retries });
     } catch (error) {
+      this.#error = (error as Error).message;
       await this.end(!isResumed);
       throw error;
     }
@@ -332,6 +354,7 @@ export class Steering {
       namesIn(members, "waiting").length === 0 ||
       stopReason(rollout) !== undefined;
     if (wave.length === 0) return;
+    if (!isLast()) await this.#announce();
     const successful = () =>
       wave.filter((node) => members.get(node)?.state === "ok");
     if (settleMs > 0 && !isLast()) {
@@ -389,6 +412,7 @@ export class Steering {
       : await this.#drain(traffic, nodes);
     const late = await pollUntilClear((drainMs ?? 0) + timeoutMs, async () => {
       pending = await this.#askWave("run", pending);
+      if (pending.length > 0) await this.#announce();
       await traffic.requireOthers(this.#inState(pending, "draining"));
       return pending.length === 0 ? undefined : pending;
     }, this.cluster);
@@ -514,6 +538,17 @@ export class Steering {
     if (this.#members.get(node)?.state === report.state) return;
     this.#members.set(node, report);
     this.screen?.changed(node, report);
+    this.#news.add(node, report);
+  }
+
+  /** Sends results to all members. A failure costs only lines in their timelines. */
+  async #announce(
+    groups: readonly MemberResult[][] = this.#news.drain(),
+  ): Promise<void> {
+    for (const results of groups) {
+      await this.cluster.broadcast({ do: "hold", ...this.#sender, results })
+        .catch(() => {});
+    }
   }
 
   async #askRecorders(

@@ -1,9 +1,26 @@
 import assert from "node:assert/strict";
-import { timelineLine } from "../../cmd/timeline.ts";
+import { timelineLines, type TimelineRecord } from "../../cmd/timeline.ts";
+import { isInternalQuery, Story } from "../../lib/parts/http/ui/story.js";
+import { MEMBER_QUERIES } from "../../lib/serf/query/member_queries.ts";
+
+const AT = "2026-12-20T12:13:18.046Z";
+
+/** The lines for these records, without their times. */
+function storyOf(records: readonly object[], showsInternal = false): string[] {
+  const story = new Story();
+  return records.flatMap((each) =>
+    timelineLines({ at: AT, ...each } as TimelineRecord, story, showsInternal)
+  ).map((line) => line.slice("2026-12-20 12:13:18Z  ".length));
+}
+
+function rolloutQuery(request: unknown): object {
+  const payload = JSON.stringify(request);
+  return { type: "query", name: "serf-rollout", from: "lb", payload };
+}
 
 Deno.test("serf timeline tells changes in words", () => {
   const told = (text: string) =>
-    timelineLine({ at: "2026-12-20T12:13:18.046Z", type: "change", text });
+    timelineLines({ at: AT, type: "change", text }, new Story()).join();
   assert.equal(
     told('token=- from=10.0.0.7:41230 change="event deploy" result=ok'),
     "2026-12-20 12:13:18Z  event deploy, by 10.0.0.7:41230",
@@ -22,24 +39,88 @@ Deno.test("serf timeline tells changes in words", () => {
   );
 });
 
-Deno.test("serf timeline says which checks of a member fail", () => {
-  const told = (...members: readonly object[]) =>
-    timelineLine({
-      at: "2026-12-20T12:13:18.046Z",
-      type: "member-update",
-      members: members as unknown as string,
-    });
-  const web = { name: "web1", tags: { role: "web", check: "critical:web" } };
-  assert.equal(
-    told(web),
-    "2026-12-20 12:13:18Z  web1 changed tags: check=critical:web",
+Deno.test("serf timeline says what a change of tags means", () => {
+  const update = (tags: object, ...others: object[]) => ({
+    type: "member-update",
+    members: [{ name: "web1", tags: { role: "web", ...tags } }, ...others],
+  });
+  assert.deepEqual(
+    storyOf([
+      update({ check: "warning:disk" }),
+      update({ check: "critical:http+db" }, { name: "web2" }),
+      update({ check: "critical:http+db", v: "2" }),
+      update({ "check.admin": "critical:ui", v: "2" }),
+      update({ drain: "yes", "drain.reason": "new disk", v: "2" }),
+      update({}),
+      { type: "member-join", members: [{ name: "a" }, { name: "b" }] },
+    ]),
+    [
+      "web1 changed tags; has a warning from its check disk",
+      "web1 fails its checks http, db",
+      "web2 changed tags",
+      "web1 changed tags: v=2",
+      "web1 passes its checks http, db; fails its check ui of the service admin",
+      "web1 passes its check ui of the service admin; drains: new disk",
+      "web1 no longer drains; changed tags: no v",
+      "a, b joined",
+    ],
   );
-  assert.equal(
-    told({ name: "web1", tags: { role: "web" } }),
-    "2026-12-20 12:13:18Z  web1 changed tags",
+});
+
+Deno.test("serf timeline tells a rollout once, without its polls", () => {
+  const sender = { id: "r1", by: "c1", name: "deploy" };
+  const plan = { name: "deploy", payload: "v42", total: 3, canary: "web1" };
+  const begin = { do: "begin", ...sender, plan };
+  const end = {
+    do: "end",
+    ...sender,
+    results: [{ node: "web2", state: "failed", ms: 50, text: "no space" }],
+    outcome: { ok: 1, total: 3, error: "Stopped, because 1 failed" },
+  };
+  const results = [{ node: "web1", state: "ok", ms: 2_140 }];
+  const again = { ...sender, by: "c2" };
+  assert.deepEqual(
+    storyOf([
+      begin,
+      begin,
+      { do: "run", ...sender },
+      { do: "hold", ...sender },
+      { do: "hold", ...sender, results },
+      end,
+      end,
+      { ...begin, ...again, isResumed: true, retries: true },
+      // As a command of an earlier release sends it.
+      { do: "end", ...again },
+      { do: "abort", by: "c3", name: "deploy" },
+      ...[null, 1, { do: "begin" }, { do: "hold", results: [null] }],
+    ].map(rolloutQuery)),
+    [
+      "rollout deploy v42 begins at 3 members, with the canary web1, from lb",
+      "web1 succeeded in rollout deploy v42 after 2.1 s",
+      "web2 failed in rollout deploy v42 after 0.1 s: no space",
+      "rollout deploy v42 has ended: 1 of 3 succeeded. Stopped, because 1 failed",
+      "rollout deploy v42 is retried, from lb",
+      "rollout deploy v42 has ended",
+      "rollout deploy is aborted, from lb",
+    ],
   );
-  assert.equal(
-    told(web, { name: "web2" }),
-    "2026-12-20 12:13:18Z  web1, web2 changed tags",
-  );
+});
+
+Deno.test("serf timeline says once who has asked for a rollout", () => {
+  const text = 'token=- from=[::1]:1 change="rollout deploy" result=ok';
+  assert.deepEqual(storyOf(Array(3).fill({ type: "change", text })), [
+    "rollout deploy, by [::1]:1",
+  ]);
+});
+
+Deno.test("serf timeline shows internal queries only if asked to", () => {
+  const own = { type: "query", name: "serf-mine", from: "lb" };
+  const records = [rolloutQuery({ do: "look" }), own];
+  assert.deepEqual(storyOf(records), ["query serf-mine from lb"]);
+  assert.deepEqual(storyOf(records, true), [
+    'query serf-rollout from lb {"do":"look"}',
+    "query serf-mine from lb",
+  ]);
+  const names = Object.keys(MEMBER_QUERIES);
+  assert.deepEqual(names.filter((name) => !isInternalQuery(name)), []);
 });

@@ -136,6 +136,20 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     await page.keyboard.press("Escape");
     await page.locator("#events").getByText("v42").waitFor();
   });
+  await step("the events tell a rollout, and hide its queries", async () => {
+    const events = page.locator("#events");
+    // No member has a handler for it.
+    await n2.command("ours", "rollout", ["upgrade", "v43"]);
+    await events.getByText("begins at").waitFor();
+    await events.getByText("has deployed nothing").waitFor();
+    assert.equal(await events.getByText("rollout upgrade v43").count(), 2);
+    assert.equal(await events.getByText("serf-rollout").count(), 0);
+    await events.getByLabel("Internal queries").click();
+    await cluster.eventually(
+      "the queries",
+      async () => await events.getByText("serf-rollout").count() > 0,
+    );
+  });
   await step("it says when the agent is gone, and finds it again", async () => {
     await n1.process.kill();
     await page.getByText("Disconnected").waitFor();

@@ -90,4 +90,19 @@ testCluster("members with HashiCorp's agent take part", async (cluster) => {
   const drained = await deploy(0, "deploy", "v3", "-drain");
   assert.equal(drained.code, 1);
   assert.match(drained.error, /g1: it runs HashiCorp's agent, which a rollout/);
+
+  // The timeline also has the rollout that was steered through another member.
+  const story = [
+    /rollout deploy hung begins at 1 member, with the canary n1, from n1$/,
+    /n1 has no known result in rollout deploy hung: not finished within 1s$/,
+    /rollout deploy good is done: 3 of 3 succeeded$/,
+    /rollout deploy bad begins at 3 members, from g1$/,
+    /n1 succeeded in rollout deploy bad/,
+    /g2 failed in rollout deploy bad after .*: its handler has not answered$/,
+    /rollout deploy bad has ended: 2 of 3 succeeded. Stopped, because 1 failed$/,
+    /rollout deploy v3 has deployed nothing. Not all members can take part/,
+  ];
+  const { stdout: told } = await ours.command("ours", "timeline", []);
+  for (const { source } of story) assert.match(told, new RegExp(source, "m"));
+  assert.doesNotMatch(told, /serf-rollout/);
 }, { needs: ["serf"] });

@@ -61,6 +61,27 @@ export type MemberState = ValueOf<typeof STATE>;
 const NODES = list(text("Name"), "The members that the request is about");
 const NOTES = record(STATE, "States by member");
 
+const RESULT = openObject({
+  node: text("The member"),
+  state: STATE,
+  ms: optional(number("How long its handlers took")),
+  text: optional(text("Why it has not succeeded")),
+});
+
+/** The final state of one member. Members only record it, for their timelines. */
+export type MemberResult = ValueOf<typeof RESULT>;
+
+const RESULTS = optional(list(RESULT, "Results that the command has just got"));
+
+const OUTCOME = openObject({
+  ok: amount("Members that have succeeded"),
+  total: amount("All members of the rollout"),
+  error: optional(text("Why the command ends without success")),
+});
+
+/** How a command has ended. Members only record it, for their timelines. */
+export type RolloutOutcome = ValueOf<typeof OUTCOME>;
+
 /** The fields that identify the rollout and the command that runs it. */
 const SENDER = {
   id: text("Of the rollout"),
@@ -79,7 +100,7 @@ const REQUESTS = {
     retries: optional(flag("Whether members that have failed may run again")),
   },
   /** Renews the lease. It has no answer. */
-  hold: SENDER,
+  hold: { ...SENDER, results: RESULTS },
   /** Drains the member. Its handlers wait for `run`. */
   drain: SENDER,
   /** Runs the handlers, at most once. If the plan has a drain, `drain` must come first. */
@@ -114,6 +135,8 @@ const REQUESTS = {
     ...SENDER,
     isCancelled: optional(flag("Whether to forget it: nothing was deployed")),
     givesBack: optional(flag("Whether released members end their drains, too")),
+    results: RESULTS,
+    outcome: optional(OUTCOME),
   },
 };
 

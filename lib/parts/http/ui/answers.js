@@ -1,5 +1,7 @@
 /** Converts the answers of the HTTP port into the page's state; see `state.js`. */
 
+import { isInternalQuery } from "./story.js";
+
 /**
  * @typedef {import("./state.js").Entry} Entry
  * @typedef {import("./state.js").Member} Member
@@ -42,37 +44,29 @@ export function heldOf(held) {
   };
 }
 
-/** For each member event, its mark and its text in the timeline. */
-const MEMBER_EVENTS = new Map([
-  ["member-join", ["joined", "joined"]],
-  ["member-leave", ["left", "left"]],
-  ["member-failed", ["failed", "failed"]],
-  ["member-update", ["updated", "changed tags"]],
-  ["member-reap", ["left", "forgotten"]],
-]);
-
 /**
  * @param {import("./stream.js").Message} message
- * @returns {Entry | undefined}
+ * @param {import("./story.js").Story} story has got the earlier messages
+ * @returns {Entry[]} oldest first
  */
-export function entryOf({ event, id, data }) {
-  const shared = { id: id ?? "", ms: Date.parse(data.at) };
-  const [kind, text] = MEMBER_EVENTS.get(event) ?? [];
-  if (kind !== undefined && text !== undefined) {
-    const names = data.members.map((/** @type {any} */ { name }) => name);
-    return { ...shared, kind, names, text };
-  }
+export function entriesOf({ event, id = "", data }, story) {
+  const shared = { id, ms: Date.parse(data.at) };
   if (event === "gap") {
+    story.skip();
     const names = ["Some events are missing"];
-    return { ...shared, ms: Date.now(), kind: "gap", names, text: data.reason };
+    return [{ id, ms: Date.now(), kind: "gap", names, text: data.reason }];
   }
-  if (event !== "user" && event !== "query") return undefined;
-  return {
+  const told = (story.tell(event, data) ?? [])
+    .map((line, i) => ({ ...shared, ...line, id: `${id}/${i}` }));
+  if (event !== "user" && event !== "query") return told;
+  const entry = {
     ...shared,
     kind: event === "user" ? "event" : "query",
     names: [data.name],
     text: payloadText(data),
+    isInternal: event === "query" && isInternalQuery(data.name),
   };
+  return [entry, ...told];
 }
 
 /** @param {{ payload?: string, payload_base64?: string }} data */

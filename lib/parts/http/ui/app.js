@@ -8,7 +8,7 @@
 
 import { Component, render } from "preact";
 import { Agent } from "./agent.js";
-import { entryOf, factsOf, heldOf, memberOf, summaryOf } from "./answers.js";
+import { entriesOf, factsOf, heldOf, memberOf, summaryOf } from "./answers.js";
 import { countText, visible } from "./format.js";
 import { html } from "./html.js";
 import { ClusterMap } from "./map.js";
@@ -24,11 +24,14 @@ import {
   retry,
   userToken,
 } from "./stream.js";
-import { chartEnd, ENTRIES_MAX, Timeline } from "./timeline.js";
+import { Story } from "./story.js";
+import { chartEnd, Timeline, withEntries } from "./timeline.js";
 
 /** @typedef {import("./state.js").State} State */
 
 const POLL_INTERVAL_MS = 10_000;
+/** All events that an agent keeps in memory. Most of them may be internal queries. */
+const RECENT_EVENTS = 1_024;
 const TABS = /** @type {const} */ ([
   ["members", "Members"],
   ["map", "Map"],
@@ -39,6 +42,7 @@ const TABS = /** @type {const} */ ([
 /** @extends {Component<{}, State>} */
 class App extends Component {
   state = INITIAL;
+  #story = new Story();
 
   componentDidMount() {
     follow(
@@ -50,7 +54,7 @@ class App extends Component {
       },
     );
     follow(
-      `v1/events?recent=${ENTRIES_MAX}`,
+      `v1/events?recent=${RECENT_EVENTS}`,
       (message) => this.#onEvent(message),
       (failure) => this.setState({ eventsError: failure?.text }),
     );
@@ -93,12 +97,13 @@ class App extends Component {
 
   /** @param {import("./stream.js").Message} message */
   #onEvent(message) {
-    const entry = entryOf(message);
-    if (entry === undefined) return;
-    this.setState(({ entries }) => ({
-      entries: [entry, ...entries].slice(0, ENTRIES_MAX),
-    }));
+    const added = entriesOf(message, this.#story);
+    if (added.length === 0) return;
+    this.setState(({ entries }) => ({ entries: withEntries(entries, added) }));
   }
+
+  #toggleInternal = () =>
+    this.setState(({ showsInternal }) => ({ showsInternal: !showsInternal }));
 
   /** Polls the endpoints that have no stream. */
   async #poll() {
@@ -169,7 +174,13 @@ class App extends Component {
     const { entries, eventsError } = state;
     const change = this.#change;
     const map = { coordinates, members, self, selected, change };
-    const events = { entries, eventsError, end: chartEnd(nowMs) };
+    const events = {
+      entries,
+      eventsError,
+      showsInternal: this.state.showsInternal,
+      end: chartEnd(nowMs),
+      onToggle: this.#toggleInternal,
+    };
     return html`
       <div class=${failure === undefined ? "app" : "app stale"} data-tab=${tab}>
         <header class="bar">

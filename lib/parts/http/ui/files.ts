@@ -19,6 +19,7 @@ import layout from "./layout.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
 import send from "./send.js" with { type: "text" };
 import state from "./state.js" with { type: "text" };
+import story from "./story.js" with { type: "text" };
 import stream from "./stream.js" with { type: "text" };
 import style from "./style.css" with { type: "text" };
 import timeline from "./timeline.js" with { type: "text" };
@@ -39,6 +40,7 @@ const SCRIPTS = {
   "preact.js": preact,
   "send.js": send,
   "state.js": state,
+  "story.js": story,
   "stream.js": stream,
   "timeline.js": timeline,
   "why.js": why,

@@ -28,6 +28,7 @@ const SHAPES = {
   updated: html`<path d="M-3.5-1.5h7M-3.5 1.5h7" class="line" />`,
   event: html`<path d="M0-5l5 5-5 5-5-5z" />`,
   query: html`<path d="M0-4.2l4.2 4.2-4.2 4.2-4.2-4.2z" class="hollow" />`,
+  rollout: html`<path d="M-3.5-4.5l8 4.5-8 4.5z" />`,
   gap: html`<path d="M-4 0h2M2 0h2" class="line" />`,
   ok: html`<path d="M-4 .5l2.7 2.7L4-3" class="line" />`,
   missing: html`<path d="M-4-4l8 8M4-4l-8 8" class="line" />`,

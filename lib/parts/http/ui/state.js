@@ -17,6 +17,7 @@
  * @property {string} kind which mark it has
  * @property {readonly string[]} names members, or the name of the event
  * @property {string} text what happened, or the payload
+ * @property {boolean} [isInternal] whether it is a query that agents answer themselves
  *
  * @typedef {object} Check
  * @property {string} name
@@ -26,6 +27,26 @@
  * @typedef {object} Held why programs get an older list of members
  * @property {boolean} isCold whether they get none yet
  * @property {string} text
+ *
+ * @typedef {object} State
+ * @property {ReadonlyMap<string, Member>} members
+ * @property {boolean} isLoaded whether the members have arrived
+ * @property {Held | undefined} held
+ * @property {import("./stream.js").Failure | undefined} failure why the page is
+ * disconnected
+ * @property {string | undefined} eventsError why events are missing
+ * @property {string} self the name of the agent
+ * @property {readonly Entry[]} entries newest first
+ * @property {boolean} showsInternal whether the timeline lists internal queries
+ * @property {ReadonlyMap<string, import("./layout.js").Coordinate>} coordinates
+ * @property {readonly Check[]} checks
+ * @property {readonly (readonly [string, string])[]} facts about the agent
+ * @property {string} filter
+ * @property {ReadonlySet<string>} hidden statuses
+ * @property {string | undefined} selected the member in the middle of the map
+ * @property {boolean} isSending whether the dialog is open
+ * @property {string} tab the panel that a phone shows
+ * @property {number} nowMs
  */
 
 /** @type {State} */
@@ -37,6 +58,7 @@ export const INITIAL = {
   eventsError: undefined,
   self: "",
   entries: [],
+  showsInternal: false,
   coordinates: new Map(),
   checks: [],
   facts: [],

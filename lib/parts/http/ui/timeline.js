@@ -10,7 +10,7 @@ import { Mark } from "./marks.js";
  */
 
 /** The most entries. Older entries are dropped. */
-export const ENTRIES_MAX = 300;
+const ENTRIES_MAX = 300;
 const CHART_MINUTES = 10;
 const BUCKET_MS = 10_000;
 const BUCKETS = CHART_MINUTES * 60_000 / BUCKET_MS;
@@ -27,15 +27,38 @@ export function chartEnd(nowMs) {
 }
 
 /**
- * @typedef {Pick<State, "entries" | "eventsError"> & { end: number }} Props
+ * Adds entries. Internal queries have a limit of their own, so that they push out nothing else.
+ *
+ * @param {readonly Entry[]} entries newest first
+ * @param {readonly Entry[]} added oldest first
+ */
+export function withEntries(entries, added) {
+  let [internal, others] = [0, 0];
+  return [...added.toReversed(), ...entries].filter(({ isInternal }) =>
+    (isInternal ? ++internal : ++others) <= ENTRIES_MAX
+  );
+}
+
+/**
+ * @typedef {Pick<State, "entries" | "eventsError" | "showsInternal">
+ *   & { end: number, onToggle(): void }} Props
  * `end` is that of the chart
  */
 
 export const Timeline = pure((/** @type {Props} */ props) => {
-  const { entries, eventsError, end } = props;
+  const { eventsError, showsInternal, end, onToggle } = props;
+  const entries = props.entries.filter((each) =>
+    showsInternal || !each.isInternal
+  );
   return html`
     <section id="events" class="panel" aria-labelledby="events-title">
-      <header><h2 id="events-title">Events</h2></header>
+      <header>
+        <h2 id="events-title">Events</h2>
+        <label>
+          <input type="checkbox" checked=${showsInternal} onChange=${onToggle} />
+          Internal queries
+        </label>
+      </header>
       <${Chart} entries=${entries} end=${end} />
       ${(entries.length === 0 || eventsError !== undefined) && html`
         <p class="empty">

@@ -1,0 +1,72 @@
+/**
+ * Passes the results of a rollout on to all members, for their timelines. Only the command gets the
+ * members' answers, but every member sees its requests `hold` and `end`. So the results travel in
+ * optional fields of these requests, which agents of earlier releases ignore.
+ *
+ * A rollout does not depend on these fields, and a result that gets lost is not sent again.
+ */
+
+import { utf8Bytes } from "../kit/bytes.ts";
+import { cutText } from "../kit/short_text.ts";
+import type {
+  MemberResult,
+  RolloutOutcome,
+} from "../parts/rollout/messages.ts";
+import {
+  hasEnded,
+  type MemberReport,
+  namesIn,
+  type Rollout,
+} from "./rollout_state.ts";
+
+/** The space for results in one request, bytes. With its other fields, it must fit into 1 KiB. */
+const RESULTS_BYTES_MAX = 400;
+/** The space for the reason of a failure in JSON, bytes. */
+const TEXT_BYTES_MAX = 140;
+
+export class RolloutNews {
+  /** The results that have not been sent, in groups that each fit into a request. */
+  #groups: MemberResult[][] = [];
+
+  /** Notes the new state of a member, if it is final. */
+  add(node: string, report: MemberReport): void {
+    if (!hasEnded(report)) return;
+    const { state, text, ms = 0 } = report;
+    const result: MemberResult = { node, state, ms };
+    const told = state === "ok" || !text
+      ? result
+      : { ...result, text: fitted(text) };
+    const last = this.#groups.at(-1);
+    if (last !== undefined && sizeOf([...last, told]) <= RESULTS_BYTES_MAX) {
+      last.push(told);
+    } else this.#groups.push([told]);
+  }
+
+  /** Hands over and forgets the results so far, one group for each request. */
+  drain(): MemberResult[][] {
+    return this.#groups.splice(0);
+  }
+}
+
+/** @param error why the command ends early or fails; absent after a success */
+export function outcomeOf(
+  rollout: Rollout | undefined,
+  error: string | undefined,
+): RolloutOutcome {
+  const { members = new Map(), gone = 0 } = rollout ?? {};
+  return {
+    ok: namesIn(members, "ok").length,
+    total: members.size + gone,
+    ...(error !== undefined && { error: fitted(error.replaceAll("\n", " ")) }),
+  };
+}
+
+function fitted(text: string): string {
+  let kept = cutText(text, TEXT_BYTES_MAX);
+  while (sizeOf(kept) > TEXT_BYTES_MAX) kept = cutText(kept, kept.length - 4);
+  return kept === text ? text : `${kept}...`;
+}
+
+function sizeOf(value: unknown): number {
+  return utf8Bytes(JSON.stringify(value)).length;
+}

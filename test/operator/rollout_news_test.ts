@@ -1,0 +1,21 @@
+import assert from "node:assert/strict";
+import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import { outcomeOf, RolloutNews } from "../../lib/operator/rollout_news.ts";
+
+Deno.test("RolloutNews has each result once, in groups that fit into a request", () => {
+  const news = new RolloutNews();
+  const text = '\u0001"\u{1f4a5}'.repeat(200);
+  const nodes = Array.from({ length: 100 }, (_, i) => `web${i}`);
+  for (const [i, node] of nodes.entries()) {
+    news.add(node, { state: "running" });
+    news.add(node, { state: i % 10 === 0 ? "failed" : "ok", text, ms: 5 });
+  }
+  const groups = news.drain();
+  assert.deepEqual(groups.flat().map(({ node }) => node), nodes);
+  const outcome = outcomeOf(undefined, text);
+  assert.ok(outcome.error?.isWellFormed());
+  for (const results of groups) {
+    assert.ok(utf8Bytes(JSON.stringify({ results, outcome })).length < 650);
+  }
+  assert.deepEqual(news.drain(), []);
+});
