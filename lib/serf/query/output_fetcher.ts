@@ -11,9 +11,11 @@
  * | comes later, so it has waited in a queue                  | - 1        |
  * | does not come within twice the recent round trips         | - 1/2      |
  *
- * All queries of a node share one window, because they share its link. After a request without any
- * answer, the next one to that member waits. That wait doubles, until a piece arrives that was asked
- * for only once.
+ * All queries of a node share its link, and so its windows. There are two: members on the local
+ * network have their own, because their speed says nothing about the link to the others.
+ *
+ * After a request without any answer, the next one to that member waits. That wait doubles, until a
+ * piece arrives that was asked for only once.
  *
  * Source: LEDBAT (RFC 6817) for the delay; Karn's algorithm (RFC 6298, section 3) for the timer.
  */
@@ -27,9 +29,11 @@ import type { SerfCore } from "../core.ts";
 const HELD_BYTES_MAX = 64 * 1024 * 1024;
 /** The delay that our pieces may add to other traffic, ms. */
 const QUEUE_MS_MAX = 60;
+/** A member is on the local network if a piece has come within this time, ms. */
+const LOCAL_MS = 15;
 /** The smallest request, and window. A request costs a third of a piece. */
 const BATCH = 4;
-/** The largest window. It leaves room for pings in the socket's buffer. */
+/** The most pieces under way in both windows. This leaves room for pings in the socket's buffer. */
 const WINDOW_MAX = 64;
 /** The shortest wait for a piece, and the longest between two requests, ms. */
 const TIMEOUT_MS_MIN = 100;
@@ -42,10 +46,24 @@ export interface FetchOptions {
   readonly bytes: number;
   /** Piece 0, which comes with the head of a result. */
   readonly first: Uint8Array;
+  /** The most that the round trip of that piece can have taken, ms; `Infinity` if unknown. */
+  readonly firstMs: number;
   /** Asks the member for pieces. */
   request(indexes: readonly number[]): void;
   /** Called when all pieces are here. */
   onComplete(): void;
+}
+
+class Window {
+  size = BATCH;
+  /** How many pieces are under way. */
+  expected = 0;
+  /** The fetches that send a request as soon as there is room, in order. */
+  readonly due = new Set<Fetch>();
+
+  resize(by: number): void {
+    this.size = Math.min(Math.max(this.size + by, BATCH), WINDOW_MAX);
+  }
 }
 
 /** The output of one member, while it is being fetched. */
@@ -56,13 +74,13 @@ export class Fetch {
   readonly askedMs = new Map<number, number | undefined>();
   /** The missing pieces of the last request. */
   readonly expected = new Set<number>();
-  /** Whether they count against the window, which they do until they are overdue. */
-  isCounted = false;
+  /** The window that they count against, until they are overdue. */
+  countedIn: Window | undefined;
   /** The wait after the last request without an answer, ms. */
   backoffMs = 0;
   /** Whether a piece has come since the last request. */
   isAnswered = false;
-  fastestMs = Infinity;
+  fastestMs: number;
   recentMs = 0;
 
   constructor(
@@ -70,6 +88,7 @@ export class Fetch {
     readonly timer: Timer,
     public timeoutMs: number,
   ) {
+    this.fastestMs = options.firstMs;
     const count = Math.ceil(options.bytes / PIECE_BYTES);
     this.pieces = new Array(count).fill(undefined);
     // A piece is a view into a packet, and is kept longer than that.
@@ -89,10 +108,8 @@ export class Fetch {
 
 export class OutputFetcher {
   readonly #core: SerfCore;
-  /** The fetches that send a request as soon as the window has room, in order. */
-  readonly #due = new Set<Fetch>();
-  #window = BATCH;
-  #expected = 0;
+  readonly #local = new Window();
+  readonly #far = new Window();
   #heldBytes = 0;
   #progressMs = -Infinity;
   #isRequesting = false;
@@ -115,19 +132,19 @@ export class OutputFetcher {
     const { config, deadlines, nowMs } = this.#core;
     if (this.#heldBytes + options.bytes > HELD_BYTES_MAX) return undefined;
     // The next members may be behind another link.
-    if (this.#heldBytes === 0) this.#window = BATCH;
+    if (this.#heldBytes === 0) this.#local.size = this.#far.size = BATCH;
     this.#heldBytes += options.bytes;
     const timer = deadlines.add(Infinity, () => this.#onTimeout(fetch));
     const { probeTimeoutMs } = config.swim.profile;
     const fetch = new Fetch(options, timer, probeTimeoutMs);
     this.#progressMs = nowMs;
-    this.#due.add(fetch);
+    this.#windowOf(fetch).due.add(fetch);
     return fetch;
   }
 
   close(fetch: Fetch): void {
     fetch.timer.close();
-    this.#due.delete(fetch);
+    this.#windowOf(fetch).due.delete(fetch);
     this.#release(fetch);
     this.#heldBytes -= fetch.options.bytes;
   }
@@ -141,14 +158,14 @@ export class OutputFetcher {
     pieces[index] = copyBytes(piece);
     this.#progressMs = nowMs;
     fetch.isAnswered = true;
+    this.#windowOf(fetch).due.delete(fetch);
     const sentMs = askedMs.get(index);
     askedMs.delete(index);
     if (sentMs !== undefined) this.#measure(fetch, nowMs - sentMs);
-    if (expected.delete(index) && fetch.isCounted) this.#expected--;
-    this.#due.delete(fetch);
+    if (expected.delete(index) && fetch.countedIn) fetch.countedIn.expected--;
     if (expected.size > 0) return fetch.timer.set(nowMs + fetch.timeoutMs);
     fetch.timer.clear();
-    if (pieces.includes(undefined)) this.#due.add(fetch);
+    if (pieces.includes(undefined)) this.#windowOf(fetch).due.add(fetch);
     else options.onComplete();
   }
 
@@ -160,55 +177,64 @@ export class OutputFetcher {
     );
     fetch.timeoutMs = Math.max(2 * fetch.recentMs, TIMEOUT_MS_MIN);
     fetch.backoffMs = 0;
-    this.#resize(roundTripMs - fetch.fastestMs > QUEUE_MS_MAX ? -1 : 1 / 2);
+    const isLate = roundTripMs - fetch.fastestMs > QUEUE_MS_MAX;
+    this.#windowOf(fetch).resize(isLate ? -1 : 1 / 2);
   }
 
   #onTimeout(fetch: Fetch): void {
-    const { isCounted, isAnswered, backoffMs } = fetch;
-    if (isCounted) this.#resize(-fetch.expected.size / 2);
+    const { countedIn, isAnswered, backoffMs } = fetch;
+    countedIn?.resize(-fetch.expected.size / 2);
     this.#release(fetch);
-    if (isCounted && !isAnswered) {
+    if (countedIn !== undefined && !isAnswered) {
       fetch.backoffMs = Math.min(
         2 * backoffMs || TIMEOUT_MS_MIN,
         BACKOFF_MS_MAX,
       );
       fetch.timer.set(this.#core.nowMs + fetch.backoffMs);
-    } else this.#due.add(fetch);
+    } else this.#windowOf(fetch).due.add(fetch);
     this.proceed();
   }
 
   #release(fetch: Fetch): void {
-    if (fetch.isCounted) this.#expected -= fetch.expected.size;
-    fetch.isCounted = false;
+    if (fetch.countedIn) fetch.countedIn.expected -= fetch.expected.size;
+    fetch.countedIn = undefined;
   }
 
-  #resize(by: number): void {
-    this.#window = Math.min(Math.max(this.#window + by, BATCH), WINDOW_MAX);
+  #windowOf({ fastestMs }: Fetch): Window {
+    return fastestMs < LOCAL_MS ? this.#local : this.#far;
   }
 
-  /** Sends the requests that the window has room for. Call this after each change. */
+  /** Sends the requests that the windows have room for. Call this after each change. */
   proceed(): void {
     // The pieces of our own output arrive while their request is being sent.
     if (this.#isRequesting) return;
     this.#isRequesting = true;
-    const { nowMs } = this.#core;
-    for (const fetch of this.#due) {
-      const room = Math.floor(this.#window - this.#expected);
-      if (room < BATCH) break;
-      const count = Math.min(room, PIECES_AT_ONCE_MAX);
-      const indexes = fetch.missing.slice(0, count);
-      fetch.expected.clear();
-      for (const index of indexes) {
-        fetch.askedMs.set(index, fetch.askedMs.has(index) ? undefined : nowMs);
-        fetch.expected.add(index);
+    for (const window of [this.#far, this.#local]) {
+      for (const fetch of window.due) {
+        const room = Math.min(
+          Math.floor(window.size - window.expected),
+          WINDOW_MAX - this.#far.expected - this.#local.expected,
+          PIECES_AT_ONCE_MAX,
+        );
+        if (room < BATCH) break;
+        window.due.delete(fetch);
+        this.#request(fetch, window, fetch.missing.slice(0, room));
       }
-      this.#expected += indexes.length;
-      this.#due.delete(fetch);
-      fetch.isCounted = true;
-      fetch.isAnswered = false;
-      fetch.timer.set(nowMs + fetch.timeoutMs);
-      fetch.options.request(indexes);
     }
     this.#isRequesting = false;
+  }
+
+  #request(fetch: Fetch, window: Window, indexes: readonly number[]): void {
+    const { nowMs } = this.#core;
+    fetch.expected.clear();
+    for (const index of indexes) {
+      fetch.askedMs.set(index, fetch.askedMs.has(index) ? undefined : nowMs);
+      fetch.expected.add(index);
+    }
+    window.expected += indexes.length;
+    fetch.countedIn = window;
+    fetch.isAnswered = false;
+    fetch.timer.set(nowMs + fetch.timeoutMs);
+    fetch.options.request(indexes);
   }
 }

@@ -109,6 +109,8 @@ interface Awaited {
   tries: number;
   /** Until when a handler may begin there without asking again, ms. */
   leasedUntilMs: number;
+  /** When it got its first lease, ms. */
+  firstLeaseMs?: number;
 }
 
 export class ResultCollector {
@@ -187,6 +189,7 @@ export class ResultCollector {
       member.tries >= 2 * QUICK_TRIES;
     if (isDeaf && this.#isPatienceOver) return false;
     member.leasedUntilMs = untilMs;
+    member.firstLeaseMs ??= this.#core.nowMs;
     this.#onAck(member, "received");
     return true;
   }
@@ -339,6 +342,8 @@ export class ResultCollector {
       : this.#options.fetcher.open({
         bytes,
         first,
+        firstMs: this.#core.nowMs - (member.firstLeaseMs ?? -Infinity) -
+          (head.ms ?? 0),
         request: (pieces) => this.#remind(member, pieces),
         onComplete: () => this.#conclude(member, this.#substitute(member)),
       });

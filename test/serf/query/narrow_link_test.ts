@@ -1,6 +1,6 @@
 /**
- * Outputs over a slow link with a long queue, in virtual time. All packets to the asker pass
- * one queue.
+ * Outputs over a slow link with a long queue, in virtual time. The packets of seven members
+ * to the asker pass one queue. Two more members are beside the asker.
  */
 
 import assert from "node:assert/strict";
@@ -8,6 +8,8 @@ import { SerfEngine } from "../../../lib/serf/engine.ts";
 import { outputOf, prints, ResultCluster } from "./result_cluster.ts";
 
 const OUTPUT_BYTES = 60_000;
+/** How many members are at the asker's end of the link, with the asker. */
+const NEAR = 3;
 /** The headers of IP and UDP. */
 const HEADER_BYTES = 28;
 
@@ -17,15 +19,30 @@ interface Link {
   readonly roundTripMs: number;
 }
 
-/** Asks seven members, and measures the traffic of the asker. */
+/** Asks all members, and measures the traffic between the asker and those beyond the link. */
 function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
   let freeMs = 0;
   let bytes = 0;
   let longestWaitMs = 0;
   let isNarrow = false;
+  const isNear = (address: string) =>
+    sim.nodes.slice(0, NEAR).some((node) => node.address === address);
   class Asker extends SerfEngine {
+    override drain() {
+      const outputs = super.drain();
+      for (const output of outputs) {
+        if (output.kind !== "packet" || !isNarrow || isNear(output.to)) {
+          continue;
+        }
+        bytes += output.bytes.length + HEADER_BYTES;
+      }
+      return outputs;
+    }
+
     override handlePacket(from: string, packet: Uint8Array, nowMs: number) {
-      if (!isNarrow) return super.handlePacket(from, packet, nowMs);
+      if (!isNarrow || isNear(from)) {
+        return super.handlePacket(from, packet, nowMs);
+      }
       bytes += packet.length + HEADER_BYTES;
       if (freeMs - nowMs > queueMs) return;
       freeMs = Math.max(freeMs, nowMs) +
@@ -37,10 +54,10 @@ function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
       );
     }
   }
-  const cluster = new ResultCluster(8, {
+  const cluster = new ResultCluster(10, {
     seed: 1,
     keys: [new Uint8Array(32)],
-    pathMs: (from, to) => from === 0 || to === 0 ? roundTripMs / 2 : 0.25,
+    pathMs: (from, to) => from < NEAR === to < NEAR ? 0.25 : roundTripMs / 2,
     makeEngine: (config, seeds) =>
       new (config.swim.name === "n0" ? Asker : SerfEngine)(config, seeds),
   });
@@ -54,12 +71,8 @@ function askOver({ kbitPerSecond, queueMs, roundTripMs }: Link) {
       void (suspicions += (engine as SerfEngine).swim.suspectCount),
   });
   cluster.handlerOf = (name) => prints(outputOf(name, OUTPUT_BYTES));
-  const before = { ...asker.traffic };
-  const filterNodes = sim.nodes.slice(1).map(({ name }) => name);
-  const { results, ms } = cluster.ask({ filterNodes });
-  bytes += asker.traffic.bytesOut - before.bytesOut +
-    HEADER_BYTES * (asker.traffic.packetsOut - before.packetsOut);
-  const share = bytes / (filterNodes.length * OUTPUT_BYTES);
+  const { results, ms } = cluster.ask();
+  const share = bytes / ((sim.nodes.length - NEAR) * OUTPUT_BYTES);
   return { results, ms, share, longestWaitMs, suspicions };
 }
 
