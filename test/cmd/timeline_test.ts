@@ -97,7 +97,7 @@ Deno.test("serf timeline tells a rollout once, without its polls", () => {
     [
       "rollout deploy v42 begins at 3 members, with the canary web1, from lb",
       "web1 succeeded in rollout deploy v42 after 2.1 s",
-      "web2 failed in rollout deploy v42 after 0.1 s: no space",
+      "web2 failed in rollout deploy v42 after 50 ms: no space",
       "rollout deploy v42 has ended: 1 of 3 succeeded. Stopped, because 1 failed",
       "rollout deploy v42 is retried, from lb",
       "rollout deploy v42 has ended",

@@ -187,7 +187,8 @@ function beginningOf({ plan: { total, canary }, isResumed, retries }) {
 function resultLines({ node, state, ms, text: reason }, title) {
   const told = RESULTS.get(state);
   if (told === undefined) return [];
-  const time = ms > 0 ? ` after ${(ms / 1_000).toFixed(1)} s` : "";
+  const took = ms < 1_000 ? `${ms} ms` : `${(ms / 1_000).toFixed(1)} s`;
+  const time = ms > 0 ? ` after ${took}` : "";
   const text = `${told.text} ${title}${time}${reason ? `: ${reason}` : ""}`;
   return [{ kind: told.kind, names: [`${node}`], text }];
 }
