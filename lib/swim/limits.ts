@@ -148,7 +148,7 @@ export const SWIM_LIMITS: SwimLimits = {
 
 /**
  * Limits the checks for a silent machine (`silence_evidence.ts`), by the suspect. Anyone can forge a
- * suspicion, and a check costs at most nine pings and three dials. The burst covers a fifth of a
+ * suspicion, and a check costs at most twelve pings and five dials. The burst covers a fifth of a
  * cluster of a thousand members.
  */
 export const SILENCE_CHECKS: ReplyRates = {

@@ -31,21 +31,16 @@ import { RateBudget } from "../transport/replies.ts";
 import type { Streams } from "../transport/streams.ts";
 
 /**
- * The steps of a check. We count steps and not time, so that our own delays do not look like
- * silence. The first has no dial, because a healthy member answers its ping. Each dial is a new
- * one, because the system repeats a lost dial only after a second.
+ * The steps of a check, each with a ping. We count steps and not time, so that our own delays do
+ * not look like silence. With 25 % loss, all pings and dials to a healthy member fail in one check
+ * of 100,000.
  */
-const STEPS = [
-  "ping",
-  "both",
-  "ping",
-  "both",
-  "ping",
-  "both",
-  "wait",
-  "wait",
-  "wait",
-] as const;
+const STEPS = 9;
+/**
+ * The steps that also dial. The first does not, because a healthy member answers its ping. Each
+ * dial is a new one, because the system repeats a lost dial only after a second.
+ */
+const DIALING_STEPS = [1, 2, 3, 4, 5];
 /** This many steps take as long as we would wait for one answer. */
 const STEPS_PER_WAIT = 6;
 /** How many other members we ping at the start of a check, to see whether we hear anybody. */
@@ -190,16 +185,15 @@ export class SilenceEvidence {
   #step(check: Check, index: number): void {
     const core = this.#core;
     const { member, suspicion, stepMs, seqNo } = check;
-    const step = STEPS[index];
-    if (step === undefined || check.isAnswered || suspicion.isOver) {
+    if (index === STEPS || check.isAnswered || suspicion.isOver) {
       this.#end(check);
       return;
     }
     const ping = core.pingTo(member.name, seqNo);
     // The ping carries no gossip, which would probably be lost.
-    if (step !== "wait") core.sendAlone(member.address, ping);
-    if (step === "both") {
-      this.#streams.ping(member, ping, core.nowMs + STEPS.length * stepMs, {
+    core.sendAlone(member.address, ping);
+    if (DIALING_STEPS.includes(index)) {
+      this.#streams.ping(member, ping, core.nowMs + STEPS * stepMs, {
         onDial: (_, outcome) => check.isAnswered ||= outcome !== "failed",
       });
     }
