@@ -186,36 +186,42 @@ export class Site {
    *
    * @param tenant who gets the address meanwhile
    */
-  remove(
+  async remove(
     name: Name,
     how: "terminate" | "retire",
     tenant?: Tenant,
   ): Promise<Repair> {
-    return this.#begin("gone", [name], async () => {
-      const machine = this.machine(name);
-      const isClean = how === "retire";
-      const cutFirst = isClean ? undefined : this.#network.cut([name], "all");
-      machine.killCommands();
-      const [startService, startAgent] = await Promise.all([
-        machine.stopService(isClean ? "SIGTERM" : "SIGKILL"),
-        this.stopAgent(name, isClean ? "SIGINT" : "SIGKILL"),
-      ]);
-      const plugIn = cutFirst ?? this.#network.cut([name], "all");
-      const moveOut = tenant && delay(VACANT_MS[tenant]).then(() => {
-        plugIn();
-        return this.#begin(
-          "reused",
-          [name],
-          () => machine.startTenant(tenant === "api"),
-        );
-      });
-      return async () => {
-        await (await moveOut)?.();
-        plugIn();
-        machine.rename();
-        await Promise.all([startService(), startAgent()]);
-      };
+    const fromMs = this.nowMs();
+    const machine = this.machine(name);
+    const isClean = how === "retire";
+    const cutFirst = isClean ? undefined : this.#network.cut([name], "all");
+    machine.killCommands();
+    const [startService, startAgent] = await Promise.all([
+      machine.stopService(isClean ? "SIGTERM" : "SIGKILL"),
+      this.stopAgent(name, isClean ? "SIGINT" : "SIGKILL"),
+    ]);
+    const plugIn = cutFirst ?? this.#network.cut([name], "all");
+    const moveOut = tenant && delay(VACANT_MS[tenant]).then(() => {
+      plugIn();
+      return this.#begin(
+        "reused",
+        [name],
+        () => machine.startTenant(tenant === "api"),
+      );
     });
+    return async () => {
+      await (await moveOut)?.();
+      plugIn();
+      // The new machine may be in the lists before its agent answers the test.
+      this.troubles.push({
+        kind: "gone",
+        machines: [name],
+        fromMs,
+        untilMs: this.nowMs(),
+      });
+      machine.rename();
+      await Promise.all([startService(), startAgent()]);
+    };
   }
 
   async rename(name: Name): Promise<void> {
