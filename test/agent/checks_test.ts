@@ -24,6 +24,16 @@ function tagsOf({ agent }: TestAgent, name: string): Record<string, string> {
   return Object.fromEntries(member?.tags ?? []);
 }
 
+Deno.test("the checks have a first result before the agent goes on to join", async () => {
+  using server = Deno.listen({ hostname: "127.0.0.1", port: 0 });
+  // It closes the connection without an answer, and until then the check has no result.
+  const refused = server.accept().then((conn) => conn.close());
+  const http = `http://127.0.0.1:${server.addr.port}/`;
+  await using a = await start("a", [{ name: "web", http }]);
+  assert.deepEqual(tagsOf(a, "a"), { check: "critical:web" });
+  await refused;
+});
+
 Deno.test("other members see which checks fail, and can ask why", async () => {
   await using a = await start("a", [
     { name: "web", exec: "echo 503 Service Unavailable; exit 2" },

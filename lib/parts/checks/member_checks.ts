@@ -12,6 +12,7 @@
 
 import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart, PartAgent, ServiceHealth } from "../part.ts";
+import { waitAtMost } from "../../net/clock.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { CheckDriver } from "./driver.ts";
 import { type CheckSpec, readChecks } from "./entry.ts";
@@ -19,14 +20,19 @@ import type { ChecksSettings } from "./part.ts";
 import type * as requests from "./requests.ts";
 import { checkWarnings, type SettingsForWarnings } from "./warnings.ts";
 
+/** How long the start of an agent waits for the first results of its checks. */
+const FIRST_RESULTS_MS_MAX = 2_000;
+
 export const part: LoadedPart<SettingsForWarnings, PartAgent, ServiceHealth> = {
   failure: "Invalid check: ",
   readers: { checks: checksOf },
   warnings: checkWarnings,
 
-  open(agent, settings) {
+  async open(agent, settings) {
     const driver = new CheckDriver(agent);
     driver.replace(checksOf(settings));
+    // A member that joins before its first result would count as having been healthy.
+    await waitAtMost(FIRST_RESULTS_MS_MAX, driver.runAll());
     return {
       answers: {
         checks: () => driver.reports(),
