@@ -136,6 +136,10 @@ async function hintAtMember(
   const shown = oneLine(name);
   const found = members.find((member) => member.name === name);
   if (found === undefined) {
+    // Queries count such a member until it is forced to leave.
+    const { unlistedMembers } = await import("../lib/operator/members.ts");
+    const unlisted = await unlistedMembers(client).catch(() => undefined);
+    if (unlisted?.includes(name)) return;
     const meant = nearest(name, members.map((member) => member.name));
     terminal.err(
       `The agent knows no member '${shown}'.` +

@@ -13,6 +13,7 @@ import { watch } from "./watch.ts";
 import {
   readWhere,
   selectWhere,
+  STATUSES,
   warnOfRepeatedTags,
   whereFlag,
 } from "./where.ts";
@@ -82,13 +83,6 @@ export const command: Command = agentCommand({
     });
   },
 });
-
-export const STATUSES: readonly string[] = [
-  "alive",
-  "leaving",
-  "left",
-  "failed",
-];
 
 /**
  * Prints a hint if `-status` is an unknown word or a list with commas. Regular

@@ -123,8 +123,9 @@ export function renderGroups(
   away: readonly string[] = [],
 ): string {
   const groups = Map.groupBy(results, (result) => {
-    const { node: _node, ms: _ms, ...rest } = resultJson(result);
-    return JSON.stringify(rest);
+    const { node, ms: _ms, ...rest } = resultJson(result);
+    // The missing parts may differ.
+    return JSON.stringify([rest, rest.truncated && node]);
   });
   const isOk = ([first]: MemberResult[]) => Number(first?.state === "ok");
   const lines = [...groups.values()]

@@ -1,12 +1,13 @@
 /** Converts `-where`, `-tag` and `-node` of `serf query` to the filters that a query can carry. */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { isPlainExpression } from "../lib/kit/expression.ts";
+import { hasEmptyChoice } from "../lib/kit/expression.ts";
 import { checkExpressions } from "./expressions.ts";
 import { FlagError, parsePairs } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
 import {
   type Conditions,
+  namesIn,
   readWhere,
   selectionOf,
   selectWhere,
@@ -52,9 +53,9 @@ export async function readTargets(
     : [...parsePairs(tag)];
   const tags = new Map<string, string>();
   for (const [name, expression] of pairs) {
-    if (results && expression === "") {
+    if (results && hasEmptyChoice(expression)) {
       throw new FlagError(
-        `-tag ${name}= has no value, and would match every member`,
+        `-tag ${name}=${expression} has an empty value, and would match every member`,
         `For members without this tag: -where '${name}=^$'`,
       );
     }
@@ -90,7 +91,9 @@ async function nodesOf(
   given: readonly string[],
   client: RpcClient,
 ): Promise<Omit<Targets, "tags">> {
-  const named = given.length > 0 ? given : namesIn(conditions.get("name")?.[0]);
+  const named = given.length > 0
+    ? given
+    : await namesIn(conditions.get("name")?.[0], client);
   if (conditions.size === 0) return named ? { nodes: named } : {};
   // Without a condition on the status, a token needs no right to list the members.
   const listed = conditions.has("status") || named === undefined
@@ -108,11 +111,4 @@ async function nodesOf(
     nodes: selected.map(({ name }) => name),
     areNodesMatched: named === undefined,
   };
-}
-
-/** The names in an expression that only lists names, such as `(web1|web2)`. */
-function namesIn(expression: string | undefined): string[] | undefined {
-  const names = expression?.replace(/^\((.*)\)$/, "$1").split("|");
-  const isName = (name: string) => name !== "" && isPlainExpression(name);
-  return names?.every(isName) ? names : undefined;
 }

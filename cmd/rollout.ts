@@ -13,7 +13,13 @@ import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import type { PushEnd } from "./config/push.ts";
-import { booleanFlag, durationFlag, integerFlag, textFlag } from "./flags.ts";
+import {
+  booleanFlag,
+  durationFlag,
+  FlagError,
+  integerFlag,
+  textFlag,
+} from "./flags.ts";
 import {
   ClientCluster,
   type RolloutCluster,
@@ -45,6 +51,7 @@ import type { Task } from "../lib/operator/steering.ts";
 import { planConditions } from "../lib/operator/members.ts";
 import {
   type Conditions,
+  namesIn as namesListedIn,
   readWhere,
   selectionOf,
   tagKey,
@@ -99,7 +106,9 @@ const FLAGS = {
     End all rollouts of <name>, whoever started them.
     Handlers that still run are killed, and their members
     count as failed.`),
-  "status": booleanFlag("Only show how the last rollout went."),
+  "status": booleanFlag(`
+    Only show how the last rollout went. The exit code is 0
+    even if it has failed.`),
 };
 
 type Call = AgentCall<typeof FLAGS>;
@@ -177,7 +186,11 @@ export const command: Command = agentCommand({
   },
 });
 
-/** Converts `-where` for a plan. `name` and `status` mean tags if members have such tags. */
+/**
+ * Converts `-where` for a plan. `name` and `status` mean tags if members have such tags.
+ *
+ * @throws {FlagError} if it names a member that does not exist
+ */
 async function whereOf(
   { terminal }: Call,
   given: Conditions,
@@ -195,6 +208,17 @@ async function whereOf(
     conditions.delete(key);
     const others = given.get(tagKey(key)) ?? [];
     conditions.set(tagKey(key), [...others, ...expressions]);
+  }
+  const names = await namesListedIn(conditions.get("name")?.[0], client) ?? [];
+  const members = names.length > 0 ? await client.members() : [];
+  const unknown = names.filter((name) =>
+    !members.some((each) => each.name === name)
+  );
+  if (unknown.length > 0) {
+    throw new FlagError(
+      `There is no member ${oneLine(unknown.join(", "))}`,
+      "Nothing was deployed.",
+    );
   }
   return planConditions(await selectionOf(conditions, client));
 }

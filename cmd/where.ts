@@ -10,12 +10,18 @@
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
-import { isPlainExpression } from "../lib/kit/expression.ts";
+import { hasEmptyChoice, isPlainExpression } from "../lib/kit/expression.ts";
 import type { Selection } from "../lib/kit/selection.ts";
 import { checkExpressions, wildcardAdvice } from "./expressions.ts";
 import { FlagError, pairFlag, parsePairs } from "./flags.ts";
 import type { Terminal } from "./terminal.ts";
 
+export const STATUSES: readonly string[] = [
+  "alive",
+  "leaving",
+  "left",
+  "failed",
+];
 const TAG_PREFIX = "tag.";
 /** Matches no text. */
 const NOTHING = "a^";
@@ -53,13 +59,15 @@ export async function readWhere(
     const pairs = parsePairs([text], "-where takes KEY=VALUE, not");
     for (const [given, expression] of pairs) {
       const isTag = given !== "name" && given !== "status";
-      if (expression === "") {
-        const problem = `-where ${text} has no value`;
+      if (hasEmptyChoice(expression)) {
+        const what = expression === "" ? "no value" : "an empty alternative";
+        const problem = `-where ${text} has ${what}`;
         const remedy = `For members without this tag: -where '${given}=^$'`;
         if (!isTag) throw new FlagError(problem, "Nothing was done.");
         if (refusesEmpty) throw new FlagError(problem, remedy);
         terminal.err(`Warning: ${problem}, and selects members without it.\n`);
       }
+      if (given === "status") checkStatuses(expression);
       await checkExpressions({ name: expression }, { isWhole: true });
       for (const advice of wildcardAdvice({ name: expression })) {
         terminal.err(`${advice}\n`);
@@ -73,6 +81,36 @@ export async function readWhere(
     }
   }
   return conditions;
+}
+
+/** @throws {FlagError} if an expression lists a word that is no status */
+function checkStatuses(expression: string): void {
+  const wrong = expression.split("|")
+    .find((word) => isPlainExpression(word) && !STATUSES.includes(word));
+  if (wrong === undefined || expression.includes("(")) return;
+  throw new FlagError(
+    `There is no status '${wrong}'`,
+    `Write one of ${STATUSES.join(", ")}, or several with | between them.`,
+  );
+}
+
+/**
+ * The names in an expression that only lists names, such as `web1|web2.eu`. A dot counts as a part
+ * of a name, unless it makes the expression match a member of another name.
+ */
+export async function namesIn(
+  expression: string | undefined,
+  client: Pick<RpcClient, "members">,
+): Promise<string[] | undefined> {
+  const choices = expression?.replace(/^\(+(.*?)\)+$/, "$1").split("|") ?? [""];
+  const names = choices.map((choice) => choice.replaceAll("\\.", "."));
+  const isName = (name: string) =>
+    name !== "" && isPlainExpression(name.replaceAll(".", ""));
+  if (expression === undefined || !names.every(isName)) return undefined;
+  if (!/(?<!\\)\./.test(expression)) return names;
+  const only = new Map([["name", [expression]]]);
+  const matching = await selectWhere(await client.members(), only);
+  return matching.every(({ name }) => names.includes(name)) ? names : undefined;
 }
 
 export function tagKey(name: string): string {
@@ -121,7 +159,7 @@ export async function selectionOf(
       const values = new Set(members.map((member) => valueOf(member, key)));
       expression = values.size === 0
         ? NOTHING
-        : `(${[...values].map(literal).join("|")})`;
+        : `(${[...values].sort().map(literal).join("|")})`;
     }
     if (key === "name" || key === "status") selection[key] = expression;
     else tags.set(key.slice(TAG_PREFIX.length), expression);

@@ -56,7 +56,11 @@ export interface QueryOptions {
    * @internal for the questions of `lib/parts/questions.ts`
    */
   readonly isReliable?: true;
-  /** @internal see `QueryParams.areNodesMatched` */
+  /**
+   * Whether a pattern has chosen `nodes`.
+   *
+   * @internal for `serf query -where`
+   */
   readonly areNodesMatched?: boolean;
 }
 

@@ -4,6 +4,7 @@
  */
 
 import { base64Text, equalBytes, utf8Bytes, utf8Text } from "../kit/bytes.ts";
+import { hasEmptyChoice } from "../kit/expression.ts";
 import { compareText } from "../kit/json_writer.ts";
 import { quoteText } from "../kit/quote.ts";
 import type { QueryReply } from "../serf/output.ts";
@@ -170,9 +171,11 @@ export function checkResultFilters(
   tags: ReadonlyMap<string, string> = new Map(),
 ): void {
   for (const [tag, expression] of tags) {
-    if (expression !== "") continue;
+    if (!hasEmptyChoice(expression)) continue;
     throw new RangeError(
-      `The expression for the tag ${quoteText(tag)} is empty, and would ` +
+      `The expression for the tag ${
+        quoteText(tag)
+      } is empty, or has an empty alternative, and would ` +
         "match every member. Write ^$ for members without this tag",
     );
   }

@@ -153,7 +153,7 @@ Deno.test("members that the agent misses count after its restart, and one that h
     assert.deepEqual([code, rows], [1, ["a ok", "b no-answer"]]);
     assert.deepEqual(away, [{ name: "c", status: "left" }]);
   }
-  await serf(["force-leave", "b"], { agent: a });
+  assert.equal((await serf(["force-leave", "b"], { agent: a })).stderr, "");
   assert.equal((await ask(a, "job")).code, 0);
 });
 
@@ -232,6 +232,9 @@ Deno.test("a filter never reaches more than was meant", async (t) => {
         ["-tag=role="],
         ["-where=role="],
         ["-where=name="],
+        ["-where=canary=yes|"],
+        ["-tag=role=web|"],
+        ["-where=status=alvie"],
         ["-node=web1", "-node="],
         ["-node=n9"],
       ]
@@ -241,6 +244,17 @@ Deno.test("a filter never reaches more than was meant", async (t) => {
     }
     await ask(web, "-tag=role=web", "-tag=role=hook", "job");
     assert.equal(takeRuns(), "hook1");
+    for (const names of ["web1|wbe2.eu", "(web1|wbe2\\.eu)"]) {
+      const { rows } = await ask(web, `-where=name=${names}`, "job");
+      assert.deepEqual([rows, takeRuns()], [
+        ["wbe2.eu no-answer", "web1 ok"],
+        "web1",
+      ]);
+      const { code } = await run("rollout", `-where=name=${names}`, "job");
+      assert.deepEqual([code, takeRuns()], [1, ""]);
+    }
+    await ask(web, "-where=name=web.", "job");
+    assert.equal(takeRuns(), "web1");
   });
 
   await t.step("over HTTP and in the library", async () => {

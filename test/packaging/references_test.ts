@@ -221,7 +221,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "Output of one such query;": [
     "serf/query/result_collector.ts QUERY_BYTES_MAX",
-    "serf/query/result_collector.ts HELD_BYTES_MAX",
+    "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
   "Results that a member keeps": [
     "serf/query/kept_results.ts QUERIES_MAX",

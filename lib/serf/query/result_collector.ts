@@ -12,7 +12,7 @@
  * | ----------------- | ------------------------------------------- | ------------ |
  * | silent            | our patience is over                        | `no-answer`  |
  * | received, foreign | our patience is over                        | `unknown`    |
- * | running           | the end                                     | `timeout`    |
+ * | running           | the end; an agent of 0.2.1 gets `timeout`   | `unknown`    |
  * | fetching          | the end, or the member fails or leaves      | `incomplete` |
  * | any other         | the member fails or leaves                  | `no-answer`  |
  *
@@ -320,7 +320,7 @@ export class ResultCollector {
       member.tries = 0;
       // Agents of 0.2.1 have nothing more to say. Ours answer the last reminder with a head.
       const isLast = this.#wrapUpAgeMs !== undefined &&
-        member.leasedUntilMs === -Infinity && member.name !== this.#core.name;
+        member.firstLeaseMs === undefined && member.name !== this.#core.name;
       if (isLast) this.#conclude(member, this.#substitute(member));
       else this.#pause(member);
     }
@@ -461,7 +461,7 @@ export class ResultCollector {
   }
 
   /** The result of a member for which we wait no longer; see the table above. */
-  #substitute({ name, phase }: Awaited): WholeResult {
+  #substitute({ name, phase, firstLeaseMs }: Awaited): WholeResult {
     const absence = this.#absence(name);
     if (phase.kind === "fetching") {
       const why = absence?.error ?? "the rest did not come in time";
@@ -479,8 +479,17 @@ export class ResultCollector {
           "it has the query, but its agent reports only answers",
         );
       case "running": {
+        // Members say this of handlers that wait for their turn, too.
+        if (firstLeaseMs !== undefined) {
+          return bareResult(
+            "unknown",
+            "it has the query, but has stopped answering",
+          );
+        }
         const ms = Math.round(this.#wrapUpAgeMs ?? this.#ageMs);
-        const error = `still running after ${formatDuration(ms)}`;
+        const error =
+          `still running after ${formatDuration(ms)}, or waiting: ` +
+          "an agent of 0.2.1 may begin it later";
         return bareResult("timeout", error);
       }
     }

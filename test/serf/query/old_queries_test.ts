@@ -141,3 +141,16 @@ Deno.test("output that still arrives at the deadline is awaited", () => {
   const { results } = cluster.ask({ filterNodes: ["n1"], timeoutMs: 600 });
   assert.deepEqual(results.map(({ output }) => output), [text]);
 });
+
+Deno.test("a member that is paused at the deadline is not said to have run its handler", () => {
+  const cluster = new ResultCluster(3, { seed: 1 });
+  const { sim } = cluster;
+  cluster.handlerOf = () => ({});
+  sim.after(1_000, () => sim.pause(sim.node(1)));
+  const { results } = cluster.ask({ timeoutMs: 1_500 });
+  assert.deepEqual(results.map(({ state }) => state), [
+    "timeout",
+    "unknown",
+    "timeout",
+  ]);
+});
