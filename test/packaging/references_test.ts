@@ -223,6 +223,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "serf/query/result_collector.ts QUERY_BYTES_MAX",
     "serf/query/output_fetcher.ts HELD_BYTES_MAX",
   ],
+  "Confirmations of queries": ["serf/query/confirmation.ts WAITS_MAX"],
   "Results that a member keeps": [
     "serf/query/kept_results.ts QUERIES_MAX",
     "serf/query/kept_results.ts BYTES_MAX",
