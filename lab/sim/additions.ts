@@ -25,7 +25,7 @@ function textOf({ summary }: Row, figure: number): string {
 export function runAdditions(only = ""): boolean {
   const rows = ROWS.filter(({ title }) => title.includes(only));
   const useless = new Set(rows.map(({ title }) => title));
-  printTableHead(["Addition", "Measure", "Of", "Seeds", "With", "Without"]);
+  printTableHead(["Addition", "Measure", "Of", "Runs", "With", "Without"]);
   for (const row of rows) {
     const { title, addition, measure, summary, seeds } = row;
     const withIt = figureOf(row, []);

@@ -88,7 +88,7 @@ for (const isCompressed of [true, false]) {
       }
     };
     const counts: number[] = [];
-    while (++arena.nowMs < 100) {
+    while (++arena.nowMs < 500) {
       engine.handlePacket(
         "10.9.9.9:2",
         encodeMessage({

@@ -1,7 +1,7 @@
 /**
  * Our view of our own health (Lifeguard's local health multiplier).
  *
- * A member that misses acks or has to refute suspicions is probably slow itself. It
+ * A member that gets neither acks nor nacks, or has to refute, is probably slow itself. It
  * then probes more slowly, so it suspects others less readily.
  *
  * Source: Lifeguard (Dadgar, Phillips, Currey 2017, arXiv 1707.00788), section

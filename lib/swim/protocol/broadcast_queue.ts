@@ -2,7 +2,7 @@
  * The queue of messages to gossip. Each message is sent a limited number of times.
  *
  * A packet takes the least-sent messages first. Among equals it takes the longest, which is the
- * hardest to fit, and then the newest. A message is *fresh* until its first transmission, and our
+ * hardest to fit, and then the newest by Lamport time or arrival. A message is *fresh* until its first transmission, and our
  * own fresh messages go before those that we forward. A named broadcast replaces the queued
  * broadcast of the same name.
  *
@@ -109,7 +109,7 @@ const TRANSMIT_RANGES = {
 } as const;
 
 /**
- * Counts the waiting messages of several queues together. A node has seven queues and checks for
+ * Counts the waiting messages of several queues together. A node checks all its queues for
  * work after each input, so it reads these totals instead. Only `BroadcastQueue` writes them.
  */
 export class Backlog {

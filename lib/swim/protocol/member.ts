@@ -2,16 +2,15 @@
  * The SWIM layer's record of one member, and the rules for which claims (alive, suspect and dead
  * messages) change it.
  *
- *              alive(i+1)                    alive(i+1)
- *           +-------------+        +--------------------------+
- *           v             |        v                          |
- *     -> alive --suspect--> suspect --timeout--> dead --alive(i+1)--> alive
- *           |                  |
- *           +---- dead, from the member itself: left ----> left
+ *     alive ──suspect──▶ suspect ──timeout──▶ dead
  *
- * Only the member itself raises its incarnation, and a claim only counts if it is about
- * the incarnation we know or a newer one. So claims lead to the same state in whatever
- * order they arrive.
+ *     alive, suspect ──dead, from another member──▶ dead
+ *     alive, suspect ──dead, from the member itself──▶ left
+ *     any state ──alive, with a higher incarnation──▶ alive
+ *
+ * Only the member itself raises its incarnation, and a claim only counts if it is about the
+ * incarnation that we know or a newer one. So a live member always has the last word: its newest
+ * alive message beats every accusation, in whatever order they arrive.
  *
  * Source: SWIM (Das et al. 2002), section 4.2; memberlist `state.go`.
  */
@@ -38,59 +37,6 @@ export interface SwimMember {
   readonly address: string;
   readonly state: NodeStateName;
   readonly incarnation: number;
-}
-
-/**
- * Packs the address bytes of many members into shared blocks. Addresses rarely change, so few
- * blocks are kept alive by a single survivor.
- */
-const addresses = new SharedBuffer(1_024);
-/** Shares the version bytes, which are the same for all members that run one release. */
-const versions = new Memo(copyBytes, { slots: 32, bytesMax: 32 });
-
-/** An immutable copy of what a node announces about itself, with its address also as text. */
-export class Descriptor implements NodeDescriptor {
-  readonly name: string;
-  readonly addr: Uint8Array;
-  readonly port: number;
-  /** `meta` packed into a string, which takes less memory than an array for each member. */
-  readonly packedMeta: string;
-  readonly vsn: Uint8Array;
-  readonly ip: string;
-  readonly address: string;
-  /** A hash of the name, by which all members can sort each other in the same order. */
-  readonly nameHash: number;
-
-  /** Copies the bytes, which may be views into a packet. */
-  constructor(node: NodeDescriptor, port = node.port) {
-    this.name = node.name;
-    this.addr = addresses.copy(node.addr);
-    this.port = port;
-    this.packedMeta = packBytes(node.meta);
-    this.vsn = versions.get(node.vsn);
-    this.ip = formatIp(this.addr);
-    this.address = formatEndpoint(this.ip, this.port);
-    this.nameHash = hashOfText(this.name);
-  }
-
-  /** Unpacks the meta into a shared temporary buffer. Copy the result if you keep it. */
-  get meta(): Uint8Array {
-    return transient.unpack(this.packedMeta);
-  }
-
-  /** Whether a claim names the same address; the same IPv4 address may come in 4 or in 16 bytes. */
-  isAt(addr: Uint8Array, port: number): boolean {
-    if (this.port !== port) return false;
-    return equalBytes(this.addr, addr) ||
-      (this.addr.length !== addr.length && isSameIp(this.addr, addr));
-  }
-
-  isSame(other: NodeDescriptor, port = other.port): boolean {
-    return this.port === port && this.name === other.name &&
-      equalBytes(this.addr, other.addr) &&
-      isPacked(this.packedMeta, other.meta) &&
-      equalBytes(this.vsn, other.vsn);
-  }
 }
 
 /** The fields of a member's record that change. */
@@ -176,7 +122,8 @@ export function isOlder(claimed: number, held: number): boolean {
 export type Verdict = "apply" | "confirm" | "ignore";
 
 /**
- * Decides whether a claim replaces the state that we hold.
+ * Decides whether a claim replaces the state that we hold. `Claims.alive` applies the first column
+ * itself, because it also looks at the address: a name that is free may start anew elsewhere.
  *
  * | we hold        | alive  | suspect | dead   | claim's incarnation     |
  * |----------------|--------|---------|--------|-------------------------|
@@ -203,4 +150,59 @@ export function precedence(
   const isSameSuspicion = claim.kind === "suspect" &&
     held.state === "suspect" && claim.incarnation === held.incarnation;
   return isSameSuspicion ? "confirm" : "apply";
+}
+
+// --- What a node announces ----------------------------------------------------
+
+/**
+ * Packs the address bytes of many members into shared blocks. Addresses rarely change, so few
+ * blocks are kept alive by a single survivor.
+ */
+const addresses = new SharedBuffer(1_024);
+/** Shares the version bytes, which are the same for all members that run one release. */
+const versions = new Memo(copyBytes, { slots: 32, bytesMax: 32 });
+
+/** An immutable copy of what a node announces about itself, with its address also as text. */
+export class Descriptor implements NodeDescriptor {
+  readonly name: string;
+  readonly addr: Uint8Array;
+  readonly port: number;
+  /** `meta` packed into a string, which takes less memory than an array for each member. */
+  readonly packedMeta: string;
+  readonly vsn: Uint8Array;
+  readonly ip: string;
+  readonly address: string;
+  /** A hash of the name, by which all members can sort each other in the same order. */
+  readonly nameHash: number;
+
+  /** Copies the bytes, which may be views into a packet. */
+  constructor(node: NodeDescriptor, port = node.port) {
+    this.name = node.name;
+    this.addr = addresses.copy(node.addr);
+    this.port = port;
+    this.packedMeta = packBytes(node.meta);
+    this.vsn = versions.get(node.vsn);
+    this.ip = formatIp(this.addr);
+    this.address = formatEndpoint(this.ip, this.port);
+    this.nameHash = hashOfText(this.name);
+  }
+
+  /** Unpacks the meta into a shared temporary buffer. Copy the result if you keep it. */
+  get meta(): Uint8Array {
+    return transient.unpack(this.packedMeta);
+  }
+
+  /** Whether a claim names the same address; the same IPv4 address may come in 4 or in 16 bytes. */
+  isAt(addr: Uint8Array, port: number): boolean {
+    if (this.port !== port) return false;
+    return equalBytes(this.addr, addr) ||
+      (this.addr.length !== addr.length && isSameIp(this.addr, addr));
+  }
+
+  isSame(other: NodeDescriptor, port = other.port): boolean {
+    return this.port === port && this.name === other.name &&
+      equalBytes(this.addr, other.addr) &&
+      isPacked(this.packedMeta, other.meta) &&
+      equalBytes(this.vsn, other.vsn);
+  }
 }

@@ -9,31 +9,6 @@ import type { NodeDescriptor } from "../../wire/messages.ts";
 import type { Hooks } from "./hooks.ts";
 import { Descriptor, isOlder, Member, type MemberFields } from "./member.ts";
 
-/**
- * Lets the tables of many simulated engines share their memory. A shared record is frozen, and a
- * table copies it before the first change. No other file of the engine knows about this.
- */
-export interface SharedMembers {
-  /**
-   * Returns a shared descriptor that equals this description.
-   *
-   * @internal
-   */
-  internNode?(node: NodeDescriptor, port: number): Descriptor;
-  /**
-   * Returns a shared record that equals this one.
-   *
-   * @internal
-   */
-  shareRow?(record: Member): Member;
-  /**
-   * The members that are alive from the start, this node included. The table takes over the map.
-   *
-   * @internal
-   */
-  readonly formed?: Map<string, Member>;
-}
-
 type TableListener = Pick<Hooks, "onLiveChange" | "onForgotten">;
 
 export class Membership {
@@ -194,8 +169,8 @@ export class Membership {
 
   /**
    * Picks up to `count` different members at random that pass the filter, never this node. In a
-   * large cluster it samples instead of scanning, so the cost is constant if most members pass, but
-   * it may return too few. Source: memberlist `kRandomNodes`.
+   * large cluster it samples instead of scanning, which is cheap if most members pass. If few do, it
+   * gives up after three draws per member, and may return too few. Source: memberlist `kRandomNodes`.
    */
   pick(count: number, accept: (member: Member) => boolean): Member[] {
     const picked: Member[] = [];
@@ -214,4 +189,29 @@ export class Membership {
     }
     return picked;
   }
+}
+
+/**
+ * Lets the tables of many simulated engines share their memory. A shared record is frozen, and a
+ * table copies it before the first change. No other file of the engine knows about this.
+ */
+export interface SharedMembers {
+  /**
+   * Returns a shared descriptor that equals this description.
+   *
+   * @internal
+   */
+  internNode?(node: NodeDescriptor, port: number): Descriptor;
+  /**
+   * Returns a shared record that equals this one.
+   *
+   * @internal
+   */
+  shareRow?(record: Member): Member;
+  /**
+   * The members that are alive from the start, this node included. The table takes over the map.
+   *
+   * @internal
+   */
+  readonly formed?: Map<string, Member>;
 }

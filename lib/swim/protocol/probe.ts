@@ -6,7 +6,7 @@
  *      └───────────────────────────────────────┘
  *
  * The round ends one probe interval after its ping, stretched by our own health score: a node
- * that often misses acks is probably slow itself and waits longer (Lifeguard).
+ * that often gets neither acks nor nacks is probably slow itself and waits longer (Lifeguard).
  *
  * When the ack is overdue, we ask other members to ping the target, and ping it over a stream.
  *
@@ -40,7 +40,7 @@ interface Running {
   timer: Timer;
   /** The sequence number of the indirect pings, once they have been sent. */
   indirectSeqNo: number | undefined;
-  /** Whether our dial has been neither accepted nor refused; `undefined` before the dial. */
+  /** `undefined` until we dial. From then on true, unless the dial is accepted or refused. */
   isMachineSilent: boolean | undefined;
 }
 
@@ -126,6 +126,7 @@ export class Prober {
       isMachineSilent: undefined,
     };
     this.#running = running;
+    // To a suspect, this also sends the suspect message, so that it can refute at once.
     core.sendPing(target, running.ping);
   }
 
@@ -210,7 +211,7 @@ export class Prober {
   }
 
   #end(running: Running, outcome: ProbeOutcome): void {
-    const { acks, hooks } = this.#core;
+    const { acks, awareness, hooks } = this.#core;
     const { round, ping, timer, indirectSeqNo } = running;
     const { target, incarnation } = round;
     assert(running === this.#running, "a round ends once");
@@ -220,6 +221,8 @@ export class Prober {
     if (this.#pastSeqNos.push(ping.seqNo) > PAST_ROUNDS) {
       acks.forget(this.#pastSeqNos.shift() as number);
     }
+    // Any kind of answer improves our health score.
+    awareness.apply(outcome.kind === "silent" ? outcome.awarenessDelta : -1);
     this.#report.ended(round, outcome);
     this.#planTick();
     switch (outcome.kind) {

@@ -1,5 +1,5 @@
 /**
- * Records the results of probes in our health score, in metrics, in the facts for `serf why`, and
+ * Records the results of probes in metrics, in the facts for `serf why`, and
  * in the log. `probe.ts` makes the decisions.
  */
 
@@ -46,12 +46,11 @@ export class ProbeReport {
     this.#core.log("DEBUG", `Failed UDP ping: ${name} (timeout reached)`);
   }
 
-  /** Reports the outcome of a round. Any kind of answer improves our health score. */
+  /** Reports the outcome of a round. */
   ended({ target: { name }, sentMs }: ProbeRound, outcome: ProbeOutcome): void {
-    const { awareness, facts, metrics, nowMs } = this.#core;
+    const { facts, metrics, nowMs } = this.#core;
     const tookMs = nowMs - sentMs;
     metrics.probeNode.record(tookMs);
-    awareness.apply(outcome.kind === "silent" ? outcome.awarenessDelta : -1);
     switch (outcome.kind) {
       case "answered":
         this.#answered(name, tookMs);

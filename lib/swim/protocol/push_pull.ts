@@ -170,6 +170,7 @@ export class PushPullRules {
         break;
       case "dead":
       case "suspect":
+        // As in memberlist, the claim is in our own name, so it counts as one accuser at most.
         claims.suspect(core.claim("suspect", { name, incarnation }));
     }
     core.hooks.onMemberMerged(remote, stateBefore, isReply);
