@@ -287,6 +287,17 @@ export const SITUATIONS: readonly Situation[] = [
     story: (world, w) => world.set(10, w(2, 3, 4), CRASHED),
   },
   {
+    title: "three of four agents crash while the balancer's agent is down",
+    servers: 4,
+    others: 3,
+    atS: 100,
+    right: FOUR,
+    story(world, w) {
+      world.restartBalancer(10, 20);
+      world.set(15, w(2, 3, 4), CRASHED);
+    },
+  },
+  {
     title: "three of four services die",
     servers: 4,
     atS: 30,

@@ -273,8 +273,12 @@ export class ViewEngine implements Timed {
     this.#update(nowMs);
   }
 
-  /** Implements `LiveView.release`. */
-  release(list: StableList, nowMs: number): void {
+  /**
+   * Implements `LiveView.release`.
+   *
+   * @returns the names of the members that lists could have kept until now
+   */
+  release(list: StableList, nowMs: number): string[] {
     const { census } = this;
     const names = census.all().map(({ name }) => name).filter((name) =>
       list.selects(name)
@@ -290,9 +294,11 @@ export class ViewEngine implements Timed {
         flaps: { ...entry.flaps, isForgiven: true },
       });
     }
-    this.giveUp(names, nowMs);
+    const stopped = names.filter((name) => census.member(name)?.stop);
+    this.giveUp(stopped, nowMs);
     list.open(nowMs);
     for (const each of this.#lists) each.publish(nowMs);
+    return stopped;
   }
 
   /** Call this after the rules have changed, and then call `handleTimeout`. */

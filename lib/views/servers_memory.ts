@@ -80,7 +80,7 @@ export class ServersMemory {
   }
 
   /**
-   * Reads the members of the previous run, as `left` unless they had failed. An
+   * Reads the members of the previous run, as `failed` unless they had left. An
    * unreadable file causes a warning and an empty result.
    *
    * @param startedMs when this run began; members that were working count as
@@ -203,7 +203,8 @@ function decodeServers(
         name,
         addr: parseIp(addr) as Uint8Array,
         port,
-        status: failed === true ? "failed" : "left",
+        // A member that was working has not been seen to leave.
+        status: failed === true || stopped === undefined ? "failed" : "left",
         tags: new Map(tags),
       };
       return { ...viewMemberOf(listed, wallMs(atMs)), stop };

@@ -39,7 +39,7 @@ import {
   shownMember,
   withTrafficFlag,
 } from "./shown.ts";
-import { addressOwnerOf, addressOwners } from "./stopped.ts";
+import { addressOwnersOf } from "./stopped.ts";
 import {
   isKept,
   offerAt,
@@ -70,8 +70,10 @@ export class StableList {
   readonly #census: Census;
   readonly #selector: Selector;
   readonly #epoch: string;
-  /** The selected members, known or forgotten, each as it was at the last publication. */
-  readonly #selected = new Map<string, ViewMember | undefined>();
+  /** The selected members, known or forgotten. */
+  readonly #selected = new Map<string, CensusEntry>();
+  /** For each member that has changed since the last publication, its entry then, if it had one. */
+  readonly #unpublished = new Map<string, CensusEntry | undefined>();
   /** The names of the members that got traffic then, without being healthy. */
   #keptNames: ReadonlySet<string> = new Set();
   #cold: Held | undefined;
@@ -97,7 +99,7 @@ export class StableList {
     this.#cold = cold;
     for (const member of census.all()) {
       if (selector.hasNameAndTags(member)) {
-        this.#selected.set(member.name, undefined);
+        this.#selected.set(member.name, this.#entryOf(member.name));
       }
     }
     this.publish(nowMs);
@@ -153,7 +155,10 @@ export class StableList {
     let isUrgent = false;
     for (const [name, hasNewTags] of changes) {
       const member = this.#census.member(name);
-      const published = this.#selected.get(name);
+      const published =
+        (this.#unpublished.has(name) ? this.#unpublished : this.#selected).get(
+          name,
+        );
       // Match the selection again only if tags changed: with many views and
       // hundreds of failures, matching is expensive.
       const isSelected = member !== undefined &&
@@ -161,11 +166,12 @@ export class StableList {
           ? this.#selector.hasNameAndTags(member)
           : this.selects(name));
       if (!isSelected && !this.#selected.delete(name)) continue;
-      if (isSelected) this.#selected.set(name, published);
+      if (isSelected) this.#selected.set(name, this.#entryOf(name));
+      this.#unpublished.set(name, published);
       hasChanged = true;
       isUrgent ||= published !== undefined &&
         (!isSelected || !this.#census.entries.has(name) ||
-          isWorse(published, this.#entryOf(name)));
+          isWorse(published.unbelieved ?? published.view, this.#entryOf(name)));
     }
     if (isUrgent) this.publish(nowMs);
     else if (hasChanged) this.#schedule(nowMs);
@@ -193,16 +199,16 @@ export class StableList {
   }
 
   #entries(): CensusEntry[] {
-    return [...this.#selected.keys()].map((name) => this.#entryOf(name));
+    return [...this.#selected.values()];
   }
 
   /** Publishes all changes now. */
   publish(nowMs: number): void {
     const entries = this.#entries();
+    this.#unpublished.clear();
     this.#changedMs = undefined;
     this.#dueMs = this.#returnMs = Infinity;
     for (const entry of entries) {
-      this.#selected.set(entry.view.name, entry.unbelieved ?? entry.view);
       const untilMs = waitsUntilMs(entry);
       if (untilMs > nowMs) this.#returnMs = Math.min(this.#returnMs, untilMs);
     }
@@ -229,7 +235,9 @@ export class StableList {
   #contentOf(entries: readonly CensusEntry[], nowMs: number): Content {
     const judged = entries.map((entry) => judgedMember(entry, nowMs));
     const traffic = trafficByRole(judged);
-    const isKnown = ({ name }: ViewMember) => this.#census.entries.has(name);
+    const { forgotten } = this.#census;
+    const isKnown = ({ name }: ViewMember) =>
+      forgotten.size === 0 || !forgotten.has(name);
     const current = this.#listOf(
       entries.map(({ view, unbelieved = view }, i) =>
         withTrafficFlag(unbelieved, traffic[i] as Traffic)
@@ -242,21 +250,17 @@ export class StableList {
     // Usually no member has stopped, and we skip a second pass over thousands.
     const isAnyStopped = judged.some(({ stop, lastLoss }) => stop ?? lastLoss);
     const whole = isAnyStopped ? trafficOf(judged, offerAt("")) : traffic;
-    const kept = traffic.flatMap((byRole, i) =>
-      [byRole, whole[i] as Traffic].find(isKept) ?? []
-    );
+    const kept = traffic.map((byRole, i) =>
+      isKept(byRole) ? byRole : whole[i] as Traffic
+    )
+      .filter(isKept);
     this.#keptNames = new Set(kept.map(({ member }) => member.name));
     const hasHealthy = traffic.some(({ grade }) => grade === "A");
-    const held = new Set(
-      kept.length === 0
-        ? []
-        : traffic.filter((each) =>
-          isKnown(each.member) && isHeld(each, hasHealthy)
-        ),
-    );
+    const held = new Set(traffic.filter((each) => isHeld(each, hasHealthy)));
     const shown = entries.map((entry, i) => {
       const own = traffic[i] as Traffic;
-      return shownMember(entry, own, { isShownHealthy: held.has(own), nowMs });
+      const isShownHealthy = isKept(own) && held.has(own);
+      return shownMember(entry, own, { isShownHealthy, nowMs });
     });
     const keptByWhole = new Set(
       this.#selector.hasStatus("alive")
@@ -264,7 +268,7 @@ export class StableList {
         : [],
     );
     const isMember = (each: ViewMember) =>
-      isKnown(each) || keptByWhole.has(each);
+      isKnown(each) || each.isHeld || keptByWhole.has(each);
     const isAlone = entries.some(({ unbelieved }) => unbelieved !== undefined);
     const { wallMs } = this.#census;
     return {
@@ -345,7 +349,7 @@ function statusOf(
     : isKept(traffic) && keptReason(traffic, census.wallMs);
   const returnsMs = waitsUntilMs(entry);
   const flapping = returnsMs > nowMs && entry.flaps?.lost.flapping;
-  const addressOwner = addressOwnerOf(member, addressOwners(census));
+  const addressOwner = addressOwnersOf([member], census).get(member);
   const isUnseen = obstacle === "check" && !entry.loss && !member.stop;
   return {
     getsTraffic,

@@ -45,37 +45,26 @@ export function giveUpOverdue(
   giveUp(census, overdue.filter((each) => !kept.has(each)));
 }
 
-/** The live members by their gossip addresses, for `addressOwnerOf`. */
-export function addressOwners(
+/** For each of these members that is lost, the name of a live member with its gossip address. */
+export function addressOwnersOf(
+  members: readonly ViewMember[],
   { entries }: Census,
-): ReadonlyMap<string, string> {
-  const live = entries.values().map(({ view }) => view).filter((each) =>
-    !isLost(each)
-  );
-  return new Map(live.map((each) => [addressOf(each), each.name]));
-}
-
-/** The name of the live member that has the address of a lost one, if there is one. */
-export function addressOwnerOf(
-  member: ViewMember,
-  owners: ReadonlyMap<string, string>,
-): string | undefined {
-  return isLost(member) ? owners.get(addressOf(member)) : undefined;
-}
-
-function addressOf({ ip, port }: ViewMember): string {
-  return `${ip} ${port}`;
+): ReadonlyMap<ViewMember, string> {
+  const lostByIp = Map.groupBy(members.filter(isLost), ({ ip }) => ip);
+  const owners = new Map<ViewMember, string>();
+  if (lostByIp.size === 0) return owners;
+  for (const { view } of entries.values()) {
+    if (isLost(view)) continue;
+    for (const lost of lostByIp.get(view.ip) ?? []) {
+      if (lost.port === view.port) owners.set(lost, view.name);
+    }
+  }
+  return owners;
 }
 
 /** Gives up the lost members whose address a live member has. */
 export function giveUpDisplaced(census: Census): void {
-  const lost = census.stopped.filter(isLost);
-  if (lost.length === 0) return;
-  const owners = addressOwners(census);
-  giveUp(
-    census,
-    lost.filter((each) => addressOwnerOf(each, owners) !== undefined),
-  );
+  giveUp(census, [...addressOwnersOf(census.stopped, census).keys()]);
 }
 
 /** Gives up these members, and the members that they have outlived. */

@@ -96,6 +96,7 @@ interface Candidate {
   readonly hasLeft: boolean;
   readonly stop: Stop | undefined;
   grade: Grade | undefined;
+  isActive: boolean;
 }
 
 const ADDRESS_ONLY: Offer = { service: "", port: undefined };
@@ -128,10 +129,9 @@ export function trafficOf(
   );
   for (const each of allowed) each.grade = gradeOf(each, lastMs);
   const { chosen, need } = choose(allowed, lastMs);
-  const active = new Set(chosen);
+  for (const each of chosen) each.isActive = true;
   return all.map((each): Traffic => {
-    const { member, obstacle, grade, port } = each;
-    const isActive = active.has(each);
+    const { member, obstacle, grade, port, isActive } = each;
     const standsBy = each.isBackup && grade === "A";
     const state = isActive ? "active" : standsBy ? "standby" : "out";
     const isKept = isActive && obstacle !== undefined;
@@ -240,6 +240,7 @@ function candidateOf(
     // A member without a port was never a server of this list.
     stop: lacksPort ? undefined : real.stop ?? lastLoss?.stop,
     grade: undefined,
+    isActive: false,
   };
 }
 

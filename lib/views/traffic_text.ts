@@ -161,7 +161,7 @@ export function trafficReport(
   const { getsTraffic, lists, kept } = traffic;
   const isInVerdict = cause === "held" || cause === "replaced" ||
     kept === undefined && unusedText(traffic) === undefined &&
-      traffic.obstacle !== "unreachable";
+      traffic.obstacle !== "unreachable" && cause !== "remembered";
   const listText = lists.length === 1
     ? `plug-in ${lists[0]} has it in its list`
     : `plug-ins ${lists.join(", ")} have it in their lists`;
@@ -196,8 +196,8 @@ export function keptReason(
   const end = endMs !== undefined
     ? `${timeText(wallMs(endMs)).slice(11, 19)} UTC at the latest`
     : isNone
-    ? "one is"
-    : "enough are";
+    ? "one is healthy"
+    : "enough are healthy";
   return `because ${need} (${stateText(traffic)}), until ${end}`;
 }
 
@@ -243,7 +243,7 @@ export function keptText(
   }).sort().join("; ");
 }
 
-function namesText(names: readonly string[]): string {
+export function namesText(names: readonly string[]): string {
   const shown = names.toSorted().slice(0, NAMES_MAX).map((name) =>
     quoteText(name)
   );

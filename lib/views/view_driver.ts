@@ -45,7 +45,7 @@ import type {
 import type { ViewSettings } from "./settings.ts";
 import { ServersMemory } from "./servers_memory.ts";
 import type { StableList } from "./stable_list.ts";
-import { lastingProblemOf } from "./traffic_text.ts";
+import { lastingProblemOf, namesText } from "./traffic_text.ts";
 
 export { dialPorts } from "./dial_port.ts";
 
@@ -319,7 +319,15 @@ export class ViewDriver implements ViewSource {
       release: () => {
         // Refresh first, so that the release also covers the latest failures.
         this.#refresh();
-        this.#engine.release(view.list, monotonicMs());
+        const names = this.#engine.release(view.list, monotonicMs());
+        if (names.length > 0) {
+          this.#options.log(
+            "INFO",
+            `agent: Released ${
+              namesText(names)
+            }: out of all lists of this agent until healthy again`,
+          );
+        }
         this.#publish();
       },
       trafficStatusOf: (name, reader) =>
@@ -475,7 +483,7 @@ export class ViewDriver implements ViewSource {
   }
 
   #noteHold(
-    { label, notified: { held } }: SharedView,
+    { label, notified: { held, keptText } }: SharedView,
     before: Held | undefined,
     isLogged: boolean,
   ): void {
@@ -488,7 +496,7 @@ export class ViewDriver implements ViewSource {
     if (!isLogged) return;
     const name = `agent: View of ${label}`;
     if (held === undefined) {
-      log("INFO", `${name} shows the members as they are`);
+      log("INFO", `${name} ${keptText || "shows the members as they are"}`);
     } else if (isHolding) {
       log("WARN", `${name} ${held.text}`);
     } else {

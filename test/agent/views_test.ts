@@ -106,12 +106,15 @@ Deno.test("a view whose only member dies is held, logged and counted, until it i
   assert.equal(view.published.members[0]?.isHeld, true);
   await a.logged(
     '[WARN] agent: View of members with "name=b" keeps "b" because no server is healthy ' +
-      "(agent lost, port answers), until one is",
+      "(agent lost, port answers), until one is healthy",
   );
   assert.equal(held.value, 1);
   view.release();
   assert.equal(shown(view), "b:failed");
   assert.equal(held.value, 0);
+  await a.logged(
+    '[INFO] agent: Released "b": out of all lists of this agent until healthy again',
+  );
   await a.logged(
     '[INFO] agent: View of members with "name=b" shows the members as they are',
   );

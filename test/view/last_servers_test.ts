@@ -80,7 +80,7 @@ Deno.test("a wave of leaves keeps its servers until the first is back", () => {
     getsTraffic: true,
     obstacle: "gone",
     kept:
-      "because no server is healthy (agent left, port answers), until one is",
+      "because no server is healthy (agent left, port answers), until one is healthy",
   });
   assert.match(
     lastingProblemOf(site.all.published) ?? "",
@@ -195,6 +195,7 @@ Deno.test("a list knows the status of a server that the node has forgotten", () 
   site.cluster.set("failed", "a b c d");
   site.cluster.set("forgotten", "a b c d");
   assert.equal(site.all.trafficStatusOf("a", 0)?.getsTraffic, true);
+  assert.equal(shown(site.alive), "a* b* c* d* | shrink");
 });
 
 Deno.test("an agent that has met no other member stays cold", () => {

@@ -62,7 +62,7 @@ Deno.test("the next run gets the members that have worked, and when they stopped
       first?.status,
       first?.stop?.atMs,
     ],
-    [odd.name, odd.ip, odd.tags, odd.service, "left", 5],
+    [odd.name, odd.ip, odd.tags, odd.service, "failed", 5],
   );
   assert.deepEqual([second?.name, second?.status, second?.stop?.port], [
     "old",
@@ -93,7 +93,7 @@ Deno.test("the file of 0.2.1 opens, and the time between the runs counts", async
       stop?.port,
       Math.round(Math.abs(stop?.atMs ?? NaN) / HOUR_MS),
     ]),
-    [["left", "answers", 0], ["left", "answers", 2]],
+    [["failed", "answers", 0], ["left", "answers", 2]],
   );
 });
 

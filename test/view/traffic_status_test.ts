@@ -42,7 +42,7 @@ Deno.test("a member whose check fails gets no traffic, unless most fail with it"
     getsTraffic: true,
     obstacle: "check",
     kept:
-      "because no server is healthy (check critical, port answers), until one is",
+      "because no server is healthy (check critical, port answers), until one is healthy",
   };
   assert.deepEqual(trafficStatusOf("a"), kept);
   assert.equal(current(list), "a! b! c! d! e!");

@@ -35,7 +35,7 @@ const DISK: FailingCheck = {
   since: "14:02 UTC",
 };
 const KEPT =
-  "because no server is healthy (check critical, port answers), until one is";
+  "because no server is healthy (check critical, port answers), until one is healthy";
 const FLAPPING =
   "failed its checks 3 times within 10 min, and stays out until it has been healthy for 1 min";
 

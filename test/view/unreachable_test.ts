@@ -83,7 +83,7 @@ Deno.test("the last servers of a role keep their traffic while they are unreacha
     getsTraffic: true,
     obstacle: "unreachable",
     kept:
-      "because no server is healthy (agent lost, port answers), until one is",
+      "because no server is healthy (agent lost, port answers), until one is healthy",
   });
   const catalog = new ConsulCatalog(0);
   catalog.update(list.published.members);
