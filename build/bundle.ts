@@ -38,8 +38,8 @@ function joinedFiles(): CodeSplittingGroup[] {
   const isLate = modules(
     "lib/agent/forced_leaves",
     "lib/control/port/whole_page",
-    "lib/parts/discovery/providers/ask",
-    "lib/parts/discovery/providers/dns",
+    "lib/agent/providers/ask",
+    "lib/agent/providers/dns",
     "lib/views/view_driver",
     "lib/parts/why/agent_doctor",
   );

@@ -11,7 +11,7 @@
  */
 
 import { LIBC_PATHS } from "../lib/platform/libc.ts";
-import { POD_VARIABLES } from "../lib/parts/discovery/providers/kubernetes.ts";
+import { POD_VARIABLES } from "../lib/agent/providers/kubernetes.ts";
 import { SERVICE_VARIABLES } from "../lib/agent/service_notify.ts";
 import {
   KEPT_PREFIX,

@@ -2,7 +2,7 @@
 
 import { checkDrainReason } from "../lib/kit/drain_tags.ts";
 import { oneLine } from "../lib/kit/visible.ts";
-import { drain, DRAIN_MS_MAX } from "../lib/operator/drain.ts";
+import { drain, DRAIN_MS_MAX } from "../lib/parts/rollout/operator/drain.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 

@@ -95,7 +95,7 @@ async function askProviders(
 ): Promise<string[]> {
   const providers = seeds.filter((seed) => schemeOf(seed) !== undefined);
   if (providers.length === 0) return [];
-  const { askSeed } = await import("../lib/parts/discovery/providers/ask.ts");
+  const { askSeed } = await import("../lib/agent/providers/ask.ts");
   const { signal } = new AbortController();
   const answers = await Promise.all(providers.map(async (seed) => {
     try {

@@ -1,4 +1,7 @@
-/** `serf keys -encrypt`: turns on encryption in a running cluster (`lib/operator/encryption.ts`). */
+/**
+ * `serf keys -encrypt`: turns on encryption in a running cluster
+ * (`lib/parts/keys/operator/encryption.ts`).
+ */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
@@ -9,7 +12,7 @@ import {
   obstacles,
   type StageSurvey,
   surveyStages,
-} from "../lib/operator/encryption.ts";
+} from "../lib/parts/keys/operator/encryption.ts";
 import type { Stage } from "../lib/parts/keys/encryption_stages.ts";
 import { SETTLE_MS } from "../lib/parts/keys/rotation.ts";
 import { renderColumns } from "./format.ts";

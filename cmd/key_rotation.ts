@@ -10,12 +10,15 @@ import { decodeBase64 } from "../lib/kit/base64.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import { savedText } from "../lib/kit/saved_text.ts";
 import { shortList } from "../lib/kit/visible.ts";
-import { type KeyTask, planChange } from "../lib/operator/key_change.ts";
+import {
+  type KeyTask,
+  planChange,
+} from "../lib/parts/keys/operator/key_change.ts";
 import {
   KeyOperator,
   type KeySurvey,
   type RotationEnd,
-} from "../lib/operator/keys.ts";
+} from "../lib/parts/keys/operator/keys.ts";
 import {
   type ClusterKeys,
   keepStep,

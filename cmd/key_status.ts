@@ -5,8 +5,8 @@
  */
 
 import { oneLine, shortList } from "../lib/kit/visible.ts";
-import { surveyStages } from "../lib/operator/encryption.ts";
-import { NO_ANSWER } from "../lib/operator/keys.ts";
+import { surveyStages } from "../lib/parts/keys/operator/encryption.ts";
+import { NO_ANSWER } from "../lib/parts/keys/operator/keys.ts";
 import {
   type Progress,
   progressOf,

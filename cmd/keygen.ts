@@ -43,7 +43,7 @@ export const command: Command = {
       return print(format, terminal, { text: `${key}\n`, json: { key } });
     }
     const { createKeyringFile } = await import(
-      "../lib/parts/keys/keyring_file.ts"
+      "../lib/access/keyring_file.ts"
     );
     try {
       await createKeyringFile(file, [bytes]);

@@ -2,7 +2,7 @@
  * `serf rollout`: deploys to the members of a cluster in waves.
  *
  * This file handles flags and results. The rollout itself is run by
- * `lib/operator/steering.ts`, and the members' side is in
+ * `lib/parts/rollout/operator/steering.ts`, and the members' side is in
  * `lib/parts/rollout/rollout.ts`.
  */
 
@@ -23,7 +23,7 @@ import {
 import {
   ClientCluster,
   type RolloutCluster,
-} from "../lib/operator/rollout_cluster.ts";
+} from "../lib/parts/rollout/operator/cluster.ts";
 import {
   absenceJson,
   absenceText,
@@ -36,18 +36,21 @@ import {
   statusText,
   steer,
 } from "./rollout_output.ts";
-import { missedMembers, takeCensus } from "../lib/operator/rollout_away.ts";
+import {
+  missedMembers,
+  takeCensus,
+} from "../lib/parts/rollout/operator/away.ts";
 import {
   abortRollouts,
   readOutputs,
   readRollout,
-} from "../lib/operator/rollout_memory.ts";
+} from "../lib/parts/rollout/operator/memory.ts";
 import {
   namesIn,
   RolloutError,
   statusList,
-} from "../lib/operator/rollout_state.ts";
-import type { Task } from "../lib/operator/steering.ts";
+} from "../lib/parts/rollout/operator/state.ts";
+import type { Task } from "../lib/parts/rollout/operator/steering.ts";
 import { planConditions } from "../lib/operator/members.ts";
 import {
   type Conditions,
@@ -265,7 +268,7 @@ async function deploy(
     ? undefined
     : await call.askMembers(client, async () => {
       const { membersWithTrials } = await import(
-        "../lib/operator/pushed_files.ts"
+        "../lib/parts/pushed_files/operator/pushed_files.ts"
       );
       return await membersWithTrials(client, pushedName);
     });

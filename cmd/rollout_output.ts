@@ -5,7 +5,7 @@
 import { formatDuration } from "../lib/kit/duration.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
-import type { RolloutCluster } from "../lib/operator/rollout_cluster.ts";
+import type { RolloutCluster } from "../lib/parts/rollout/operator/cluster.ts";
 import {
   failedCount,
   hasEnded,
@@ -15,12 +15,12 @@ import {
   RolloutError,
   statusList,
   stopReason,
-} from "../lib/operator/rollout_state.ts";
+} from "../lib/parts/rollout/operator/state.ts";
 import {
   type RolloutScreen,
   Steering,
   type Task,
-} from "../lib/operator/steering.ts";
+} from "../lib/parts/rollout/operator/steering.ts";
 import type {
   PrintedText,
   RolloutPlan,

@@ -41,7 +41,14 @@ const MAY_IMPORT: Readonly<Record<string, readonly string[]>> = {
   ],
   "lib/log": ["lib/kit"],
   "lib/views": ["lib/kit", "lib/platform", "lib/facts", "lib/serf", "lib/net"],
-  "lib/access": ["lib/kit", "lib/serf", "lib/net", "lib/log", "lib/control"],
+  "lib/access": [
+    "lib/kit",
+    "lib/wire",
+    "lib/serf",
+    "lib/net",
+    "lib/log",
+    "lib/control",
+  ],
   "lib/control": [
     "lib/kit",
     "lib/platform",
@@ -168,7 +175,8 @@ const INNER_ROOMS: Readonly<Record<string, readonly string[]>> = {
   "lib/control/port": [],
   "lib/platform/node": [],
   "lib/wire/dns": [],
-  "lib/agent/config": [],
+  "lib/agent/config": ["lib/agent/providers"],
+  "lib/agent/providers": [],
   "lib/agent/tags": ["lib/agent/config"],
 };
 
@@ -307,13 +315,18 @@ function importsOf(code: string): Import[] {
   return found;
 }
 
+/** A part's operations for the whole cluster. Commands run them, so they are above the agent. */
+const OPERATIONS = /^lib\/parts\/\w+\/operator\//;
+
 function roomOf(path: string): string {
+  if (OPERATIONS.test(path)) return "lib/operator";
   const [top, next] = path.split("/");
   return top === "lib" ? `lib/${next}` : top as string;
 }
 
 /** The inner room of a file, or its room if it is directly in that. A part is a single one. */
 function innerRoomOf(path: string): string {
+  if (OPERATIONS.test(path)) return "lib/operator";
   const folders = path.split("/").slice(0, -1);
   if (folders[0] !== "lib") return folders[0] ?? "";
   return folders.slice(0, folders[1] === "parts" ? 3 : undefined).join("/");
@@ -603,9 +616,9 @@ Deno.test("one file takes paths apart and joins them", () => {
       .filter(({ code }) => SLASH_IN_PATH.test(code))
       .map(({ path }) => path).sort(),
     [
+      // All but `paths.ts` have paths of URLs, or code that only Unix reaches.
+      "lib/agent/providers/kubernetes.ts",
       "lib/net/disk/paths.ts",
-      // The others have paths of URLs, or code that only Unix reaches.
-      "lib/parts/discovery/providers/kubernetes.ts",
       "lib/parts/http/head.ts",
       "lib/parts/syslog/syslog.ts",
       "lib/platform/children.ts",
@@ -668,6 +681,14 @@ Deno.test("the checks of this file can fail", () => {
   assert.match(
     problemOfImport(sideways, importsOf(sideways.code)[0] as Import) ?? "",
     /may not import lib\/serf\/query/,
+  );
+  const operating = file(
+    "lib/parts/keys/x.ts",
+    'import { a } from "./operator/keys.ts";',
+  );
+  assert.match(
+    problemOfImport(operating, importsOf(operating.code)[0] as Import) ?? "",
+    /may not import lib\/operator/,
   );
   const packaged = file(
     "lib/serf/x.ts",

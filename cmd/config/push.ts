@@ -22,13 +22,13 @@ import {
   planWaves,
   type PushedUse,
   readVersion,
-} from "../../lib/operator/pushed_files.ts";
-import { ClientCluster } from "../../lib/operator/rollout_cluster.ts";
+} from "../../lib/parts/pushed_files/operator/pushed_files.ts";
+import { ClientCluster } from "../../lib/parts/rollout/operator/cluster.ts";
 import {
   type MemberReport,
   namesIn,
   RolloutError,
-} from "../../lib/operator/rollout_state.ts";
+} from "../../lib/parts/rollout/operator/state.ts";
 import { RpcErrorText } from "../../lib/control/protocol.ts";
 import {
   decodeFileReference,

@@ -4,7 +4,7 @@ import assert from "node:assert/strict";
 import {
   decodeKeyringFile,
   encodeKeyringFile,
-} from "../../lib/parts/keys/keyring_file.ts";
+} from "../../lib/access/keyring_file.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { savedText, TextMistake } from "../../lib/kit/saved_text.ts";
 import { WireError } from "../../lib/wire/wire_error.ts";

@@ -120,13 +120,13 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
   tests: ["test/checks/engine_test.ts"],
 }, {
   effect: "a rollout goes on after its canary has failed",
-  file: "lib/operator/rollout_state.ts",
+  file: "lib/parts/rollout/operator/state.ts",
   right: 'namesIn(members, "failed", "unknown").includes(canary)',
   wrong: 'canary === "\\0"',
   tests: ["test/operator/steering_test.ts"],
 }, {
   effect: "a member without a key is cut off when encryption is turned on",
-  file: "lib/operator/encryption.ts",
+  file: "lib/parts/keys/operator/encryption.ts",
   right: "if (problem !== undefined) return [[name, problem]];",
   wrong: "",
   tests: ["test/operator/encryption_test.ts"],

@@ -20,7 +20,7 @@ import type { QueryEvent, SerfEvent } from "../serf/event.ts";
 import { SERF_METRICS } from "../serf/metrics.ts";
 import { isQuiet } from "../serf/query/member_queries.ts";
 import type { AnswererSource, OpenParts } from "./open_parts.ts";
-import { SharedAddresses } from "../parts/why/shared_addresses.ts";
+import { SharedAddresses } from "./shared_addresses.ts";
 import { reportError } from "../platform/mod.ts";
 
 /** The most queries of one name that may wait. Further ones are dropped. */

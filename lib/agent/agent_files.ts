@@ -20,7 +20,7 @@ import { engineProblems, fixedTags } from "./config/engine_config.ts";
 import { checkRoomForDrain, OwnDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { OpenParts } from "./open_parts.ts";
-import { openKeyring, readKeyRecord } from "../parts/keys/keyring.ts";
+import { openKeyring, readKeyRecord } from "../access/keyring.ts";
 import type { AgentLog } from "../log/log.ts";
 import { FileLocks } from "./file_locks.ts";
 import { takePorts } from "./take_ports.ts";

@@ -41,7 +41,7 @@ import {
 import { checkFilesApart } from "./config/shared_files.ts";
 import { checkControlPort } from "../control/control_port.ts";
 import { mistakesIn, partsOf } from "./config/parts.ts";
-import { openKeyring } from "../parts/keys/keyring.ts";
+import { openKeyring } from "../access/keyring.ts";
 import { checkRoomForDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { AgentLog } from "../log/log.ts";
@@ -209,7 +209,7 @@ async function checkSeedFiles(
 ): Promise<void> {
   const isFile = (seed: string) => schemeOf(seed) === "file";
   if (![...startJoin, ...retryJoin].some(isFile)) return;
-  const { askSeed } = await import("../parts/discovery/providers/ask.ts");
+  const { askSeed } = await import("./providers/ask.ts");
   const { signal } = new AbortController();
   const warnings: string[] = [];
   const failureOf = async (seed: string): Promise<string | undefined> => {

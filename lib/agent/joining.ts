@@ -109,7 +109,7 @@ export class Joining {
       defaultPort: agent.bound.port,
       signal,
       askProvider: async (seed, options) => {
-        const { askSeed } = await import("../parts/discovery/providers/ask.ts");
+        const { askSeed } = await import("./providers/ask.ts");
         return await askSeed(seed, options);
       },
       isAlone: () => agent.aliveCount <= 1,

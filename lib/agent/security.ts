@@ -29,7 +29,7 @@ import {
   type SettingsLayer,
 } from "./config/table.ts";
 import { partsOf } from "./config/parts.ts";
-import { readKeyringFile } from "../parts/keys/keyring_file.ts";
+import { readKeyringFile } from "../access/keyring_file.ts";
 
 export interface SecuritySummary {
   /** The summary for people, as lines with two columns. */

@@ -1,7 +1,7 @@
 /**
  * Distinguishes seeds that name a provider, such as `srv:NAME`, from plain addresses.
  *
- * Kept apart from the grammar (`lib/parts/discovery/providers/spec.ts`), because every agent and
+ * Kept apart from the grammar (`lib/agent/providers/spec.ts`), because every agent and
  * every `serf join` asks this, and most have no provider.
  */
 

@@ -6,7 +6,7 @@ import { eventLine } from "../../cmd/monitor.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import { VERSION } from "../../lib/kit/version.ts";
 import { RecordText, type RecordValue } from "../../lib/control/records.ts";
-import { readKeyringFile } from "../../lib/parts/keys/keyring_file.ts";
+import { readKeyringFile } from "../../lib/access/keyring_file.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget, member } from "../tools/fake_agent.ts";
 import { tempFolder } from "../tools/folder.ts";

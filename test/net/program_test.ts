@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { EMPTY_BYTES, utf8Text } from "../../lib/kit/bytes.ts";
-import { askCommand } from "../../lib/parts/discovery/providers/lists.ts";
+import { askCommand } from "../../lib/agent/providers/lists.ts";
 import { runScript } from "../../lib/parts/handlers/invoke.ts";
 import { runCommand } from "../../lib/parts/plugins/command.ts";
 import { KIND } from "../../lib/parts/plugins/kinds/exec.ts";

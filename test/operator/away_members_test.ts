@@ -1,7 +1,7 @@
 /** Which members count as away, from the list of our agent and the answers of the others. */
 
 import assert from "node:assert/strict";
-import { findAbsences } from "../../lib/operator/away_members.ts";
+import { findAbsences } from "../../lib/parts/keys/operator/away_members.ts";
 
 function listed(statuses: Readonly<Record<string, string>>) {
   return Object.entries(statuses).map(([name, status]) => ({ name, status }));

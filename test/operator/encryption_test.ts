@@ -5,7 +5,7 @@ import {
   type MemberStage,
   nextStep,
   obstacles,
-} from "../../lib/operator/encryption.ts";
+} from "../../lib/parts/keys/operator/encryption.ts";
 import type { Stage } from "../../lib/parts/keys/encryption_stages.ts";
 import { LEFT_LATELY_MS } from "../../lib/serf/limits.ts";
 

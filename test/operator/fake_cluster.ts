@@ -4,7 +4,7 @@
  */
 
 import assert from "node:assert/strict";
-import type { RolloutCluster } from "../../lib/operator/rollout_cluster.ts";
+import type { RolloutCluster } from "../../lib/parts/rollout/operator/cluster.ts";
 import { Random } from "../../lib/kit/random.ts";
 import {
   type MemberRollout,

@@ -1,7 +1,10 @@
 /** The operator of `serf keys -rotate` with members that answer anything. */
 
 import assert from "node:assert/strict";
-import { type KeyClient, KeyOperator } from "../../lib/operator/keys.ts";
+import {
+  type KeyClient,
+  KeyOperator,
+} from "../../lib/parts/keys/operator/keys.ts";
 import { NO_KEY_REPORT } from "../../lib/serf/query/key_manager.ts";
 
 const KEY = new Uint8Array(16).fill(1).toBase64();

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { findRollout } from "../../lib/operator/rollout_memory.ts";
+import { findRollout } from "../../lib/parts/rollout/operator/memory.ts";
 import type { RolloutAnswer } from "../../lib/parts/rollout/messages.ts";
 import { FakeCluster } from "./fake_cluster.ts";
 

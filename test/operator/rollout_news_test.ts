@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
-import { outcomeOf, RolloutNews } from "../../lib/operator/rollout_news.ts";
+import {
+  outcomeOf,
+  RolloutNews,
+} from "../../lib/parts/rollout/operator/news.ts";
 
 Deno.test("RolloutNews has each result once, in groups that fit into a request", () => {
   const news = new RolloutNews();

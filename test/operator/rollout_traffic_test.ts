@@ -1,8 +1,11 @@
 /** Rollouts in virtual time: which members go together, and when a rollout keeps a server. */
 
 import assert from "node:assert/strict";
-import { RolloutError } from "../../lib/operator/rollout_state.ts";
-import { Steering, type Task } from "../../lib/operator/steering.ts";
+import { RolloutError } from "../../lib/parts/rollout/operator/state.ts";
+import {
+  Steering,
+  type Task,
+} from "../../lib/parts/rollout/operator/steering.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { FakeCluster } from "./fake_cluster.ts";
 

@@ -4,9 +4,9 @@
  */
 
 import assert from "node:assert/strict";
-import { abortRollouts } from "../../lib/operator/rollout_memory.ts";
-import { RolloutError } from "../../lib/operator/rollout_state.ts";
-import { Steering } from "../../lib/operator/steering.ts";
+import { abortRollouts } from "../../lib/parts/rollout/operator/memory.ts";
+import { RolloutError } from "../../lib/parts/rollout/operator/state.ts";
+import { Steering } from "../../lib/parts/rollout/operator/steering.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { FakeCluster, IDLE } from "./fake_cluster.ts";
 

@@ -142,10 +142,10 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
     "swim/transport/inbound_streams.ts INBOUND_BYTES_MAX",
   ],
   "Addresses of one provider": [
-    "parts/discovery/providers/address_list.ts ADDRESSES_MAX",
-    "parts/discovery/providers/lists.ts ANSWER_BYTES_MAX",
+    "agent/providers/address_list.ts ADDRESSES_MAX",
+    "agent/providers/lists.ts ANSWER_BYTES_MAX",
   ],
-  "Targets of SRV records": ["parts/discovery/providers/dns.ts TARGETS_MAX"],
+  "Targets of SRV records": ["agent/providers/dns.ts TARGETS_MAX"],
   "Transfers of the DNS zone": ["parts/dns/secondaries.ts TRANSFERS_MAX"],
   "Rollouts that a member": [
     "parts/rollout/ledger.ts RECORDS_MAX",
@@ -210,7 +210,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   ],
   "A request on the control port ": ["control/protocol.ts bytesMax"],
   "A regular expression": ["kit/expression.ts EXPRESSION_SIZE_MAX"],
-  "A keyring file": ["parts/keys/keyring_file.ts FILE_BYTES_MAX"],
+  "A keyring file": ["access/keyring_file.ts FILE_BYTES_MAX"],
   "Events that wait for handlers": ["parts/handlers/lane.ts WAITING_HARD_MAX"],
   "Events that wait for a handler": ["parts/handlers/lane.ts WAITING_MAX"],
   "Output of a handler": ["net/program_io.ts OUTPUT_BYTES_MAX"],

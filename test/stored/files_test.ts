@@ -14,7 +14,7 @@ import { Metrics } from "../../lib/kit/metrics.ts";
 import {
   readKeyringFile,
   writeKeyringFile,
-} from "../../lib/parts/keys/keyring_file.ts";
+} from "../../lib/access/keyring_file.ts";
 import { FILE_METRICS } from "../../lib/parts/pushed_files/metrics.ts";
 import { encodeKeptTable } from "../../lib/parts/pushed_files/pushed_table.ts";
 import { FileStore } from "../../lib/parts/pushed_files/store.ts";

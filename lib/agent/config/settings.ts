@@ -429,7 +429,7 @@ async function checkSeed(
 ): Promise<void> {
   if (schemeOf(seed) !== undefined) {
     const { parseProvider } = await import(
-      "../../parts/discovery/providers/spec.ts"
+      "../providers/spec.ts"
     );
     const what = `Invalid seed '${shownSeed(seed)}'`;
     await asSettingError(what, setting, () => parseProvider(seed), {

@@ -29,7 +29,11 @@ import type { EncryptionRules } from "../../wire/codec_config.ts";
 import type { Keyring } from "../../wire/keyring.ts";
 import type { FileClaims } from "../../net/disk/file_lock.ts";
 import { fingerprintOf } from "./fingerprint.ts";
-import { keyringSaver, type KeySettings, openKeyring } from "./keyring.ts";
+import {
+  keyringSaver,
+  type KeySettings,
+  openKeyring,
+} from "../../access/keyring.ts";
 import type {
   Answerer,
   ApplyReload,

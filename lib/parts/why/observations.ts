@@ -34,7 +34,7 @@ import { LOSS_COUNTERS } from "./losses.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
-import { diskErrorIn } from "./disk_note.ts";
+import { diskErrorIn } from "../../log/disk_note.ts";
 import { TestimonyCollector } from "./evidence.ts";
 import type { Trial } from "./symptoms.ts";
 import { reportOf } from "./report.ts";

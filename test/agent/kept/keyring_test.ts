@@ -1,13 +1,13 @@
 /** Keyring files, and how an agent uses them when it starts. */
 
 import assert from "node:assert/strict";
-import { keyringSaver, openKeyring } from "../../../lib/parts/keys/keyring.ts";
+import { keyringSaver, openKeyring } from "../../../lib/access/keyring.ts";
 import {
   encodeKeyringFile,
   keyringFileChange,
   readKeyringFile,
   writeKeyringFile,
-} from "../../../lib/parts/keys/keyring_file.ts";
+} from "../../../lib/access/keyring_file.ts";
 import { utf8Text } from "../../../lib/kit/bytes.ts";
 import { recordedLog } from "../test_agent.ts";
 import { tempFolder } from "../../tools/folder.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import {
   ADDRESSES_MAX,
   parseAddressList,
-} from "../../../lib/parts/discovery/providers/address_list.ts";
+} from "../../../lib/agent/providers/address_list.ts";
 
 Deno.test("parseAddressList() reads lines, JSON and Prometheus' discovery", () => {
   const addresses = ["10.0.0.1", "n2/web2.example.com:7946", "[::1]:7946"];

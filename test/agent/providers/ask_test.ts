@@ -2,13 +2,13 @@
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { askSeed } from "../../../lib/parts/discovery/providers/ask.ts";
+import { askSeed } from "../../../lib/agent/providers/ask.ts";
 import {
   askKubernetes,
   POD_VARIABLES,
-} from "../../../lib/parts/discovery/providers/kubernetes.ts";
-import { ANSWER_BYTES_MAX } from "../../../lib/parts/discovery/providers/lists.ts";
-import { parseProvider } from "../../../lib/parts/discovery/providers/spec.ts";
+} from "../../../lib/agent/providers/kubernetes.ts";
+import { ANSWER_BYTES_MAX } from "../../../lib/agent/providers/lists.ts";
+import { parseProvider } from "../../../lib/agent/providers/spec.ts";
 import { freeAddress } from "../../tools/e2e/ports.ts";
 import { until } from "../../tools/until.ts";
 import { lacks } from "../../tools/programs.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { schemeOf, shownSeed } from "../../../lib/net/seed_scheme.ts";
-import { parseProvider } from "../../../lib/parts/discovery/providers/spec.ts";
+import { parseProvider } from "../../../lib/agent/providers/spec.ts";
 
 Deno.test("schemeOf() leaves addresses alone", () => {
   const addresses = [

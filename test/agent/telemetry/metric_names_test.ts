@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import type { Metric } from "../../../lib/kit/metrics.ts";
 import { LOG_METRICS } from "../../../lib/log/metrics.ts";
-import { RUNTIME_METRICS } from "../../../lib/parts/telemetry/runtime_metrics.ts";
+import { RUNTIME_METRICS } from "../../../lib/agent/runtime_metrics.ts";
 import { HANDLER_METRICS } from "../../../lib/parts/handlers/event_handlers.ts";
 import { TELEMETRY_METRICS } from "../../../lib/parts/telemetry/telemetry.ts";
 import {

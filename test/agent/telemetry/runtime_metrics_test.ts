@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { GarbageWatch } from "../../../lib/parts/telemetry/garbage_watch.ts";
+import { GarbageWatch } from "../../../lib/agent/garbage_watch.ts";
 import {
   RUNTIME_METRICS,
   RuntimeWatch,
-} from "../../../lib/parts/telemetry/runtime_metrics.ts";
+} from "../../../lib/agent/runtime_metrics.ts";
 import { Metrics } from "../../../lib/kit/metrics.ts";
 
 const MIB = 1_024 * 1_024;
@@ -63,7 +63,7 @@ Deno.test("GarbageWatch does not repeat a collection that found no garbage", () 
 
 Deno.test("GarbageWatch makes V8 collect garbage", async () => {
   const module = new URL(
-    "../../../lib/parts/telemetry/garbage_watch.ts",
+    "../../../lib/agent/garbage_watch.ts",
     import.meta.url,
   );
   // The first collection sets the limit that the watch uses; V8 makes it 8 s after the

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { RUNTIME_METRICS } from "../../../lib/parts/telemetry/runtime_metrics.ts";
+import { RUNTIME_METRICS } from "../../../lib/agent/runtime_metrics.ts";
 import { prometheusText } from "../../../lib/parts/http/routes/metrics.ts";
 import { HTTP_METRICS } from "../../../lib/parts/http/metrics.ts";
 import { Metrics } from "../../../lib/kit/metrics.ts";

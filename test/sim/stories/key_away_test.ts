@@ -6,8 +6,11 @@
  */
 
 import assert from "node:assert/strict";
-import { type KeyTask, planChange } from "../../../lib/operator/key_change.ts";
-import type { RotationEnd } from "../../../lib/operator/keys.ts";
+import {
+  type KeyTask,
+  planChange,
+} from "../../../lib/parts/keys/operator/key_change.ts";
+import type { RotationEnd } from "../../../lib/parts/keys/operator/keys.ts";
 import { SerfEngine } from "../../../lib/serf/engine.ts";
 import { Story } from "./key_story.ts";
 

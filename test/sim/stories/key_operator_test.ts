@@ -8,7 +8,7 @@
  */
 
 import assert from "node:assert/strict";
-import type { KeyOperator } from "../../../lib/operator/keys.ts";
+import type { KeyOperator } from "../../../lib/parts/keys/operator/keys.ts";
 import type { RotationRecord } from "../../../lib/serf/query/key_record.ts";
 import type { RotationStep } from "../../../lib/parts/keys/rotation.ts";
 import { OLD_KEY, Story } from "./key_story.ts";

@@ -1,7 +1,10 @@
 /** A simulated cluster with a key, and the operator of `serf keys -rotate` at any of its nodes. */
 
 import assert from "node:assert/strict";
-import { type KeyClient, KeyOperator } from "../../../lib/operator/keys.ts";
+import {
+  type KeyClient,
+  KeyOperator,
+} from "../../../lib/parts/keys/operator/keys.ts";
 import { KeyError } from "../../../lib/api/rpc_client.ts";
 import type { KeyReport, OperationResult } from "../../../lib/serf/output.ts";
 import type { KeyRequestParams } from "../../../lib/serf/engine.ts";

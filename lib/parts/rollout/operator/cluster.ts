@@ -1,17 +1,14 @@
 /** The operations on a cluster that a rollout needs, over the RPC port of any agent. */
 
-import type { RpcClient } from "../api/rpc_client.ts";
-import { utf8Bytes, utf8Text } from "../kit/bytes.ts";
-import { groupsOf } from "../kit/name_groups.ts";
-import { monotonicMs, pause } from "../net/clock.ts";
-import { ROLLOUT } from "../parts/questions.ts";
-import type {
-  RolloutAnswer,
-  RolloutRequest,
-} from "../parts/rollout/messages.ts";
-import type { ViewMember } from "../views/member.ts";
-import { type Answers, ask, type AskOptions } from "./ask.ts";
-import { listMembers, unlistedMembers } from "./members.ts";
+import type { RpcClient } from "../../../api/rpc_client.ts";
+import { utf8Bytes, utf8Text } from "../../../kit/bytes.ts";
+import { groupsOf } from "../../../kit/name_groups.ts";
+import { monotonicMs, pause } from "../../../net/clock.ts";
+import { ROLLOUT } from "../../questions.ts";
+import type { RolloutAnswer, RolloutRequest } from "../messages.ts";
+import type { ViewMember } from "../../../views/member.ts";
+import { type Answers, ask, type AskOptions } from "../../../operator/ask.ts";
+import { listMembers, unlistedMembers } from "../../../operator/members.ts";
 
 /**
  * The timeout for answers that agents give at once, ms. It doubles, up to the maximum, while some

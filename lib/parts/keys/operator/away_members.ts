@@ -6,7 +6,7 @@
  * report which members they miss (`AwayMembers`), and one report is enough.
  */
 
-import type { AwayMembers } from "../serf/query/key_record.ts";
+import type { AwayMembers } from "../../../serf/query/key_record.ts";
 
 export interface Absences {
   readonly failed: readonly string[];

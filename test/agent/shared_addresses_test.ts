@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import type { MemberEventType } from "../../lib/serf/event.ts";
 import { memberOf } from "../../lib/serf/member/member.ts";
-import { SharedAddresses } from "../../lib/parts/why/shared_addresses.ts";
+import { SharedAddresses } from "../../lib/agent/shared_addresses.ts";
 import { nodeOf } from "../tools/serf/parts.ts";
 
 /** Members as words: a name and the last byte of the address. */

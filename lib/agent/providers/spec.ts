@@ -13,8 +13,8 @@
  * system's name servers are asked.
  */
 
-import { formatIp, type HostPort, parseIp } from "../../../kit/address.ts";
-import { type Scheme, schemeOf } from "../../../net/seed_scheme.ts";
+import { formatIp, type HostPort, parseIp } from "../../kit/address.ts";
+import { type Scheme, schemeOf } from "../../net/seed_scheme.ts";
 
 export type ProviderSpec =
   | {

@@ -14,10 +14,10 @@
  * "Retrieving large results sets in chunks" in "Kubernetes API Concepts".
  */
 
-import { formatEndpoint } from "../../../kit/address.ts";
-import { cutText } from "../../../kit/short_text.ts";
-import { oneLine } from "../../../kit/visible.ts";
-import { readPem } from "../../../net/pem.ts";
+import { formatEndpoint } from "../../kit/address.ts";
+import { cutText } from "../../kit/short_text.ts";
+import { oneLine } from "../../kit/visible.ts";
+import { readPem } from "../../net/pem.ts";
 import { ADDRESSES_MAX, checkAddresses } from "./address_list.ts";
 import { fetchText } from "./lists.ts";
 import type { AskOptions, ProviderSpec } from "./spec.ts";

@@ -1,19 +1,15 @@
 /** Reads the state of a rollout from the members, which all remember it, and aborts rollouts. */
 
-import { newRunId } from "../net/entropy.ts";
+import { newRunId } from "../../../net/entropy.ts";
 import type {
   MemberState,
   PrintedText,
   RolloutAnswer,
   RolloutPlan,
   RolloutRequest,
-} from "../parts/rollout/messages.ts";
-import type { RolloutCluster } from "./rollout_cluster.ts";
-import {
-  type MemberReport,
-  type Rollout,
-  RolloutError,
-} from "./rollout_state.ts";
+} from "../messages.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import { type MemberReport, type Rollout, RolloutError } from "./state.ts";
 
 /** A member that sends only acks in this many rounds counts as one with HashiCorp's agent. */
 const ROUNDS = 3;

@@ -1,8 +1,11 @@
 /** Plans a key rotation: a new one, the remainder of an interrupted one, or its reversal. */
 
-import { shortList } from "../kit/visible.ts";
-import { wallMs } from "../net/clock.ts";
-import { OLD_KEYS_MAX, type RotationRecord } from "../serf/query/key_record.ts";
+import { shortList } from "../../../kit/visible.ts";
+import { wallMs } from "../../../net/clock.ts";
+import {
+  OLD_KEYS_MAX,
+  type RotationRecord,
+} from "../../../serf/query/key_record.ts";
 import type { KeyOperator, KeySurvey } from "./keys.ts";
 
 /** The size of a generated key, for AES-256. */

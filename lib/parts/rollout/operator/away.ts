@@ -3,10 +3,10 @@
  * members, and members that have left recently, because an agent leaves when it restarts.
  */
 
-import type { ViewMember } from "../views/member.ts";
-import type { RolloutCluster } from "./rollout_cluster.ts";
-import type { Rollout } from "./rollout_state.ts";
-import type { Census } from "./rollout_waves.ts";
+import type { ViewMember } from "../../../views/member.ts";
+import type { RolloutCluster } from "./cluster.ts";
+import type { Rollout } from "./state.ts";
+import type { Census } from "./waves.ts";
 
 /** Lists the members that are alive or expected back, and which of them match `where`. */
 export async function takeCensus(

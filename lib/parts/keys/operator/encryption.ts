@@ -9,18 +9,14 @@
  * restarted with it, our members talk to them in plaintext.
  */
 
-import type { RpcClient } from "../api/rpc_client.ts";
-import { pause, wallMs } from "../net/clock.ts";
-import {
-  type Stage,
-  stageOf,
-  STAGES,
-} from "../parts/keys/encryption_stages.ts";
-import { SETTLE_MS } from "../parts/keys/rotation.ts";
-import type { StepAnswer } from "../parts/keys/steps.ts";
-import { STEP } from "../parts/questions.ts";
-import { LEFT_LATELY_MS } from "../serf/limits.ts";
-import { ask } from "./ask.ts";
+import type { RpcClient } from "../../../api/rpc_client.ts";
+import { pause, wallMs } from "../../../net/clock.ts";
+import { type Stage, stageOf, STAGES } from "../encryption_stages.ts";
+import { SETTLE_MS } from "../rotation.ts";
+import type { StepAnswer } from "../steps.ts";
+import { STEP } from "../../questions.ts";
+import { LEFT_LATELY_MS } from "../../../serf/limits.ts";
+import { ask } from "../../../operator/ask.ts";
 import { KeyOperator, type KeySurvey } from "./keys.ts";
 
 /** How many times a step is tried before the command gives up. */

@@ -11,26 +11,26 @@
  *
  * Without a drain, we cannot know whether the handlers stop the service, so no wave is refused.
  *
- * `rollout_waves.ts` has the pure rules for choosing a wave, and `steering.ts` runs the waves.
+ * `waves.ts` has the pure rules for choosing a wave, and `steering.ts` runs the waves.
  */
 
-import { formatDuration } from "../kit/duration.ts";
-import { shortList } from "../kit/visible.ts";
-import { pushedNameOf } from "../parts/pushed_files/file_reference.ts";
-import type { RolloutAnswer } from "../parts/rollout/messages.ts";
-import { batchSize } from "../parts/rollout/waves.ts";
-import { healthOf, type ViewMember } from "../views/member.ts";
+import { formatDuration } from "../../../kit/duration.ts";
+import { shortList } from "../../../kit/visible.ts";
+import { pushedNameOf } from "../../pushed_files/file_reference.ts";
+import type { RolloutAnswer } from "../messages.ts";
+import { batchSize } from "../waves.ts";
+import { healthOf, type ViewMember } from "../../../views/member.ts";
 import { Balancers, type NeededServer } from "./balancers.ts";
-import { pollUntilClear } from "./polling.ts";
-import { awayOthers, missedMembers, takeCensus } from "./rollout_away.ts";
-import type { RolloutCluster } from "./rollout_cluster.ts";
+import { pollUntilClear } from "../../../operator/polling.ts";
+import { awayOthers, missedMembers, takeCensus } from "./away.ts";
+import type { RolloutCluster } from "./cluster.ts";
 import {
   LastServerError,
   type Rollout,
   RolloutError,
   statusList,
-} from "./rollout_state.ts";
-import { type Census, Roles, type Wave } from "./rollout_waves.ts";
+} from "./state.ts";
+import { type Census, Roles, type Wave } from "./waves.ts";
 
 /** The longest wait until all load balancers have seen a drain, or its end, ms. */
 const BALANCERS_MS = 60_000;

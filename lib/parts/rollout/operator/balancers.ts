@@ -7,8 +7,8 @@
  * and only send an ack.
  */
 
-import { groupsOf } from "../kit/name_groups.ts";
-import type { RolloutCluster } from "./rollout_cluster.ts";
+import { groupsOf } from "../../../kit/name_groups.ts";
+import type { RolloutCluster } from "./cluster.ts";
 
 /** The space for names in the payload of one query, bytes. */
 const NAMES_BYTES = 400;

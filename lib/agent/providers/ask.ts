@@ -3,7 +3,7 @@
  * once; `net/seed_book.ts` handles retries and remembers the last answer.
  */
 
-import { TextMistake } from "../../../kit/saved_text.ts";
+import { TextMistake } from "../../kit/saved_text.ts";
 import { type AskOptions, parseProvider, type ProviderSpec } from "./spec.ts";
 
 const ANSWER_MS_MAX = 10_000;

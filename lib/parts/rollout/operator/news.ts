@@ -6,18 +6,10 @@
  * A rollout does not depend on these fields, and a result that gets lost is not sent again.
  */
 
-import { utf8Bytes } from "../kit/bytes.ts";
-import { cutText } from "../kit/short_text.ts";
-import type {
-  MemberResult,
-  RolloutOutcome,
-} from "../parts/rollout/messages.ts";
-import {
-  hasEnded,
-  type MemberReport,
-  namesIn,
-  type Rollout,
-} from "./rollout_state.ts";
+import { utf8Bytes } from "../../../kit/bytes.ts";
+import { cutText } from "../../../kit/short_text.ts";
+import type { MemberResult, RolloutOutcome } from "../messages.ts";
+import { hasEnded, type MemberReport, namesIn, type Rollout } from "./state.ts";
 
 /** The space for results in one request, bytes. With its other fields, it must fit into 1 KiB. */
 const RESULTS_BYTES_MAX = 400;

@@ -1,11 +1,7 @@
 /** The command's view of a rollout, and the rule for when too many members have failed. */
 
-import { oneLine, shortList } from "../kit/visible.ts";
-import type {
-  MemberState,
-  RolloutAnswer,
-  RolloutPlan,
-} from "../parts/rollout/messages.ts";
+import { oneLine, shortList } from "../../../kit/visible.ts";
+import type { MemberState, RolloutAnswer, RolloutPlan } from "../messages.ts";
 
 export type MemberReport = Pick<
   RolloutAnswer,

@@ -1,12 +1,12 @@
 /** Converts a client's request about keys into the form that the driver takes. */
 
-import { decodeBase64 } from "../../kit/base64.ts";
-import { KeyError } from "../../net/key_error.ts";
-import type { RpcKeyRequest } from "../../control/protocol.ts";
+import { decodeBase64 } from "../kit/base64.ts";
+import { KeyError } from "../net/key_error.ts";
+import type { RpcKeyRequest } from "../control/protocol.ts";
 import {
   type KeyRequestParams,
   NO_KEY_REPORT,
-} from "../../serf/query/key_manager.ts";
+} from "../serf/query/key_manager.ts";
 
 /** Names of the key requests in the log. */
 export const KEY_REQUEST_NAMES = {

@@ -3,20 +3,20 @@
  * `lib/parts/rollout/drain.ts` describes the queries.
  */
 
-import type { RpcClient } from "../api/rpc_client.ts";
-import { DRAIN_REASON_TAG } from "../kit/drain_tags.ts";
-import { oneLine } from "../kit/visible.ts";
-import { DRAIN, DRAIN_NOTE } from "../parts/questions.ts";
+import type { RpcClient } from "../../../api/rpc_client.ts";
+import { DRAIN_REASON_TAG } from "../../../kit/drain_tags.ts";
+import { oneLine } from "../../../kit/visible.ts";
+import { DRAIN, DRAIN_NOTE } from "../../questions.ts";
 import {
   DRAIN_DONE,
   drainChanges,
   type DrainReport,
   drainReportOf,
-} from "../parts/rollout/drain.ts";
-import { neededServer } from "../parts/rollout/servers.ts";
-import { roleOfMember } from "../views/member.ts";
-import { ask } from "./ask.ts";
-import { listMembers } from "./members.ts";
+} from "../drain.ts";
+import { neededServer } from "../servers.ts";
+import { roleOfMember } from "../../../views/member.ts";
+import { ask } from "../../../operator/ask.ts";
+import { listMembers } from "../../../operator/members.ts";
 
 /** Timeout for the answer of another member, which first broadcasts its new tags, ms. */
 export const DRAIN_MS_MAX = 10_000;

@@ -10,22 +10,22 @@
  * with the messages of Go.
  */
 
-import { decodeBase64 } from "../../kit/base64.ts";
-import { utf8Bytes } from "../../kit/bytes.ts";
+import { decodeBase64 } from "../kit/base64.ts";
+import { utf8Bytes } from "../kit/bytes.ts";
 import {
   type JsonDocument,
   type JsonRead,
   mistakeAt,
   readJson,
   wrongTypeText,
-} from "../../kit/json_reader.ts";
-import { renderJson } from "../../kit/json_writer.ts";
-import { inOneLine, TextMistake } from "../../kit/saved_text.ts";
-import { replaceFile, writeAll } from "../../net/disk/atomic_file.ts";
-import { folderOf } from "../../net/disk/paths.ts";
-import { readSaved } from "../../net/disk/read_saved.ts";
-import { usingFile } from "../../net/system_error.ts";
-import { checkKeySize } from "../../wire/seal_size.ts";
+} from "../kit/json_reader.ts";
+import { renderJson } from "../kit/json_writer.ts";
+import { inOneLine, TextMistake } from "../kit/saved_text.ts";
+import { replaceFile, writeAll } from "../net/disk/atomic_file.ts";
+import { folderOf } from "../net/disk/paths.ts";
+import { readSaved } from "../net/disk/read_saved.ts";
+import { usingFile } from "../net/system_error.ts";
+import { checkKeySize } from "../wire/seal_size.ts";
 
 /** A keyring file that cannot be used. The message is what the agent prints. */
 export class KeyringFileError extends Error {

@@ -6,7 +6,7 @@
  * text, without paths or other parts of the log line.
  */
 
-import type { LoggedProblem } from "../../log/recent_problems.ts";
+import type { LoggedProblem } from "./recent_problems.ts";
 
 /** Source: strerror(3), for ENOSPC, EDQUOT and EROFS. */
 const DISK_ERRORS = [

@@ -6,27 +6,24 @@
  * ready if they have not refused it after 5 s.
  */
 
-import { digestOf, sendInParts } from "../api/event_parts.ts";
-import type { RpcClient } from "../api/rpc_client.ts";
-import { concatBytes } from "../kit/bytes.ts";
-import { formatDuration } from "../kit/duration.ts";
-import { monotonicMs } from "../net/clock.ts";
-import type { RpcConfigVersion, RpcMember } from "../control/protocol.ts";
+import { digestOf, sendInParts } from "../../../api/event_parts.ts";
+import type { RpcClient } from "../../../api/rpc_client.ts";
+import { concatBytes } from "../../../kit/bytes.ts";
+import { formatDuration } from "../../../kit/duration.ts";
+import { monotonicMs } from "../../../net/clock.ts";
+import type { RpcConfigVersion, RpcMember } from "../../../control/protocol.ts";
 import {
   configContent,
   configVersions,
   keepConfig,
-} from "../control/requests.ts";
-import { pushEventName } from "../parts/pushed_files/file_reference.ts";
-import {
-  FILES_TAG,
-  type PushedStatus,
-} from "../parts/pushed_files/pushed_status.ts";
-import { PUSHED } from "../parts/questions.ts";
-import type { RolloutPlan } from "../parts/rollout/messages.ts";
-import { ask } from "./ask.ts";
-import { unlistedMembers } from "./members.ts";
-import { pollUntilClear } from "./polling.ts";
+} from "../../../control/requests.ts";
+import { pushEventName } from "../file_reference.ts";
+import { FILES_TAG, type PushedStatus } from "../pushed_status.ts";
+import { PUSHED } from "../../questions.ts";
+import type { RolloutPlan } from "../../rollout/messages.ts";
+import { ask } from "../../../operator/ask.ts";
+import { unlistedMembers } from "../../../operator/members.ts";
+import { pollUntilClear } from "../../../operator/polling.ts";
 
 /** How long a member of an earlier release may take to refuse a version, ms. */
 const EARLIER_MS = 5_000;

@@ -7,22 +7,22 @@
  * Its results name keys by fingerprint.
  */
 
-import { KeyError, type RpcClient } from "../api/rpc_client.ts";
-import { pause, wallMs } from "../net/clock.ts";
-import { fingerprintOf } from "../parts/keys/fingerprint.ts";
+import { KeyError, type RpcClient } from "../../../api/rpc_client.ts";
+import { pause, wallMs } from "../../../net/clock.ts";
+import { fingerprintOf } from "../fingerprint.ts";
 import {
   type ClusterKeys,
   nextStep,
   type RotationStep,
   type SavedKeyring,
-} from "../parts/keys/rotation.ts";
+} from "../rotation.ts";
 import {
   decodeHabits,
   encodeRecord,
   isNewer,
   type KeyHabits,
   type RotationRecord,
-} from "../serf/query/key_record.ts";
+} from "../../../serf/query/key_record.ts";
 import { type Absences, findAbsences } from "./away_members.ts";
 
 /** The methods of the client that a rotation uses. The simulator implements them, too. */

@@ -5,12 +5,8 @@
  * another agent. Without a server, `dns:` uses the system's resolver, which also reads /etc/hosts.
  */
 
-import {
-  formatEndpoint,
-  type HostPort,
-  parseIp,
-} from "../../../kit/address.ts";
-import { lookupHost } from "../../../net/resolve.ts";
+import { formatEndpoint, type HostPort, parseIp } from "../../kit/address.ts";
+import { lookupHost } from "../../net/resolve.ts";
 import { ADDRESSES_MAX } from "./address_list.ts";
 import type { AskOptions, ProviderSpec } from "./spec.ts";
 

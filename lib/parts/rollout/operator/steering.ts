@@ -11,7 +11,7 @@
  *
  *     drain ──load balancers confirm──▶ run ──▶ settle ──they confirm its end──▶ next wave
  *
- * Before each wave, and until its handlers start, `rollout_traffic.ts` checks that a server is
+ * Before each wave, and until its handlers start, `traffic.ts` checks that a server is
  * left.
  *
  * The members do the work and remember their states (`lib/parts/rollout/ledger.ts`). The command
@@ -24,17 +24,17 @@
  * one of our members for HashiCorp's when its answers get lost.
  */
 
-import { formatDuration } from "../kit/duration.ts";
-import { newRunId } from "../net/entropy.ts";
-import { LEASE_MS } from "../parts/rollout/ledger.ts";
+import { formatDuration } from "../../../kit/duration.ts";
+import { newRunId } from "../../../net/entropy.ts";
+import { LEASE_MS } from "../ledger.ts";
 import type {
   MemberResult,
   MemberState,
   RolloutAnswer,
   RolloutPlan,
-} from "../parts/rollout/messages.ts";
-import { POLL_MS_MAX, pollUntilClear } from "./polling.ts";
-import type { RolloutCluster } from "./rollout_cluster.ts";
+} from "../messages.ts";
+import { POLL_MS_MAX, pollUntilClear } from "../../../operator/polling.ts";
+import type { RolloutCluster } from "./cluster.ts";
 import {
   askEverybody,
   findRollout,
@@ -42,8 +42,8 @@ import {
   groupsOfTen,
   notedReport,
   recallStates,
-} from "./rollout_memory.ts";
-import { outcomeOf, RolloutNews } from "./rollout_news.ts";
+} from "./memory.ts";
+import { outcomeOf, RolloutNews } from "./news.ts";
 import {
   failedCount,
   hasEnded,
@@ -53,8 +53,8 @@ import {
   type Rollout,
   RolloutError,
   stopReason,
-} from "./rollout_state.ts";
-import { RolloutTraffic } from "./rollout_traffic.ts";
+} from "./state.ts";
+import { RolloutTraffic } from "./traffic.ts";
 
 /** Shows the progress of a rollout to the user. */
 export interface RolloutScreen {

@@ -1,11 +1,11 @@
 /** Seeds from a list of addresses: a file, the output of a command, or a page of a web server. */
 
-import { concatBytes } from "../../../kit/bytes.ts";
-import { savedText } from "../../../kit/saved_text.ts";
-import { readSaved } from "../../../net/disk/read_saved.ts";
-import { failureText, Program, shellLine } from "../../../net/program.ts";
-import type { HttpOptions } from "../../../net/http_options.ts";
-import { httpGet } from "../../../net/http_request.ts";
+import { concatBytes } from "../../kit/bytes.ts";
+import { savedText } from "../../kit/saved_text.ts";
+import { readSaved } from "../../net/disk/read_saved.ts";
+import { failureText, Program, shellLine } from "../../net/program.ts";
+import type { HttpOptions } from "../../net/http_options.ts";
+import { httpGet } from "../../net/http_request.ts";
 import { parseAddressList } from "./address_list.ts";
 import type { AskOptions } from "./spec.ts";
 

@@ -18,8 +18,8 @@ import {
   type Metrics,
   MetricSet,
   sample,
-} from "../../kit/metrics.ts";
-import { NET_METRICS } from "../../net/metrics.ts";
+} from "../kit/metrics.ts";
+import { NET_METRICS } from "../net/metrics.ts";
 import { GarbageWatch } from "./garbage_watch.ts";
 
 /** The shortest time between two measurements of the delay, ms. */

@@ -8,10 +8,10 @@
  * fails.
  */
 
-import { formatEndpoint } from "../../kit/address.ts";
-import { quoteText } from "../../kit/quote.ts";
-import { isMemberEvent, type SerfEvent } from "../../serf/event.ts";
-import type { Member } from "../../serf/member/member.ts";
+import { formatEndpoint } from "../kit/address.ts";
+import { quoteText } from "../kit/quote.ts";
+import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
+import type { Member } from "../serf/member/member.ts";
 
 /**
  * The most addresses that are reported while an agent runs. Without encryption

@@ -14,11 +14,11 @@
  * one of its lines looks like a host name.
  */
 
-import { isMap, type JsonRead, readJson } from "../../../kit/json_reader.ts";
-import { quoteText } from "../../../kit/quote.ts";
-import { TextMistake } from "../../../kit/saved_text.ts";
-import { cutText } from "../../../kit/short_text.ts";
-import { addressMistake, addressWarning } from "../../../net/seed_address.ts";
+import { isMap, type JsonRead, readJson } from "../../kit/json_reader.ts";
+import { quoteText } from "../../kit/quote.ts";
+import { TextMistake } from "../../kit/saved_text.ts";
+import { cutText } from "../../kit/short_text.ts";
+import { addressMistake, addressWarning } from "../../net/seed_address.ts";
 
 /** The most addresses that are taken from one answer. Further ones are ignored. */
 export const ADDRESSES_MAX = 1_000;

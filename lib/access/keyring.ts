@@ -8,18 +8,15 @@
  * Source: serf `agent.go` (setupAgent, loadKeyringFile).
  */
 
-import { utf8Bytes } from "../../kit/bytes.ts";
-import {
-  decodeRecord,
-  type RotationRecord,
-} from "../../serf/query/key_record.ts";
-import { monotonicMs, pause } from "../../net/clock.ts";
-import { replaceFile } from "../../net/disk/atomic_file.ts";
-import type { FileClaims } from "../../net/disk/file_lock.ts";
-import { FORMAT_FIELDS, readReplicated } from "../../net/disk/stored_format.ts";
-import type { DriverOptions } from "../../net/driver_options.ts";
-import { fileErrorText } from "../../net/system_error.ts";
-import type { Keyring } from "../../wire/keyring.ts";
+import { utf8Bytes } from "../kit/bytes.ts";
+import { decodeRecord, type RotationRecord } from "../serf/query/key_record.ts";
+import { monotonicMs, pause } from "../net/clock.ts";
+import { replaceFile } from "../net/disk/atomic_file.ts";
+import type { FileClaims } from "../net/disk/file_lock.ts";
+import { FORMAT_FIELDS, readReplicated } from "../net/disk/stored_format.ts";
+import type { DriverOptions } from "../net/driver_options.ts";
+import { fileErrorText } from "../net/system_error.ts";
+import type { Keyring } from "../wire/keyring.ts";
 import {
   keyringFileChange,
   KeyringFileError,
@@ -27,13 +24,13 @@ import {
   readKeyringFile,
   writeKeyringFile,
 } from "./keyring_file.ts";
-import type { AgentLog } from "../../log/log.ts";
+import type { AgentLog } from "../log/log.ts";
 import {
   SettingError,
   setupText,
   starting,
   startText,
-} from "../../net/start_error.ts";
+} from "../net/start_error.ts";
 
 /** How long we wait for the agent that owns a shared keyring file to save the same keys, ms. */
 const OWNER_SAVE_MS_MAX = 1_000;
@@ -90,7 +87,7 @@ export async function openKeyring(
 
 /** Imports the ciphers only now, so that an agent without encryption never loads them. */
 async function makeKeyring(keys: readonly Uint8Array[]): Promise<Keyring> {
-  const { Keyring } = await import("../../wire/keyring.ts");
+  const { Keyring } = await import("../wire/keyring.ts");
   return new Keyring(keys);
 }
 
