@@ -22,6 +22,7 @@ import {
 import { renderJson } from "../kit/json_writer.ts";
 import { inOneLine, TextMistake } from "../kit/saved_text.ts";
 import { replaceFile, writeAll } from "../net/disk/atomic_file.ts";
+import { inheritOwner } from "../net/disk/path_info.ts";
 import { folderOf } from "../net/disk/paths.ts";
 import { readSaved } from "../net/disk/read_saved.ts";
 import { usingFile } from "../net/system_error.ts";
@@ -75,7 +76,11 @@ export async function writeKeyringFile(
       `${keys.length} keys take more than ${FILE_BYTES_MAX} bytes`,
     );
   }
-  const replace = () => replaceFile(path, contents, { mode: MODE });
+  const replace = () =>
+    replaceFile(path, contents, {
+      mode: MODE,
+      prepare: (temporary) => inheritOwner(path, temporary),
+    });
   await usingFile("open", path, replace, KeyringFileError);
 }
 

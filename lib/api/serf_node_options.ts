@@ -252,7 +252,10 @@ export async function resolveOptions(
   if (options.snapshot !== undefined) {
     const { path, rejoinAfterLeave = false } = options.snapshot;
     const { SnapshotStore } = await import("../net/disk/snapshot_store.ts");
-    snapshot = await SnapshotStore.open(path, { rejoinAfterLeave });
+    const { targetOf } = await import("../net/disk/atomic_file.ts");
+    // Unlike an agent, a program may change its working directory.
+    const real = await targetOf(path).catch(() => path);
+    snapshot = await SnapshotStore.open(real, { rejoinAfterLeave });
   }
   return {
     bind,

@@ -19,7 +19,7 @@ import { renderJson } from "../../kit/json_writer.ts";
 import { quoteText } from "../../kit/quote.ts";
 import { TextMistake } from "../../kit/saved_text.ts";
 import { replaceFile } from "../../net/disk/atomic_file.ts";
-import { modeOf } from "../../net/disk/path_info.ts";
+import { inheritOwner, modeOf } from "../../net/disk/path_info.ts";
 import { readSaved } from "../../net/disk/read_saved.ts";
 import { SettingError } from "../../net/start_error.ts";
 import { fileErrorText } from "../../net/system_error.ts";
@@ -92,7 +92,10 @@ export async function writeTagsFile(
 ): Promise<void> {
   try {
     const mode = await modeOf(path) ?? NEW_FILE_MODE;
-    await replaceFile(path, utf8Bytes(renderJson(tags)), { mode });
+    await replaceFile(path, utf8Bytes(renderJson(tags)), {
+      mode,
+      prepare: (temporary) => inheritOwner(path, temporary),
+    });
   } catch (cause) {
     const reason = fileErrorText("open", path, cause);
     throw new Error(`Failed to write tags file: ${reason}`, { cause });

@@ -1,4 +1,4 @@
-/** Looks up the real location and the permissions of a path. */
+/** The real location, the permissions and the owner of a file. */
 
 import { targetOf } from "./atomic_file.ts";
 
@@ -21,4 +21,15 @@ export async function modeOf(path: string): Promise<number | undefined> {
   if (Deno.build.os === "windows") return undefined;
   const { mode } = await Deno.stat(path).catch(() => ({ mode: null }));
   return mode === null ? undefined : mode & 0o777;
+}
+
+/**
+ * Gives a new file the owner and the group of the file that it is about to replace, as far as the
+ * system allows: only root may change the owner.
+ */
+export async function inheritOwner(old: string, next: string): Promise<void> {
+  const info = await Deno.stat(old).catch(() => undefined);
+  if (info === undefined) return;
+  await Deno.chown(next, null, info.gid).catch(() => {});
+  await Deno.chown(next, info.uid, null).catch(() => {});
 }

@@ -35,7 +35,7 @@ import {
 } from "../../serf/snapshot/file.ts";
 import { fileErrorText } from "../system_error.ts";
 import { writeAll } from "../conn.ts";
-import { replaceFile } from "./atomic_file.ts";
+import { replaceFile, targetOf } from "./atomic_file.ts";
 import { changeOf } from "./file_change.ts";
 import { SnapshotError } from "./snapshot_error.ts";
 import { checkUsable } from "./usable.ts";
@@ -182,7 +182,7 @@ async function read(
   const isOurs = await tryLock(file);
   const bytes = await readOwn(path);
   const snapshot = readSnapshot(bytes, options);
-  const disk = new FileDisk(await realPath(path), file, {
+  const disk = new FileDisk(path, file, {
     mode,
     bytes: snapshot.bytes,
     isTorn: snapshot.bytes < bytes.length,
@@ -203,7 +203,7 @@ class FileDisk {
   /** Whether an incomplete line may follow the complete ones. */
   #isTorn: boolean;
 
-  /** @param path without links, so that a temporary file lies beside the real one */
+  /** @param path as it was given: the next start finds the file by it, even in a renamed folder */
   constructor(
     path: string,
     file: OpenFile,
@@ -274,7 +274,7 @@ class FileDisk {
     try {
       await replaceFile(this.#path, contents, {
         mode: this.#mode,
-        temporary: this.#path + TEMPORARY_SUFFIX,
+        temporary: await targetOf(this.#path) + TEMPORARY_SUFFIX,
       });
     } catch (error) {
       throw new Error(

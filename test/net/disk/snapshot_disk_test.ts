@@ -41,6 +41,27 @@ Deno.test("openSnapshotFile() creates an empty file for its owner", async () => 
   again.disk.close();
 });
 
+Deno.test("a snapshot with a relative path is kept up when its folder is renamed", async () => {
+  using folder = tempFolder({ "app/s": "" });
+  const before = Deno.cwd();
+  Deno.chdir(folder.at("app"));
+  try {
+    const { disk } = await openSnapshotFile("s", PLAIN);
+    try {
+      Deno.renameSync(folder.at("app"), folder.at("moved"));
+      assert.equal(await disk.change(), undefined);
+      await disk.replace(utf8Bytes("clock: 1\n"));
+      await disk.append(utf8Bytes("clock: 2\n"));
+    } finally {
+      disk.close();
+    }
+  } finally {
+    Deno.chdir(before);
+  }
+  const text = Deno.readTextFileSync(folder.at("moved/s"));
+  assert.equal(text, "clock: 1\nclock: 2\n");
+});
+
 Deno.test("openSnapshotFile() fails in Serf's words", async () => {
   using folder = tempFolder();
   const path = folder.at;
