@@ -53,7 +53,7 @@ import { Replies } from "../transport/replies.ts";
  * The dependencies of an engine, mainly its randomness. Apart from them, an engine is a pure
  * function of its inputs. They are not related to the seed addresses that a node joins.
  */
-export interface EngineSeeds extends SharedMembers {
+export interface EngineSeeds {
   /** Makes every random choice. */
   readonly random: Random;
   /** Returns 12 bytes for one encryption; they must never repeat under one key. */
@@ -64,6 +64,24 @@ export interface EngineSeeds extends SharedMembers {
    * @internal
    */
   readonly without?: ReadonlySet<string>;
+  /**
+   * See `SharedMembers`.
+   *
+   * @internal
+   */
+  readonly internNode?: NonNullable<SharedMembers["internNode"]>;
+  /**
+   * See `SharedMembers`.
+   *
+   * @internal
+   */
+  readonly shareRow?: NonNullable<SharedMembers["shareRow"]>;
+  /**
+   * See `SharedMembers`.
+   *
+   * @internal
+   */
+  readonly formed?: NonNullable<SharedMembers["formed"]>;
 }
 
 /**

@@ -196,22 +196,10 @@ export class Membership {
  * table copies it before the first change. No other file of the engine knows about this.
  */
 export interface SharedMembers {
-  /**
-   * Returns a shared descriptor that equals this description.
-   *
-   * @internal
-   */
+  /** Returns a shared descriptor that equals this description. */
   internNode?(node: NodeDescriptor, port: number): Descriptor;
-  /**
-   * Returns a shared record that equals this one.
-   *
-   * @internal
-   */
+  /** Returns a shared record that equals this one. */
   shareRow?(record: Member): Member;
-  /**
-   * The members that are alive from the start, this node included. The table takes over the map.
-   *
-   * @internal
-   */
+  /** The members that are alive from the start, this node included. The table takes over the map. */
   readonly formed?: Map<string, Member>;
 }
