@@ -1,7 +1,7 @@
 /**
  * Takes the parts of one agent through their life cycle, which `lib/parts/part.ts` describes.
  *
- * A reload closes and reopens each part that has a changed setting marked `reopens`:
+ * A reload closes and reopens each part that has a changed setting marked `reopening`:
  *
  *     close those parts ──▶ apply the new tokens, handlers and so on ──▶ open those parts
  *
@@ -226,7 +226,7 @@ export class OpenParts {
   }
 
   /**
-   * Closes the parts that have a changed setting marked `reopens`.
+   * Closes the parts that have a changed setting marked `reopening`.
    *
    * @param losesTokens whether the reload removes the last token. A port could then be open to
    * everybody at its old address, so it stays closed if the new settings fail
@@ -256,7 +256,7 @@ export class OpenParts {
       });
   }
 
-  /** The values in force of all settings marked `reopens`. A failed reopening keeps old values. */
+  /** The values in force of all settings marked `reopening`. A failed reopening keeps old values. */
   get settings(): Partial<MergedSettings> {
     return Object.fromEntries(
       this.#slots.values().flatMap(({ name, settings }) =>
@@ -275,10 +275,10 @@ function isWanted(name: PartName, settings: PlainSettings): boolean {
   return declarationOf(name).opens === "always" || isOn(name, settings);
 }
 
-/** The settings of a part that are marked `reopens`. */
+/** The settings of a part that are marked `reopening`. */
 function reopeningSettingsOf(name: PartName): (keyof PlainSettings)[] {
   return Object.entries(declarationOf(name).settings ?? {})
-    .filter(([, { reopens }]) => reopens)
+    .filter(([, { appliedBy }]) => appliedBy === "reopening")
     .map(([setting]) => setting as keyof PlainSettings);
 }
 

@@ -1,10 +1,10 @@
 /**
  * Reads the settings again while the agent runs.
  *
- * A reload applies the settings that are marked `isReloaded` or `reopens`. It names the other
- * settings that have changed, because they need a restart. If one of those decides who can use the
- * agent, the reload counts as failed, since the operator may have meant to withdraw access. If the
- * settings have a mistake or cannot be read in time, nothing changes.
+ * Each setting says whether a reload applies it (`SettingRow.appliedBy`). The reload names the
+ * changed settings that need a restart. If one of those decides who can use the agent, the reload
+ * counts as failed, since the operator may have meant to withdraw access. If the settings have a
+ * mistake or cannot be read in time, nothing changes.
  *
  * Only one reload runs at a time. A reload that is requested meanwhile waits, and then reads the
  * files. Further requests share that waiting reload, since it will see their changes too.

@@ -53,10 +53,15 @@ export type SettingRow<Values = PlainValues> =
     readonly holds?: string;
     /** What the agent must still be allowed to do when it is up, if this is set. */
     readonly needs?: readonly ("read" | "write" | "run")[];
-    /** Whether a reload applies a new value. */
-    readonly isReloaded?: true;
-    /** Whether a reload applies a new value by closing the part that declares it, and opening it again. */
-    readonly reopens?: true;
+    /**
+     * How a new value takes effect in a running agent. There is no default, so that the author of a
+     * row must decide.
+     *
+     * - `reload`: a reload passes it to the `reload` of the code that uses it.
+     * - `reopening`: a reload closes the part that declares it, and opens it again.
+     * - `restart`: a reload keeps the old value, and reports that a restart is needed.
+     */
+    readonly appliedBy: "reload" | "reopening" | "restart";
     /**
      * Whether it decides who can reach, read or use the agent. A reload that cannot apply it counts
      * as failed, because the operator may have meant to withdraw access.

@@ -15,8 +15,9 @@
  * 5. Start. When the agent has joined its cluster, it calls `OpenPart.start`, if there is one.
  * 6. Reload, any number of times. `OpenPart.reload` reads the new settings and returns a function
  *    that applies them. The agent calls these functions only if no part has thrown, so a reload
- *    with a mistake changes nothing. If a setting marked `reopens` has changed, the agent instead
- *    checks the part, closes it and opens it again.
+ *    with a mistake changes nothing. Each setting says how it is applied (`appliedBy`). If one
+ *    marked `reopening` has changed, the agent instead checks the part, closes it and opens it
+ *    again. For one marked `restart`, the part gets the old value.
  * 7. Close. The agent calls `OpenPart.close` once. It also does so if a later step of the start
  *    fails.
  *
@@ -159,7 +160,10 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
  */
 export type ApplyReload<Settings = unknown> = () => readonly (keyof Settings)[];
 
-/** The `reload` of a part whose settings all need a restart, or reopen it. */
+/**
+ * The `reload` of a part whose settings all need a restart, or reopen it. A part with a setting
+ * marked `reload` does not open with it.
+ */
 export function nothingToReload(): ApplyReload {
   return () => [];
 }

@@ -150,6 +150,7 @@ export const SERF_SETTINGS = {
     flag: "protocol",
     takes: "a whole number from 2 to 5",
     effect: "Version of the Serf protocol to speak, 2 to 5",
+    appliedBy: "restart",
   },
   broadcastTimeoutMs: {
     kind: "duration",
@@ -158,7 +159,7 @@ export const SERF_SETTINGS = {
     flag: "broadcast-timeout",
     effect:
       "Longest wait for a leave or a change of tags to be gossiped; at least 1s",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   reconnectIntervalMs: {
     kind: "duration",
@@ -166,7 +167,7 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "reconnect_interval",
     effect: "Time between attempts to reach failed members again",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   reconnectTimeoutMs: {
     kind: "duration",
@@ -174,7 +175,7 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "reconnect_timeout",
     effect: "Time after which failed members are forgotten",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   tombstoneTimeoutMs: {
     kind: "duration",
@@ -182,7 +183,7 @@ export const SERF_SETTINGS = {
     min: 0,
     key: "tombstone_timeout",
     effect: "Time after which members that have left are forgotten",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   queryBytesMax: {
     kind: "integer",
@@ -191,7 +192,7 @@ export const SERF_SETTINGS = {
     key: "query_size_limit",
     takes: "a number of bytes, such as 1024",
     effect: "Maximum size of an encoded query that this member sends, in bytes",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   queryResponseBytesMax: {
     kind: "integer",
@@ -201,7 +202,7 @@ export const SERF_SETTINGS = {
     takes: "a number of bytes, such as 1024",
     effect:
       "Maximum size of an encoded response that this member sends, in bytes",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   userEventBytesMax: {
     kind: "integer",
@@ -210,7 +211,7 @@ export const SERF_SETTINGS = {
     key: "user_event_size_limit",
     takes: "a number of bytes, at most 9216",
     effect: "Maximum size of the name plus payload of a user event, in bytes",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   validateNodeNames: {
     kind: "boolean",
@@ -219,7 +220,7 @@ export const SERF_SETTINGS = {
     effect:
       "Refuses names that are longer than 128 bytes or have characters other than letters, digits, `-` and `.`",
     limitsAccess: true,
-    isReloaded: true,
+    appliedBy: "reload",
   },
   clusterName: {
     kind: "text",
@@ -229,6 +230,7 @@ export const SERF_SETTINGS = {
     effect:
       "Sets the tag `cluster`, and refuses members, events and queries of clusters with another name, so that [two clusters stay apart](seeds.md#addresses-that-are-reused)",
     limitsAccess: true,
+    appliedBy: "restart",
   },
 } satisfies Partial<Record<keyof SerfConfig, EngineRow>>;
 

@@ -172,7 +172,7 @@ export const SWIM_SETTINGS = {
     key: "crash_evidence",
     effect:
       "Declares a member failed within a second if its machine refuses connections and other members confirm that",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   silenceEvidence: {
     kind: "boolean",
@@ -180,7 +180,7 @@ export const SWIM_SETTINGS = {
     key: "silence_evidence",
     effect:
       "Stops traffic to a suspected member after about two seconds if its machine answers no ping and no dial. Needs `crash_evidence`",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   label: {
     kind: "text",
@@ -190,6 +190,7 @@ export const SWIM_SETTINGS = {
     effect:
       "Label on all gossip. Only members with the same label can communicate; HashiCorp's agents have none",
     limitsAccess: true,
+    appliedBy: "restart",
   },
   verifyIncoming: {
     kind: "boolean",
@@ -197,7 +198,7 @@ export const SWIM_SETTINGS = {
     key: "encrypt_verify_incoming",
     effect:
       "Refuses plaintext if there is a key. Set it to false only while a running cluster turns on encryption",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   verifyOutgoing: {
     kind: "boolean",
@@ -205,7 +206,7 @@ export const SWIM_SETTINGS = {
     key: "encrypt_verify_outgoing",
     effect:
       "Encrypts outgoing gossip if there is a key. Set it to false only while a running cluster turns on encryption",
-    isReloaded: true,
+    appliedBy: "reload",
   },
 } satisfies Partial<Record<keyof SwimConfig, EngineRow>>;
 

@@ -4,13 +4,13 @@
 
 import type { SettingRow, ValuesOf } from "../kit/setting.ts";
 
-const DURATION = { kind: "duration", min: 1, isReloaded: true } as const;
+const DURATION = { kind: "duration", min: 1, appliedBy: "reload" } as const;
 const PERCENT = {
   kind: "integer",
   default: 50,
   min: 1,
   takes: "a whole number of percent, such as 50",
-  isReloaded: true,
+  appliedBy: "reload",
 } as const;
 
 function time(key: string, defaultMs: number, effect: string) {
@@ -25,7 +25,7 @@ export const VIEW_SETTINGS = {
     takes: "a whole number, such as 5",
     effect:
       "Number of members, including this one, that must be alive after a start before views list any. An alarm is raised if fewer are alive for a minute. With 0, the seeds and the snapshot decide, and there is no alarm",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   viewWaitMinMs: time(
     "views.wait_min",
@@ -67,7 +67,7 @@ export const VIEW_SETTINGS = {
     takes: "a whole number, such as 3",
     effect:
       "A member that fails this often within `views.flap_window` stays out of views until it has been healthy for a while; 0 turns this off",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   viewFlapWindowMs: time(
     "views.flap_window",

@@ -7,6 +7,7 @@ import {
   settingOf,
 } from "../../lib/agent/config/table.ts";
 import {
+  assertReloads,
   declarationOf,
   loadPart,
   PART_NAMES,
@@ -15,6 +16,7 @@ import {
 import { OpenParts } from "../../lib/agent/open_parts.ts";
 import { Reloader } from "../../lib/agent/reload.ts";
 import { PART_REQUESTS, PART_ROWS } from "../../lib/parts/list.ts";
+import { nothingToReload } from "../../lib/parts/part.ts";
 import { type FreeAddress, freeAddress } from "../tools/e2e/ports.ts";
 import { OPERATOR, TestAgent } from "./test_agent.ts";
 
@@ -163,9 +165,18 @@ Deno.test("a reload applies every setting of a part that it can open", () => {
     const { settings = {}, stage, opens } = declarationOf(part);
     if (stage !== "ports" && opens !== "onDemand") continue;
     for (const [name, row] of Object.entries(settings)) {
-      assert.ok(row.reopens || row.isReloaded, name);
+      assert.notEqual(row.appliedBy, "restart", name);
     }
   }
+});
+
+Deno.test("a part cannot ignore a setting that is marked for a reload", () => {
+  const idle = { reload: nothingToReload };
+  assert.throws(
+    () => assertReloads(declarationOf("http"), idle),
+    /httpAllowHosts/,
+  );
+  assertReloads(declarationOf("dns"), idle);
 });
 
 Deno.test("a part that a question opens during a reload gets the new settings", async (t) => {
@@ -231,7 +242,9 @@ Deno.test("each part declares a way of opening that the agent supports", () => {
     if (requests !== undefined) assert.equal(opens, "onDemand", name);
     if (opens === "onDemand") assert.equal(stage, "agent", name);
     if (opens === "ifSet") assert.ok(mainSetting !== undefined, name);
-    const isReopened = Object.values(settings).some(({ reopens }) => reopens);
+    const isReopened = Object.values(settings).some(({ appliedBy }) =>
+      appliedBy === "reopening"
+    );
     if (isReopened) assert.equal(opens, "ifSet", name);
   }
 });

@@ -5,10 +5,16 @@
  * parts with these functions.
  */
 
+import { assert } from "../../kit/assert.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import type { PartServices, StageContexts } from "../../parts/context.ts";
 import { type PartName, PARTS } from "../../parts/list.ts";
-import type { LoadedPart, OpenPart, Part } from "../../parts/part.ts";
+import {
+  type LoadedPart,
+  nothingToReload,
+  type OpenPart,
+  type Part,
+} from "../../parts/part.ts";
 import {
   ConfigError,
   settingAt,
@@ -119,8 +125,9 @@ export async function openPart(
   settings: PlainSettings,
 ): Promise<OpenPart<PlainSettings>> {
   const part = await loadPart(name);
+  let opened: OpenPart<PlainSettings>;
   try {
-    return await part.open(context, settings);
+    opened = await part.open(context, settings);
   } catch (error) {
     const { mainSetting } = declarationOf(name);
     if (mainSetting === undefined || !isOn(name, settings)) throw error;
@@ -131,5 +138,18 @@ export async function openPart(
       ? error
       : new Error(fileErrorText(verb, value, error), { cause: error });
     throw startErrorOf(cause, part.failure ?? "", mainSetting);
+  }
+  assertReloads(declarationOf(name), opened);
+  return opened;
+}
+
+/** Fails if a reload would report a setting of the part as changed, and the part would ignore it. */
+export function assertReloads(
+  { settings = {} }: Pick<Part, "settings">,
+  { reload }: Pick<OpenPart<PlainSettings>, "reload">,
+): void {
+  if (reload !== nothingToReload) return;
+  for (const [name, { appliedBy }] of Object.entries(settings)) {
+    assert(appliedBy !== "reload", `the part of ${name} has nothing to reload`);
   }
 }

@@ -62,6 +62,7 @@ export const ROWS = {
     flag: "node=HOSTNAME",
     takes: 'a text, such as "web-1"',
     effect: "Name of this member, unique in the cluster",
+    appliedBy: "restart",
   },
   tags: {
     kind: "map",
@@ -70,7 +71,7 @@ export const ROWS = {
     takes: 'an object of texts, such as {"role": "web"}',
     effect: "Tags of this member, which filters and handlers see",
     help: "Tag of this member. May be given several times",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   tagsFile: {
     kind: "text",
@@ -79,6 +80,7 @@ export const ROWS = {
     takes: PATH,
     effect: "File that stores the tags across restarts",
     needs: FILES,
+    appliedBy: "restart",
   },
   role: {
     kind: "text",
@@ -87,7 +89,7 @@ export const ROWS = {
     takes: 'a text, such as "web"',
     effect: "Deprecated way to set the tag `role`; prints a warning",
     help: "Deprecated: use -tag role=ROLE",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   bind: {
     kind: "text",
@@ -98,6 +100,7 @@ export const ROWS = {
     effect:
       "Address for gossip, over UDP and TCP. Write IPv6 addresses in brackets: [::1] or [::1]:7946; [::] listens on IPv6 and IPv4. Port 0 lets the system choose",
     limitsAccess: true,
+    appliedBy: "restart",
   },
   interfaceName: {
     kind: "text",
@@ -107,6 +110,7 @@ export const ROWS = {
     effect:
       "Network interface to bind to, by its first address; if -bind names an address, the interface must have it",
     limitsAccess: true,
+    appliedBy: "restart",
   },
   advertise: {
     kind: "text",
@@ -115,6 +119,7 @@ export const ROWS = {
     takes: ADDRESS,
     effect:
       "Address that other members use to reach this one, if it differs from the bind address",
+    appliedBy: "restart",
   },
   profile: {
     kind: "text",
@@ -123,6 +128,7 @@ export const ROWS = {
     flag: "profile",
     takes: '"lan", "wan" or "local"',
     effect: "Timing for the network between the members: lan, wan or local",
+    appliedBy: "restart",
   },
   protocolVersion,
   encryptKey: {
@@ -134,6 +140,7 @@ export const ROWS = {
       "Key that encrypts all gossip: 16, 24 or 32 bytes in base64, as `serf keygen` prints it. All members of a cluster need the same one",
     isSecret: true,
     limitsAccess: true,
+    appliedBy: "restart",
   },
   keyringFile: {
     kind: "text",
@@ -144,6 +151,7 @@ export const ROWS = {
     limitsAccess: true,
     needs: FILES,
     holds: "the encryption keys",
+    appliedBy: "restart",
   },
   rpcAddr: {
     kind: "text",
@@ -155,6 +163,7 @@ export const ROWS = {
     effect:
       "Address of the control port (RPC): HOST:PORT, or unix:///PATH for a socket that only its owner may use",
     limitsAccess: true,
+    appliedBy: "restart",
   },
   rpcAuth: {
     kind: "text",
@@ -164,7 +173,7 @@ export const ROWS = {
     help:
       "Token that commands must present. Other users of this machine can see flags in the process list, so prefer a configuration file",
     isSecret: true,
-    isReloaded: true,
+    appliedBy: "reload",
   },
   tlsCertFile: {
     kind: "text",
@@ -173,7 +182,7 @@ export const ROWS = {
     takes: PATH,
     effect:
       "Certificate chain for the TLS ports, in PEM. A reload reads it again",
-    isReloaded: true,
+    appliedBy: "reload",
     needs: ["read"],
   },
   tlsKeyFile: {
@@ -182,7 +191,7 @@ export const ROWS = {
     flag: "tls-key-file=FILE",
     takes: PATH,
     effect: "Private key of the TLS certificate, in PEM",
-    isReloaded: true,
+    appliedBy: "reload",
     holds: "the private key",
   },
   logLevel: {
@@ -192,7 +201,7 @@ export const ROWS = {
     flag: "log-level=info",
     takes: '"trace", "debug", "info", "warn" or "err"',
     effect: "Lowest level that is logged: trace, debug, info, warn or err",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   logJson: {
     kind: "boolean",
@@ -200,7 +209,7 @@ export const ROWS = {
     flag: "log-json",
     effect:
       "Writes all standard output as JSON, one object per line, with the same keys as Consul's logs",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   ...PART_ROWS,
   startJoin: {
@@ -212,7 +221,7 @@ export const ROWS = {
       "Members to join at start, or sources of their addresses, such as `srv:_serf._udp.example.com`. The agent exits if it reaches none",
     help:
       "Member to join at start: HOST, HOST:PORT or NAME/HOST:PORT; or a source of addresses: srv:NAME, dns:NAME, file:PATH, exec:COMMAND, a URL or k8s:service=NAME. May be given several times. The agent exits if it reaches none",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   retryJoin: {
     kind: "list",
@@ -223,7 +232,7 @@ export const ROWS = {
       "Members to join, or sources of their addresses as in `start_join`. Retried until a member is reached",
     help:
       "Member to join, tried again until one is reached: HOST, HOST:PORT, or a source of addresses as for -join. May be given several times",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   retryIntervalMs: {
     kind: "duration",
@@ -231,7 +240,7 @@ export const ROWS = {
     key: "retry_interval",
     flag: "retry-interval",
     effect: "Pause between the attempts of -retry-join, at least 1s",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   retryMaxAttempts: {
     kind: "integer",
@@ -240,14 +249,14 @@ export const ROWS = {
     takes: "a whole number, such as 5",
     effect:
       "How often -retry-join retries before the agent exits; 0 for no limit",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   replayOnJoin: {
     kind: "boolean",
     key: "replay_on_join",
     flag: "replay",
     effect: "Delivers user events from before a join",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   eventHandlers: {
     kind: "handlers",
@@ -258,7 +267,7 @@ export const ROWS = {
     effect: "Scripts to run on events",
     help:
       "Script to run on all events, or on those that match a comma-separated filter: member-join, user:NAME, query:NAME and so on. May be given several times",
-    isReloaded: true,
+    appliedBy: "reload",
     needs: ["run"],
   },
   plugins: {
@@ -269,19 +278,19 @@ export const ROWS = {
       'a list of objects, such as [{"use": "nginx", "where": {"role": "web"}}]',
     effect:
       "Programs to keep in step with the cluster, see [plug-ins](plugins.md)",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   leaveOnTerminate: {
     kind: "boolean",
     key: "leave_on_terminate",
     effect: "Leaves the cluster on SIGTERM",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   skipLeaveOnInterrupt: {
     kind: "boolean",
     key: "skip_leave_on_interrupt",
     effect: "Does not leave the cluster on SIGINT",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   broadcastTimeoutMs,
   reconnectIntervalMs,
@@ -292,14 +301,14 @@ export const ROWS = {
     key: "statsd_addr",
     takes: METRICS_ADDRESS,
     effect: "Address of a statsd server that gets the metrics, over UDP",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   statsiteAddr: {
     kind: "text",
     key: "statsite_addr",
     takes: METRICS_ADDRESS,
     effect: "Address of a statsite server that gets the metrics, over TCP",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   queryBytesMax,
   queryResponseBytesMax,
@@ -309,12 +318,13 @@ export const ROWS = {
     key: "disable_name_resolution",
     effect:
       "Only warns when two members have the same name, instead of letting the cluster vote",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   disableCoordinates: {
     kind: "boolean",
     key: "disable_coordinates",
     effect: "Turns off network coordinates, which `serf rtt` uses",
+    appliedBy: "restart",
   },
   crashEvidence,
   silenceEvidence,
@@ -325,6 +335,7 @@ export const ROWS = {
     effect:
       "Has no effect, as in HashiCorp's Serf; use the flag `-disable-compression`",
     isIgnored: true,
+    appliedBy: "restart",
   },
   facts: {
     kind: "boolean",
@@ -332,12 +343,14 @@ export const ROWS = {
     key: "facts",
     effect:
       "Records observations about other members for `serf why`, in 90 kB of memory",
+    appliedBy: "restart",
   },
   disableCompression: {
     kind: "boolean",
     flag: "disable-compression",
     effect:
       "Does not compress outgoing messages. Compressed messages are still accepted",
+    appliedBy: "restart",
   },
   ...VIEW_SETTINGS,
   clusterName,
@@ -349,7 +362,7 @@ export const ROWS = {
     takes: '"stop", "rename" or "wait"',
     effect:
       "What to do when this member loses a name conflict: exit with 1 (stop), rejoin with digits appended to the name (rename), or retry until the name is free (wait)",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   verifyIncoming,
   verifyOutgoing,

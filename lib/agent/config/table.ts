@@ -136,8 +136,8 @@ export function isSecretOrFile(setting: Setting | undefined): boolean {
 }
 
 /** Whether a change takes effect only after a restart. */
-export function needsRestart({ isReloaded, reopens }: Setting): boolean {
-  return isReloaded === undefined && reopens === undefined;
+export function needsRestart({ appliedBy }: Setting): boolean {
+  return appliedBy === "restart";
 }
 
 /** Whether a port is a socket in the file system: `unix:///PATH`. */

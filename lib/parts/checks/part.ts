@@ -13,7 +13,7 @@ const SETTINGS = {
       'a list of objects, such as [{"name": "web", "http": "http://127.0.0.1:8080/health"}]',
     effect:
       "Health checks that must pass for this member to get traffic, see [checks](checks.md)",
-    isReloaded: true,
+    appliedBy: "reload",
     needs: ["read", "run"],
   },
 } satisfies Part["settings"];

@@ -11,7 +11,7 @@ const SETTINGS = {
     takes: 'a name for the cluster, such as "web"',
     effect:
       "Finds and joins agents on the local network that use the same name, by multicast DNS",
-    reopens: true,
+    appliedBy: "reopening",
   },
   mdnsInterface: {
     kind: "text",
@@ -20,21 +20,21 @@ const SETTINGS = {
     takes: 'the name of a network interface, such as "eth0"',
     effect:
       "Network interface for discovery; by default that of '-iface', or the system's choice",
-    reopens: true,
+    appliedBy: "reopening",
   },
   mdnsDisableIpv4: {
     kind: "boolean",
     key: "mdns.disable_ipv4",
     flag: "mdns-disable-ipv4",
     effect: "Uses only IPv6 for discovery",
-    reopens: true,
+    appliedBy: "reopening",
   },
   mdnsDisableIpv6: {
     kind: "boolean",
     key: "mdns.disable_ipv6",
     flag: "mdns-disable-ipv6",
     effect: "Uses only IPv4 for discovery",
-    reopens: true,
+    appliedBy: "reopening",
   },
 } satisfies Part["settings"];
 

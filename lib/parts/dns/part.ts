@@ -12,7 +12,7 @@ const SETTINGS = {
     effect:
       "Address where this agent answers DNS queries about members, over UDP and TCP. Off by default",
     limitsAccess: true,
-    reopens: true,
+    appliedBy: "reopening",
   },
   dnsDomain: {
     kind: "text",
@@ -20,14 +20,14 @@ const SETTINGS = {
     key: "dns.domain",
     takes: 'a domain, such as "serf" or "serf.example.com"',
     effect: "Domain that the DNS port serves",
-    reopens: true,
+    appliedBy: "reopening",
   },
   dnsTtlMs: {
     kind: "duration",
     min: 0,
     key: "dns.ttl",
     effect: "How long resolvers may cache an answer, in whole seconds",
-    reopens: true,
+    appliedBy: "reopening",
   },
   dnsNegativeTtlMs: {
     kind: "duration",
@@ -36,7 +36,7 @@ const SETTINGS = {
     key: "dns.negative_ttl",
     effect:
       "How long resolvers may cache that a name or record is missing, in whole seconds",
-    reopens: true,
+    appliedBy: "reopening",
   },
   dnsTransfer: {
     kind: "list",
@@ -44,14 +44,14 @@ const SETTINGS = {
     takes: 'a list of addresses and networks, such as ["10.0.0.53"]',
     effect: "Name servers that may transfer the zone",
     limitsAccess: true,
-    reopens: true,
+    appliedBy: "reopening",
   },
   dnsNotify: {
     kind: "list",
     key: "dns.notify",
     takes: 'a list of IP addresses, such as ["10.0.0.53"]',
     effect: "Name servers that are notified of changes. The default port is 53",
-    reopens: true,
+    appliedBy: "reopening",
   },
 } satisfies Part["settings"];
 

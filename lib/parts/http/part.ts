@@ -13,7 +13,7 @@ const SETTINGS = {
     effect:
       "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use. Off by default",
     limitsAccess: true,
-    reopens: true,
+    appliedBy: "reopening",
   },
   httpAllowHosts: {
     kind: "list",
@@ -21,7 +21,7 @@ const SETTINGS = {
     takes: 'a list of names, such as ["serf.example.com"]',
     effect:
       "Host names that browsers may use for the HTTP port, besides IP addresses, `localhost` and the machine's name",
-    isReloaded: true,
+    appliedBy: "reload",
   },
   httpMaxStreams: {
     kind: "integer",
@@ -31,7 +31,7 @@ const SETTINGS = {
     takes: "a whole number, such as 1000",
     effect:
       "Maximum number of concurrent streams and blocking requests on the HTTP port; more are refused",
-    reopens: true,
+    appliedBy: "reopening",
   },
 } satisfies Part["settings"];
 

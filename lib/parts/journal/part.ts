@@ -12,6 +12,7 @@ const SETTINGS = {
     effect:
       "Folder that stores the events that this member sees, for `serf events` and `serf timeline`",
     needs: ["read", "write"],
+    appliedBy: "restart",
   },
   eventLogMib: {
     kind: "integer",
@@ -21,6 +22,7 @@ const SETTINGS = {
     takes: "a whole number, such as 256",
     effect:
       "Maximum size of the event log in MiB. When it is full, the oldest records are deleted. 64 MiB hold two million small events",
+    appliedBy: "restart",
   },
 } satisfies Part["settings"];
 

@@ -16,6 +16,7 @@ const SETTINGS = {
       "Folder for large event payloads and pushed files, up to 64 MiB. Without it, this member receives neither",
     limitsAccess: true,
     needs: ["read", "write"],
+    appliedBy: "restart",
   },
   bodiesPort: {
     kind: "integer",
@@ -26,6 +27,7 @@ const SETTINGS = {
     effect:
       "TCP port from which other members fetch large payloads and pushed files, on the bind address. By default the gossip port plus 1",
     limitsAccess: true,
+    appliedBy: "restart",
   },
 } satisfies Part["settings"];
 

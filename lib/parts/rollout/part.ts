@@ -8,7 +8,7 @@ const SETTINGS = {
     kind: "boolean",
     key: "allow_drain",
     effect: "Lets other members drain this one, with `serf drain NODE`",
-    isReloaded: true,
+    appliedBy: "reload",
   },
 } satisfies Part["settings"];
 

@@ -12,6 +12,7 @@ const SETTINGS = {
     effect:
       "File that stores members and clocks, so that the agent rejoins after a restart",
     needs: ["read", "write"],
+    appliedBy: "restart",
   },
   rejoinAfterLeave: {
     kind: "boolean",
@@ -19,6 +20,7 @@ const SETTINGS = {
     flag: "rejoin",
     effect:
       "Joins the members of the snapshot even if this member had left the cluster",
+    appliedBy: "restart",
   },
 } satisfies Part["settings"];
 

@@ -11,7 +11,7 @@ const SETTINGS = {
     effect: "Also writes the log to syslog",
     // The log daemon listens on a file, and Deno checks the permission for each line.
     needs: ["read", "write"],
-    reopens: true,
+    appliedBy: "reopening",
   },
   syslogFacility: {
     kind: "text",
@@ -19,7 +19,7 @@ const SETTINGS = {
     key: "syslog_facility",
     takes: 'the name of a facility, such as "LOCAL0" or "DAEMON"',
     effect: "Syslog facility of the log lines",
-    reopens: true,
+    appliedBy: "reopening",
   },
 } satisfies Part["settings"];
 

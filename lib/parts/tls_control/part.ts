@@ -12,7 +12,7 @@ const SETTINGS = {
     effect:
       "Address of a second control port, encrypted with TLS. Off by default",
     limitsAccess: true,
-    reopens: true,
+    appliedBy: "reopening",
   },
 } satisfies Part["settings"];
 
