@@ -1,6 +1,6 @@
 /** `serf metrics`: the metrics of an agent from the last minute. */
 
-import { metricsText } from "../lib/parts/telemetry/metrics_text.ts";
+import { metricsText } from "../lib/agent/metrics_text.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
 import type {
   RpcMetricsReport,

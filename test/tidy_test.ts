@@ -227,7 +227,6 @@ const IMPURE_FILES = [
   "lib/log/log.ts",
   "lib/parts/plugins/kinds/dns_forward.ts",
   "lib/parts/telemetry/line_sink.ts",
-  "lib/parts/telemetry/metrics_text.ts",
   "lib/parts/telemetry/otel.ts",
 ];
 

@@ -47,7 +47,7 @@ import {
   ProcessSignals,
 } from "./signals.ts";
 import type { ProcessContext } from "../parts/part.ts";
-import { metricsText } from "../parts/telemetry/metrics_text.ts";
+import { metricsText } from "./metrics_text.ts";
 import { reportError } from "../platform/mod.ts";
 import { onUncaught } from "../platform/uncaught.ts";
 

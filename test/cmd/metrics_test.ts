@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { encodeAnswer } from "../../lib/control/records.ts";
 import type { RpcMetricsReport } from "../../lib/control/protocol.ts";
-import { goTime } from "../../lib/parts/telemetry/metrics_text.ts";
+import { goTime } from "../../lib/agent/metrics_text.ts";
 import { serf } from "../tools/command.ts";
 import { FakeTarget } from "../tools/fake_agent.ts";
 import { FakeTerminal } from "../tools/fake_terminal.ts";

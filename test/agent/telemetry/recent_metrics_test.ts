@@ -2,10 +2,7 @@
 
 import assert from "node:assert/strict";
 import { MetricNames } from "../../../lib/parts/telemetry/metric_name.ts";
-import {
-  goTime,
-  metricsText,
-} from "../../../lib/parts/telemetry/metrics_text.ts";
+import { goTime, metricsText } from "../../../lib/agent/metrics_text.ts";
 import { RecentMetrics } from "../../../lib/parts/telemetry/recent_metrics.ts";
 import type { Metric, MetricKind } from "../../../lib/kit/metrics.ts";
 

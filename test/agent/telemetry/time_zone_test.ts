@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { goTime } from "../../../lib/parts/telemetry/metrics_text.ts";
+import { goTime } from "../../../lib/agent/metrics_text.ts";
 import { withEnv } from "../../with_env.ts";
 
 Deno.test("goTime() prints local time as Go does", () => {
