@@ -515,6 +515,15 @@ Deno.test("only the list of parts imports those that can be taken out", () => {
   }
 });
 
+Deno.test("the agent imports nothing from the folder of a part", () => {
+  const problems = [...sourceFiles("lib/agent")].flatMap(({ path, code }) =>
+    importsOf(code).map(({ specifier }) => targetOf(path, specifier))
+      .filter((target) => /^lib\/parts\/\w+\//.test(target))
+      .map((target) => `${path} may not import ${target}`)
+  );
+  assert.deepEqual(problems, []);
+});
+
 Deno.test("imports have no cycles", () => {
   const files = [...sourceFiles("lib", "cmd", "build")];
   assert.deepEqual(cyclesOf(files), []);

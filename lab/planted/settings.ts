@@ -13,7 +13,8 @@ export const SETTINGS_MISTAKES: readonly Mistake[] = [{
 }, {
   effect: "an empty variable takes the token of a file away",
   file: "lib/agent/config/layers.ts",
-  right: "return replacesFile || CLOSED_BY_EMPTY_TEXT.includes(name);",
+  right:
+    "return replacesFile || settingOf(name)?.isClosedByEmptyText === true;",
   wrong: "return true;",
   tests: ["test/agent/config"],
 }, {

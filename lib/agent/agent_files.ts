@@ -14,7 +14,7 @@ import type { SnapshotStore } from "../net/disk/snapshot_store.ts";
 import { META_BYTES_MAX } from "../swim/config.ts";
 import { encodeTags } from "../wire/serf_messages.ts";
 import type { Keyring } from "../wire/keyring.ts";
-import type { FileExchange } from "../parts/pushed_files/exchange.ts";
+import type { AgentContext } from "../parts/context.ts";
 import type { AgentSettings } from "./config/agent_settings.ts";
 import { engineProblems, fixedTags } from "./config/engine_config.ts";
 import { checkRoomForDrain, OwnDrain } from "./tags/own_drain.ts";
@@ -40,7 +40,7 @@ export interface AgentFiles {
   readonly keyring: Keyring | undefined;
   readonly snapshot: SnapshotStore | undefined;
   /** `undefined` unless the agent takes payloads that are too large for gossip. */
-  readonly exchange: FileExchange | undefined;
+  readonly exchange: AgentContext["exchange"];
 }
 
 /**

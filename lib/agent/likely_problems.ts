@@ -5,7 +5,6 @@
  */
 
 import { checkReplaceable, isMadeByService } from "../net/disk/usable.ts";
-import { resolveDialAddress } from "../net/resolve.ts";
 import { addressMistake, addressWarning } from "../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
 import { hasUsableSeed } from "./config/settings.ts";
@@ -13,7 +12,7 @@ import { systemErrorText } from "../net/system_error.ts";
 import { utf8Bytes } from "../kit/bytes.ts";
 import { serviceTagWarnings } from "../kit/service_tags.ts";
 import { type MergedSettings, settingOf, SETTINGS } from "./config/table.ts";
-import { handlerWarnings } from "../parts/handlers/script_problems.ts";
+import { PART_PROBLEMS } from "../parts/list.ts";
 
 /** The settings whose files a command writes, each with that command. */
 const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };
@@ -38,10 +37,12 @@ const DNS_LABEL_BYTES_MAX = 63;
 export async function likelyProblems(
   settings: MergedSettings,
 ): Promise<readonly string[]> {
+  // Two of these have their own position among the warnings.
+  const { eventHandlers, plugins, ...others } = PART_PROBLEMS;
   const warnings = [
     ...valueWarnings(settings),
     ...seedWarnings(settings),
-    ...await handlerWarnings(settings.eventHandlers),
+    ...await eventHandlers(settings),
   ];
   for (const [name, command] of Object.entries(CHANGED_FILES)) {
     const path = settings[name as keyof typeof CHANGED_FILES];
@@ -53,7 +54,7 @@ export async function likelyProblems(
   }
   warnings.push(
     ...serviceTagWarnings(settings.tags),
-    ...await pluginWarnings(settings),
+    ...await plugins(settings),
   );
   if (EVERYWHERE.test(settings.advertise)) {
     warnings.push(
@@ -61,13 +62,8 @@ export async function likelyProblems(
         "'advertise' tells them",
     );
   }
-  for (const name of ["statsdAddr", "statsiteAddr"] as const) {
-    const { key, takes } = settingOf(name) ?? {};
-    const address = settings[name];
-    if (address === "" || await isDialable(address)) continue;
-    warnings.push(
-      `No metrics are sent to '${address}', because '${key}' takes ${takes}`,
-    );
+  for (const find of Object.values(others)) {
+    warnings.push(...await find(settings));
   }
   return warnings;
 }
@@ -141,35 +137,6 @@ function seedWarnings(settings: MergedSettings): string[] {
   });
 }
 
-/** Collects the warnings of the plug-ins, and checks that they can write their files. */
-async function pluginWarnings(
-  { plugins }: Pick<MergedSettings, "plugins">,
-): Promise<string[]> {
-  if (plugins.length === 0) return [];
-  const { checkEntries } = await import("../parts/plugins/entry.ts");
-  const { writeWarning } = await import("../parts/plugins/write_warning.ts");
-  // An invalid entry is an error, which `resolveSettings` reports.
-  const entries = await checkEntries(plugins).catch(() => []);
-  const warnings: string[] = [];
-  for (const { name, plugin, likelyMistakes } of entries) {
-    const { warnings: others = [] } = plugin;
-    const renderError = plugin.mode === "pushedFile"
-      ? undefined
-      : plugin.renderError;
-    if (renderError !== undefined) {
-      warnings.push(`The plug-in ${name} changes nothing: ${renderError}`);
-    }
-    warnings.push(
-      ...[...likelyMistakes, ...others].map((text) =>
-        `The plug-in ${name}: ${text}`
-      ),
-    );
-    const warning = await writeWarning(name, plugin);
-    if (warning !== undefined) warnings.push(warning);
-  }
-  return warnings;
-}
-
 /**
  * Says why a file could not be replaced or created; `undefined` if it could. A missing folder does
  * not count if it may be created later.
@@ -185,10 +152,4 @@ async function writeProblem(
       isMadeByService(path);
     return isLater ? undefined : systemErrorText(error);
   }
-}
-
-/** Whether an address has the right form. Its name may be unknown now and known later. */
-function isDialable(address: string): Promise<boolean> {
-  return resolveDialAddress(address, () => Promise.resolve(["127.0.0.1"]))
-    .then(() => true, () => false);
 }

@@ -165,8 +165,7 @@ async function run(
   const configured = await sources.resolve(merged);
   const settings = { ...configured, ...(nodeName && { nodeName }) };
   if (OTEL_REGISTRY in globalThis) {
-    const { exportMetrics } = await import("../parts/telemetry/otel.ts");
-    cleanup.defer(exportMetrics(metrics, settings.nodeName));
+    cleanup.defer(await telemetry.exportAs(settings.nodeName));
   }
   const service = resources.service ??= await openService(options, log);
   cleanup.use(ignoreSignals());

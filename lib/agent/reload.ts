@@ -25,8 +25,7 @@ import {
   type SettingName,
   SETTINGS,
 } from "./config/table.ts";
-import { readPlugins } from "./config/settings.ts";
-import { parseHandler } from "../parts/handlers/spec.ts";
+import { parseForParts } from "./config/parts.ts";
 import type { ApplySettings, OpenParts } from "./open_parts.ts";
 import { type Pause, pause } from "../net/clock.ts";
 
@@ -137,11 +136,7 @@ export class Reloader {
     const applies: ApplySettings[] = [];
     const prepare = async (given: MergedSettings) => {
       const next = this.#applicableNow(given);
-      const forParts = {
-        ...next,
-        eventHandlers: next.eventHandlers.map(parseHandler),
-        plugins: await readPlugins(next.plugins),
-      };
+      const forParts = { ...next, ...await parseForParts(next) };
       applies.push(await target.prepareReload(next));
       applies.push(await this.#parts.prepareReload(forParts));
     };

@@ -41,10 +41,18 @@ export type SettingRow<Values = PlainValues> =
     readonly takes?: string;
     /** What one item is called, if they are objects. */
     readonly item?: string;
+    /** The fields of an item that is an object, and their types, if the file's reader checks them. */
+    readonly fields?: ReadonlyMap<string, "string" | "int">;
     /** What it does, for documentation and help; without the last period. */
     readonly effect: string;
     /** The same for the help, where the flag needs other words. */
     readonly help?: string;
+    /**
+     * Whether an empty text in a later file turns the feature off. For other settings it has no
+     * effect: generated files contain empty texts for unset variables, and those must not remove a
+     * key, a name or a snapshot.
+     */
+    readonly isClosedByEmptyText?: true;
     /** Smallest value that a file may have. */
     readonly min?: number;
     /** Whether the value is never printed. */

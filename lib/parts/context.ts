@@ -28,7 +28,7 @@ import type {
 } from "./part.ts";
 import type { AgentPlugins } from "./plugins/agent_plugins.ts";
 import type { FileExchange } from "./pushed_files/exchange.ts";
-import type { Telemetry } from "./telemetry/telemetry.ts";
+import type { TelemetryService } from "./telemetry/open.ts";
 
 /** The context that `open` gets at each stage. */
 export interface StageContexts {
@@ -43,7 +43,7 @@ export interface StageContexts {
 
 /** The `service` of each part that has one, by the name of the part. */
 export interface PartServices {
-  readonly telemetry: Pick<Telemetry, "report">;
+  readonly telemetry: TelemetryService;
   readonly tokens: AgentAccess;
   readonly pushedFiles: FileExchange;
   readonly snapshot: SnapshotStore;

@@ -1,4 +1,7 @@
-/** All parts of an agent. `part.ts` describes their life cycle. */
+/**
+ * All parts of an agent. `part.ts` describes their life cycle. A new part needs only its line in
+ * `PARTS`; the other tables follow from that.
+ */
 
 import type { AnswersTo } from "../control/port/answers.ts";
 import { checks } from "./checks/part.ts";
@@ -8,6 +11,7 @@ import { handlers } from "./handlers/part.ts";
 import { http } from "./http/part.ts";
 import { journal } from "./journal/part.ts";
 import { keys } from "./keys/part.ts";
+import type { Part } from "./part.ts";
 import { plugins } from "./plugins/part.ts";
 import { pushedFiles } from "./pushed_files/part.ts";
 import { rollout } from "./rollout/part.ts";
@@ -41,23 +45,36 @@ export const PARTS = {
 
 export type PartName = keyof typeof PARTS;
 
-/** The settings that parts declare, in the order of the help and the manual. */
-export const PART_ROWS = {
-  ...syslog.settings,
-  ...snapshot.settings,
-  ...journal.settings,
-  ...tokens.settings,
-  ...pushedFiles.settings,
-  ...discovery.settings,
-  ...tlsControl.settings,
-  ...http.settings,
-  ...dns.settings,
-  ...checks.settings,
-  ...rollout.settings,
-};
+type AnyDeclaration = (typeof PARTS)[PartName];
 
+/** The type of a field, in each part that has it. */
+type FieldOf<Field extends keyof Part> = Extract<
+  AnyDeclaration,
+  Record<Field, unknown>
+>[Field];
+
+/** Turns `A | B` into `A & B`. */
+type AllOf<Union> =
+  (Union extends unknown ? (each: Union) => void : never) extends
+    (all: infer All) => void ? All : never;
+
+/** Joins one table of each part into a single table. */
+function joined<
+  Field extends "likelyProblems" | "outerKeys" | "requests" | "settings",
+>(field: Field): AllOf<FieldOf<Field>> {
+  const tables = Object.values<Part>(PARTS).map((part) => part[field]);
+  return Object.assign({}, ...tables);
+}
+
+/** The settings that parts declare. */
+export const PART_ROWS = joined("settings");
+export const PART_OUTER_KEYS = joined("outerKeys");
+export const PART_PROBLEMS = joined("likelyProblems");
 /** The requests of clients that parts answer. */
-export const PART_REQUESTS = { ...checks.requests, ...why.requests };
+export const PART_REQUESTS = joined("requests");
 
-/** A function for each of these requests. */
+/** The settings that parts parse, with the types that they have then. */
+export type ParsedSettings = AllOf<Awaited<ReturnType<FieldOf<"parse">>>>;
+
+/** A function for each of `PART_REQUESTS`. */
 export type PartAnswers = AnswersTo<typeof PART_REQUESTS>;

@@ -2,6 +2,9 @@
  * The life cycle of a part. A part is one job of an agent, such as its DNS port or its event
  * handlers. It is a folder in `lib/parts` with an entry in `list.ts`.
  *
+ * If commands work with a part on the whole cluster, that code is in the part's folder `operator/`.
+ * It runs in the command, and no agent loads it.
+ *
  * Every part goes through the same steps, which `lib/agent/open_parts.ts` drives:
  *
  * 1. Declare. The folder's `part.ts` exports a `Part`: its settings, requests and queries, and
@@ -28,9 +31,10 @@
 import type { HostPort } from "../kit/address.ts";
 import type { LogLevel } from "../kit/log.ts";
 import type { Metrics } from "../kit/metrics.ts";
-import type { SettingRow } from "../kit/setting.ts";
+import type { PlainValues, SettingRow } from "../kit/setting.ts";
 import type { AgentLog } from "../log/log.ts";
 import type { NodeDriver } from "../net/driver.ts";
+import type { SettingError } from "../net/start_error.ts";
 import type { QueryEvent } from "../serf/event.ts";
 import type { AgentQueryName } from "../serf/query/member_queries.ts";
 import type { AnswersTo } from "../control/port/answers.ts";
@@ -39,6 +43,7 @@ import type { TagChanges } from "../control/requests.ts";
 import type { OpenPort } from "../access/open_ports.ts";
 import type { ViewSource } from "../views/published.ts";
 import type { Keyring } from "../wire/keyring.ts";
+import type { HandlerEntry } from "./handlers/spec.ts";
 
 /**
  * The moments of a start at which parts open, in this order. The parts of one stage open in the
@@ -63,8 +68,18 @@ export type Stage =
 /** Requests of clients, by the names of the functions that answer them. */
 type Requests = Readonly<Record<string, AnyRequest>>;
 
-/** What every agent knows of a part without loading it (step 1). */
-export interface Part {
+/** Maps each kind of setting to the type of its value. */
+export interface KindValues extends PlainValues {
+  /** Texts or objects; sources are appended. */
+  readonly handlers: readonly HandlerEntry[];
+}
+
+/**
+ * What every agent knows of a part without loading it (step 1).
+ *
+ * @typeParam Settings what its functions get: the settings as files and flags give them
+ */
+export interface Part<Settings = never> {
   readonly stage: Stage;
   /**
    * - `always`: in every agent.
@@ -78,9 +93,28 @@ export interface Part {
    * error of `open` is blamed on it, unless the error names another setting.
    */
   readonly mainSetting?: string;
-  readonly settings?: Readonly<Record<string, SettingRow>>;
+  readonly settings?: Readonly<Record<string, SettingRow<KindValues>>>;
   /** The keys that hold an object of settings in files, each with an example. */
   readonly outerKeys?: Readonly<Record<string, string>>;
+  /**
+   * Reports each invalid item of its lists, when the files are merged.
+   *
+   * @returns these settings without those items
+   */
+  readonly dropInvalid?: (
+    settings: Settings,
+    report: (mistake: SettingError) => void,
+  ) => object;
+  /**
+   * Parses settings before a start or a reload. The part gets the returned values in their place.
+   *
+   * @throws {ConfigError} for the first mistake
+   */
+  readonly parse?: (settings: Settings) => object | Promise<object>;
+  /** For some of its settings, a function like `LoadedPart.warnings` that needs no `mainSetting`. */
+  readonly likelyProblems?: Readonly<
+    Record<string, (settings: Settings) => Promise<readonly string[]>>
+  >;
   /** The queries of other members that it answers. */
   readonly queries?: readonly AgentQueryName[];
   /** The requests of clients that it answers. Such a part opens on demand. */

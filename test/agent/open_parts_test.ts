@@ -164,6 +164,8 @@ Deno.test("a reload applies every setting of a part that it can open", () => {
   for (const part of PART_NAMES) {
     const { settings = {}, stage, opens } = declarationOf(part);
     if (stage !== "ports" && opens !== "onDemand") continue;
+    // Its settings are those of the keyring, which the node gets at the start.
+    if (part === "keys") continue;
     for (const [name, row] of Object.entries(settings)) {
       assert.notEqual(row.appliedBy, "restart", name);
     }
@@ -225,13 +227,14 @@ Deno.test("queries that still wait when the agent ends are left alone", async ()
 
 Deno.test("the list has the settings and requests of every part", () => {
   const parts = PART_NAMES.map(declarationOf);
+  // A name that two parts declare would be in the list only once.
   assert.deepEqual(
-    Object.assign({}, ...parts.map(({ settings }) => settings)),
-    PART_ROWS,
+    parts.flatMap(({ settings = {} }) => Object.entries(settings)),
+    Object.entries(PART_ROWS),
   );
   assert.deepEqual(
-    Object.assign({}, ...parts.map(({ requests }) => requests)),
-    PART_REQUESTS,
+    parts.flatMap(({ requests = {} }) => Object.entries(requests)),
+    Object.entries(PART_REQUESTS),
   );
 });
 

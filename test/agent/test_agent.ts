@@ -13,8 +13,7 @@ import {
   type MergedSettings,
   type SettingsLayer,
 } from "../../lib/agent/config/table.ts";
-import { readPlugins } from "../../lib/agent/config/settings.ts";
-import { parseHandler } from "../../lib/parts/handlers/spec.ts";
+import { parseForParts } from "../../lib/agent/config/parts.ts";
 import { AgentLog } from "../../lib/log/log.ts";
 import { Joining } from "../../lib/agent/joining.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
@@ -116,8 +115,7 @@ export class TestAgent implements AsyncDisposable {
     const apply = prepareReload(this.agent, next);
     const applyToParts = await parts.prepareReload({
       ...next,
-      eventHandlers: next.eventHandlers.map(parseHandler),
-      plugins: await readPlugins(next.plugins),
+      ...await parseForParts(next),
     });
     const open = parts.closeChanged(next, false);
     apply();

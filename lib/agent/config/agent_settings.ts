@@ -2,13 +2,12 @@
 
 import type { HostPort } from "../../kit/address.ts";
 import type { LogLevel } from "../../kit/log.ts";
-import type { EventHandler } from "../../parts/handlers/spec.ts";
-import type { CheckedEntry } from "../../parts/plugins/entry.ts";
+import type { ParsedSettings } from "../../parts/list.ts";
 import type { ProfileName } from "../../swim/config.ts";
 import type { MergedSettings } from "./table.ts";
 
 /** The settings that are parsed or resolved from text into other types. */
-interface ResolvedSettings {
+interface ResolvedSettings extends ParsedSettings {
   /** The address for gossip. Port 0 lets the system choose. */
   readonly bind: HostPort;
   /** The wildcard that was given, if `bind` is an address that we chose from `interfaceName`. */
@@ -18,8 +17,6 @@ interface ResolvedSettings {
   readonly encryptKey: Uint8Array | undefined;
   readonly logLevel: LogLevel;
   readonly profile: ProfileName;
-  readonly eventHandlers: readonly EventHandler[];
-  readonly plugins: readonly CheckedEntry[];
 }
 
 /** The settings that are used as they are given. */

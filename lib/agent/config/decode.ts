@@ -32,7 +32,6 @@ import {
 import { compareText } from "../../kit/json_writer.ts";
 import { nearest } from "../../kit/nearest.ts";
 import { savedText, TextMistake } from "../../kit/saved_text.ts";
-import type { HandlerObject } from "../../parts/handlers/spec.ts";
 import { isKnown, settingsIn } from "./ignored.ts";
 import { guardsIn } from "./lost_guards.ts";
 import { settingMeantBy } from "./unknown_keys.ts";
@@ -334,7 +333,9 @@ class Decoder {
           key,
           value,
           (name, item) =>
-            isMap(item) ? this.#handler(name, item) : readText(name, item),
+            isMap(item)
+              ? this.#handler(setting, name, item)
+              : readText(name, item),
         );
       case "objects":
         return this.#list(key, value, (name, item) => this.#map(name, item));
@@ -423,15 +424,16 @@ class Decoder {
     );
   }
 
-  /** Checks names and types of fields; `parseHandler` checks their values. */
+  /** Checks names and types of fields; the part checks their values. */
   #handler(
+    { fields: types = new Map() }: FileSetting,
     name: string,
     fields: ReadonlyMap<string, JsonRead>,
-  ): HandlerObject | undefined {
+  ): object | undefined {
     const read: Record<string, unknown> = {};
     const unknown: string[] = [];
     for (const [field, value] of fields) {
-      const type = HANDLER_FIELDS.get(field);
+      const type = types.get(field);
       if (type === undefined) unknown.push(field);
       else if (value !== null) {
         const typed = this.#typed(type, `${name}.${field}`, value);
@@ -448,16 +450,14 @@ class Decoder {
       (field) =>
         this.#suggestion(
           field,
-          nearest(field, [...HANDLER_FIELDS.keys()]),
+          nearest(field, [...types.keys()]),
           `${name}.${field}`,
         ),
     );
     if (!fields.get("script")) {
       return this.#refuse(`'${name}' needs a 'script'`, name);
     }
-    return read.script === undefined
-      ? undefined
-      : read as unknown as HandlerObject;
+    return read.script === undefined ? undefined : read;
   }
 
   // --- Problems -------------------------------------------------------------
@@ -594,16 +594,6 @@ const DURATION_ORDER: readonly string[] = [
   "retry_interval",
   "broadcast_timeout",
 ];
-
-/** Fields of a handler that is an object, and the type of each. */
-const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
-  ["filter", "string"],
-  ["script", "string"],
-  ["timeout", "string"],
-  ["concurrency", "int"],
-  ["on_full", "string"],
-  ["resume", "string"],
-]);
 
 /**
  * Whether the key lists handlers, plug-ins or checks. Such lists are appended,

@@ -10,8 +10,6 @@
 import { formatDuration } from "../../kit/duration.ts";
 import { withoutSecretsIn } from "../../kit/secret_text.ts";
 import { shownSeed } from "../../net/seed_scheme.ts";
-import type { RawEntry } from "../../parts/plugins/entry.ts";
-import type { HandlerEntry } from "../../parts/handlers/spec.ts";
 import { originsOf } from "./layers.ts";
 import {
   type MergedSettings,
@@ -115,7 +113,7 @@ function shownValues(setting: Setting, merged: MergedSettings): string[] {
     return [[...value].map(([name, text]) => `${name}=${text}`).join(", ")];
   }
   if (!Array.isArray(value)) return [String(value)];
-  const items = value.map((item: HandlerEntry | RawEntry) =>
+  const items = value.map((item: string | object) =>
     typeof item === "string" ? item : JSON.stringify(
       item,
       (_, value) => value instanceof Map ? Object.fromEntries(value) : value,

@@ -23,18 +23,6 @@ import {
   type SettingsLayer,
 } from "./table.ts";
 
-/**
- * An empty text in a later layer turns these features off. For other settings
- * it has no effect: generated files contain empty texts for unset variables,
- * and those must not remove a key, a name or a snapshot.
- */
-const CLOSED_BY_EMPTY_TEXT: readonly SettingName[] = [
-  "httpAddr",
-  "dnsAddr",
-  "rpcTlsAddr",
-  "bodiesDir",
-];
-
 export function mergeLayers(layers: readonly SettingsLayer[]): MergedSettings {
   const merged: Record<string, unknown> = { ...DEFAULT_SETTINGS };
   for (const layer of layers) {
@@ -64,7 +52,7 @@ function isSetIn(layer: SettingsLayer, name: SettingName): boolean {
     // Tags together with a tags file are an error, so a layer with tags and an
     // empty `tags_file` must mean to turn the file off.
     const replacesFile = name === "tagsFile" && isSetIn(layer, "tags");
-    return replacesFile || CLOSED_BY_EMPTY_TEXT.includes(name);
+    return replacesFile || settingOf(name)?.isClosedByEmptyText === true;
   }
   if (Array.isArray(value)) return value.length > 0;
   return !(value instanceof Map) || value.size > 0;

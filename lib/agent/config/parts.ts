@@ -8,7 +8,7 @@
 import { assert } from "../../kit/assert.ts";
 import { fileErrorText } from "../../net/system_error.ts";
 import type { PartServices, StageContexts } from "../../parts/context.ts";
-import { type PartName, PARTS } from "../../parts/list.ts";
+import { type ParsedSettings, type PartName, PARTS } from "../../parts/list.ts";
 import {
   type LoadedPart,
   nothingToReload,
@@ -21,30 +21,28 @@ import {
   type SettingError,
   startErrorOf,
 } from "../../net/start_error.ts";
-import type { AgentSettings, PlainSettings } from "./agent_settings.ts";
-import type { SettingName } from "./table.ts";
+import type { PlainSettings } from "./agent_settings.ts";
+import type { MergedSettings, SettingName } from "./table.ts";
 
 /** The names of all parts, in the order in which they open. */
 export const PART_NAMES = Object.keys(PARTS) as PartName[];
 
-/** The settings for parts, with the handlers and plug-ins already parsed. */
-export type PartSettings =
-  & PlainSettings
-  & Pick<AgentSettings, "eventHandlers" | "plugins">;
+/** The settings for parts, after `Part.parse`. */
+export type PartSettings = PlainSettings & ParsedSettings;
 
 /** The code of any part. The types of its context and its service are not known here. */
 export type AnyPart = LoadedPart<PlainSettings, unknown>;
 
 /** What the code of a part may ask for, and the service that it must provide. */
 type Contract<Name extends PartName> = LoadedPart<
-  Name extends "handlers" | "plugins" ? PartSettings : PlainSettings,
+  "parse" extends keyof (typeof PARTS)[Name] ? PartSettings : PlainSettings,
   StageContexts[(typeof PARTS)[Name]["stage"]],
   Name extends keyof PartServices ? PartServices[Name] : unknown
 >;
 
 /** This does not compile if a part needs a setting or a context that its stage does not offer. */
 const CHECKED_PARTS: {
-  readonly [Name in PartName]: Part & {
+  readonly [Name in PartName]: Part<MergedSettings> & {
     readonly mainSetting?: SettingName;
     load(): Promise<{ readonly part: Contract<Name> }>;
   };
@@ -53,7 +51,7 @@ const CHECKED_PARTS: {
 /** What a part declares about itself. */
 export function declarationOf(
   name: PartName,
-): Part & { readonly mainSetting?: SettingName } {
+): Part<MergedSettings> & { readonly mainSetting?: SettingName } {
   return CHECKED_PARTS[name];
 }
 
@@ -83,6 +81,33 @@ export async function partsOf(
       (areReadFirst === undefined || areReadFirst === isReadFirst);
   });
   return await Promise.all(names.map(loadPart));
+}
+
+/** Has the parts report the invalid items of their lists, and returns the settings without them. */
+export function withoutInvalidItems(
+  settings: MergedSettings,
+  report: (mistake: SettingError) => void,
+): MergedSettings {
+  const valid = { ...settings };
+  for (const name of PART_NAMES) {
+    Object.assign(valid, declarationOf(name).dropInvalid?.(settings, report));
+  }
+  return valid;
+}
+
+/**
+ * Has the parts parse their settings.
+ *
+ * @throws {ConfigError} for the first mistake
+ */
+export async function parseForParts(
+  settings: MergedSettings,
+): Promise<ParsedSettings> {
+  const parsed = {};
+  for (const name of PART_NAMES) {
+    Object.assign(parsed, await declarationOf(name).parse?.(settings));
+  }
+  return parsed as ParsedSettings;
 }
 
 export async function loadPart(name: PartName): Promise<AnyPart> {

@@ -1,36 +1,24 @@
 /**
  * Declares the settings of an agent, one row each, in the order in which the
  * documentation lists them. The engine's rows are in `lib/serf/config.ts` and
- * `lib/swim/config.ts`, and the rows of optional parts are in `lib/parts`.
+ * `lib/swim/config.ts`, and those of a part are in its `part.ts`.
  *
  * Source: serf `config.go` (Config, DefaultConfig), and `docs/agent/options`.
  */
 
-import { PATH, type PlainValues, type SettingRow } from "../../kit/setting.ts";
+import { PATH, type SettingRow } from "../../kit/setting.ts";
 import { VIEW_SETTINGS } from "../../views/settings.ts";
 import { PART_ROWS } from "../../parts/list.ts";
+import type { KindValues } from "../../parts/part.ts";
 import { SERF_SETTINGS } from "../../serf/config.ts";
 import { SWIM_SETTINGS } from "../../swim/config.ts";
-import type { HandlerEntry } from "../../parts/handlers/spec.ts";
-
-/** Maps each kind of setting to the type of its value. */
-export interface KindValues extends PlainValues {
-  /** Texts or objects, see `handlers/spec.ts`; sources are appended. */
-  readonly handlers: readonly HandlerEntry[];
-}
 
 export type Row = SettingRow<KindValues>;
 
 const ADDRESS =
   'an address, such as "10.0.0.1", "10.0.0.1:7946" or "[::1]:7946"';
 const ADDRESSES = 'a list of addresses, such as ["10.0.0.1:7946"]';
-const METRICS_ADDRESS = 'an address with a port, such as "127.0.0.1:8125"';
 const INTERFACE = 'the name of a network interface, such as "eth0"';
-/**
- * The permissions for a setting that names a file which the agent reads and
- * writes.
- */
-const FILES = ["read", "write"] as const;
 
 /**
  * The engine's rows, destructured so that each can take its own position in the
@@ -54,6 +42,23 @@ const {
   verifyOutgoing,
   ...otherEngineSettings
 } = { ...SWIM_SETTINGS, ...SERF_SETTINGS };
+
+/** The same for the rows of parts. A new row needs no mention here. */
+const {
+  encryptKey,
+  keyringFile,
+  enableSyslog,
+  syslogFacility,
+  snapshotPath,
+  rejoinAfterLeave,
+  eventLog,
+  eventLogMib,
+  eventHandlers,
+  plugins,
+  statsdAddr,
+  statsiteAddr,
+  ...otherPartSettings
+} = PART_ROWS;
 
 export const ROWS = {
   nodeName: {
@@ -79,7 +84,7 @@ export const ROWS = {
     flag: "tags-file=FILE",
     takes: PATH,
     effect: "File that stores the tags across restarts",
-    needs: FILES,
+    needs: ["read", "write"],
     appliedBy: "restart",
   },
   role: {
@@ -131,28 +136,8 @@ export const ROWS = {
     appliedBy: "restart",
   },
   protocolVersion,
-  encryptKey: {
-    kind: "text",
-    key: "encrypt_key",
-    flag: "encrypt=KEY",
-    takes: "16, 24 or 32 bytes in base64, as `serf keygen` prints them",
-    effect:
-      "Key that encrypts all gossip: 16, 24 or 32 bytes in base64, as `serf keygen` prints it. All members of a cluster need the same one",
-    isSecret: true,
-    limitsAccess: true,
-    appliedBy: "restart",
-  },
-  keyringFile: {
-    kind: "text",
-    key: "keyring_file",
-    flag: "keyring-file=FILE",
-    takes: PATH,
-    effect: "File that stores the encryption keys across restarts",
-    limitsAccess: true,
-    needs: FILES,
-    holds: "the encryption keys",
-    appliedBy: "restart",
-  },
+  encryptKey,
+  keyringFile,
   rpcAddr: {
     kind: "text",
     default: "127.0.0.1:7373",
@@ -211,7 +196,13 @@ export const ROWS = {
       "Writes all standard output as JSON, one object per line, with the same keys as Consul's logs",
     appliedBy: "reload",
   },
-  ...PART_ROWS,
+  enableSyslog,
+  syslogFacility,
+  snapshotPath,
+  rejoinAfterLeave,
+  eventLog,
+  eventLogMib,
+  ...otherPartSettings,
   startJoin: {
     kind: "list",
     key: "start_join",
@@ -258,28 +249,8 @@ export const ROWS = {
     effect: "Delivers user events from before a join",
     appliedBy: "reload",
   },
-  eventHandlers: {
-    kind: "handlers",
-    key: "event_handlers",
-    flag: "event-handler=FILTER=SCRIPT",
-    takes:
-      'a list of handlers, such as ["member-join=/etc/serf/join.sh"] or [{"filter": "user:deploy", "script": "deploy.sh"}]',
-    effect: "Scripts to run on events",
-    help:
-      "Script to run on all events, or on those that match a comma-separated filter: member-join, user:NAME, query:NAME and so on. May be given several times",
-    appliedBy: "reload",
-    needs: ["run"],
-  },
-  plugins: {
-    kind: "objects",
-    key: "plugins",
-    item: "plug-in",
-    takes:
-      'a list of objects, such as [{"use": "nginx", "where": {"role": "web"}}]',
-    effect:
-      "Programs to keep in step with the cluster, see [plug-ins](plugins.md)",
-    appliedBy: "reload",
-  },
+  eventHandlers,
+  plugins,
   leaveOnTerminate: {
     kind: "boolean",
     key: "leave_on_terminate",
@@ -296,20 +267,8 @@ export const ROWS = {
   reconnectIntervalMs,
   reconnectTimeoutMs,
   tombstoneTimeoutMs,
-  statsdAddr: {
-    kind: "text",
-    key: "statsd_addr",
-    takes: METRICS_ADDRESS,
-    effect: "Address of a statsd server that gets the metrics, over UDP",
-    appliedBy: "reload",
-  },
-  statsiteAddr: {
-    kind: "text",
-    key: "statsite_addr",
-    takes: METRICS_ADDRESS,
-    effect: "Address of a statsite server that gets the metrics, over TCP",
-    appliedBy: "reload",
-  },
+  statsdAddr,
+  statsiteAddr,
   queryBytesMax,
   queryResponseBytesMax,
   userEventBytesMax,

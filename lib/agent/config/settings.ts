@@ -24,19 +24,16 @@ import { interfaceAddresses, isWildcard } from "../../net/interfaces.ts";
 import { type Lookup, resolveBindAddress } from "../../net/resolve.ts";
 import { addressMistake } from "../../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../../net/seed_scheme.ts";
-import type { CheckedEntry, RawEntry } from "../../parts/plugins/entry.ts";
 import { type ProfileName, PROFILES } from "../../swim/config.ts";
-import {
-  checkResuming,
-  type EventHandler,
-  type HandlerEntry,
-  HandlerSpecError,
-  parseHandler,
-} from "../../parts/handlers/spec.ts";
 import { ConfigError, SettingError } from "../../net/start_error.ts";
 import { readConfigPaths, type ReadOptions } from "./files.ts";
 import { addressOnInterface } from "./interface_address.ts";
-import { mistakesIn, partsOf } from "./parts.ts";
+import {
+  mistakesIn,
+  parseForParts,
+  partsOf,
+  withoutInvalidItems,
+} from "./parts.ts";
 import type { AgentSettings } from "./agent_settings.ts";
 import { emptyValueWarnings, explainError, mergeLayers } from "./layers.ts";
 import { lostGuards, unreadWarnings } from "./lost_guards.ts";
@@ -199,7 +196,7 @@ function refuse(error: SettingError): never {
 /**
  * Merges the layers and applies the rules between settings: the node name
  * defaults to the host name, the role becomes a tag, and waits that are too
- * short become 1 s. Invalid handlers are left out if `report` returns.
+ * short become 1 s. Invalid items of lists are left out if `report` returns.
  *
  * @throws {ConfigError} if `report` throws it
  */
@@ -208,22 +205,7 @@ export function mergeSettings(
   world: ConfigWorld,
   report: ReportMistake = refuse,
 ): MergedSettings {
-  const merged = mergeLayers(layers);
-  const handlers: EventHandler[] = [];
-  const validEntries: HandlerEntry[] = [];
-  for (const entry of merged.eventHandlers) {
-    try {
-      const handler = parseHandler(entry);
-      checkResuming(handler, handlers, merged.eventLog !== "");
-      handlers.push(handler);
-      validEntries.push(entry);
-    } catch (error) {
-      if (!(error instanceof HandlerSpecError)) throw error;
-      const { message, hint } = error;
-      const text = hint === "" ? message : `${message}\n    ${hint}`;
-      report(mistakeIn("eventHandlers", text, entry, "has this handler"));
-    }
-  }
+  const merged = withoutInvalidItems(mergeLayers(layers), report);
   const { interfaceName, role } = merged;
   if (interfaceName !== "" && addressesOf(interfaceName, world) === undefined) {
     report(
@@ -242,7 +224,6 @@ export function mergeSettings(
   };
   const result = {
     ...merged,
-    eventHandlers: validEntries,
     nodeName: merged.nodeName || world.hostname(),
     tags: new Map([
       ...merged.tags,
@@ -316,7 +297,7 @@ export async function resolveSettings(
       isValid = false;
     }
   }
-  const plugins = await attempt(() => readPlugins(merged.plugins));
+  const parsed = await attempt(() => parseForParts(merged));
   await attempt(() => checkOnConflict(merged.onConflict));
   if (!isValid) return undefined;
   return {
@@ -329,28 +310,8 @@ export async function resolveSettings(
     advertise,
     encryptKey,
     profile,
-    plugins,
-    eventHandlers: merged.eventHandlers.map(parseHandler),
+    ...parsed,
   };
-}
-
-/**
- * Validates the plug-in entries. The plug-in code is loaded only if there are
- * any.
- *
- * @throws {ConfigError} for the first invalid entry
- */
-export async function readPlugins(
-  entries: readonly RawEntry[],
-): Promise<readonly CheckedEntry[]> {
-  if (entries.length === 0) return [];
-  const { checkEntries } = await import("../../parts/plugins/entry.ts");
-  return await asSettingError(
-    "Invalid plug-in",
-    "plugins",
-    () => checkEntries(entries),
-    { remedy: "has this plug-in" },
-  );
 }
 
 /**
@@ -514,7 +475,7 @@ async function asSettingError<T>(
   what: string,
   setting: SettingName,
   step: () => T | Promise<T>,
-  more: { readonly item?: unknown; readonly remedy?: string } = {},
+  more: { readonly item?: unknown } = {},
 ): Promise<T> {
   try {
     return await step();

@@ -8,9 +8,9 @@
  */
 
 import type { ValuesOf } from "../../kit/setting.ts";
-import { PARTS } from "../../parts/list.ts";
-import type { Part } from "../../parts/part.ts";
-import { type KindValues, type Row, ROWS } from "./rows.ts";
+import { PART_OUTER_KEYS } from "../../parts/list.ts";
+import type { KindValues } from "../../parts/part.ts";
+import { type Row, ROWS } from "./rows.ts";
 
 export type SettingKind = keyof KindValues;
 
@@ -36,10 +36,7 @@ const KINDS: {
 
 /** The keys that hold an object of further keys, with an example for each. */
 export const OUTER_KEYS: Readonly<Record<string, string>> = {
-  ...Object.assign(
-    {},
-    ...Object.values<Part>(PARTS).map(({ outerKeys }) => outerKeys),
-  ),
+  ...PART_OUTER_KEYS,
   views: '{"hold": "10m"}',
 };
 

@@ -23,12 +23,12 @@ import { AgentStartError, startText } from "../../net/start_error.ts";
 import { META_BYTES_MAX } from "../../swim/config.ts";
 import { encodeTags } from "../../wire/serf_messages.ts";
 import { DRAIN_TAG, isDraining } from "../../views/member.ts";
-import type { DrainStep } from "../../parts/rollout/drain.ts";
 import type { AgentSettings } from "../config/agent_settings.ts";
 import type { DrainFile } from "./drain_file.ts";
 import {
   afterStep,
   afterUndo,
+  type DrainStep,
   type RolloutDrain,
   rolloutReason,
   unfinishedRollout,

@@ -41,7 +41,7 @@ import type { AgentLog } from "../../log/log.ts";
 import { setupText, starting } from "../../net/start_error.ts";
 import type { TagChanges } from "../../control/requests.ts";
 import { DRAIN_TAG, isDraining } from "../../views/member.ts";
-import type { DrainStep } from "../../parts/rollout/drain.ts";
+import type { DrainStep } from "./rollout_drain.ts";
 import { OwnDrain } from "./own_drain.ts";
 import { readTagsFile, refuseOtherTags, writeTagsFile } from "./tags_file.ts";
 

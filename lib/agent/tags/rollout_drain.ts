@@ -13,7 +13,9 @@
  */
 
 import { unreachable } from "../../kit/assert.ts";
-import type { DrainStep } from "../../parts/rollout/drain.ts";
+
+/** The steps by which a rollout changes its drain. */
+export type DrainStep = "drain" | "deploy" | "giveBack" | "fail" | "succeed";
 
 export interface RolloutDrain {
   /** The rollout that is running here, and whether its handlers have begun. */

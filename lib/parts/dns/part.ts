@@ -12,6 +12,7 @@ const SETTINGS = {
     effect:
       "Address where this agent answers DNS queries about members, over UDP and TCP. Off by default",
     limitsAccess: true,
+    isClosedByEmptyText: true,
     appliedBy: "reopening",
   },
   dnsDomain: {

@@ -4,10 +4,9 @@ import type { QueryEvent } from "../../serf/event.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
 import { EventHandlers, type EventHandlersOptions } from "./event_handlers.ts";
-import type { EventHandler } from "./spec.ts";
+import type { ParsedHandlers } from "./part.ts";
 
-interface Settings {
-  readonly eventHandlers: readonly EventHandler[];
+interface Settings extends ParsedHandlers {
   /** The folder in which handlers that resume keep their positions; empty if there is none. */
   readonly eventLog: string;
 }

@@ -51,6 +51,16 @@ export interface HandlerObject {
   readonly resume?: string;
 }
 
+/** Fields of a handler that is an object, and the type of each. */
+export const HANDLER_FIELDS: ReadonlyMap<string, "string" | "int"> = new Map([
+  ["filter", "string"],
+  ["script", "string"],
+  ["timeout", "string"],
+  ["concurrency", "int"],
+  ["on_full", "string"],
+  ["resume", "string"],
+]);
+
 export type HandlerEntry = string | HandlerObject;
 
 /** The options of a handler that has its own lane. */

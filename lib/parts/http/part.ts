@@ -13,6 +13,7 @@ const SETTINGS = {
     effect:
       "Address of the HTTP port: HOST:PORT, or unix:///PATH for a socket that only its owner may use. Off by default",
     limitsAccess: true,
+    isClosedByEmptyText: true,
     appliedBy: "reopening",
   },
   httpAllowHosts: {

@@ -162,6 +162,9 @@ export interface JournalOptions {
 }
 
 export class Journal {
+  /** The largest `bytesMax` that a client may ask of `read`. */
+  readonly pageBytesMax: number = PAGE_LENGTH;
+
   readonly #options: JournalOptions;
   /**
    * The id of this run of the agent, with which the ids of new records begin.

@@ -3,13 +3,13 @@
 import { errorDetails } from "../../kit/error_details.ts";
 import type { LoadedPart } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
-import type { CheckedEntry } from "./entry.ts";
+import type { ParsedPlugins } from "./configured.ts";
 
-interface Settings {
-  readonly plugins: readonly CheckedEntry[];
-}
-
-export const part: LoadedPart<Settings, AgentPluginsOptions, AgentPlugins> = {
+export const part: LoadedPart<
+  ParsedPlugins,
+  AgentPluginsOptions,
+  AgentPlugins
+> = {
   open(agent, settings) {
     const plugins = new AgentPlugins(agent);
     return {

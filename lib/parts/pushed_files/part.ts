@@ -15,6 +15,7 @@ const SETTINGS = {
     effect:
       "Folder for large event payloads and pushed files, up to 64 MiB. Without it, this member receives neither",
     limitsAccess: true,
+    isClosedByEmptyText: true,
     needs: ["read", "write"],
     appliedBy: "restart",
   },

@@ -17,15 +17,13 @@ import {
   text,
   type ValueOf,
 } from "../../kit/schema.ts";
+import type { DrainStep } from "../../agent/tags/rollout_drain.ts";
 import { cutText } from "../../kit/short_text.ts";
 import type { TagChanges } from "../../control/requests.ts";
 import { DRAIN_TAG } from "../../views/member.ts";
 
 /** The answer on success. Any other answer is an error message. */
 export const DRAIN_DONE = "ok";
-
-/** The steps by which a rollout changes its drain; see `lib/agent/tags/rollout_drain.ts`. */
-export type DrainStep = "drain" | "deploy" | "giveBack" | "fail" | "succeed";
 
 /** What a rollout needs from the tags of its agent; see `lib/agent/tags/own_tags.ts`. */
 export interface DrainableTags {

@@ -3,7 +3,20 @@
 import type { LoadedPart, ProcessContext } from "../part.ts";
 import { type MetricReceivers, Telemetry } from "./telemetry.ts";
 
-export const part: LoadedPart<MetricReceivers, ProcessContext, Telemetry> = {
+export interface TelemetryService extends Pick<Telemetry, "report"> {
+  /**
+   * Hands the metrics to the OpenTelemetry exporter of the run-time, which must have one.
+   *
+   * @returns a function that ends this
+   */
+  exportAs(nodeName: string): Promise<() => void>;
+}
+
+export const part: LoadedPart<
+  MetricReceivers,
+  ProcessContext,
+  TelemetryService
+> = {
   open({ log, metrics }, { statsdAddr, statsiteAddr }) {
     const telemetry = new Telemetry({
       metrics,
@@ -13,7 +26,13 @@ export const part: LoadedPart<MetricReceivers, ProcessContext, Telemetry> = {
       log: (level, text) => log.log(level, text),
     });
     return {
-      service: telemetry,
+      service: {
+        report: (shown) => telemetry.report(shown),
+        async exportAs(nodeName) {
+          const { exportMetrics } = await import("./otel.ts");
+          return exportMetrics(metrics, nodeName);
+        },
+      },
       reload: (next) => () => {
         telemetry.sendTo(next);
         return [];

@@ -12,6 +12,7 @@ const SETTINGS = {
     effect:
       "Address of a second control port, encrypted with TLS. Off by default",
     limitsAccess: true,
+    isClosedByEmptyText: true,
     appliedBy: "reopening",
   },
 } satisfies Part["settings"];

@@ -2,10 +2,8 @@
 
 import assert from "node:assert/strict";
 import type { SettingsLayer } from "../../../lib/agent/config/table.ts";
-import {
-  drainChanges,
-  type DrainStep,
-} from "../../../lib/parts/rollout/drain.ts";
+import type { DrainStep } from "../../../lib/agent/tags/rollout_drain.ts";
+import { drainChanges } from "../../../lib/parts/rollout/drain.ts";
 import { serf } from "../../tools/command.ts";
 import { tempFolder } from "../../tools/folder.ts";
 import { servePort } from "../../tools/http_port.ts";

@@ -1,0 +1,61 @@
+/**
+ * Checks the plug-ins in an agent's settings. Every agent loads this file, and the code of the
+ * plug-ins only if it has any.
+ */
+
+import { ConfigError } from "../../net/start_error.ts";
+import type { CheckedEntry, RawEntry } from "./entry.ts";
+
+interface Settings {
+  readonly plugins: readonly RawEntry[];
+}
+
+export interface ParsedPlugins {
+  readonly plugins: readonly CheckedEntry[];
+}
+
+/** @throws {ConfigError} for the first invalid entry */
+export async function parsePlugins(
+  { plugins }: Settings,
+): Promise<ParsedPlugins> {
+  if (plugins.length === 0) return { plugins: [] };
+  const { checkEntries } = await import("./entry.ts");
+  try {
+    return { plugins: await checkEntries(plugins) };
+  } catch (cause) {
+    throw new ConfigError(`Invalid plug-in: ${(cause as Error).message}`, {
+      cause,
+      setting: "plugins",
+      remedy: "has this plug-in",
+    });
+  }
+}
+
+/** Collects the warnings of the plug-ins, and checks that they can write their files. */
+export async function pluginWarnings(
+  { plugins }: Settings,
+): Promise<string[]> {
+  if (plugins.length === 0) return [];
+  const { checkEntries } = await import("./entry.ts");
+  const { writeWarning } = await import("./write_warning.ts");
+  // An invalid entry is an error, which `parsePlugins` reports.
+  const entries = await checkEntries(plugins).catch(() => []);
+  const warnings: string[] = [];
+  for (const { name, plugin, likelyMistakes } of entries) {
+    const { warnings: others = [] } = plugin;
+    const renderError = plugin.mode === "pushedFile"
+      ? undefined
+      : plugin.renderError;
+    if (renderError !== undefined) {
+      warnings.push(`The plug-in ${name} changes nothing: ${renderError}`);
+    }
+    warnings.push(
+      ...[...likelyMistakes, ...others].map((text) =>
+        `The plug-in ${name}: ${text}`
+      ),
+    );
+    const warning = await writeWarning(name, plugin);
+    if (warning !== undefined) warnings.push(warning);
+  }
+  return warnings;
+}
