@@ -2,16 +2,7 @@
  * Decodes a configuration file into a layer of settings.
  *
  * A file is one JSON object. Keys are case-insensitive, types are strict, and
- * `null` counts as absent. An error message begins like HashiCorp's, with a
- * sorted list of all problems in the file. Below it, in the same order, we add
- * the line number and a hint for each:
- *
- *     2 error(s) decoding:
- *
- *     * '' has invalid keys: nodename
- *     * 'protocol' expected type 'int', got unconvertible type 'string', value: '5'
- *         line 2: did you mean "node_name" instead of "nodename"?
- *         line 3: "protocol" takes a whole number from 2 to 5
+ * `null` counts as absent. `decode_report.ts` words the problems.
  *
  * Whether the values make sense together is checked in `config/settings.ts`.
  *
@@ -25,16 +16,12 @@ import {
   goValueText,
   isMap,
   type JsonDocument,
-  type JsonPosition,
   type JsonRead,
   readFirstJson,
 } from "../../kit/json_reader.ts";
-import { compareText } from "../../kit/json_writer.ts";
 import { nearest } from "../../kit/nearest.ts";
 import { savedText, TextMistake } from "../../kit/saved_text.ts";
-import { isKnown, settingsIn } from "./ignored.ts";
-import { guardsIn } from "./lost_guards.ts";
-import { settingMeantBy } from "./unknown_keys.ts";
+import { DecodeReport, HINT_INDENT } from "./decode_report.ts";
 import {
   FILE_SETTINGS,
   type FileSetting,
@@ -42,7 +29,6 @@ import {
   OUTER_KEYS,
   type SettingName,
   type SettingsLayer,
-  type UnreadSettings,
 } from "./table.ts";
 
 export interface DecodedConfig {
@@ -59,12 +45,6 @@ export interface DecodedConfig {
   readonly isUnreadable: boolean;
 }
 
-const HINT_INDENT = "    ";
-/**
- * The maximum number of unknown or repeated keys that are reported. An
- * unrelated file may have thousands.
- */
-const KEYS_SHOWN = 40;
 const OBJECT_HINT = "the file must be an object: { ... }";
 const KEYRING_HINT = "this is a keyring; keep it outside of a -config-dir, " +
   'and name it in "keyring_file"';
@@ -95,13 +75,6 @@ export function decodeConfig(bytes: Uint8Array, path: string): DecodedConfig {
   return { layer: {}, problem, isUnreadable: true };
 }
 
-/** An error in one key, or in all unknown keys. */
-interface Problem {
-  /** The error in the wording of HashiCorp's agent. */
-  readonly text: string;
-  readonly hints: readonly string[];
-}
-
 /**
  * Decodes one file and collects its problems. A method that reads a value
  * records a problem and returns `undefined` if the value is invalid.
@@ -112,24 +85,17 @@ class Decoder {
   readonly #layer: Record<string, unknown> = {};
   readonly #lines = new Map<SettingName, number>();
   readonly #itemLines = new Map<unknown, number>();
-  readonly #warnings = new Set<string>();
-  readonly #unread: UnreadSettings[] = [];
-  readonly #problems: Problem[] = [];
-  /** Invalid durations by key. */
-  readonly #badDurations = new Map<string, Problem>();
-  /** The path of the key that is being decoded, as the file spells it. */
-  #writtenKey = "";
-  /** The hint that says what the current key takes. */
-  #rule = "";
+  readonly #report: DecodeReport;
 
   constructor(document: JsonDocument, path: string) {
     this.#document = document;
     this.#path = path;
+    this.#report = new DecodeReport(document, path);
   }
 
   decode(object: ReadonlyMap<string, JsonRead>): DecodedConfig {
-    const isCut = this.#reportTrailingText();
-    this.#reportRepeats();
+    const isCut = this.#report.reportTrailingText();
+    this.#report.reportRepeats();
     const root = this.#flatten(object);
     const unused = new Set(root.keys());
     for (const [key, setting] of FILE_SETTINGS) {
@@ -138,97 +104,26 @@ class Decoder {
       unused.delete(writtenKey);
       const value = root.get(writtenKey) as JsonRead;
       if (value === null) continue;
-      this.#enter(writtenKey, `"${key}" takes ${setting.takes}`);
-      this.#lines.set(setting.name, this.#positionOf(writtenKey).line);
+      this.#report.enter(writtenKey, `"${key}" takes ${setting.takes}`);
+      this.#lines.set(setting.name, this.#report.positionOf(writtenKey).line);
       this.#layer[setting.name] = this.#read(setting, value);
     }
-    this.#reportUnknown(
+    this.#report.reportUnknown(
       "",
       [...unused].filter((writtenKey) =>
         writtenKey.toLowerCase() !== IGNORED_KEY
       ),
-      (name) => this.#hintOfUnknown(name),
+      (name) => this.#report.hintOfUnknown(name),
     );
-    const layer = {
+    const layer: Record<string, unknown> = {
       ...this.#layer,
       lines: this.#lines,
-      ...(this.#itemLines.size > 0 && { itemLines: this.#itemLines }),
-      ...(this.#warnings.size > 0 && { warnings: [...this.#warnings] }),
-      ...(this.#unread.length > 0 && { unread: this.#unread }),
     };
-    return { layer, isUnreadable: isCut, ...this.#summary() };
-  }
-
-  /**
-   * Reports text after the end of the JSON object.
-   *
-   * @returns whether that text makes the file invalid, regardless of other
-   *   files
-   */
-  #reportTrailingText(): boolean {
-    const { rest, end } = this.#document;
-    if (rest === "") return false;
-    const written = settingsIn(rest);
-    const names = [...written.keys()].map((key) => `"${key}"`).join(", ");
-    // A brace before the first key means that a second object follows.
-    const remedy = /^[^"]*\{/.test(rest)
-      ? "put the two objects into one, or into two files"
-      : /^[,"}]/.test(rest)
-      ? "it is one too many"
-      : "write all settings before it, in JSON";
-    const text = `${names} after the end of the settings would be ignored`;
-    const hint =
-      `line ${end.line}: they end with the } in column ${end.column}; ${remedy}`;
-    if (
-      [...written].some(([key, value]) =>
-        isJobList(key) && value.startsWith("[")
-      )
-    ) {
-      this.#addProblem(text, hint);
-      return true;
-    }
-    this.#unread.push({
-      guards: guardsIn(written),
-      refusal: this.#refusalOf(text, hint),
-      warning:
-        `${this.#path}, line ${end.line}: the settings end in column ${end.column}, ` +
-        `and the text after them is ignored${names && `: ${names}`}`,
-    });
-    return false;
-  }
-
-  /**
-   * Reports duplicate keys. A duplicate list of handlers, plug-ins or checks is
-   * always an error.
-   */
-  #reportRepeats(): void {
-    const repeats = this.#document.repeats.filter(({ outer }) =>
-      isKnown(outer)
-    );
-    for (const [i, { outer, key, ignored, last }] of repeats.entries()) {
-      const text = `"${key}" stands twice`;
-      const first = `the first one, in line ${ignored.line}`;
-      const hint =
-        `line ${last.line}: ${first}, would be ignored; put both into one, or remove one`;
-      const guards = key === outer ? guardsIn(new Map([[key, "set"]])) : [];
-      if (key === outer && isJobList(key)) this.#addProblem(text, hint);
-      else if (i < KEYS_SHOWN || guards.length > 0) {
-        this.#unread.push({
-          guards,
-          refusal: this.#refusalOf(text, hint),
-          warning:
-            `${this.#path}, line ${last.line}: ${text}; ${first}, is ignored`,
-        });
-      }
-    }
-  }
-
-  /**
-   * Builds the complete error message for a file that has only this problem.
-   */
-  #refusalOf(text: string, hint: string): string {
-    return `Error decoding '${this.#path}': 1 error(s) decoding:\n\n` +
-      `* ${text}\n${HINT_INDENT}${hint}`;
+    const { warnings, unread } = this.#report;
+    if (this.#itemLines.size > 0) layer.itemLines = this.#itemLines;
+    if (warnings.size > 0) layer.warnings = [...warnings];
+    if (unread.length > 0) layer.unread = unread;
+    return { layer, isUnreadable: isCut, ...this.#report.summary() };
   }
 
   /** Moves the keys of nested objects to the top level, as `OUTER.INNER`. */
@@ -240,7 +135,10 @@ class Decoder {
       const writtenKey = findKey(object, outer);
       if (writtenKey === undefined) continue;
       root.delete(writtenKey);
-      this.#enter(writtenKey, `"${outer}" takes an object, such as ${example}`);
+      this.#report.enter(
+        writtenKey,
+        `"${outer}" takes an object, such as ${example}`,
+      );
       const inner = this.#map(writtenKey, object.get(writtenKey) ?? new Map());
       const unknown: string[] = [];
       for (const [name, value] of inner ?? []) {
@@ -251,7 +149,7 @@ class Decoder {
         else if (twin === undefined) root.set(key, value);
         else {
           const { line } = this.#document.positions.of([twin]);
-          this.#warnings.add(
+          this.#report.warnings.add(
             `${this.#path}, line ${line}: "${twin}" stands twice; the one in "${writtenKey}" is ignored`,
           );
         }
@@ -259,20 +157,18 @@ class Decoder {
       const known = [...FILE_SETTINGS.keys()]
         .filter((key) => key.startsWith(`${outer}.`))
         .map((key) => key.slice(outer.length + 1));
-      this.#reportUnknown(
+      this.#report.reportUnknown(
         writtenKey,
         unknown,
         (name) =>
-          this.#suggestion(name, nearest(name, known), `${writtenKey}.${name}`),
+          this.#report.suggestion(
+            name,
+            nearest(name, known),
+            `${writtenKey}.${name}`,
+          ),
       );
     }
     return root;
-  }
-
-  /** Sets the current key and its hint, for the messages that follow. */
-  #enter(writtenKey: string, rule: string): void {
-    this.#writtenKey = writtenKey;
-    this.#rule = rule;
   }
 
   // --- Values ---------------------------------------------------------------
@@ -282,7 +178,7 @@ class Decoder {
     const readText = (name: string, item: JsonRead) => {
       const text = this.#typed<string>("string", name, item);
       if (text !== undefined && SPLIT_PATH.test(text)) {
-        this.#warn(
+        this.#report.warn(
           name,
           "a backslash is written twice, as in C:\\\\temp; " +
             "after one alone, a letter becomes a tab or a line break",
@@ -294,7 +190,7 @@ class Decoder {
       case "text": {
         const text = readText(key, value);
         if (text === "" && isSecretOrFile(setting)) {
-          this.#warn(
+          this.#report.warn(
             key,
             `"${key}" is empty and does nothing, perhaps a variable that is not set`,
           );
@@ -308,7 +204,10 @@ class Decoder {
         if (number === undefined) return undefined;
         const whole = Math.trunc(number);
         if (whole !== number) {
-          this.#warn(key, `"${key}" is ${number} and counts as ${whole}`);
+          this.#report.warn(
+            key,
+            `"${key}" is ${number} and counts as ${whole}`,
+          );
         }
         return this.#ranged(key, whole, value, min);
       }
@@ -353,7 +252,7 @@ class Decoder {
     if (found === (type === "int" ? "float64" : type)) return value as Value;
     const isSecret = FILE_SETTINGS.get(name)?.isSecret;
     const shown = isSecret ? "(set)" : goValueText(value);
-    return this.#refuse(
+    return this.#report.refuse(
       `'${name}' expected type '${type}', got unconvertible type ` +
         `'${found}', value: '${shown}'`,
       name,
@@ -375,7 +274,7 @@ class Decoder {
     if (Math.abs(number) <= Number.MAX_SAFE_INTEGER && number >= min) {
       return number;
     }
-    return this.#refuse(
+    return this.#report.refuse(
       `'${key}' is out of range, value: '${goValueText(value)}'`,
     );
   }
@@ -388,8 +287,7 @@ class Decoder {
     try {
       return text === "" ? undefined : parseDuration(text);
     } catch (error) {
-      const { message } = error as Error;
-      this.#badDurations.set(key, { text: message, hints: [this.#hint()] });
+      this.#report.refuseDuration(key, (error as Error).message);
       return undefined;
     }
   }
@@ -400,12 +298,12 @@ class Decoder {
     readItem: (name: string, item: JsonRead) => T | undefined,
   ): T[] | undefined {
     if (!Array.isArray(value)) {
-      return this.#refuse(
+      return this.#report.refuse(
         `'${key}': source data must be an array or slice, ` +
           `got ${mapstructureKind(value)}`,
       );
     }
-    const path = this.#writtenPath;
+    const path = this.#report.writtenPath;
     const { positions } = this.#document;
     return value.flatMap((item, i) => {
       const read = item === null ? undefined : readItem(`${key}[${i}]`, item);
@@ -419,7 +317,7 @@ class Decoder {
     name: string,
     value: JsonRead,
   ): ReadonlyMap<string, JsonRead> | undefined {
-    return isMap(value) ? value : this.#refuse(
+    return isMap(value) ? value : this.#report.refuse(
       `'${name}' expected a map, got '${mapstructureKind(value)}'`,
     );
   }
@@ -440,140 +338,24 @@ class Decoder {
         if (typed === undefined) continue;
         read[field] = typed;
         if (typeof typed === "number" && !Number.isInteger(typed)) {
-          this.#refuse(`'${name}.${field}' is no whole number`, name);
+          this.#report.refuse(`'${name}.${field}' is no whole number`, name);
         }
       }
     }
-    this.#reportUnknown(
+    this.#report.reportUnknown(
       name,
       unknown,
       (field) =>
-        this.#suggestion(
+        this.#report.suggestion(
           field,
           nearest(field, [...types.keys()]),
           `${name}.${field}`,
         ),
     );
     if (!fields.get("script")) {
-      return this.#refuse(`'${name}' needs a 'script'`, name);
+      return this.#report.refuse(`'${name}' needs a 'script'`, name);
     }
     return read.script === undefined ? undefined : read;
-  }
-
-  // --- Problems -------------------------------------------------------------
-
-  #addProblem(text: string, ...hints: readonly string[]): void {
-    this.#problems.push({ text, hints });
-  }
-
-  /**
-   * Records an error, with a hint on what the current key takes.
-   *
-   * @param name the path of the invalid value, such as `tags[role]`
-   */
-  #refuse(text: string, name = this.#writtenKey): undefined {
-    this.#addProblem(text, this.#hint(this.#rule, name));
-  }
-
-  #warn(name: string, text: string): void {
-    this.#warnings.add(`${this.#path}, ${this.#hint(text, name)}`);
-  }
-
-  /** Prefixes a hint with the line number of the value `name`. */
-  #hint(text = this.#rule, name = this.#writtenKey): string {
-    return `line ${this.#positionOf(name).line}: ${text}`;
-  }
-
-  /**
-   * Returns the position in the file of a value within the current key, such as
-   * `tags[role]` or `x[0].script`.
-   */
-  #positionOf(name: string): JsonPosition {
-    const inner = name.slice(this.#writtenKey.length)
-      .matchAll(/\[(\d+)\]|\[(.*)\]|\.(\w+)/g)
-      .map(([, index, key, field]) =>
-        index === undefined ? key ?? field ?? "" : Number(index)
-      );
-    return this.#document.positions.of([...this.#writtenPath, ...inner]);
-  }
-
-  /**
-   * The path of the current key. A flattened key `OUTER.INNER` has two
-   * elements.
-   */
-  get #writtenPath(): readonly string[] {
-    const { value } = this.#document;
-    const isOuter = isMap(value) && value.has(this.#writtenKey);
-    return isOuter ? [this.#writtenKey] : this.#writtenKey.split(".");
-  }
-
-  /**
-   * Records one error for all unknown keys of an object.
-   *
-   * @param name the path of the object; empty for the top level
-   */
-  #reportUnknown(
-    name: string,
-    keys: string[],
-    hintsOf: (key: string) => string[],
-  ): void {
-    if (keys.length === 0) return;
-    const shown = keys.sort().slice(0, KEYS_SHOWN);
-    const more = keys.length - shown.length;
-    const text = `'${name}' has invalid keys: ${shown.join(", ")}` +
-      (more > 0 ? ` and ${more} more` : "");
-    this.#addProblem(text, ...shown.flatMap(hintsOf));
-  }
-
-  #hintOfUnknown(name: string): string[] {
-    this.#writtenKey = name;
-    const { flag, key: known } = settingMeantBy(name);
-    if (flag !== undefined) {
-      return [this.#hint(`"${name}" is only a flag: -${flag}`)];
-    }
-    return known === undefined
-      ? [this.#hint(`there is no setting "${name}"`)]
-      : this.#suggestion(name, known);
-  }
-
-  /** Suggests the key that was probably meant, if there is one. */
-  #suggestion(
-    name: string,
-    meant: string | undefined,
-    where = this.#writtenKey,
-  ): string[] {
-    if (meant === undefined) return [];
-    return [
-      this.#hint(
-        // The keys of a handler are case-sensitive, so there a different case
-        // is a misspelling.
-        meant === name.toLowerCase() && where === this.#writtenKey
-          ? `"${name}" and "${meant}" are the same key`
-          : `did you mean "${meant}" instead of "${name}"?`,
-        where,
-      ),
-    ];
-  }
-
-  /**
-   * Combines all problems into one message. As in HashiCorp's agent, an invalid
-   * duration is the headline only if there is no other error.
-   */
-  #summary(): { problem?: string } {
-    const order = new Set([...DURATION_ORDER, ...this.#badDurations.keys()]);
-    const badDurations = [...order].flatMap((key) =>
-      this.#badDurations.get(key) ?? []
-    );
-    const count = this.#problems.length;
-    const problems = this.#problems.sort((a, b) => compareText(a.text, b.text));
-    const lines = problems.map(({ text }) => `* ${text}`);
-    const text = count > 0
-      ? `${count} error(s) decoding:\n\n${lines.join("\n")}`
-      : badDurations[0]?.text;
-    if (text === undefined) return {};
-    const hints = [...problems, ...badDurations].flatMap(({ hints }) => hints)
-      .map((hint) => `\n${HINT_INDENT}${hint}`);
-    return { problem: text + [...new Set(hints)].join("") };
   }
 }
 
@@ -585,24 +367,6 @@ const SPLIT_PATH = /(^|\W)[a-z]:[\b\f\n\r\t](?=\w)/i;
 
 /** HashiCorp's agent also accepts and ignores this key. */
 const IGNORED_KEY = "msgpackusenewtimeformat";
-
-/** The order in which HashiCorp's agent checks durations. */
-const DURATION_ORDER: readonly string[] = [
-  "reconnect_interval",
-  "reconnect_timeout",
-  "tombstone_timeout",
-  "retry_interval",
-  "broadcast_timeout",
-];
-
-/**
- * Whether the key lists handlers, plug-ins or checks. Such lists are appended,
- * so another file cannot make up for entries that are ignored.
- */
-function isJobList(writtenKey: string): boolean {
-  const kind = FILE_SETTINGS.get(writtenKey.toLowerCase())?.kind;
-  return kind === "handlers" || kind === "objects";
-}
 
 /**
  * Finds a key as the file spells it. An exact match wins over a match in
