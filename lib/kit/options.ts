@@ -8,6 +8,10 @@
  *       reload: omittable(commandOption("Runs after a change")),
  *     };
  *     type Options = OptionsOf<typeof OPTIONS>;
+ *
+ * This is not built on `schema.ts`, which checks what programs send against plain JSON Schema.
+ * People write these entries, so an error shows a valid example in place of a type or a pattern.
+ * Ports, scripts and ranges each have two JSON types, and values are converted and get defaults.
  */
 
 import { parseDuration } from "./duration.ts";
