@@ -89,7 +89,21 @@ const REQUEST_TIMEOUT_MS = 60_000;
 /** A longer timer would fire at once. */
 const TIMER_MS_MAX = 2 ** 31 - 1;
 
-/** A client of the HTTP port of one agent. */
+/**
+ * A client of the HTTP port of one agent.
+ *
+ * ```ts
+ * import { HttpClient } from "@serf/serf";
+ *
+ * async function followWebServers(signal: AbortSignal): Promise<void> {
+ *   using client = new HttpClient({ address: "http://127.0.0.1:7380" });
+ *   const web = { status: "alive", tags: { role: "web" } };
+ *   for await (const { members } of client.watchMembers(web, { signal })) {
+ *     console.info(members.map(({ name }) => name).join(" "));
+ *   }
+ * }
+ * ```
+ */
 export class HttpClient implements Disposable {
   /** The configured address, without a trailing slash. */
   readonly #address: string;

@@ -87,7 +87,11 @@ export type NodeEventOf<T extends NodeEventType> =
 /** Which events of a node are wanted, and how they are buffered. */
 export interface NodeEventsOptions<T extends NodeEventType>
   extends EventStreamOptions {
-  /** Only events of these types; absent or empty for all. */
+  /**
+   * Only events of these types; an empty list selects all.
+   *
+   * @default {[]}
+   */
   readonly types?: readonly T[];
 }
 

@@ -22,30 +22,58 @@ export function textMap(texts: TextMap = {}): ReadonlyMap<string, string> {
 
 /** Changes to a node's tags. A tag that is in both lists is set. */
 export interface TagChanges {
-  /** New values by name. */
+  /**
+   * New values by name.
+   *
+   * @default {{}}
+   */
   readonly set?: TextMap;
-  /** Names of tags to delete, whether or not the node has them. */
+  /**
+   * Names of tags to delete, whether or not the node has them.
+   *
+   * @default {[]}
+   */
   readonly delete?: readonly string[];
 }
 
 /** How to send a query, and to whom. */
 export interface QueryOptions {
-  /** Passed to the responders; default empty. */
+  /**
+   * Passed to the responders.
+   *
+   * @default {""}
+   */
   readonly payload?: Payload | undefined;
-  /** Only these members are asked; absent or empty for all. */
+  /**
+   * Only these members are asked; an empty list asks all.
+   *
+   * @default {[]}
+   */
   readonly nodes?: readonly string[];
   /**
-   * Only members with these tags are asked. Each value is an RE2 expression that
-   * must match somewhere in the member's tag; a missing tag counts as empty.
+   * Only members with these tags are asked. Each value is an RE2 expression that must match
+   * somewhere in the member's tag; a missing tag counts as empty.
+   *
+   * @default {{}}
    */
   readonly tags?: TextMap;
-  /** Whether members confirm at once that they have received the query. */
+  /**
+   * Whether members confirm at once that they have received the query.
+   *
+   * @default {false}
+   */
   readonly acks?: boolean;
-  /** How many other members relay a copy of each reply, 0 (default) to 255. */
+  /**
+   * How many other members relay a copy of each reply, 0 to 255.
+   *
+   * @default {0}
+   */
   readonly relayFactor?: number;
   /**
-   * How long to wait, ms. The default, also for 0, is 16 gossip intervals times
-   * ceil(log10(members + 1)): 3.2 s for up to 9 members on a LAN.
+   * How long to wait, ms. 0 stands for 16 gossip intervals times ceil(log10(members + 1)): 3.2 s
+   * for up to 9 members on a LAN.
+   *
+   * @default {0}
    */
   readonly timeoutMs?: number;
   /** Gives the query up when it is aborted. */
@@ -69,7 +97,11 @@ export interface QueryResultsOptions
   extends Pick<QueryOptions, "payload" | "relayFactor" | "areNodesMatched"> {
   /** Only these members are asked; absent for all. An empty list asks nobody. */
   readonly nodes?: readonly string[];
-  /** As for `query`, but an empty expression is refused, because it would match every member. */
+  /**
+   * As for `query`, but an empty expression is refused, because it would match every member.
+   *
+   * @default {{}}
+   */
   readonly tags?: TextMap;
   /**
    * How long to wait for handlers, ms. By default, they may run for a minute, but a member that
@@ -125,8 +157,10 @@ export const EVENTS_WAITING_MAX = 1_024;
 /** How an event stream buffers and ends. */
 export interface EventStreamOptions {
   /**
-   * How many events may wait for the consumer, at least 1; default 1,024. Beyond
-   * that the oldest are dropped, and a `lost` event says how many.
+   * How many events may wait for the consumer, at least 1. Beyond that the oldest are dropped, and
+   * a `lost` event says how many.
+   *
+   * @default {1024}
    */
   readonly bufferMax?: number;
   /** Ends the iteration, without an error, when it is aborted. */

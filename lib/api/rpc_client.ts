@@ -57,8 +57,9 @@ export { UnsupportedCommandError } from "./rpc_caller.ts";
 /** Which agent to connect to. */
 export interface RpcClientOptions {
   /**
-   * `host:port`, `[v6]:port`, `tls://host:port` or `unix:///path`; default
-   * `127.0.0.1:7373`.
+   * `host:port`, `[v6]:port`, `tls://host:port` or `unix:///path`.
+   *
+   * @default {"127.0.0.1:7373"}
    */
   readonly address?: string;
   /**
@@ -66,7 +67,11 @@ export interface RpcClientOptions {
    * trusts.
    */
   readonly ca?: string;
-  /** The agent's token; absent or empty for none. */
+  /**
+   * The agent's token; empty for none.
+   *
+   * @default {""}
+   */
   readonly authKey?: string;
 }
 

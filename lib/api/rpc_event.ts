@@ -72,8 +72,10 @@ export type RpcEvent =
 /** Which events an agent should send, and how they are buffered. */
 export interface RpcEventsOptions extends EventStreamOptions {
   /**
-   * Only events of these types; absent or empty for all. `user:NAME` and
-   * `query:NAME` select by name.
+   * Only events of these types; an empty list selects all. `user:NAME` and `query:NAME` select by
+   * name.
+   *
+   * @default {[]}
    */
   readonly types?: readonly (
     | NodeEventType

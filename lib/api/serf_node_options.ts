@@ -81,15 +81,17 @@ function settingNames(): readonly string[] {
 /** Options of a node. All have defaults. */
 export interface SerfNodeOptions {
   /**
-   * Unique in the cluster, 1 to 512 characters; default the name of this machine.
-   * If another node claims the same name, the members vote, and the loser shuts
-   * down; see `SerfNode.closed`.
+   * Unique in the cluster, 1 to 512 characters. If another node claims the same name, the members
+   * vote, and the loser shuts down; see `SerfNode.closed`.
+   *
+   * @default {Deno.hostname()}
    */
   readonly name?: string;
   /**
-   * Address to listen on with UDP and TCP: `HOST`, `HOST:PORT`, `[V6]` or
-   * `[V6]:PORT`. Default `0.0.0.0`, every interface. The default port is 7946; with
-   * port 0 the system chooses one.
+   * Address to listen on with UDP and TCP: `HOST`, `HOST:PORT`, `[V6]` or `[V6]:PORT`. `0.0.0.0`
+   * is every interface. The default port is 7946; with port 0 the system chooses one.
+   *
+   * @default {"0.0.0.0:7946"}
    */
   readonly bind?: string;
   /**
@@ -99,16 +101,23 @@ export interface SerfNodeOptions {
    */
   readonly advertise?: string;
   /**
-   * Addresses of members, in the forms that `SerfNode.join` takes. The node looks for them as
-   * long as it is alive, so they may start later, and all nodes may have the same seeds.
-   * Default none.
+   * Addresses of members, in the forms that `SerfNode.join` takes. The node looks for them as long
+   * as it is alive, so they may start later, and all nodes may have the same seeds.
+   *
+   * @default {[]}
    */
   readonly seeds?: string | readonly string[];
-  /** Our tags, at most 512 bytes encoded. Default none. */
+  /**
+   * Our tags, at most 512 bytes encoded.
+   *
+   * @default {{}}
+   */
   readonly tags?: TextMap;
   /**
-   * Timing: `lan` (default), `wan` for distant members, `local` for one machine, or
-   * your own profile, based on one of `PROFILES`.
+   * Timing: `lan`, `wan` for distant members, `local` for one machine, or your own profile, based
+   * on one of `PROFILES`.
+   *
+   * @default {"lan"}
    */
   readonly profile?: ProfileName | SwimProfile;
   /** Encrypts gossip. The first key encrypts, all of them decrypt. Default none. */
@@ -118,7 +127,11 @@ export interface SerfNodeOptions {
    * rejoins its cluster after a restart and receives no event twice. Default none.
    */
   readonly snapshot?: SnapshotOptions;
-  /** Further settings of the protocol. */
+  /**
+   * Further settings of the protocol.
+   *
+   * @default {{}}
+   */
   readonly settings?: NodeSettings;
   /**
    * Receives log lines. `text` begins with the component: `memberlist: ...`,
@@ -127,7 +140,11 @@ export interface SerfNodeOptions {
    * seeds of which none answers.
    */
   readonly onLog?: (level: LogLevel, text: string) => void;
-  /** Lowest level that `onLog` receives; default INFO. */
+  /**
+   * Lowest level that `onLog` receives.
+   *
+   * @default {"INFO"}
+   */
   readonly logLevel?: LogLevel;
 }
 
@@ -140,8 +157,10 @@ export interface SnapshotOptions {
    */
   readonly path: string;
   /**
-   * Whether to rejoin even after a leave, such as at the end of `await using`.
-   * Default not: after a leave the node restores only its clocks.
+   * Whether to rejoin even after a leave, such as at the end of `await using`. Otherwise, after a
+   * leave the node restores only its clocks.
+   *
+   * @default {false}
    */
   readonly rejoinAfterLeave?: boolean;
 }

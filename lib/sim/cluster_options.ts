@@ -20,8 +20,17 @@ export type SimSettings =
 /** How a cluster is set up. */
 export interface ClusterOptions {
   readonly seed: number;
+  /**
+   * The links between nodes. A field that is absent keeps its default.
+   *
+   * @default {LAN_LINK}
+   */
   readonly link?: Partial<LinkProfile>;
-  /** Fault classes that are switched on; by default all. */
+  /**
+   * Fault classes that are switched on.
+   *
+   * @default {ALL_FAULTS}
+   */
   readonly mask?: FaultMask;
   readonly settings?: SimSettings;
   /**

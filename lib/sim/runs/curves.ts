@@ -24,7 +24,11 @@ export interface CurveOptions {
   readonly seed: number;
   /** At least 3; `curveNeeds` estimates time and memory. */
   readonly nodes: number;
-  /** Above this size, all but the last hundred nodes start as a formed cluster; default 2,000. */
+  /**
+   * Above this size, all but the last hundred nodes start as a formed cluster.
+   *
+   * @default {2000}
+   */
   readonly formedAbove?: number;
   readonly profile: ProfileName;
   readonly timing?: Partial<SwimProfile>;

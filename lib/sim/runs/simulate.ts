@@ -29,13 +29,23 @@ export interface SimulationOptions extends ClusterOptions {
   readonly untilMs: number;
   /** Whether all nodes must agree after the plan. */
   readonly demandsAgreement: boolean;
-  /** Whether outages of a few seconds follow the agreement, in which no member may fail. */
+  /**
+   * Whether outages of a few seconds follow the agreement, in which no member may fail.
+   *
+   * @default {false}
+   */
   readonly endsWithOutages?: boolean;
-  /** Whether nodes then join during a partition, or join a member that was alone for long. */
+  /**
+   * Whether nodes then join during a partition, or join a member that was alone for long.
+   *
+   * @default {false}
+   */
   readonly endsWithLateJoins?: boolean;
   /**
    * Whether all nodes mark unreachable members, as agents with views do. Marking a healthy
    * member is a violation.
+   *
+   * @default {false}
    */
   readonly hasReaders?: boolean;
   /** Nodes that handle user events by the rules of another program. */
