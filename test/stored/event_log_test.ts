@@ -1,8 +1,9 @@
 /** The event log gives back what it was given, and damage costs only the damaged record. */
 
 import assert from "node:assert/strict";
-import { timelineLine } from "../../cmd/timeline.ts";
+import { timelineLines } from "../../cmd/timeline.ts";
 import { packFile, unpackPage } from "../../lib/net/packed_lines.ts";
+import { Story } from "../../lib/parts/http/ui/story.js";
 import { JournalDisk } from "../../lib/parts/journal/disk.ts";
 import {
   Journal,
@@ -176,7 +177,8 @@ Deno.test("any byte in the place of another costs only the record in its line", 
     const ids = idsOf(reading);
     assert.deepEqual([ids[0], ids.at(-1)], [`${RUN}-1`, `${RUN}-3`]);
     assert.equal(ids.length + reading.lost, 3);
-    for (const json of reading.records) timelineLine(JSON.parse(json));
+    const story = new Story();
+    for (const json of reading.records) timelineLines(JSON.parse(json), story);
   });
   await fc.assert(property, FEW_RUNS);
 });
