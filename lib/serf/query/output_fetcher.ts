@@ -12,7 +12,8 @@
  * | does not come within twice the recent round trips         | - 1/2      |
  *
  * All queries of a node share its link, and so its windows. There are two: members on the local
- * network have their own, because their speed says nothing about the link to the others.
+ * network have their own, because their speed says nothing about the link to the others. It is
+ * open from the start.
  *
  * After a request without any answer, the next one to that member waits. That wait doubles, until a
  * piece arrives that was asked for only once.
@@ -132,11 +133,17 @@ export class OutputFetcher {
     const { config, deadlines, nowMs } = this.#core;
     if (this.#heldBytes + options.bytes > HELD_BYTES_MAX) return undefined;
     // The next members may be behind another link.
-    if (this.#heldBytes === 0) this.#local.size = this.#far.size = BATCH;
+    if (this.#heldBytes === 0) {
+      this.#local.size = WINDOW_MAX;
+      this.#far.size = BATCH;
+    }
     this.#heldBytes += options.bytes;
     const timer = deadlines.add(Infinity, () => this.#onTimeout(fetch));
     const { probeTimeoutMs } = config.swim.profile;
-    const fetch = new Fetch(options, timer, probeTimeoutMs);
+    const timeoutMs = options.firstMs < LOCAL_MS
+      ? TIMEOUT_MS_MIN
+      : probeTimeoutMs;
+    const fetch = new Fetch(options, timer, timeoutMs);
     this.#progressMs = nowMs;
     this.#windowOf(fetch).due.add(fetch);
     return fetch;
@@ -216,7 +223,8 @@ export class OutputFetcher {
           WINDOW_MAX - this.#far.expected - this.#local.expected,
           PIECES_AT_ONCE_MAX,
         );
-        if (room < BATCH) break;
+        // A large window is filled with few large requests, which cost less processor time.
+        if (room < Math.max(BATCH, Math.floor(window.size / 4))) break;
         window.due.delete(fetch);
         this.#request(fetch, window, fetch.missing.slice(0, room));
       }
