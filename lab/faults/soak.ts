@@ -28,10 +28,10 @@ import { tableText } from "../../build/markdown.ts";
 import {
   type Agent,
   Cluster,
-  poll,
   randomKey,
 } from "../../test/tools/e2e/harness.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
+import { eventually } from "../../test/tools/until.ts";
 import { childrenOf, markOf } from "./soak_children.ts";
 import { Features } from "./soak_features.ts";
 import { Troubles } from "./soak_troubles.ts";
@@ -218,7 +218,9 @@ class Soak {
     const way = Math.floor(Math.random() * 3);
     if (way === 1) await agent.command("ours", "leave");
     if (way === 2) agent.signal("SIGTERM");
-    if (way > 0) await poll(() => agent.process.exit !== undefined, 10_000);
+    if (way > 0) {
+      await eventually(() => agent.process.isOver, { withinMs: 10_000 });
+    }
     this.#churning[i] = await this.#cluster.restart(agent);
     this.counts.restarts++;
   }
@@ -284,13 +286,13 @@ class Soak {
       ...this.#churning,
     ];
     for (const agent of agents) {
-      if (agent.process.exit !== undefined) wrong.push(`${agent.name} ended`);
+      if (agent.process.status !== undefined) wrong.push(`${agent.name} ended`);
       else if (!await seesAll(agent, agents.length)) {
         wrong.push(`${agent.name} does not see all alive`);
       }
     }
     const running = this.#steady.filter(({ agent }) =>
-      agent.process.exit === undefined
+      agent.process.status === undefined
     );
     if (running.length === 0) return wrong;
     const lastEvent = await this.#event(pick(running));
@@ -307,8 +309,8 @@ class Soak {
     for (const client of this.#clients.values()) client.close();
     for (const { agent, features } of this.#steady) {
       features.close();
-      if (agent.process.exit === undefined) agent.signal("SIGKILL");
-      await poll(() => agent.process.exit !== undefined, WORK_DEADLINE_MS);
+      agent.signal("SIGKILL");
+      await agent.process.exited;
       childrenOf(agent.name, agent.process.pid).forEach(killIfThere);
     }
   }
@@ -332,11 +334,14 @@ async function inTime(what: string, work: Promise<unknown>): Promise<void> {
   await Promise.race([work, late]).finally(() => clearTimeout(timer));
 }
 
-async function seesAll(agent: Agent, count: number): Promise<boolean> {
-  return await poll(async () => {
-    const members = [...(await agent.members()).values()];
-    return members.filter(({ Status }) => Status === "alive").length === count;
-  }, CONVERGED_DEADLINE_MS) === true;
+function seesAll(agent: Agent, count: number): Promise<boolean> {
+  return eventually(async () => {
+    const members = await agent.members().catch(() => undefined);
+    const alive = [...members?.values() ?? []].filter(({ Status }) =>
+      Status === "alive"
+    );
+    return alive.length === count;
+  }, { withinMs: CONVERGED_DEADLINE_MS, everyMs: 50 });
 }
 
 function countDescriptors({ agent, descriptors }: Steady): void {

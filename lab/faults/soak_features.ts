@@ -10,7 +10,8 @@ import { dirname } from "node:path";
 import { HttpClient } from "../../lib/api/http_client.ts";
 import type { CheckReport } from "../../lib/parts/checks/report.ts";
 import type { HttpMemberList } from "../../lib/views/member_json.ts";
-import { type Cluster, poll } from "../../test/tools/e2e/harness.ts";
+import { type Cluster } from "../../test/tools/e2e/harness.ts";
+import { untilTrue } from "../../test/tools/until.ts";
 import type { Troubles } from "./soak_troubles.ts";
 
 const METRICS_EVERY_MS = 5_000;
@@ -124,8 +125,11 @@ export class Features {
         Object.values(this.#answers).every((count) => count > 0),
     };
     const faults = await Promise.all(
-      Object.entries(expectations).map(async ([fault, isMet]) =>
-        await poll(isMet, NOTICED_DEADLINE_MS) === true ? [] : [fault]
+      Object.entries(expectations).map(([fault, isMet]) =>
+        untilTrue(fault, isMet, { withinMs: NOTICED_DEADLINE_MS }).then(
+          () => [],
+          () => [fault],
+        )
       ),
     );
     const count = this.#complaints.length;

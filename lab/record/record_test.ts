@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { tablesOf } from "../../build/markdown.ts";
-import { poll } from "../../test/tools/e2e/harness.ts";
+import { untilTrue } from "../../test/tools/until.ts";
 import { ROWS } from "../bench/cluster/results.ts";
 import { CIRCUMSTANCES, fill } from "./fill.ts";
 import { filled, slotsOf, textIn } from "./pages.ts";
@@ -135,13 +135,7 @@ Deno.test("a part that is stopped has no result, even if it ends well", async ()
       parts: { stopped: printing(path) },
       signal: stop.signal,
     });
-    await poll(() => {
-      try {
-        return Deno.statSync(ready).isFile;
-      } catch {
-        return false;
-      }
-    }, 60_000);
+    await untilTrue("the command runs", () => Deno.statSync(ready).isFile);
     stop.abort();
     assert.deepEqual(await ended, []);
     assert.equal(resultOf(folder, "stopped"), undefined);

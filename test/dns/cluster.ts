@@ -11,7 +11,7 @@ import {
   PortSource,
 } from "../tools/e2e/ports.ts";
 import { run } from "../tools/run.ts";
-import { poll } from "../tools/e2e/harness.ts";
+import { untilTrue } from "../tools/until.ts";
 
 const DEADLINE_MS = 60_000;
 
@@ -190,15 +190,13 @@ export async function answers(
   wanted: readonly string[],
   program?: Program,
 ): Promise<void> {
-  const last = await poll(async () => {
+  const what = `'${question.join(" ")}' has the answers ${
+    Deno.inspect(wanted)
+  }`;
+  await untilTrue(what, async () => {
     const given = await dig(server, ...question);
     return `${given}` === `${wanted}` || given;
-  }, DEADLINE_MS);
-  if (last === true) return;
-  throw new Error(
-    `'${question.join(" ")}' has the answers ${Deno.inspect(last)}, ` +
-      `not ${Deno.inspect(wanted)}\n${program?.output ?? ""}`,
-  );
+  }, { withinMs: DEADLINE_MS, explain: () => program?.output ?? "" });
 }
 
 /** The servers of a backend that HAProxy uses, as `SLOT PORT`. */

@@ -12,7 +12,8 @@
  */
 
 import assert from "node:assert/strict";
-import { type Agent, type Cluster, poll } from "../tools/e2e/harness.ts";
+import { type Agent, type Cluster } from "../tools/e2e/harness.ts";
+import { untilTrue } from "../tools/until.ts";
 
 /** The expected state of one member. */
 export interface Expected {
@@ -113,8 +114,13 @@ export class Agreement {
     patience: WaitOptions = {},
   ): Promise<void> {
     const { gossipDeadlineMs = GOSSIP_DEADLINE_MS } = patience;
-    if (await poll(check, gossipDeadlineMs) === true) return;
-    this.#repairs.push(description);
+    try {
+      return await untilTrue(description, check, {
+        withinMs: gossipDeadlineMs,
+      });
+    } catch {
+      this.#repairs.push(description);
+    }
     await (patience.repair ?? (() => this.#exchangeStates(agent)))();
     await this.#cluster.eventually(description, check, REPAIR_DEADLINE_MS);
   }

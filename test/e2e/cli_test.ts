@@ -16,9 +16,9 @@ import {
   KINDS,
   randomKey,
   runCli,
-  Running,
   testCluster,
 } from "../tools/e2e/harness.ts";
+import { SerfProcess } from "../tools/process.ts";
 
 const TOKEN = "s3cret";
 const KEY = randomKey(32);
@@ -223,9 +223,9 @@ async function compareMonitors(
 ): Promise<void> {
   for (const cli of KINDS) {
     const agent = asked[cli];
-    const monitor = new Running(cli, [
+    const monitor = new SerfProcess([
       ...["monitor", ...agent.rpcFlags, "-log-level=debug"],
-    ]);
+    ], { program: cli });
     try {
       // Nothing tells that it has subscribed: send until it shows the event.
       await cluster.eventually(`monitor of ${cli}`, async () => {
@@ -237,7 +237,8 @@ async function compareMonitors(
         return stdout;
       });
       monitor.signal("SIGINT");
-      assert.deepEqual(await monitor.ended, { code: 0, signal: null }, cli);
+      const { code, signal } = await monitor.ended();
+      assert.deepEqual({ code, signal }, { code: 0, signal: null }, cli);
       assert.equal(monitor.stderr, "", cli);
     } finally {
       await monitor.kill();

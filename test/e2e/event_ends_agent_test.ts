@@ -43,7 +43,7 @@ testCluster(
           const last = `done-${more.length}-${i}`;
           await other.succeed(other.kind, "event", ["-coalesce=false", last]);
           await cluster.prints(first, `user-event: ${last}`);
-          assert.equal(first.process.exit, undefined);
+          assert.equal(first.process.status, undefined);
           assert.equal(runCount(), before + 1);
         }
       });

@@ -8,13 +8,13 @@
  */
 
 import assert from "node:assert/strict";
+import { SerfProcess } from "../tools/process.ts";
 import { Agreement } from "./agreement.ts";
 import {
   type Agent,
   type Cluster,
   type Kind,
   randomKey,
-  Running,
   testCluster,
 } from "../tools/e2e/harness.ts";
 
@@ -116,7 +116,7 @@ class Story {
    */
   async killAt(name: string, step: number): Promise<void> {
     const agent = this.#agent(name);
-    const command = new Running("ours", [
+    const command = new SerfProcess([
       "keys",
       ...agent.rpcFlags,
       "-rotate",

@@ -368,7 +368,7 @@ class Story {
       const { stderr } = agent.process;
       return stderr.includes("'serf-agent.runtime.num_goroutines': ") || stderr;
     });
-    assert.equal(agent.process.exit, undefined);
+    assert.equal(agent.process.status, undefined);
   }
 
   async #start(kind: Kind, name: string, join: string[] = []): Promise<Agent> {

@@ -69,7 +69,7 @@ for (const choice of ["rename", "wait"]) {
             twinAt.Port === second.gossip.port) || twinAt;
         }, VOTES_DEADLINE_MS);
       }
-      assert.equal(second.process.exit, undefined);
+      assert.equal(second.process.status, undefined);
       if (systemd === undefined) return;
       // After STOPPING=1, or without heartbeats, systemd would kill it.
       await cluster.eventually("systemd sees that it lives", () => {

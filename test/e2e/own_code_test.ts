@@ -11,10 +11,10 @@ import {
   type Cluster,
   randomKey,
   runCli,
-  Running,
   testCluster,
 } from "../tools/e2e/harness.ts";
 import type { FreeAddress } from "../tools/e2e/ports.ts";
+import { SerfProcess } from "../tools/process.ts";
 
 /** How Deno words a missing right, and how it shows an error that nobody has caught. */
 const LACKING = /Requires .* access|NotCapable|--allow-|\n {4}at /;
@@ -79,12 +79,12 @@ testCluster("each command does its work", async (cluster) => {
   const call = async (name: string) => {
     const args = calls[name] ?? [];
     const env = { SERF_RPC_ADDR: a.rpc.text };
-    const process = new Running("ours", [name, ...args], env);
+    const process = new SerfProcess([name, ...args], { env });
     if (name === "monitor") {
       await cluster.eventually("a log", () => process.stdout !== "");
       process.signal("SIGINT");
     }
-    const { code } = await process.ended;
+    const { code } = await process.ended();
     const output = process.stdout + process.stderr;
     assert.doesNotMatch(output, LACKING, name);
     // The doctor warns of what it finds, such as a cluster without encryption.

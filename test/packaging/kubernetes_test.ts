@@ -9,7 +9,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { parseAllDocuments } from "yaml";
-import { poll, randomKey } from "../tools/e2e/harness.ts";
+import { randomKey } from "../tools/e2e/harness.ts";
 import { runCli } from "../tools/e2e/programs.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import {
@@ -20,6 +20,7 @@ import {
 import { SERF } from "../tools/serf.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { untilTrue } from "../tools/until.ts";
 import { filesBelow, read } from "./tools.ts";
 
 const FILES = filesBelow("packaging/kubernetes");
@@ -292,8 +293,8 @@ async function testPods(objects: readonly Manifest[]): Promise<void> {
     key: randomKey(32),
   };
   await using a = new Pod(container, "pod-a", addresses[0], world);
-  const until = async (what: string, check: () => Promise<unknown>) =>
-    assert.equal(await poll(check, DEADLINE_MS), true, what);
+  const until = (what: string, check: () => Promise<unknown>) =>
+    untilTrue(what, check, { withinMs: DEADLINE_MS });
   await until("a is alive", () => a.passes("livenessProbe"));
   // Alone it is not ready.
   assert.match(`${await a.passes("readinessProbe")}`, /"ok":false/);

@@ -67,7 +67,7 @@ const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
 /** Objects of these paths have names of members, tags and so on as their keys. */
 const MAPS = /(^|\.)(tags|set|responses|errors|messages|keys)$/i;
 
-/** Asks the program under test (see `test/tools/e2e/programs.ts`), whose files are in `root`. */
+/** Asks the program under test (see `test/tools/serf.ts`), whose files are in `root`. */
 export async function surfaceOf(root: string): Promise<Surface> {
   const commands = await commandsOfProgram();
   const flags = await Promise.all(commands.map(async (name) => {

@@ -1,5 +1,5 @@
 /**
- * The program that tests start as a process.
+ * The programs that tests start as processes: ours, HashiCorp's, or any other release.
  *
  * `deno task test` builds the executable and names it in SERF_UNDER_TEST
  * (`executable.ts`), unless this variable names another command: words separated by
@@ -9,6 +9,8 @@
  *     SERF_UNDER_TEST="deno run -A main.ts" deno task test test/e2e/cli_test.ts
  *
  * Without the variable, as with `deno test`, tests run the source.
+ *
+ * HashiCorp's is `serf` on the PATH, or the program in SERF_ORACLE.
  */
 
 import { join } from "node:path";
@@ -16,6 +18,12 @@ import { join } from "node:path";
 const ROOT = join(import.meta.dirname ?? "", "..", "..");
 
 type Command = readonly [program: string, ...args: string[]];
+
+/** Whose program. */
+export type Kind = "ours" | "hashicorp";
+
+/** A kind, or the command line of any other program, such as an earlier release. */
+export type Program = Kind | readonly string[];
 
 /** The program from its source, as `deno task start` runs it. */
 export const FROM_SOURCE: Command = [
@@ -33,6 +41,13 @@ export const SERF_FILE = commandIn(
 
 /** Whether `SERF` is an executable of `deno compile`, with Deno's small run-time. */
 export const IS_COMPILED = Deno.env.get("SERF_KIND_UNDER_TEST") === "compiled";
+
+/** The words that start a program. They work in any directory. */
+export function commandOf(program: Program): readonly string[] {
+  if (program === "ours") return SERF;
+  if (program === "hashicorp") return [Deno.env.get("SERF_ORACLE") ?? "serf"];
+  return program;
+}
 
 /** Reads a value of SERF_UNDER_TEST. */
 export function commandIn(text = ""): Command {

@@ -1,4 +1,8 @@
-/** Waiting in tests with real sockets: for a condition, never for a duration. */
+/**
+ * Waiting with real sockets and processes: for a condition, never for a duration.
+ *
+ * `eventually` is the only loop. `until` and `untilTrue` turn its "no" into a failure.
+ */
 
 /**
  * How long anything may take before it counts as never, ms. What gossip missed
@@ -6,28 +10,101 @@
  * that tests here wait for is that of the LAN profile, 30 s.
  */
 const PATIENCE_MS = 75_000;
-const LOOK_INTERVAL_MS = 5;
 /** What counts of the time between two looks, ms: the machine may have stood still. */
 const COUNTED_MS_MAX = 1_000;
+const LOOK_INTERVAL_MS = 5;
+/** For conditions that ask an agent, which must not keep it busy. */
+const ASK_INTERVAL_MS = 50;
+
+export interface Patience {
+  /** A deadline in real time. By default 75 s, without the time in which the machine stood still. */
+  readonly withinMs?: number;
+  /** The pause between two looks. */
+  readonly everyMs?: number;
+  /** Returns a promise that ends the pause early. */
+  readonly wakeUp?: () => Promise<unknown>;
+}
+
+/**
+ * Asks until the answer is yes, or the time is over. The last look begins after the deadline.
+ * An exception of the condition ends the wait.
+ *
+ * @returns the last answer
+ */
+export async function eventually(
+  isSo: () => boolean | Promise<boolean>,
+  { withinMs, everyMs = LOOK_INTERVAL_MS, wakeUp }: Patience = {},
+): Promise<boolean> {
+  const countedMsMax = withinMs === undefined ? COUNTED_MS_MAX : Infinity;
+  let leftMs = withinMs ?? PATIENCE_MS;
+  let lookedMs = performance.now();
+  while (!await isSo()) {
+    if (leftMs < 0) return false;
+    const nextLook = Promise.withResolvers<unknown>();
+    const timer = setTimeout(nextLook.resolve, everyMs);
+    wakeUp?.().then(nextLook.resolve);
+    await nextLook.promise;
+    clearTimeout(timer);
+    const nowMs = performance.now();
+    leftMs -= Math.min(nowMs - lookedMs, countedMsMax);
+    lookedMs = nowMs;
+  }
+  return true;
+}
 
 /**
  * Waits until `isSo` says yes.
  *
- * @throws {Error} naming `what` when it does not within 75 s
+ * @throws {Error} naming `what` when it does not in time
  */
 export async function until(
   what: string,
   isSo: () => boolean | Promise<boolean>,
+  patience: Patience = {},
 ): Promise<void> {
-  let leftMs = PATIENCE_MS;
-  let lookedMs = performance.now();
-  while (!(await isSo())) {
-    const nowMs = performance.now();
-    leftMs -= Math.min(nowMs - lookedMs, COUNTED_MS_MAX);
-    lookedMs = nowMs;
-    if (leftMs < 0) throw new Error(`Never happened: ${what}`);
-    await new Promise((done) => setTimeout(done, LOOK_INTERVAL_MS));
+  if (await eventually(isSo, patience)) return;
+  throw new Error(`Never happened: ${what}`);
+}
+
+/**
+ * Waits until `ask` returns `true`. Any other answer and any exception count as "not yet",
+ * so it may ask an agent that is still starting.
+ *
+ * @param explain returns more for the failure, such as the output of the agents
+ * @throws {Error} with the last answer or exception
+ */
+export async function untilTrue(
+  what: string,
+  ask: () => unknown,
+  { explain, ...patience }: Patience & { readonly explain?: () => string } = {},
+): Promise<void> {
+  let last: unknown;
+  const isTrue = async () => {
+    try {
+      last = await ask();
+    } catch (error) {
+      last = error;
+    }
+    return last === true;
+  };
+  const startMs = performance.now();
+  if (await eventually(isTrue, { everyMs: ASK_INTERVAL_MS, ...patience })) {
+    return;
   }
+  const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
+  const seen = last instanceof Error
+    ? last.message
+    : Deno.inspect(last, { depth: 6 });
+  throw new Error(
+    `Not seen within ${seconds} s: ${what}\nLast: ${seen}\n${
+      explain?.() ?? ""
+    }`,
+  );
+}
+
+/** Lets time pass, where the duration itself is part of a situation or a measurement. */
+export function pause(ms: number): Promise<void> {
+  return new Promise((resolve) => setTimeout(resolve, Math.max(0, ms)));
 }
 
 /**

@@ -4,14 +4,13 @@
  */
 
 import assert from "node:assert/strict";
-import { poll } from "../../../test/tools/e2e/harness.ts";
 import { lacks, lacksMoreLoopbacks } from "../../../test/tools/programs.ts";
+import { eventually } from "../../../test/tools/until.ts";
 import { ROWS } from "./results.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;
 const SMALL = "start:1,first:1,join:1,idle:1,events:2,queries:1,storm:1," +
   "kill:1,silence:1,leave:1";
-const DEADLINE_MS = 60_000;
 /** Rows that only a network of their own can fill. */
 const TRAFFIC = /Packets$|Bytes$/;
 
@@ -67,14 +66,14 @@ Deno.test({
     const child = benchmark("-measures=idle:600").spawn();
     const ended = child.output();
     let pids: number[] = [];
-    const isReady = await poll(() => {
+    const isReady = await eventually(() => {
       pids = childrenOf(child.pid);
       return pids.length === 3;
-    }, DEADLINE_MS);
+    });
     child.kill("SIGINT");
     assert.equal((await ended).code, 130);
     assert.equal(isReady, true);
-    assert.equal(await poll(() => !pids.some(isRunning), DEADLINE_MS), true);
+    assert.equal(await eventually(() => !pids.some(isRunning)), true);
   },
 });
 

@@ -10,40 +10,30 @@
 
 import { ALONE_WARNING } from "../../../cmd/event.ts";
 import { dirname } from "node:path";
+import { SerfProcess } from "../process.ts";
 import { lacks, type ProgramName } from "../programs.ts";
+import { ROOT } from "../run.ts";
+import { untilTrue } from "../until.ts";
 import { untangled, wholeLines } from "./console_text.ts";
 import { type FreeAddress, PortSource } from "./ports.ts";
 import {
   type CliOptions,
   type CliResult,
-  type Exit,
   type Kind,
   requireHashicorp,
   runCli,
-  Running,
 } from "./programs.ts";
 import { type EventRecord, type RpcMember, RpcProbe } from "./rpc_probe.ts";
 
-export {
-  type Kind,
-  KINDS,
-  requireHashicorp,
-  runCli,
-  Running,
-} from "./programs.ts";
-export type { CliOptions, CliResult, Exit } from "./programs.ts";
+export { type Kind, KINDS, requireHashicorp, runCli } from "./programs.ts";
+export type { CliOptions, CliResult } from "./programs.ts";
 
-/**
- * A program of ours compiles at its start, several at a time on a busy machine.
- */
-const START_DEADLINE_MS = 60_000;
 /**
  * Gossip may miss a node; what it missed comes with the next exchange of state. Every
  * node begins one within 60 s of its start, and then every 30 s (with the LAN profile),
  * and the first may be with another node that lacks the same, or has just died.
  */
 const EVENTUALLY_DEADLINE_MS = 120_000;
-const POLL_INTERVAL_MS = 50;
 /** How often an agent that had bad luck at its start is started again. */
 const RESTARTS_MAX = 5;
 /** With the profile `local`, both kinds give up a join after a second. */
@@ -75,7 +65,7 @@ export interface AgentOptions {
 
 /** One agent process and where it listens. */
 export class Agent {
-  readonly process: Running;
+  readonly process: SerfProcess;
   /** Kept open, since every new connection leaves a line in the agent's log. */
   #rpc: RpcProbe | undefined;
   /** What it had printed when `output` was last asked for, and the answer. */
@@ -97,7 +87,7 @@ export class Agent {
       isTokenInFile,
       profile,
     } = options;
-    this.process = new Running(kind, [
+    this.process = new SerfProcess([
       "agent",
       `-node=${name}`,
       `-bind=${gossip.text}`,
@@ -114,7 +104,7 @@ export class Agent {
       ...(configFile === undefined ? [] : [`-config-file=${configFile}`]),
       ...(options.join ?? []).flatMap((address) => ["-join", address]),
       ...(options.extraArgs ?? []),
-    ], options.env);
+    ], { program: kind, cwd: ROOT, env: options.env ?? {} });
   }
 
   get kind(): Kind {
@@ -127,13 +117,13 @@ export class Agent {
 
   /** The whole lines that it printed on standard output so far. */
   get output(): string {
-    const { stdout, exit } = this.process;
+    const { stdout, isOver } = this.process;
     if (stdout !== this.#read.stdout) {
       const output = this.kind === "ours" ? stdout : untangled(stdout);
       this.#read = { stdout, output };
     }
     const { output } = this.#read;
-    return exit === undefined ? wholeLines(output) : output;
+    return isOver ? output : wholeLines(output);
   }
 
   /** Flags by which a command reaches this agent. */
@@ -288,28 +278,21 @@ export class Cluster implements AsyncDisposable {
   ): Promise<Agent> {
     for (let restarts = 0;; restarts++) {
       const agent = this.launch(options, at);
-      let isJoinLate = false;
-      let isPortTaken = false;
-      await this.eventually(`${agent.name} (${agent.kind}) runs`, () => {
-        if (agent.process.exit !== undefined) {
-          isJoinLate = LATE_JOIN.test(agent.output);
-          isPortTaken = TAKEN_PORT.test(agent.output);
-          if ((isJoinLate || isPortTaken) && restarts < RESTARTS_MAX) {
-            return true;
-          }
-          throw new ImpossibleCondition(
-            `it exited with ${agent.process.exit.code}`,
-          );
+      try {
+        await agent.process.ready();
+        return agent;
+      } catch (cause) {
+        const isBadLuck = agent.process.isOver &&
+          (LATE_JOIN.test(agent.output) || TAKEN_PORT.test(agent.output));
+        if (!isBadLuck || restarts === RESTARTS_MAX) {
+          const message =
+            `${agent.name} (${agent.kind}) did not start\n${this.dump()}`;
+          throw new Error(message, { cause });
         }
-        return agent.output.includes("Serf agent running!") &&
-          agent.output.includes(
-            "Log data will now stream in as it occurs:\n\n",
-          ) && (agent.kind === "ours" || agent.process.listensForSignals);
-      }, START_DEADLINE_MS);
-      if (!isJoinLate && !isPortTaken) return agent;
+      }
       this.agents.splice(this.agents.indexOf(agent), 1);
       // Members may know it by that address already.
-      if (isJoinLate) at = agent;
+      if (LATE_JOIN.test(agent.output)) at = agent;
     }
   }
 
@@ -363,13 +346,13 @@ export class Cluster implements AsyncDisposable {
   async exitOf(
     agent: Agent,
     deadlineMs = EVENTUALLY_DEADLINE_MS,
-  ): Promise<Exit> {
+  ): Promise<Deno.CommandStatus> {
     await this.eventually(
       `${agent.name} (${agent.kind}) ends`,
-      () => agent.process.exit !== undefined,
+      () => agent.process.isOver,
       deadlineMs,
     );
-    return agent.process.ended;
+    return agent.process.exited;
   }
 
   /**
@@ -377,33 +360,27 @@ export class Cluster implements AsyncDisposable {
    *
    * @param description what must come true, as a statement
    * @param check returns true, or anything else, which the failure will show
-   * @throws {Error} after `deadlineMs`, with the last answer of `check` and the
+   * @throws {Error} after `withinMs`, with the last answer of `check` and the
    * output of every agent
    */
-  async eventually(
+  eventually(
     description: string,
-    check: () => unknown | Promise<unknown>,
-    deadlineMs = EVENTUALLY_DEADLINE_MS,
+    check: () => unknown,
+    withinMs = EVENTUALLY_DEADLINE_MS,
   ): Promise<void> {
-    const startMs = performance.now();
-    const last = await poll(check, deadlineMs);
-    if (last === true) return;
-    const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
-    const seen = last instanceof Error
-      ? last.message
-      : Deno.inspect(last, { depth: 6 });
-    throw new Error(
-      `Not seen within ${seconds} s: ${description}\nLast: ${seen}\n${this.dump()}`,
-    );
+    return untilTrue(description, check, {
+      withinMs,
+      explain: () => this.dump(),
+    });
   }
 
   /** The output of the agents, for failure messages. */
   dump(): string {
     return this.agents.map((agent) => {
-      const { exit, pid, stderr } = agent.process;
-      const state = exit === undefined
+      const { status, pid, stderr } = agent.process;
+      const state = status === undefined
         ? "running"
-        : `exited ${exit.code} ${exit.signal ?? ""}`;
+        : `exited ${status.code} ${status.signal ?? ""}`;
       return [
         `--- ${agent.name} (${agent.kind}) pid ${pid} gossip ${agent.gossip.text} ` +
         `rpc ${agent.rpc.text}: ${state}`,
@@ -424,43 +401,10 @@ export class Cluster implements AsyncDisposable {
     const directory = this.#directory;
     if (directory === undefined) return;
     // A handler script outlives its agent, and may still write a file there.
-    const last = await poll(async () => {
+    await untilTrue(`${directory} is removed`, async () => {
       await Deno.remove(directory, { recursive: true });
       return true;
-    }, EVENTUALLY_DEADLINE_MS);
-    if (last !== true) throw last;
-  }
-}
-
-/** Thrown by a condition that can no longer come true. */
-export class ImpossibleCondition extends Error {
-  override name = "ImpossibleCondition";
-}
-
-/**
- * Asks until `check` returns true or the time is over; an exception counts as
- * "not yet", except `ImpossibleCondition`.
- *
- * @returns true, or the last answer or exception
- */
-export async function poll(
-  check: () => unknown | Promise<unknown>,
-  deadlineMs: number,
-): Promise<unknown> {
-  const endMs = performance.now() + deadlineMs;
-  while (true) {
-    // A machine that stood still until then has earned another look.
-    const isLast = performance.now() > endMs;
-    let last: unknown;
-    try {
-      last = await check();
-      if (last === true) return true;
-    } catch (error) {
-      last = error;
-      if (error instanceof ImpossibleCondition) return error;
-    }
-    if (isLast) return last;
-    await new Promise((resolve) => setTimeout(resolve, POLL_INTERVAL_MS));
+    });
   }
 }
 

@@ -11,8 +11,10 @@
 
 import assert from "node:assert/strict";
 import { lacks, lacksAbility } from "../programs.ts";
-import { poll } from "./harness.ts";
-import { commandOf, type Kind } from "./programs.ts";
+import { commandOf } from "../serf.ts";
+import { untilTrue } from "../until.ts";
+import "../interrupts.ts";
+import type { Kind } from "./programs.ts";
 
 const PROJECT_ROOT = new URL("../../..", import.meta.url);
 
@@ -187,13 +189,11 @@ export class Namespaces implements AsyncDisposable {
     condition: () => unknown | Promise<unknown>,
     deadlineMs: number,
   ): Promise<void> {
-    const last = await poll(condition, deadlineMs);
-    if (last === true) return;
-    throw new Error(
-      `Never: ${what}; last seen ${Deno.inspect(last)}\n` +
-        [...this.#outputs].map(([name, text]) => `--- ${name}\n${text}`)
-          .join("\n"),
-    );
+    const explain = () =>
+      [...this.#outputs].map(([name, text]) => `--- ${name}\n${text}`).join(
+        "\n",
+      );
+    await untilTrue(what, condition, { withinMs: deadlineMs, explain });
   }
 
   /** Waits until an agent sees exactly these members alive. */
