@@ -8,7 +8,7 @@
 
 import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { readChange } from "../bench/cluster/agent.ts";
-import type { Fault } from "../../test/tools/faults/fault.ts";
+import type { Fault } from "../../test/tools/network/fault.ts";
 import type { Host, Lan } from "../../test/tools/faults/lan.ts";
 
 const EVENT_EVERY_MS = 500;

@@ -1,8 +1,12 @@
 /**
- * Runs a site in a sandbox (`lab/sandbox.ts`). This file is also the program that runs there.
+ * Runs a site in a sandbox (`test/tools/network/sandbox.ts`). This file is also the program that runs there.
  */
 
-import { runInSandbox, serveJob, whatSandboxLacks } from "../sandbox.ts";
+import {
+  runInSandbox,
+  serveJob,
+  whatSandboxLacks,
+} from "../../test/tools/network/sandbox.ts";
 import type { History } from "./history.ts";
 import { isScaling, type Plan } from "./plan.ts";
 import { play } from "./play.ts";

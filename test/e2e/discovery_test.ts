@@ -4,23 +4,36 @@
  */
 
 import assert from "node:assert/strict";
-import { run } from "../tools/run.ts";
-import {
-  lacksNamespaces,
-  Namespaces,
-  type Placed,
-} from "../tools/e2e/namespaces.ts";
-import type { Kind } from "../tools/e2e/programs.ts";
+import { lacksNamespaces, type Namespace } from "../tools/network/namespace.ts";
+import { Network } from "../tools/network/network.ts";
+import { lacks } from "../tools/programs.ts";
+import { commandOf } from "../tools/serf.ts";
+import { untilTrue } from "../tools/until.ts";
 
 /** An agent that is not heard within a second after a question is asked again 60 s later. */
 const DEADLINE_MS = 150_000;
-const RPC = "127.0.0.1:7373";
+const OTHER_RPC = "-rpc-addr=127.0.0.1:7374";
 
-/** Two machines on one network; returns them with the network device of each. */
-function connected(): [Namespaces, Record<string, string>] {
-  const machines = new Namespaces(["a", "b"]);
-  machines.connect("a", "b");
-  return [machines, { a: "toward-b", b: "toward-a" }];
+/** Waits until the agent on a machine sees exactly these members alive. */
+function sees(
+  network: Network,
+  machine: Namespace,
+  names: readonly string[],
+  ...flags: string[]
+): Promise<void> {
+  const command = [
+    ...commandOf("hashicorp"),
+    "members",
+    "-status=alive",
+    "-format=json",
+    ...flags,
+  ];
+  return untilTrue(`the agent on ${machine.name} sees ${names}`, async () => {
+    const { stdout } = await machine.run(command);
+    const members: { name: string }[] = JSON.parse(stdout).members;
+    const alive = members.map(({ name }) => name).sort();
+    return alive.join() === names.join() || alive;
+  }, { withinMs: DEADLINE_MS, explain: network.explain });
 }
 
 for (
@@ -33,42 +46,43 @@ for (
   const family = ipA.includes(":") ? "IPv6" : "IPv4";
   Deno.test({
     name: `${kinds[1]} discovers ${kinds[0]} over ${family}`,
-    ignore: lacksNamespaces(),
+    ignore: lacksNamespaces() || lacks("serf"),
     async fn() {
-      const [machines, devices] = connected();
-      await using _ = machines;
-      const places = [["a", ipA, kinds[0]], ["b", ipB, kinds[1]]] as const;
-      for (const [where, ip] of places) {
+      await using network = new Network();
+      const places = [
+        [network.add("a"), ipA, kinds[0]],
+        [network.add("b"), ipB, kinds[1]],
+      ] as const;
+      for (const [machine, ip] of places) {
         // Without the check for duplicates an address is usable at once.
         const options = family === "IPv6" ? " nodad" : "";
-        const device = devices[where];
-        machines.ipIn(where, `addr add ${ip} dev ${device}${options}`);
-        machines.ipIn(where, `route add 224.0.0.0/4 dev ${device}`);
+        machine.ip(
+          `addr add ${ip} dev eth0${options}`,
+          "route add 224.0.0.0/4 dev eth0",
+        );
         // The original gives up a whole poll if it cannot send over IPv6.
-        await machines.until("its link-local address is usable", async () => {
-          const shown = "-6 addr show scope link -tentative".split(" ");
-          const ip = ["ip", "-n", machines.nameOf(where), ...shown];
-          return (await run(ip)).stdout !== "";
-        }, DEADLINE_MS);
+        const show = "ip -6 addr show scope link -tentative".split(" ");
+        await untilTrue(
+          "its link-local address is usable",
+          async () => (await machine.run(show)).stdout !== "",
+        );
       }
-      const agents: Placed[] = [];
-      for (const [where, ip, kind] of places) {
-        const agent = { kind, name: where, where, rpcAddr: RPC };
-        agents.push(agent);
+      const started: Namespace[] = [];
+      for (const [machine, ip, program] of places) {
         const host = ip.replace(/\/\d+$/, "");
-        machines.start(agent, [
+        machine.start([
+          ...["agent", `-node=${machine.name}`, "-log-level=debug"],
           `-bind=${family === "IPv6" ? `[${host}]` : host}`,
           "-discover=web",
           // The original that is installed has no flags for discovery alone, and panics
           // when it discovers with an interface.
-          ...kind === "ours"
-            ? [`-mdns-iface=${devices[where]}`, `-mdns-disable-${flags}`]
+          ...program === "ours"
+            ? ["-mdns-iface=eth0", `-mdns-disable-${flags}`]
             : [],
-        ]);
-        const names = agents.map(({ name }) => name);
-        for (const each of agents) {
-          await machines.sees(each, names, DEADLINE_MS);
-        }
+        ], { program });
+        started.push(machine);
+        const names = started.map(({ name }) => name);
+        for (const each of started) await sees(network, each, names);
       }
     },
   });
@@ -77,43 +91,36 @@ for (
 Deno.test({
   name:
     "agents whose machines all get other addresses discover each other again, and no other cluster",
-  ignore: lacksNamespaces(),
+  ignore: lacksNamespaces() || lacks("serf"),
   async fn() {
-    const [machines, devices] = connected();
-    await using _ = machines;
-    const kind: Kind = "ours";
-    const move = (verb: string, lastA: number) => {
-      for (const [i, [where, device]] of Object.entries(devices).entries()) {
-        const ip = `10.79.2.${lastA + i}`;
-        machines.ipIn(where, `addr ${verb} ${ip}/24 dev ${device}`);
-      }
-    };
-    move("add", 1);
-    const start = (where: string, name: string, cluster: string, rpc = RPC) => {
-      const agent = { kind, name, where, rpcAddr: rpc };
-      const port = rpc === RPC ? 7946 : 7947;
-      machines.start(agent, [
-        ...[`-iface=${devices[where]}`, `-bind=0.0.0.0:${port}`],
-        ...[`-discover=${cluster}`, "-mdns-disable-ipv6"],
-      ]);
-      return agent;
-    };
-    const other = start("b", "other", "db", "127.0.0.1:7374");
-    const agents = [start("a", "a", "web"), start("b", "b", "web")];
-    const all = async () => {
-      for (const agent of agents) {
-        await machines.sees(agent, ["a", "b"], DEADLINE_MS);
-      }
-    };
-    await all();
-    move("del", 1);
-    move("add", 11);
-    // Until then, each still believes in the other.
-    for (const agent of agents) {
-      await machines.sees(agent, [agent.name], DEADLINE_MS);
+    await using network = new Network({ subnet: "10.79.2" });
+    const a = network.add("a", { host: 1 });
+    const b = network.add("b", { host: 2 });
+    const agent = [
+      "agent",
+      "-log-level=debug",
+      "-iface=eth0",
+      "-mdns-disable-ipv6",
+    ];
+    const other = b.start([
+      ...agent,
+      "-node=other",
+      "-discover=db",
+      "-bind=0.0.0.0:7947",
+      OTHER_RPC,
+    ]);
+    for (const each of [a, b]) {
+      each.start([...agent, `-node=${each.name}`, "-discover=web"]);
     }
-    await all();
-    await machines.sees(other, [other.name], DEADLINE_MS);
-    assert.doesNotMatch(machines.outputOf(other.name), /join: 10\.79/);
+    for (const each of [a, b]) await sees(network, each, ["a", "b"]);
+    a.ip("addr del 10.79.2.1/24 dev eth0");
+    b.ip("addr del 10.79.2.2/24 dev eth0");
+    a.ip("addr add 10.79.2.11/24 dev eth0");
+    b.ip("addr add 10.79.2.12/24 dev eth0");
+    // Until then, each still believes in the other.
+    for (const each of [a, b]) await sees(network, each, [each.name]);
+    for (const each of [a, b]) await sees(network, each, ["a", "b"]);
+    await sees(network, b, ["other"], OTHER_RPC);
+    assert.doesNotMatch(other.stdout + other.stderr, /join: 10\.79/);
   },
 });

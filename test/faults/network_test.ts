@@ -130,10 +130,10 @@ testLan("faults of the network: five agents", FIVE, async (lan, step) => {
   });
 
   await step("links that take 1,280 bytes: full packets arrive", async () => {
-    for (const host of lan.hosts) lan.ipIn(host, "link set eth0 mtu 1280");
+    for (const host of lan.hosts) host.machine.ip("link set eth0 mtu 1280");
     const names: string[] = [];
-    const fragments = async () => {
-      const file = await lan.kernelFile(a1, "/proc/net/snmp");
+    const fragments = () => {
+      const file = a1.machine.mustRun("cat", "/proc/net/snmp");
       const [head, row] = [...file.matchAll(/^Ip: (.*)$/gm)]
         .map(([, text]) => text?.split(" ") ?? []);
       return Number(row?.[head?.indexOf("FragCreates") ?? -1]);
@@ -156,12 +156,12 @@ testLan("faults of the network: five agents", FIVE, async (lan, step) => {
           assert.equal(code, 0, text);
         }));
         await Promise.all(batch.map(allReceive));
-        return await fragments() > 0;
+        return fragments() > 0;
       },
       FAULT_DEADLINE_MS,
     );
     for (const name of names) await allReceive(name);
-    for (const host of lan.hosts) lan.ipIn(host, "link set eth0 mtu 1500");
+    for (const host of lan.hosts) host.machine.ip("link set eth0 mtu 1500");
     await noneFailed();
   });
 

@@ -84,10 +84,10 @@ testLan("serf why names real faults", FOUR, async (lan, step) => {
     await found("tcp");
   });
   await step("an MTU of 1,280 bytes", async () => {
-    lan.ipIn(a3, "link set eth0 mtu 1280");
+    a3.machine.ip("link set eth0 mtu 1280");
     await named("mtu");
     await found("packet-size");
-    lan.ipIn(a3, "link set eth0 mtu 1500");
+    a3.machine.ip("link set eth0 mtu 1500");
   });
   await step("a stopped process, and one that goes on", async () => {
     await allWell();

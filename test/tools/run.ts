@@ -44,6 +44,23 @@ export async function run(
   };
 }
 
+/**
+ * Runs a short program, such as `ip` or `nft`, and blocks until it has ended.
+ *
+ * @returns its standard output
+ * @throws {Error} with its standard error, if it fails
+ */
+export function mustRun([program = "", ...args]: readonly string[]): string {
+  const { success, stdout, stderr } = new Deno.Command(program, {
+    args,
+    stdin: "null",
+  })
+    .outputSync();
+  const decoder = new TextDecoder();
+  if (success) return decoder.decode(stdout);
+  throw new Error(`${program} ${args.join(" ")}: ${decoder.decode(stderr)}`);
+}
+
 async function write(
   stream: WritableStream<Uint8Array>,
   data: string | Uint8Array,

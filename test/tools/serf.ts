@@ -44,7 +44,8 @@ export const IS_COMPILED = Deno.env.get("SERF_KIND_UNDER_TEST") === "compiled";
 
 /** The words that start a program. They work in any directory. */
 export function commandOf(program: Program): readonly string[] {
-  if (program === "ours") return SERF;
+  // A program of `lab/` sets the variable after its start, when it has built the executable.
+  if (program === "ours") return commandIn(Deno.env.get("SERF_UNDER_TEST"));
   if (program === "hashicorp") return [Deno.env.get("SERF_ORACLE") ?? "serf"];
   return program;
 }

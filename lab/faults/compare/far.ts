@@ -14,11 +14,11 @@
  */
 
 import { tableText } from "../../../build/markdown.ts";
-import { Delay, type DelayTimes } from "../../../test/tools/faults/delay.ts";
+import { Delay, type DelayTimes } from "../../../test/tools/network/delay.ts";
 import { commandIn } from "../../../test/tools/serf.ts";
-import { runInSandbox, serveJob } from "../../sandbox.ts";
-import { ipOf, type Machine } from "./machine.ts";
-import { eventually, execute, shell, sleep } from "./shell.ts";
+import { runInSandbox, serveJob } from "../../../test/tools/network/sandbox.ts";
+import { eventually, pause } from "../../../test/tools/until.ts";
+import { type Machine } from "./machine.ts";
 import { type Programs, Site } from "./site.ts";
 
 const BYTES_RATIO_MAX = 1.5;
@@ -197,8 +197,7 @@ async function play(
   { link, profile, seconds, programs, folder }: Job,
 ): Promise<Outcome> {
   Deno.chdir(folder);
-  const site = await Site.create(programs);
-  await shell(["ip link set lo up"]);
+  const site = new Site(programs);
   const all = await site.machines("a1", "a2", "a3", "a4", "a5", "a6");
   const [a1, a2, a3, , , far] = all;
   const readers = [a1, a2, far];
@@ -211,12 +210,7 @@ async function play(
   }
   const times = link === undefined ? undefined : LINKS[link];
   using _delay = times &&
-    new Delay({
-      namespace: far.name,
-      port: far.name,
-      bridge: "br0",
-      spared: ipOf(254),
-    }, times);
+    new Delay(site.network.linkOf(far.name), times);
   await site.start(
     all,
     () => [
@@ -227,13 +221,13 @@ async function play(
     ],
   );
   // Until the gossip about the joins has ended, and most round trips are measured.
-  await sleep(profile === "lan" ? 15 : 30);
+  await pause(profile === "lan" ? 15_000 : 30_000);
 
   const seen = all.map(({ lines }) => lines.length);
   const bytesBefore = await bytesAt(far);
   const startMs = performance.now();
   const silencesMs: number[] = [];
-  if (link !== undefined) await sleep(seconds);
+  if (link !== undefined) await pause(1_000 * seconds);
   else {while (silencesMs.length < SILENCES) {
       silencesMs.push(await timeSilence(site, a3, readers));
     }}
@@ -248,15 +242,10 @@ async function play(
   };
 }
 
-async function bytesAt({ name }: Machine): Promise<number> {
-  const { stdout } = await execute([
-    "ip",
-    "-json",
-    "-statistics",
-    "link",
-    "show",
-    name,
-  ]);
+async function bytesAt({ namespace }: Machine): Promise<number> {
+  const { stdout } = await namespace.run(
+    "ip -json -statistics link show eth0".split(" "),
+  );
   const [{ stats64: { rx, tx } }] = JSON.parse(stdout);
   return rx.bytes + tx.bytes;
 }
@@ -274,14 +263,14 @@ async function timeSilence(
         REMOVED.exec(line)?.includes(victim.node)
       )
     );
-  await site.cut(victim);
+  site.cut(victim);
   const startMs = performance.now();
-  await eventually(60, isRemoved, 0.01);
+  await eventually(isRemoved, { withinMs: 60_000, everyMs: 10 });
   const tookMs = performance.now() - startMs;
-  await site.heal();
+  site.heal();
   await site.agree();
   // The health scores recover, and the next cut meets another moment of the probes.
-  await sleep(10 + 2 * Math.random());
+  await pause(10_000 + 2_000 * Math.random());
   return tookMs;
 }
 

@@ -1,9 +1,13 @@
 /**
- * Plays one situation with one program in a sandbox (`lab/sandbox.ts`). This file is also the
+ * Plays one situation with one program in a sandbox (`test/tools/network/sandbox.ts`). This file is also the
  * program that runs there.
  */
 
-import { runInSandbox, serveJob, whatSandboxLacks } from "../../sandbox.ts";
+import {
+  runInSandbox,
+  serveJob,
+  whatSandboxLacks,
+} from "../../../test/tools/network/sandbox.ts";
 import type { Mistake } from "./ledger.ts";
 import { type Programs, Site } from "./site.ts";
 import { PATIENCE_SECONDS } from "./situation.ts";
@@ -42,7 +46,7 @@ async function play(
   const situation = SITUATIONS.find((each) => each.name === name);
   if (situation === undefined) throw new RangeError(`No situation "${name}"`);
   Deno.chdir(folder);
-  const site = await Site.create(programs);
+  const site = new Site(programs);
   await situation.play(site);
   return await site.finish(situation.patienceSeconds ?? PATIENCE_SECONDS);
 }

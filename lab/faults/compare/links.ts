@@ -15,7 +15,7 @@
 
 import { tableText } from "../../../build/markdown.ts";
 import type { Kind } from "../../../test/tools/e2e/programs.ts";
-import type { Lan as Cluster, Place } from "../../../test/tools/faults/lan.ts";
+import { Lan, MACHINE, type Place } from "../../../test/tools/faults/lan.ts";
 import { endure, ORDEALS, type Outcome } from "../trial.ts";
 
 const CLUSTERS: readonly { readonly name: string; readonly kinds: Kind[] }[] = [
@@ -81,8 +81,6 @@ export async function compareLinks(
     const names = ORDEALS.map(({ name }) => `'${name}'`).join(", ");
     throw new RangeError(`No fault has '${only}' in its name: ${names}`);
   }
-  // It reads which program to test.
-  const { Lan, MACHINE } = await import("../../../test/tools/faults/lan.ts");
   const missing = MACHINE.missing ??
     (MACHINE.hasDelays ? undefined : "needs socat and TAP devices");
   if (missing !== undefined) throw new Error(`No faults here: ${missing}`);
@@ -91,7 +89,7 @@ export async function compareLinks(
   try {
     for (const ordeal of ordeals) {
       await using lans = new AsyncDisposableStack();
-      const clusters: Cluster[] = [];
+      const clusters: Lan[] = [];
       for (const i of CLUSTERS.keys()) {
         clusters.push(lans.use(await Lan.start(placesOf(i))));
       }

@@ -1,17 +1,21 @@
 /**
- * A machine of a situation: a network namespace with a link to the bridge, and an agent.
+ * A machine of a situation: its place in the network, its agent, and the runs of its handler.
  *
  * The name says where it belongs: `a2` is the second machine of the cluster `a`, at
  * 10.63.0.2, and `b1` the first of the cluster `b`, at 10.63.0.11. Its files in the folder of
  * the run begin with that name.
  */
 
+import assert from "node:assert/strict";
 import { formatEndpoint } from "../../../lib/kit/address.ts";
+import type { Namespace } from "../../../test/tools/network/namespace.ts";
+import type { Network } from "../../../test/tools/network/network.ts";
+import type { SerfProcess } from "../../../test/tools/process.ts";
 import type { Outcome } from "../../../test/tools/run.ts";
-import { eventually, execute, shell } from "./shell.ts";
+import { eventually } from "../../../test/tools/until.ts";
 
 /** Until an agent answers, on a machine that is busy with something else. */
-const START_SECONDS = 60;
+const START_MS_MAX = 60_000;
 /** A report of a failure this soon after a start is about the previous process. */
 const RESTART_GRACE_MS = 2_000;
 /** Both programs try seeds and failed members this often, instead of every 30 s. */
@@ -29,6 +33,7 @@ export interface Listed {
 }
 
 export interface MachineOptions {
+  readonly network: Network;
   readonly program: Command;
   /** HashiCorp's program, which reads the member lists of all agents. */
   readonly client: Command;
@@ -36,12 +41,15 @@ export interface MachineOptions {
   readonly onLine: (line: string) => void;
 }
 
+export const SUBNET = "10.63.0";
+
 export function ipOf(host: number): string {
-  return `10.63.0.${host}`;
+  return `${SUBNET}.${host}`;
 }
 
 export class Machine {
   readonly cluster: string;
+  readonly namespace: Namespace;
   /** The address at which the others should list it. */
   ip: string;
   /** The port at which they should list it. Another one also needs a flag. */
@@ -57,10 +65,9 @@ export class Machine {
   /** All that its agents have printed. */
   readonly lines: string[] = [];
   readonly #options: MachineOptions;
-  #child: Deno.ChildProcess | undefined;
+  #agent: SerfProcess | undefined;
   #flags: readonly string[] = [];
   #upSinceMs = Infinity;
-  #starts = 0;
 
   constructor(readonly name: string, options: MachineOptions) {
     this.cluster = name.charAt(0);
@@ -68,15 +75,16 @@ export class Machine {
     this.node = name;
     this.program = options.program;
     this.#options = options;
+    this.namespace = options.network.add(name);
     Deno.writeTextFileSync(`${name}.runs`, "");
   }
 
   get isRunning(): boolean {
-    return this.#child !== undefined;
+    return this.#agent !== undefined && this.#agent.status === undefined;
   }
 
   get hasEverStarted(): boolean {
-    return this.#starts > 0;
+    return this.#agent !== undefined;
   }
 
   /** Whether it is wrong to call it failed now. */
@@ -104,46 +112,28 @@ export class Machine {
     return formatEndpoint(this.ip, this.port);
   }
 
-  get #enter(): Command {
-    return ["ip", "netns", "exec", this.name];
-  }
-
-  /** Creates the namespace and its link. */
-  async create(): Promise<void> {
-    const { name } = this;
-    await shell([
-      `ip netns add ${name}`,
-      `ip link add ${name} up master br0 type veth peer name eth0 netns ${name}`,
+  /**
+   * Runs lines of the shell on the machine.
+   *
+   * @throws {AssertionError} at the first line that fails
+   */
+  async shell(...lines: string[]): Promise<void> {
+    const { code, stderr } = await this.namespace.run([
+      "sh",
+      "-ec",
+      lines.join("\n"),
     ]);
-    await this.shell("ip link set lo up", "ip link set eth0 up");
-    await this.addAddress();
-  }
-
-  /** Runs lines of the shell on the machine. */
-  shell(...lines: string[]): Promise<void> {
-    return shell(lines, this.#enter);
-  }
-
-  /** Starts another program on the machine. */
-  spawn(...command: string[]): Deno.ChildProcess {
-    const args = [...this.#enter.slice(1), ...command];
-    return new Deno.Command("ip", {
-      args,
-      stdin: "null",
-      stdout: "piped",
-      stderr: "null",
-    }).spawn();
+    assert.equal(code, 0, `${lines.join("; ")}: ${stderr}`);
   }
 
   /** Runs a command of its own program against its agent. */
   serf(...args: string[]): Promise<Outcome> {
-    return execute([...this.#enter, ...this.program, ...args]);
+    return this.namespace.run([...this.program, ...args]);
   }
 
   /** The member list of its agent; empty if the agent does not answer. */
   async members(): Promise<Listed[]> {
-    const { code, stdout } = await execute([
-      ...this.#enter,
+    const { code, stdout } = await this.namespace.run([
       ...this.#options.client,
       ...["members", "-format=json"],
     ]);
@@ -167,61 +157,45 @@ export class Machine {
     const settings = { ...SHORT_TIMERS, ...this.settings };
     Deno.writeTextFileSync(`${name}.json`, JSON.stringify(settings));
     const runs = `${Deno.cwd()}/${name}.runs`;
-    const child = this.spawn(
-      ...["sh", "-c", 'exec "$@" 2>&1', "sh", ...this.program, "agent"],
+    const onLine = (line: string) => {
+      Deno.writeTextFileSync(`${name}.log`, `${line}\n`, { append: true });
+      this.lines.push(line);
+      this.#options.onLine(line);
+    };
+    this.#agent = this.namespace.start([
+      "agent",
       `-node=${this.node}`,
       `-config-file=${name}.json`,
       `-event-handler=user,query=echo "$SERF_USER_EVENT$SERF_QUERY_NAME" | tee -a ${runs}`,
       ...flags,
-    );
-    this.#child = child;
+    ], { program: this.program, onLine });
     this.#flags = flags;
     this.#upSinceMs = Infinity;
-    this.#starts++;
     this.isMember = true;
-    this.#read(child.stdout);
-    child.status.then(() => {
-      if (this.#child === child) this.#child = undefined;
-    });
   }
 
   async untilUp(): Promise<void> {
     const isDone = async () =>
       !this.isRunning || (await this.members()).length > 0;
-    await eventually(START_SECONDS, isDone, 0.2);
+    await eventually(isDone, { withinMs: START_MS_MAX, everyMs: 200 });
     this.#upSinceMs = performance.now();
   }
 
-  async #read(output: ReadableStream<BufferSource>): Promise<void> {
-    let rest = "";
-    for await (const text of output.pipeThrough(new TextDecoderStream())) {
-      Deno.writeTextFileSync(`${this.name}.log`, text, { append: true });
-      const lines = (rest + text).split("\n");
-      rest = lines.pop() ?? "";
-      this.lines.push(...lines);
-      lines.forEach(this.#options.onLine);
-    }
-  }
-
   signal(signal: Deno.Signal): void {
-    try {
-      this.#child?.kill(signal);
-    } catch {
-      // It has just ended.
-    }
+    this.#agent?.signal(signal);
   }
 
   /** Ends the agent and waits for that. SIGINT makes it leave; SIGTERM and SIGKILL do not. */
   async stop(signal: Deno.Signal): Promise<void> {
     this.isMember = false;
     this.signal(signal);
-    await this.#child?.status;
+    await this.#agent?.exited;
   }
 
   /** Takes the machine off the network, so that it closes no connections. */
   async switchOff(): Promise<void> {
     this.isMember = false;
-    await shell([`ip link del ${this.name}`]);
+    this.#options.network.unplug(this.name);
     await this.stop("SIGKILL");
   }
 

@@ -3,18 +3,20 @@
  * counts the mistakes of the program (`ledger.ts`), from the agents' logs, their member lists
  * and the runs of their handlers.
  *
- * Only for the inside of `sandbox.ts`, where nothing has to be named uniquely or removed.
+ * Only for the inside of `sandbox.ts`, where the files of the system can be replaced.
  */
 
 import assert from "node:assert/strict";
+import { Network } from "../../../test/tools/network/network.ts";
+import { mustRun } from "../../../test/tools/run.ts";
+import { eventually, pause } from "../../../test/tools/until.ts";
 import { type Mistake, mistakesInRuns, type Sent } from "./ledger.ts";
-import { type Command, ipOf, type Listed, Machine } from "./machine.ts";
-import { eventually, shell, sleep } from "./shell.ts";
+import { type Command, ipOf, type Listed, Machine, SUBNET } from "./machine.ts";
 
 /** Until a healthy cluster agrees. Gossip may miss news, which two push/pulls then repair. */
-const AGREE_SECONDS = 75;
+const AGREEMENT = { withinMs: 75_000, everyMs: 500 };
 /** How long the site is still watched after all is well, for events that come again. */
-const AFTERMATH_SECONDS = 2;
+const AFTERMATH_MS = 2_000;
 
 export interface Programs {
   /** The program under test: ours, or HashiCorp's. */
@@ -29,26 +31,22 @@ type Machines<Names extends readonly string[]> = {
 };
 
 export class Site {
+  readonly network = new Network({ subnet: SUBNET });
   readonly #machines: Machine[] = [];
   readonly #sent: Sent[] = [];
   /** By text, so that a pair of members counts once. */
   readonly #mistakes = new Map<string, Mistake>();
   #areFailuresRight = false;
 
-  private constructor(readonly programs: Programs) {}
-
-  /** Creates the bridge, and replaces the system's files for name resolution. */
-  static async create(programs: Programs): Promise<Site> {
-    await shell([
+  /** Creates the network, and replaces the system's files for name resolution. */
+  constructor(readonly programs: Programs) {
+    const lines = [
       "echo '127.0.0.1 localhost' > hosts",
       "printf 'nameserver 127.0.0.1\\n' > resolv.conf",
       "mount --bind hosts /etc/hosts",
       "[ ! -e /etc/resolv.conf ] || mount --bind resolv.conf /etc/resolv.conf",
-      "mount -t tmpfs run /run",
-      "ip link add br0 up type bridge",
-      "nft 'table bridge site { chain cuts { type filter hook forward priority 0; }; }'",
-    ]);
-    return new Site(programs);
+    ];
+    mustRun(["sh", "-ec", lines.join("\n")]);
   }
 
   /** Adds machines, without starting their agents. */
@@ -57,6 +55,7 @@ export class Site {
   ): Promise<Machines<Names>> {
     const machines = names.map((name) => {
       const machine: Machine = new Machine(name, {
+        network: this.network,
         program: this.programs.tested,
         client: this.programs.hashicorp,
         onLine: (line) => this.#onLine(machine, line),
@@ -64,7 +63,7 @@ export class Site {
       return machine;
     });
     this.#machines.push(...machines);
-    await Promise.all(machines.map((machine) => machine.create()));
+    await Promise.all(machines.map((machine) => machine.addAddress()));
     return machines as Machines<Names>;
   }
 
@@ -87,7 +86,7 @@ export class Site {
     for (const each of others) await each.start(first.asSeed, ...flagsOf(each));
     await this.agree();
     // News of the joins is still being gossiped.
-    await sleep(2);
+    await pause(2_000);
   }
 
   /**
@@ -96,7 +95,7 @@ export class Site {
    * @throws {AssertionError} if they never do: the situation cannot be played
    */
   async agree(): Promise<void> {
-    if (await eventually(AGREE_SECONDS, () => this.#isWhole())) return;
+    if (await eventually(() => this.#isWhole(), AGREEMENT)) return;
     const lost = await this.#mistakesInLists();
     assert.fail(
       `The members never agree: ${lost.map(({ text }) => text).join(", ")}`,
@@ -110,11 +109,11 @@ export class Site {
     status: string,
   ): Promise<void> {
     const isSo = await eventually(
-      AGREE_SECONDS,
       async () =>
         (await observer.members()).some((each) =>
           each.name === node && each.status === status
         ),
+      AGREEMENT,
     );
     this.check(isSo, `${observer.name} lists ${node} as ${status}`);
   }
@@ -136,24 +135,17 @@ export class Site {
   }
 
   /** Drops all packets between these machines and the others, until `heal`. */
-  cut(...side: Machine[]): Promise<void> {
-    const ports = `{ ${side.map(({ name }) => name).join(", ")} }`;
-    return this.drop(
-      `iifname ${ports} oifname != ${ports}`,
-      `oifname ${ports} iifname != ${ports}`,
-    );
+  cut(...side: Machine[]): void {
+    this.network.cut(side.map(({ name }) => name));
   }
 
-  /** Drops the packets on the bridge that match, in the syntax of nftables, until `heal`. */
-  drop(...matches: string[]): Promise<void> {
-    const rules = matches.map((match) =>
-      `add rule bridge site cuts ${match} drop`
-    );
-    return shell([`nft '${rules.join("; ")}'`]);
+  /** Drops the packets that match, in the syntax of nftables, until `heal`. */
+  drop(...matches: string[]): void {
+    this.network.drop(matches);
   }
 
-  heal(): Promise<void> {
-    return shell(["nft flush chain bridge site cuts"]);
+  heal(): void {
+    this.network.heal();
   }
 
   /** From now on, members are out of reach for so long that it is right to call them failed. */
@@ -253,13 +245,12 @@ export class Site {
    */
   async finish(patienceSeconds: number): Promise<Mistake[]> {
     await eventually(
-      patienceSeconds,
       async () =>
         !this.#mistakesInRuns().some(({ measure }) => measure === "missed") &&
         await this.#isWhole(),
-      1,
+      { withinMs: 1_000 * patienceSeconds, everyMs: 1_000 },
     );
-    await sleep(AFTERMATH_SECONDS);
+    await pause(AFTERMATH_MS);
     const inLists = await this.#mistakesInLists();
     return [...this.#mistakes.values(), ...this.#mistakesInRuns(), ...inLists];
   }

@@ -17,16 +17,16 @@
 
 import { tableText } from "../../../build/markdown.ts";
 import { commandIn } from "../../../test/tools/serf.ts";
-import { runInSandbox, serveJob } from "../../sandbox.ts";
+import { runInSandbox, serveJob } from "../../../test/tools/network/sandbox.ts";
+import { eventually, pause } from "../../../test/tools/until.ts";
 import type { Command, Machine } from "./machine.ts";
-import { eventually, sleep } from "./shell.ts";
 import { Site } from "./site.ts";
 
 /** Far less than the 30 s after which a push/pull, or forgetting the member, hides a fault. */
 const NEWS_SECONDS = 10;
-const PAUSE_SECONDS = 3;
+const PAUSE_MS = 3_000;
 /** A suspicion that is not refuted ends within this time after the pause, among five members. */
-const SUSPICION_SECONDS = 8;
+const SUSPICION_MS = 8_000;
 /** No row takes this long, unless it hangs. */
 const ROW_MS_MAX = 400_000;
 
@@ -145,7 +145,7 @@ function cellOf({ tagMs = 0, mistakes }: Swap): string {
 async function play(job: Job): Promise<Swap[]> {
   const { ours, hashicorp, earlier, bind, signal } = job;
   Deno.chdir(job.folder);
-  const site = await Site.create({ tested: ours, hashicorp, isOurs: true });
+  const site = new Site({ tested: ours, hashicorp, isOurs: true });
   const [a1, a2, a3, a4, a5] = await site.machines(
     ...["a1", "a2", "a3", "a4", "a5"] as const,
   );
@@ -185,7 +185,7 @@ async function play(job: Job): Promise<Swap[]> {
   // A seed of ours is the harder case: it does not show which bytes HashiCorp's agents hold.
   await swap(a5, ours, a3);
   await restart(a4, earlier, a3);
-  await sleep(2);
+  await pause(2_000);
   await swap(a4, ours, a3);
   return swaps;
 }
@@ -206,11 +206,13 @@ async function examine(
   };
   // Tags that HashiCorp's agent changes before it has joined are another matter.
   const hasJoined = async () => (await member.members()).length === all.length;
-  await eventually(NEWS_SECONDS, hasJoined, 0.2);
+  await eventually(hasJoined, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 });
   const startMs = performance.now();
   await member.serf("tags", `-set=swap=${value}`);
   const isKnown = async () => (await unaware()).length === 0;
-  if (!await eventually(NEWS_SECONDS, isKnown, 0.2)) {
+  if (
+    !await eventually(isKnown, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 })
+  ) {
     const mistakes = [`the tag has not reached ${await unaware()}`];
     return { tagMs: undefined, mistakes };
   }
@@ -218,9 +220,9 @@ async function examine(
 
   const seen = all.map(({ lines }) => lines.length);
   member.signal("SIGSTOP");
-  await sleep(PAUSE_SECONDS);
+  await pause(PAUSE_MS);
   member.signal("SIGCONT");
-  await sleep(SUSPICION_SECONDS);
+  await pause(SUSPICION_MS);
   const mistakes = all.flatMap(({ name, lines }, i) =>
     lines.slice(seen[i])
       .filter((line) => /EventMemberFailed|Conflicting address/.test(line))

@@ -2,17 +2,15 @@
  * A small network of real agents, ours and HashiCorp's, for faults on its
  * links.
  *
- * Each agent has its own network namespace, a link called `eth0` and an
- * address. A bridge connects the links. Tests ask the agents through the
- * address of the bridge. Faults do not affect that address, so an agent that is
- * cut off from the others can still report what it believes. The cluster is
+ * Each agent has a machine of a `Network`. Tests ask the agents through the
+ * observer's link. Faults do not affect that link, so an agent that is cut off
+ * from the others can still report what it believes. The cluster is
  * encrypted and keeps snapshots. It tries failed members every 2 seconds
  * instead of 30, so that it soon finds a healed link.
  */
 
 import assert from "node:assert/strict";
 import { randomKey } from "../e2e/harness.ts";
-import { Namespaces, type Placed } from "../e2e/namespaces.ts";
 import { type Kind, requireHashicorp } from "../e2e/programs.ts";
 import { lacks, lacksAbility } from "../programs.ts";
 import {
@@ -20,7 +18,12 @@ import {
   type RpcMember,
   RpcProbe,
 } from "../e2e/rpc_probe.ts";
-import { DEVICE, type Fault, faultSupport, putFault } from "./fault.ts";
+import { DEVICE, type Fault, faultSupport } from "../network/fault.ts";
+import type { Namespace } from "../network/namespace.ts";
+import { Network } from "../network/network.ts";
+import type { SerfProcess } from "../process.ts";
+import { commandOf } from "../serf.ts";
+import { untilTrue } from "../until.ts";
 
 const RPC_PORT = 7373;
 /** Until an agent answers, on a machine that is busy with something else. */
@@ -50,22 +53,14 @@ export interface Place {
 export const RPC_EVERYWHERE = `-rpc-addr=0.0.0.0:${RPC_PORT}`;
 
 /** One agent of the network, across restarts. */
-export class Host implements Placed {
-  readonly where: string;
-  readonly #namespaces: Namespaces;
+export class Host {
   #ip: string;
-  #child: Deno.ChildProcess | undefined;
-  #ended: Deno.CommandStatus | undefined;
+  /** `undefined` after the test has killed it. */
+  #process: SerfProcess | undefined;
   #rpc: RpcProbe | undefined;
 
-  constructor(
-    readonly place: Place,
-    ip: string,
-    namespaces: Namespaces,
-  ) {
-    this.where = place.name;
+  constructor(readonly place: Place, ip: string, readonly machine: Namespace) {
     this.#ip = ip;
-    this.#namespaces = namespaces;
   }
 
   get ip(): string {
@@ -79,9 +74,10 @@ export class Host implements Placed {
   /** Takes the address from its machine, and gives it another one. */
   async renumber(ip: string): Promise<void> {
     await this.closeRpc();
-    const { where } = this;
-    this.#namespaces.ipIn(where, `addr del ${this.#ip}/24 dev ${DEVICE}`);
-    this.#namespaces.ipIn(where, `addr add ${ip}/24 dev ${DEVICE}`);
+    this.machine.ip(
+      `addr del ${this.#ip}/24 dev ${DEVICE}`,
+      `addr add ${ip}/24 dev ${DEVICE}`,
+    );
     this.#ip = ip;
   }
 
@@ -94,45 +90,43 @@ export class Host implements Placed {
   }
 
   get pid(): number {
-    assert.ok(this.#child, `${this.name} was started`);
-    return this.#child.pid;
+    assert.ok(this.#process, `${this.name} was started`);
+    return this.#process.pid;
   }
 
   /** How it ended, if it did without having been killed by the test. */
   get ended(): Deno.CommandStatus | undefined {
-    return this.#ended;
+    return this.#process?.status;
   }
 
   /** Its output in all its lives. */
   get output(): string {
-    return this.#namespaces.outputOf(this.name);
+    return this.machine.output;
   }
 
   launch(args: readonly string[]): void {
     const bind = this.place.isBound ? [`-bind=${this.ip}`] : [];
-    const child = this.#namespaces.start(
-      this,
-      [...bind, ...args, ...this.place.args ?? []],
-      this.place.through,
-    );
-    this.#child = child;
-    this.#ended = undefined;
-    child.status.then((status) => {
-      if (this.#child === child) this.#ended = status;
-    });
+    this.#process = this.machine.start([
+      "agent",
+      `-node=${this.name}`,
+      `-rpc-addr=${this.rpcAddr}`,
+      "-log-level=debug",
+      ...bind,
+      ...args,
+      ...this.place.args ?? [],
+    ], { program: this.kind, through: this.place.through ?? [] });
   }
 
   /** Ends it without warning, and waits until it is gone. */
   async kill(): Promise<void> {
-    const child = this.#child;
-    this.#child = undefined;
+    const process = this.#process;
+    this.#process = undefined;
     await this.closeRpc();
-    child?.kill("SIGKILL");
-    await child?.status;
+    await process?.kill();
   }
 
   signal(signal: Deno.Signal): void {
-    this.#child?.kill(signal);
+    this.#process?.signal(signal);
   }
 
   openRpc(): Promise<RpcProbe> {
@@ -162,29 +156,19 @@ export class Host implements Placed {
   }
 }
 
-/** Networks that one process can have at the same time, with other names of agents. */
-const LANS_MAX = 4;
-let lans = 0;
-
 export class Lan implements AsyncDisposable {
   readonly hosts: readonly Host[];
-  readonly #namespaces: Namespaces;
-  /** Of our own process and network, so that several do not meet. */
-  readonly #number = Deno.pid * LANS_MAX + lans++ % LANS_MAX;
-  readonly #bridge = `serfbr${this.#number}`;
-  /** The tests' own address. */
-  readonly #spared: string;
+  readonly #network = new Network({ hasObserver: true });
   readonly #directory = Deno.makeTempDirSync({ prefix: "serf_faults_" });
   readonly #args: readonly string[];
   readonly #watches: RpcProbe[] = [];
 
   private constructor(places: readonly Place[], args: readonly string[]) {
-    this.#namespaces = new Namespaces(places.map(({ name }) => name));
-    const net = `10.${64 + this.#number % 128}.${(this.#number >> 7) % 256}`;
-    this.#spared = `${net}.254`;
-    this.hosts = places.map((place, i) =>
-      new Host(place, `${net}.${i + 1}`, this.#namespaces)
-    );
+    this.hosts = places.map((place, i) => {
+      const host = i + 1;
+      const machine = this.#network.add(place.name, { host });
+      return new Host(place, this.#network.ipOf(host), machine);
+    });
     const config = `${this.#directory}/config.json`;
     Deno.writeTextFileSync(config, '{ "reconnect_interval": "2s" }');
     this.#args = [
@@ -194,7 +178,6 @@ export class Lan implements AsyncDisposable {
       "-retry-interval=1s",
       ...args,
     ];
-    this.#lay();
   }
 
   /** Starts everybody and waits until all see all. */
@@ -212,35 +195,6 @@ export class Lan implements AsyncDisposable {
       throw error;
     }
     return lan;
-  }
-
-  #lay(): void {
-    const namespaces = this.#namespaces;
-    // By itself, a bridge takes another address when a device joins it.
-    namespaces.ip(
-      `link add ${this.#bridge} address 02:00:00:00:00:01 type bridge`,
-    );
-    namespaces.atEnd(`link del ${this.#bridge}`);
-    namespaces.ip(`addr add ${this.#spared}/24 dev ${this.#bridge}`);
-    namespaces.ip(`link set ${this.#bridge} up`);
-    for (const [i, { where, ip }] of this.hosts.entries()) {
-      const port = this.#portOf(i);
-      const there = namespaces.nameOf(where);
-      namespaces.ip(
-        `link add ${port} type veth peer name ${DEVICE} netns ${there}`,
-      );
-      namespaces.ip(`link set ${port} master ${this.#bridge}`);
-      namespaces.ip(`link set ${port} up`);
-      // The kernel removes it with the namespace, but some time later.
-      namespaces.atEnd(`link del ${port}`);
-      namespaces.ipIn(where, `addr add ${ip}/24 dev ${DEVICE}`);
-      namespaces.ipIn(where, `link set ${DEVICE} up`);
-    }
-  }
-
-  /** Our end of the link of an agent. */
-  #portOf(i: number): string {
-    return `sf${this.#number}_${i}`;
   }
 
   /** Starts an agent (again), where it was, with the snapshot that it left. */
@@ -270,12 +224,7 @@ export class Lan implements AsyncDisposable {
 
   /** Puts a fault on the link of an agent; see `fault.ts` for the words. */
   fault(host: Host, words: string): Fault {
-    return putFault({
-      namespace: this.#namespaces.nameOf(host.where),
-      port: this.#portOf(this.hosts.indexOf(host)),
-      bridge: this.#bridge,
-      spared: this.#spared,
-    }, words);
+    return this.#network.fault(host.name, words);
   }
 
   /** Puts the same fault on every link. */
@@ -293,11 +242,6 @@ export class Lan implements AsyncDisposable {
     return new Faults([...block(hosts, others), ...block(others, hosts)]);
   }
 
-  /** Runs `ip` where an agent is. */
-  ipIn(host: Host, line: string): void {
-    this.#namespaces.ipIn(host.where, line);
-  }
-
   /** Runs `serf` of a kind where an agent is, against this agent. */
   async command(
     host: Host,
@@ -305,11 +249,11 @@ export class Lan implements AsyncDisposable {
     [command = "", ...args]: readonly string[],
   ): Promise<{ readonly code: number; readonly text: string }> {
     const line = [command, `-rpc-addr=${host.rpcAddr}`, ...args];
-    const output = await this.#namespaces.command(host.where, kind, line)
-      .output();
-    const decoder = new TextDecoder();
-    const text = decoder.decode(output.stdout) + decoder.decode(output.stderr);
-    return { code: output.code, text };
+    const { code, stdout, stderr } = await host.machine.run([
+      ...commandOf(kind),
+      ...line,
+    ]);
+    return { code, text: stdout + stderr };
   }
 
   /** Sends a user event. */
@@ -328,14 +272,6 @@ export class Lan implements AsyncDisposable {
     return records;
   }
 
-  /** A file of a namespace's kernel, such as `/proc/net/snmp`. */
-  async kernelFile(host: Host, path: string): Promise<string> {
-    const { stdout } = await new Deno.Command("ip", {
-      args: ["netns", "exec", this.#namespaces.nameOf(host.where), "cat", path],
-    }).output();
-    return new TextDecoder().decode(stdout);
-  }
-
   /**
    * Waits until a condition holds.
    *
@@ -346,10 +282,10 @@ export class Lan implements AsyncDisposable {
     condition: () => unknown | Promise<unknown>,
     deadlineMs: number,
   ): Promise<void> {
-    return this.#namespaces.until(what, () => {
+    return untilTrue(what, () => {
       this.checkProcesses();
       return condition();
-    }, deadlineMs);
+    }, { withinMs: deadlineMs, explain: this.#network.explain });
   }
 
   /** Waits until these agents, or all, list all members as alive. */
@@ -401,7 +337,7 @@ export class Lan implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const rpc of this.#watches) await rpc[Symbol.asyncDispose]();
     for (const host of this.hosts) await host.closeRpc();
-    await this.#namespaces[Symbol.asyncDispose]();
+    await this.#network[Symbol.asyncDispose]();
     await Deno.remove(this.#directory, { recursive: true });
   }
 }

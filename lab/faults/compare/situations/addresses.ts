@@ -1,12 +1,12 @@
 /** Machines that lose their address, get another one, or have several. */
 
+import { pause } from "../../../../test/tools/until.ts";
 import type { Machine } from "../machine.ts";
-import { sleep } from "../shell.ts";
 import type { Site } from "../site.ts";
 import type { Situation } from "../situation.ts";
 
 /** Long enough for our agent to look for another address, and too short for a failure. */
-const GAP_SECONDS = 4;
+const GAP_MS = 4_000;
 
 /** The third of three machines is without its address for a moment, as when a lease is late. */
 async function loseAddress(
@@ -18,9 +18,9 @@ async function loseAddress(
   await site.start([a1, a2, a3], () => flags);
   await addOther(a3);
   await a3.removeAddress();
-  await sleep(GAP_SECONDS);
+  await pause(GAP_MS);
   await a3.addAddress();
-  await sleep(8);
+  await pause(8_000);
   await site.event(a1);
 }
 
@@ -173,7 +173,7 @@ export const ADDRESSES: readonly Situation[] = [
         "ip addr add fd99::2/64 dev eth0 nodad preferred_lft 0",
       );
       // The kernel checks that the temporary address is free.
-      await sleep(3);
+      await pause(3_000);
       await a1.start();
       await a2.start(a1.asSeed);
     },
@@ -192,7 +192,7 @@ export const ADDRESSES: readonly Situation[] = [
       await a3.start(`-bind=${a3.ip}`, a1.asSeed);
       await site.agree();
       await site.event(a3);
-      await sleep(12);
+      await pause(12_000);
     },
   },
 ];

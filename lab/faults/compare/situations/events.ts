@@ -1,7 +1,7 @@
 /** User events around starts, restarts, leaves and losses. */
 
+import { eventually, pause } from "../../../../test/tools/until.ts";
 import type { Machine } from "../machine.ts";
-import { eventually, sleep } from "../shell.ts";
 import type { Situation } from "../situation.ts";
 
 function withSnapshot({ name }: Machine): string[] {
@@ -10,7 +10,10 @@ function withSnapshot({ name }: Machine): string[] {
 
 /** Waits until a handler has run so many times on the machine, or should have. */
 function untilRun(machine: Machine, times: number): Promise<boolean> {
-  return eventually(10, () => machine.runs.length >= times, 0.1);
+  return eventually(() => machine.runs.length >= times, {
+    withinMs: 10_000,
+    everyMs: 100,
+  });
 }
 
 export const EVENTS: readonly Situation[] = [
@@ -23,14 +26,14 @@ export const EVENTS: readonly Situation[] = [
       const [a1, a2, a3] = await site.machines("a1", "a2", "a3");
       await a1.start();
       for (let i = 0; i < 3; i++) await site.event(a1);
-      await sleep(3);
+      await pause(3_000);
       await a2.start(a1.asSeed);
       await site.agree();
-      await sleep(2);
-      await site.cut(a3);
+      await pause(2_000);
+      site.cut(a3);
       await a3.start(a1.asSeed);
       await site.event(a3, "booted");
-      await site.heal();
+      site.heal();
     },
   },
   {
@@ -43,7 +46,7 @@ export const EVENTS: readonly Situation[] = [
       for (let boot = 1; boot <= 4; boot++) {
         await a3.start(a1.asSeed);
         await site.event(a3, "booted");
-        await sleep(3);
+        await pause(3_000);
         await a3.stop("SIGINT");
       }
     },
@@ -56,15 +59,15 @@ export const EVENTS: readonly Situation[] = [
       const [a1, a2] = await site.cluster("a1", "a2");
       await a2.stop("SIGINT");
       await site.sees(a1, a2, "left");
-      await sleep(2);
+      await pause(2_000);
       for (let i = 0; i < 3; i++) await site.event(a1);
-      await sleep(10);
+      await pause(10_000);
       const [a3] = await site.machines("a3");
       // The state of the seed is lost at first, so that its gossip arrives earlier.
-      await site.drop(`ip saddr ${a1.ip} meta l4proto tcp ip length > 100`);
+      site.drop(`ip saddr ${a1.ip} meta l4proto tcp ip length > 100`);
       await a3.start(a1.asSeed);
-      await sleep(1);
-      await site.heal();
+      await pause(1_000);
+      site.heal();
     },
   },
   {
@@ -75,15 +78,15 @@ export const EVENTS: readonly Situation[] = [
       const [a1, , a3] = await site.cluster("a1", "a2", "a3");
       const [a4] = await site.machines("a4");
       site.excuseFailures();
-      await site.cut(a3);
+      site.cut(a3);
       await site.event(a1);
-      await sleep(3);
+      await pause(3_000);
       await a4.start(a1.asSeed);
       await site.sees(a4, a1, "alive");
-      await sleep(8);
+      await pause(8_000);
       await site.event(a3, "deploy");
-      await sleep(3);
-      await site.heal();
+      await pause(3_000);
+      site.heal();
     },
   },
   {
@@ -95,11 +98,11 @@ export const EVENTS: readonly Situation[] = [
       for (const [i, signal] of (["SIGTERM", "SIGINT"] as const).entries()) {
         await site.event(a1);
         await untilRun(a3, i + 1);
-        await sleep(1);
+        await pause(1_000);
         await a3.stop(signal);
         await a3.startAgain();
         await site.agree();
-        await sleep(2);
+        await pause(2_000);
       }
       await site.event(a1);
     },
@@ -111,7 +114,7 @@ export const EVENTS: readonly Situation[] = [
       const [a1, a2] = await site.machines("a1", "a2");
       await site.start([a1, a2], withSnapshot);
       await site.event(a1);
-      await sleep(2);
+      await pause(2_000);
       Deno.copyFileSync("a2.snapshot", "a3.snapshot");
       const [a3] = await site.machines("a3");
       await a3.start(...withSnapshot(a3));
@@ -124,12 +127,12 @@ export const EVENTS: readonly Situation[] = [
     title: "a member sends an event and leaves at once",
     async play(site) {
       const [, , a3, a4] = await site.cluster("a1", "a2", "a3", "a4");
-      await site.drop("meta l4proto udp numgen random mod 10 == 0");
+      site.drop("meta l4proto udp numgen random mod 10 == 0");
       for (const each of [a3, a4]) {
         await site.event(each);
         await each.stop("SIGINT");
       }
-      await site.heal();
+      site.heal();
     },
   },
   {
@@ -137,9 +140,9 @@ export const EVENTS: readonly Situation[] = [
     title: "a member misses the gossip of two events",
     async play(site) {
       const [a1, a2, a3] = await site.cluster("a1", "a2", "a3");
-      await site.cut(a3);
-      await Promise.all([site.event(a1), site.event(a2), sleep(2)]);
-      await site.heal();
+      site.cut(a3);
+      await Promise.all([site.event(a1), site.event(a2), pause(2_000)]);
+      site.heal();
     },
   },
   {
@@ -147,7 +150,7 @@ export const EVENTS: readonly Situation[] = [
     title: "40 events; UDP over 1,200 bytes is lost",
     async play(site) {
       const [a1] = await site.cluster("a1", "a2", "a3");
-      await site.drop("udp length > 1200");
+      site.drop("udp length > 1200");
       await site.burst(a1, 40, "x".repeat(200));
     },
   },

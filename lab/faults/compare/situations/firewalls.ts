@@ -1,7 +1,8 @@
 /** Firewalls, proxies and short cuts between members whose processes all keep running. */
 
+import { Process } from "../../../../test/tools/process.ts";
+import { pause } from "../../../../test/tools/until.ts";
 import type { Machine } from "../machine.ts";
-import { sleep } from "../shell.ts";
 import type { Site } from "../site.ts";
 import type { Situation } from "../situation.ts";
 
@@ -18,9 +19,9 @@ async function refuseTwice(
 ): Promise<void> {
   for (let i = 0; i < 2; i++) {
     await Promise.all(machines.map((each) => each.filter(hook, ...rules)));
-    await sleep(2);
+    await pause(2_000);
     await Promise.all(machines.map((each) => each.unfilter()));
-    await sleep(6);
+    await pause(6_000);
   }
 }
 
@@ -31,13 +32,13 @@ async function refuseAtMember(site: Site, ...rules: string[]): Promise<void> {
 
 /** A sidecar that accepts every connection for the agent, and closes those that are idle for 3 s. */
 function startProxy(machine: Machine): () => void {
-  const { pid } = machine.spawn(
+  const { pid } = new Process([
     "setsid",
     "socat",
     "-T3",
     "TCP-LISTEN:15006,fork,reuseaddr",
     "TCP:127.0.0.1:7946",
-  );
+  ], { through: machine.namespace.enter });
   // With its group, which has a process for each connection.
   return () => Deno.kill(-pid, "SIGKILL");
 }
@@ -112,12 +113,12 @@ export const FIREWALLS: readonly Situation[] = [
       await a3.shell(`nft 'table ip mesh { chain inbound { ${redirect} }; }'`);
       const stopProxy = startProxy(a3);
       await site.start([a1, a2, a3]);
-      await sleep(4);
+      await pause(4_000);
       stopProxy();
-      await sleep(3);
+      await pause(3_000);
       startProxy(a3);
       await site.event(a1);
-      await sleep(4);
+      await pause(4_000);
       await a3.stop("SIGKILL");
       await site.sees(a1, a3, "failed");
     },
@@ -131,7 +132,7 @@ export const FIREWALLS: readonly Situation[] = [
       const [a1, , a3] = await site.cluster("a1", "a2", "a3");
       await a3.filter("input", "meta l4proto udp drop");
       await site.event(a1);
-      await sleep(12);
+      await pause(12_000);
     },
   },
   {
@@ -142,7 +143,7 @@ export const FIREWALLS: readonly Situation[] = [
       const [, , a3] = await site.cluster("a1", "a2", "a3");
       await a3.filter("output", "meta l4proto udp drop");
       await site.event(a3);
-      await sleep(12);
+      await pause(12_000);
     },
   },
   {
@@ -155,10 +156,10 @@ export const FIREWALLS: readonly Situation[] = [
       let victim = machines[0];
       for (let i = 0; i < 8; i++) {
         const line = victim.lines.length;
-        await site.cut(victim);
-        await sleep(3);
-        await site.heal();
-        await sleep(2);
+        site.cut(victim);
+        await pause(3_000);
+        site.heal();
+        await pause(2_000);
         victim = suspectOf(victim, line, machines) ?? victim;
       }
     },

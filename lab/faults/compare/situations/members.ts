@@ -1,8 +1,8 @@
 /** Agents that are slow, restart, leave, or have odd names and files. */
 
 import { randomBytes } from "node:crypto";
+import { eventually, pause } from "../../../../test/tools/until.ts";
 import type { Command, Machine } from "../machine.ts";
-import { eventually, sleep } from "../shell.ts";
 import type { Site } from "../site.ts";
 import type { Situation } from "../situation.ts";
 
@@ -13,9 +13,9 @@ const TAGS = [..."abcdefghijkl"];
 async function throttle(machine: Machine): Promise<never> {
   while (true) {
     machine.signal("SIGSTOP");
-    await sleep(0.09);
+    await pause(90);
     machine.signal("SIGCONT");
-    await sleep(0.01);
+    await pause(10);
   }
 }
 
@@ -31,7 +31,7 @@ async function joinOddMember(site: Site, flag: string): Promise<Machine> {
   a2.program = withBytes(site.programs.hashicorp, flag);
   await site.start([a1, a2], () => TAGS.map((tag) => `-tag=${tag}=x`));
   await a3.start(a1.asSeed);
-  await sleep(10);
+  await pause(10_000);
   await site.event(a1);
   return a3;
 }
@@ -48,7 +48,7 @@ export const MEMBERS: readonly Situation[] = [
       await a3.untilUp();
       await site.agree();
       await site.event(a1);
-      await sleep(10);
+      await pause(10_000);
     },
   },
   {
@@ -57,9 +57,9 @@ export const MEMBERS: readonly Situation[] = [
     async play(site) {
       const [a1, , , a4] = await site.cluster("a1", "a2", "a3", "a4");
       a4.signal("SIGSTOP");
-      await Promise.all([site.event(a1), sleep(3)]);
+      await Promise.all([site.event(a1), pause(3_000)]);
       a4.signal("SIGCONT");
-      await sleep(6);
+      await pause(6_000);
     },
   },
   {
@@ -70,7 +70,7 @@ export const MEMBERS: readonly Situation[] = [
       for (let i = 0; i < 3; i++) {
         await a3.stop("SIGKILL");
         await a3.startAgain();
-        await sleep(4);
+        await pause(4_000);
       }
     },
   },
@@ -82,7 +82,7 @@ export const MEMBERS: readonly Situation[] = [
       await a3.stop("SIGINT");
       for (const each of [a1, a2]) await site.sees(each, a3, "left");
       await a1.serf("force-leave", "-prune", a3.node);
-      await sleep(2);
+      await pause(2_000);
       await a3.startAgain();
     },
   },
@@ -97,14 +97,14 @@ export const MEMBERS: readonly Situation[] = [
       await site.agree();
       await a2.stop("SIGINT");
       // Member events are grouped for up to 3 s.
-      await sleep(4);
+      await pause(4_000);
       Deno.writeTextFileSync(joins, "");
       await a2.startAgain();
       await site.agree();
       await a2.serf("tags", "-set", "state=ready");
       const hasRun = await eventually(
-        8,
         () => Deno.readTextFileSync(joins).includes(a2.node),
+        { withinMs: 8_000, everyMs: 500 },
       );
       site.check(hasRun, "the handler of member-join runs");
     },
@@ -118,9 +118,9 @@ export const MEMBERS: readonly Situation[] = [
       for (const each of machines) await each.start();
       const pairs = [[a1, a2], [a2, a1], [a3, a4], [a4, a3]] as const;
       await Promise.all(pairs.map(([from, to]) => from.serf("join", to.ip)));
-      await sleep(2);
+      await pause(2_000);
       await a1.serf("join", a3.ip);
-      await sleep(3);
+      await pause(3_000);
       await site.event(a2);
       for (const { name, lines } of machines) {
         const joins = lines.filter((line) => line.includes("EventMemberJoin"));
@@ -141,7 +141,7 @@ export const MEMBERS: readonly Situation[] = [
         clone.launch(a1.asSeed);
         clone.isMember = false;
       }
-      await sleep(12);
+      await pause(12_000);
       await site.event(a1);
     },
   },
@@ -156,7 +156,7 @@ export const MEMBERS: readonly Situation[] = [
         // They cannot be one cluster. An agent that ends is what can be counted.
         each.isMember = false;
       }
-      await sleep(10);
+      await pause(10_000);
       for (const { name, isRunning } of machines) {
         site.check(isRunning, `${name} runs`);
       }
@@ -209,10 +209,10 @@ export const MEMBERS: readonly Situation[] = [
       await site.agree();
       Deno.removeSync("a1.snapshot");
       await site.event(a2);
-      await sleep(3);
+      await pause(3_000);
       await a1.stop("SIGTERM");
       await a1.startAgain();
-      await sleep(5);
+      await pause(5_000);
     },
   },
 ];

@@ -1,8 +1,8 @@
 /** Queries, and the changes of keys that are made with them. */
 
+import { pause } from "../../../../test/tools/until.ts";
 import { randomKey, writeKeyring } from "../keys.ts";
 import type { Machine } from "../machine.ts";
-import { sleep } from "../shell.ts";
 import type { Site } from "../site.ts";
 import type { Situation } from "../situation.ts";
 
@@ -75,7 +75,7 @@ export const QUERIES: readonly Situation[] = [
       const [a1, , a3] = await site.cluster("a1", "a2", "a3");
       a3.signal("SIGSTOP");
       const answers = site.query(a1, "-timeout=8s");
-      await sleep(2);
+      await pause(2_000);
       a3.signal("SIGCONT");
       site.check((await answers).includes(a3.node), "a3 answers");
     },
@@ -93,11 +93,11 @@ export const QUERIES: readonly Situation[] = [
       const second = await replaceKey(site, a1, first);
       const key = await replaceKey(site, a1, second);
       await site.query(a1, "-timeout=1s");
-      await sleep(8);
+      await pause(8_000);
       writeKeyring("a2.keys", [key]);
       await a2.start(a1.asSeed, ...withKeyring(a2));
       await site.agree();
-      await sleep(3);
+      await pause(3_000);
       // As text: HashiCorp's agent can leave a file that is no JSON.
       const keyring = Deno.readTextFileSync("a2.keys");
       const hasRetired = keyring.includes(first) || keyring.includes(second);

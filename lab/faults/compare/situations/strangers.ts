@@ -1,8 +1,8 @@
 /** Seeds, and addresses that pass from the cluster `a` to the cluster `b`. */
 
+import { pause } from "../../../../test/tools/until.ts";
 import type { Machine } from "../machine.ts";
 import { randomKey } from "../keys.ts";
-import { sleep } from "../shell.ts";
 import type { Site } from "../site.ts";
 import type { Situation } from "../situation.ts";
 
@@ -16,11 +16,11 @@ async function reuseAddress(
   b1.settings = b2.settings = settings;
   await b1.start();
   // It is in its own cluster before anybody else can reach it.
-  await site.cut(b1, b2);
+  site.cut(b1, b2);
   await site.renumber([b2, Number(gone.ip.split(".").at(-1))]);
   await b2.start(b1.asSeed);
   await site.sees(b2, b1, "alive");
-  await site.heal();
+  site.heal();
   return b1;
 }
 
@@ -32,7 +32,7 @@ async function sendInBoth(
   times = 5,
 ): Promise<void> {
   for (let i = 0; i < times; i++) {
-    await Promise.all([site.event(a), site.event(b), sleep(3)]);
+    await Promise.all([site.event(a), site.event(b), pause(3_000)]);
   }
 }
 
@@ -77,10 +77,10 @@ export const STRANGERS: readonly Situation[] = [
       site.name("seeds.test", a1, a3);
       await a1.start();
       await a2.start("-retry-join=seeds.test");
-      await sleep(3);
+      await pause(3_000);
       // The connection to the silent seed is still being made, for 10 s.
       site.name("seeds.test", a1);
-      await sleep(12);
+      await pause(12_000);
       await a3.switchOff();
       await sendInBoth(site, a1, await reuseAddress(site, a3), 7);
     },
@@ -94,7 +94,7 @@ export const STRANGERS: readonly Situation[] = [
       await a1.start();
       await a2.start(a1.asSeed, a3.asSeed);
       await site.agree();
-      await sleep(2);
+      await pause(2_000);
       await a3.switchOff();
       await sendInBoth(site, a1, await reuseAddress(site, a3));
     },
@@ -108,10 +108,10 @@ export const STRANGERS: readonly Situation[] = [
       await a2.start("-snapshot=a2.snapshot");
       await a1.start(a2.asSeed);
       await site.agree();
-      await sleep(2);
+      await pause(2_000);
       await Promise.all([a1.stop("SIGKILL"), a2.stop("SIGTERM")]);
       await a2.startAgain();
-      await sleep(2);
+      await pause(2_000);
       await a1.switchOff();
       await sendInBoth(site, a2, await reuseAddress(site, a1));
     },
@@ -123,14 +123,14 @@ export const STRANGERS: readonly Situation[] = [
     patienceSeconds: 25,
     async play(site) {
       const [a1, a2, a3, a4] = await site.machines("a1", "a2", "a3", "a4");
-      await site.cut(a3, a4);
+      site.cut(a3, a4);
       for (const each of [a1, a2, a3, a4]) {
         await each.start(a1.asSeed, a3.asSeed);
       }
       await site.sees(a1, a2, "alive");
       await site.sees(a3, a4, "alive");
-      await sleep(11);
-      await site.heal();
+      await pause(11_000);
+      site.heal();
     },
   },
   {

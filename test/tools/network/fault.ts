@@ -23,10 +23,9 @@
  * and `block` with `from`.
  */
 
-import assert from "node:assert/strict";
-import { ip } from "../e2e/namespaces.ts";
 import { has } from "../programs.ts";
 import { Delay, type DelayTimes } from "./delay.ts";
+import { canMakeNamespaces, Namespace } from "./namespace.ts";
 
 /** The network device of every namespace here. */
 export const DEVICE = "eth0";
@@ -41,14 +40,16 @@ export type LinkFault =
   | { readonly kind: "end"; readonly everyMs: number }
   | { readonly kind: "delay"; readonly times: DelayTimes };
 
-/** The link of an agent. */
+/** The link of a machine. */
 export interface Link {
-  /** As the system calls it. There, the link ends in DEVICE. */
-  readonly namespace: string;
-  /** The other end of the link, in our own namespace. */
+  /** There, the link ends in DEVICE. */
+  readonly machine: Namespace;
+  /** It has the bridge `br0`. */
+  readonly switch: Namespace;
+  /** The other end of the link, at the bridge. */
   readonly port: string;
-  /** What the port belongs to. */
-  readonly bridge: string;
+  /** The device through which delayed packets of the machine reach the bridge. */
+  readonly tap: string;
   /** The address that faults leave alone. */
   readonly spared: string;
 }
@@ -212,7 +213,7 @@ export function putFault(link: Link, words: string): Fault {
     case "end":
       return new EndFault(link, fault.everyMs);
     case "rules":
-      return new RuleFault(link.namespace, table, fault.script);
+      return new RuleFault(link.machine, table, fault.script);
   }
 }
 
@@ -221,16 +222,10 @@ class EndFault implements Fault {
   readonly #timer: ReturnType<typeof setInterval>;
   #hits = 0;
 
-  constructor({ namespace, spared }: Link, everyMs: number) {
+  constructor({ machine, spared }: Link, everyMs: number) {
     const which = `not dst ${spared} and not src ${spared}`;
     this.#timer = setInterval(() => {
-      const ended = run(namespace, [
-        "ss",
-        "-KHtn",
-        "state",
-        "connected",
-        which,
-      ]);
+      const ended = machine.mustRun("ss", "-KHtn", "state", "connected", which);
       this.#hits += ended.split("\n").length - 1;
     }, everyMs);
   }
@@ -245,21 +240,22 @@ class EndFault implements Fault {
 }
 
 class RuleFault implements Fault {
-  readonly #namespace: string;
+  readonly #machine: Namespace;
   readonly #table: string;
 
-  constructor(namespace: string, table: string, script: string) {
-    this.#namespace = namespace;
+  constructor(machine: Namespace, table: string, script: string) {
+    this.#machine = machine;
     this.#table = table;
     // It takes a script as one argument, too.
-    run(namespace, ["nft", script]);
+    machine.mustRun("nft", script);
   }
 
   hits(): number {
-    const text = run(this.#namespace, [
-      ...["nft", "-j", "list", "counter", "ip"],
-      ...[this.#table, "hits"],
-    ]);
+    const text = this.#machine.mustRun(
+      "nft",
+      "-j",
+      `list counter ip ${this.#table} hits`,
+    );
     const { nftables } = JSON.parse(text) as {
       nftables: { counter?: { packets: number } }[];
     };
@@ -267,25 +263,8 @@ class RuleFault implements Fault {
   }
 
   [Symbol.dispose](): void {
-    run(this.#namespace, ["nft", "delete", "table", "ip", this.#table]);
+    this.#machine.mustRun("nft", `delete table ip ${this.#table}`);
   }
-}
-
-/** Runs a program in a namespace; returns what it printed. */
-function run(namespace: string, args: readonly string[]): string {
-  const output = runIn(namespace, args);
-  const said = new TextDecoder().decode(output.stderr);
-  assert.ok(output.success, `${args.join(" ")}: ${said}`);
-  return new TextDecoder().decode(output.stdout);
-}
-
-function runIn(namespace: string, args: readonly string[]) {
-  return new Deno.Command("ip", {
-    args: ["netns", "exec", namespace, ...args],
-    stdin: "null",
-    stdout: "piped",
-    stderr: "piped",
-  }).outputSync();
 }
 
 /** The faults that this machine supports. */
@@ -299,28 +278,31 @@ export interface FaultSupport {
 export function faultSupport(): FaultSupport {
   const none = (missing: string) => ({ missing, hasDelays: false });
   if (Deno.build.os !== "linux") return none("needs Linux");
-  const name = `serf-able-${Deno.pid}`;
-  try {
-    if (!ip(`netns add ${name}`)) return none("may not make namespaces");
-  } catch {
-    return none("needs the program ip");
-  }
-  try {
-    ip(`-n ${name} link add ${DEVICE} type veth peer name other`);
-    for (const words of ["duplicate 1%", "corrupt 1%", "refuse tcp"]) {
-      const recipe = parseFault(words, { table: "able", spared: "10.0.0.1" });
-      if (recipe.kind !== "rules") continue;
-      const { success, stderr } = runIn(name, ["nft", recipe.script]);
-      const said = new TextDecoder().decode(stderr).split("\n")[0];
-      if (!success) return none(`needs the program nft: ${said}`);
-      runIn(name, ["nft", "delete", "table", "ip", "able"]);
+  if (!canMakeNamespaces()) return none("needs the program ip, and root");
+  const trial = new Namespace("trial");
+  const works = (...command: string[]): boolean => {
+    try {
+      trial.mustRun(...command);
+      return true;
+    } catch {
+      return false;
     }
-    return {
-      missing: undefined,
-      hasDelays: has("socat") &&
-        ip(`-n ${name} tuntap add dev tap0 mode tap`),
-    };
+  };
+  try {
+    if (!works("sh", "-c", `ip link add ${DEVICE} type veth peer name other`)) {
+      return none("needs a kernel with veth devices");
+    }
+    for (const words of ["duplicate 1%", "corrupt 1%", "refuse tcp"]) {
+      const recipe = parseFault(words, { table: "trial", spared: "10.0.0.1" });
+      if (recipe.kind === "rules" && !works("nft", recipe.script)) {
+        return none(
+          `needs the program nft, and a kernel that supports '${words}'`,
+        );
+      }
+    }
+    const hasTaps = works("sh", "-c", "ip tuntap add dev tap0 mode tap");
+    return { missing: undefined, hasDelays: has("socat") && hasTaps };
   } finally {
-    ip(`netns del ${name}`);
+    trial.remove();
   }
 }

@@ -3,15 +3,13 @@
  *
  * Jobs cannot disturb each other or reach anything else, and the kernel removes all that a job
  * has made when its process ends. The process ends when its standard input is closed, so it
- * does not outlive its parent. A job and its result travel as JSON.
+ * does not outlive its parent. A job and its result travel as JSON. A job has an empty `/run`,
+ * and may mount over any file, such as `/etc/hosts`.
  */
 
 import { fileURLToPath } from "node:url";
-import {
-  lacks,
-  lacksAbility,
-  type ProgramName,
-} from "../test/tools/programs.ts";
+import { lacks, lacksAbility, type ProgramName } from "../programs.ts";
+import { mustRun } from "../run.ts";
 
 const UNSHARE_FLAGS = ["--net", "--pid", "--kill-child", "--mount-proc"];
 /** The variables that the programs get. Those for proxies or for `serf` would mislead them. */
@@ -95,6 +93,7 @@ export async function serveJob<Job>(
   perform: (job: Job) => Promise<unknown>,
 ): Promise<never> {
   Deno.stdin.read(new Uint8Array(1)).then(() => Deno.exit(1));
+  mustRun(["mount", "-t", "tmpfs", "run", "/run"]);
   console.log(JSON.stringify(await perform(JSON.parse(Deno.args[0] ?? ""))));
   Deno.exit(0);
 }

@@ -13,12 +13,11 @@
  * many kernels lack, jitter changes the order of packets.
  */
 
-import assert from "node:assert/strict";
-import { ip } from "../e2e/namespaces.ts";
+import { Process } from "../process.ts";
 import type { Link } from "./fault.ts";
 
 /** A machine that stands still may take that long to start socat. */
-const START_DEADLINE_MS = 60_000;
+const START_SECONDS_MAX = 60;
 /** The bridge sends nothing here, and does not look for the agent here. */
 const ONE_WAY = "flood off mcast_flood off bcast_flood off learning off";
 
@@ -30,43 +29,41 @@ export interface DelayTimes {
 
 /** A delay that lasts until it is disposed of, with all packets underway. */
 export class Delay implements Disposable {
-  readonly #device: string;
-  readonly #socket = Deno.listenDatagram({
-    transport: "udp",
-    hostname: "127.0.0.1",
-    port: 0,
-  });
-  readonly #socat: Deno.ChildProcess;
+  readonly #link: Link;
+  readonly #socket: Deno.DatagramConn;
+  readonly #socat: Process;
   readonly #timers = new Set<ReturnType<typeof setTimeout>>();
   #hits = 0;
   #isOver = false;
 
   /** @param times read for each packet, so that getters can make the delay vary */
   constructor(link: Link, times: DelayTimes) {
-    const device = this.#device = `${link.port}d`;
+    const { tap } = this.#link = link;
+    this.#socket = link.switch.listen(() =>
+      Deno.listenDatagram({ transport: "udp", hostname: "127.0.0.1", port: 0 })
+    );
     const { port } = this.#socket.addr as Deno.NetAddr;
-    this.#socat = new Deno.Command("socat", {
-      args: [
-        // It ends by itself if this process was killed. Agents are never
-        // quiet that long.
-        "-T60",
-        `TUN,tun-type=tap,tun-name=${device}`,
-        `UDP-SENDTO:127.0.0.1:${port},bind=127.0.0.1`,
-      ],
-      stdin: "null",
-    }).spawn();
-    const endMs = performance.now() + START_DEADLINE_MS;
-    while (!ip(`link set ${device} master ${link.bridge}`)) {
-      assert.ok(performance.now() < endMs, `socat makes ${device}`);
-    }
-    assert.ok(ip(`link set ${device} type bridge_slave ${ONE_WAY}`));
-    assert.ok(ip(`link set ${device} up`));
+    this.#socat = new Process([
+      // It ends by itself if this process was killed. Agents are never quiet that long.
+      ...["socat", "-T60"],
+      `TUN,tun-type=tap,tun-name=${tap}`,
+      `UDP-SENDTO:127.0.0.1:${port},bind=127.0.0.1`,
+    ], { through: link.switch.enter });
+    const attach = `until ip link set ${tap} master br0; do sleep 0.01; done`;
+    link.switch.mustRun("timeout", `${START_SECONDS_MAX}`, "sh", "-c", attach);
+    link.switch.ip(
+      `link set ${tap} type bridge_slave ${ONE_WAY}`,
+      `link set ${tap} up`,
+    );
     this.#passOn(times);
-    nft(`table netdev ${device} {
-chain diversion { type filter hook ingress device ${link.port} priority 0;
-ip daddr != ${link.spared} fwd to ${device}
+    link.switch.mustRun(
+      "nft",
+      `table netdev ${tap} {
+chain diversion { type filter hook ingress device "${link.port}" priority 0;
+ip daddr != ${link.spared} fwd to "${tap}"
 }
-}`);
+}`,
+    );
   }
 
   async #passOn(times: DelayTimes): Promise<void> {
@@ -88,17 +85,11 @@ ip daddr != ${link.spared} fwd to ${device}
   }
 
   [Symbol.dispose](): void {
-    nft(`delete table netdev ${this.#device}`);
+    this.#link.switch.mustRun("nft", `delete table netdev ${this.#link.tap}`);
     this.#isOver = true;
     for (const timer of this.#timers) clearTimeout(timer);
     this.#socket.close();
     // The device goes with it.
-    this.#socat.kill();
+    this.#socat.signal("SIGKILL");
   }
-}
-
-function nft(script: string): void {
-  const { success, stderr } = new Deno.Command("nft", { args: [script] })
-    .outputSync();
-  assert.ok(success, new TextDecoder().decode(stderr));
 }
