@@ -2,7 +2,7 @@
 
 import { Buffer } from "node:buffer";
 import dnsPacket from "dns-packet";
-import { delay } from "./clock.ts";
+import { pause } from "../../test/tools/until.ts";
 import type { List, ListKind, Reading, Request } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { ipOf, type Name, SERVERS } from "./names.ts";
@@ -78,7 +78,7 @@ export function watchList(
       if (`${servers}` !== `${readings.at(-1)?.servers}`) {
         readings.push({ atMs: nowMs(), servers });
       }
-      await delay(READ_EVERY_MS);
+      await pause(READ_EVERY_MS);
     }
   })();
   return { kind, reader: reader.name, readings };
@@ -140,7 +140,7 @@ async function askDns(reader: Name): Promise<Addresses> {
     await socket.send(question, to);
     const received = await Promise.race([
       socket.receive(new Uint8Array(512)),
-      delay(ANSWER_MS_MAX),
+      pause(ANSWER_MS_MAX),
     ]);
     if (received === undefined) return undefined;
     const { rcode, answers, flag_tc } = dnsPacket.decode(

@@ -1,15 +1,15 @@
 /** A program on a machine that is kept running, as systemd does it with `serf.service`. */
 
-import { delay } from "./clock.ts";
-import type { Name } from "./names.ts";
-import { on } from "./network.ts";
+import type { Namespace } from "../../test/tools/network/namespace.ts";
+import { Process } from "../../test/tools/process.ts";
+import { pause } from "../../test/tools/until.ts";
 
 /** `TimeoutStopSec` and `RestartSec` of the unit. */
 const STOP_TIMEOUT_MS = 15_000;
 const RESTART_MS = 5_000;
 
 export class Daemon {
-  #child: Deno.ChildProcess | undefined;
+  #process: Process | undefined;
   /** The end of the process that was stopped last. */
   #stopped: Promise<unknown> = Promise.resolve();
 
@@ -19,55 +19,43 @@ export class Daemon {
    * @param onFailure called when it ends without having been stopped
    */
   constructor(
-    private readonly machine: Name,
+    private readonly machine: Namespace,
     public command: readonly string[],
     private readonly log: string,
     private readonly onFailure: (code: number) => void,
   ) {}
 
   start(): void {
-    if (this.#child !== undefined) return;
-    const script = 'exec "$@" >> "$0" 2>&1';
-    const child = new Deno.Command("ip", {
-      args: on(this.machine, ["sh", "-c", script, this.log, ...this.command]),
-      stdin: "null",
-    }).spawn();
-    this.#child = child;
-    child.status.then(async ({ code }) => {
-      if (this.#child !== child) return;
+    if (this.#process !== undefined) return;
+    const process = new Process(this.command, {
+      through: this.machine.enter,
+      logFile: this.log,
+    });
+    this.#process = process;
+    process.exited.then(async ({ code }) => {
+      if (this.#process !== process) return;
       this.onFailure(code);
-      await delay(RESTART_MS);
-      if (this.#child !== child) return;
-      this.#child = undefined;
+      await pause(RESTART_MS);
+      if (this.#process !== process) return;
+      this.#process = undefined;
       this.start();
     });
   }
 
   signal(signal: Deno.Signal): void {
-    if (this.#child !== undefined) signalIfRunning(this.#child, signal);
+    this.#process?.signal(signal);
   }
 
   /** Sends the signal, if the program runs, and waits until it has ended. */
   async stop(signal: Deno.Signal): Promise<void> {
-    const child = this.#child;
-    this.#child = undefined;
-    if (child !== undefined) {
-      signalIfRunning(child, signal);
-      const kill = () => signalIfRunning(child, "SIGKILL");
+    const process = this.#process;
+    this.#process = undefined;
+    if (process !== undefined) {
+      process.signal(signal);
+      const kill = () => process.signal("SIGKILL");
       const timer = setTimeout(kill, STOP_TIMEOUT_MS);
-      this.#stopped = child.status.finally(() => clearTimeout(timer));
+      this.#stopped = process.exited.finally(() => clearTimeout(timer));
     }
     await this.#stopped;
-  }
-}
-
-export function signalIfRunning(
-  child: Deno.ChildProcess,
-  signal: Deno.Signal,
-): void {
-  try {
-    child.kill(signal);
-  } catch {
-    // It has ended already.
   }
 }

@@ -7,10 +7,12 @@
 
 import { type RpcMember, RpcProbe } from "../../test/tools/e2e/rpc_probe.ts";
 import { SmallDisk } from "../../test/tools/faults/small_disk.ts";
-import { delay, eventually } from "./clock.ts";
-import { Daemon, signalIfRunning } from "./daemon.ts";
-import { ipOf, isServer, type Name } from "./names.ts";
-import { type Network, on } from "./network.ts";
+import type { Namespace } from "../../test/tools/network/namespace.ts";
+import type { Network } from "../../test/tools/network/network.ts";
+import { SerfProcess } from "../../test/tools/process.ts";
+import { eventually, pause } from "../../test/tools/until.ts";
+import { Daemon } from "./daemon.ts";
+import { hostOf, ipOf, isServer, type Name } from "./names.ts";
 import {
   agentSettings,
   FOLDER,
@@ -64,11 +66,12 @@ export class Machine {
   /** The times of day at which the web service got requests of clients. */
   readonly requestTimesMs: number[] = [];
   readonly #options: MachineOptions;
+  readonly #namespace: Namespace;
   readonly #disk = SmallDisk.make(DISK_KIB);
   readonly #configFolder: string;
   readonly #agent: Daemon;
   readonly #haproxy: Daemon | undefined;
-  readonly #commands = new Set<Deno.ChildProcess>();
+  readonly #commands = new Set<SerfProcess>();
   #web: { server: Deno.HttpServer; abort: AbortController } | undefined;
   #serf: readonly string[] = [];
   readonly #agentDown = new Reasons(() => this.#startAgent());
@@ -81,6 +84,7 @@ export class Machine {
 
   constructor(readonly name: Name, options: MachineOptions) {
     this.#options = options;
+    this.#namespace = options.network.add(name, { host: hostOf(name) });
     const disk = this.#disk.path;
     this.#configFolder = `${FOLDER}/${name}`;
     Deno.mkdirSync(this.#configFolder);
@@ -92,7 +96,7 @@ export class Machine {
     Deno.writeTextFileSync(`${disk}/keyring.json`, keyring, { mode: 0o600 });
     const daemon = (what: string, command: readonly string[]) =>
       new Daemon(
-        name,
+        this.#namespace,
         command,
         `${options.logFolder}/${what}.log`,
         (code) => options.onFailure(`${what} ended with the exit code ${code}`),
@@ -188,7 +192,7 @@ export class Machine {
     this.#agent.start();
     await eventually(
       async () => this.isAgentStopped || await this.members() !== undefined,
-      { withinMs: START_MS_MAX },
+      { withinMs: START_MS_MAX, everyMs: 200 },
     );
   }
 
@@ -209,8 +213,7 @@ export class Machine {
     if (!isServer(this.name)) return;
     const abort = new AbortController();
     const options = { port: PORTS.web, signal: abort.signal, onListen() {} };
-    const server = this.#options.network.listenOn(
-      this.name,
+    const server = this.#namespace.listen(
       () => Deno.serve(options, (request) => this.#answer(request)),
     );
     this.#web = { server, abort };
@@ -218,26 +221,25 @@ export class Machine {
 
   async #answer({ url }: Request): Promise<Response> {
     if (url.endsWith(`/${PORTS.recipe}`)) this.requestTimesMs.push(Date.now());
-    await delay(SERVICE_MS);
+    await pause(SERVICE_MS);
     return new Response(this.name, { status: this.#sick.isAny ? 500 : 200 });
   }
 
   /** Runs another service at the port of the web service, which must be stopped. */
   startTenant(hasAgent: boolean): Repair {
-    const { network, key, logFolder, onFailure } = this.#options;
+    const { key, logFolder, onFailure } = this.#options;
     const abort = new AbortController();
     const options = { port: PORTS.web, signal: abort.signal, onListen() {} };
-    const server = network.listenOn(
-      this.name,
+    const server = this.#namespace.listen(
       () => Deno.serve(options, () => new Response("api")),
     );
     const file = `${FOLDER}/api-${this.name}.json`;
     Deno.writeTextFileSync(
       file,
-      JSON.stringify(tenantSettings(this.name, this.nodeName, key)),
+      JSON.stringify(tenantSettings(this.nodeName, key)),
     );
     const agent = new Daemon(
-      this.name,
+      this.#namespace,
       [...this.#serf, "agent", `-config-file=${file}`],
       `${logFolder}/api-${this.name}.log`,
       (code) => onFailure(`api-${this.name} ended with the exit code ${code}`),
@@ -272,27 +274,22 @@ export class Machine {
   async serf(
     args: readonly string[],
   ): Promise<{ readonly code: number; readonly output: string }> {
-    const child = new Deno.Command("ip", {
-      args: on(this.name, [...this.#serf, ...args]),
-      stdin: "null",
-      stdout: "piped",
-      stderr: "piped",
-    }).spawn();
-    this.#commands.add(child);
-    const timer = setTimeout(
-      () => signalIfRunning(child, "SIGKILL"),
-      PATIENCE_MS,
-    );
-    const { code, stdout, stderr } = await child.output();
+    const command = new SerfProcess(args, {
+      program: this.#serf,
+      through: this.#namespace.enter,
+    });
+    this.#commands.add(command);
+    const timer = setTimeout(() => command.signal("SIGKILL"), PATIENCE_MS);
+    await command.exited;
     clearTimeout(timer);
-    this.#commands.delete(child);
-    const decoder = new TextDecoder();
-    return { code, output: decoder.decode(stdout) + decoder.decode(stderr) };
+    this.#commands.delete(command);
+    const { code } = await command.ended();
+    return { code, output: command.stdout + command.stderr };
   }
 
   /** Kills the commands that run here. */
   killCommands(): void {
-    for (const child of this.#commands) signalIfRunning(child, "SIGKILL");
+    for (const command of this.#commands) command.signal("SIGKILL");
   }
 
   /** The members that its agent lists; `undefined` if it does not answer. */
@@ -302,7 +299,7 @@ export class Machine {
       await using rpc = await RpcProbe.open(address);
       return await rpc.members();
     };
-    return Promise.race([ask(), delay(ANSWER_MS_MAX)])
+    return Promise.race([ask(), pause(ANSWER_MS_MAX)])
       .then((members) => members ?? undefined, () => undefined);
   }
 

@@ -8,11 +8,15 @@ export const READERS = ["lb", "mon"] as const;
 
 export type Name = typeof MACHINES[number];
 
-/** The test's own address, on the bridge. No fault affects it. */
-export const OBSERVER_IP = "10.64.0.254";
+export const SUBNET = "10.64.0";
+
+/** The last part of its address. */
+export function hostOf(name: Name): number {
+  return MACHINES.indexOf(name) + 1;
+}
 
 export function ipOf(name: Name): string {
-  return `10.64.0.${MACHINES.indexOf(name) + 1}`;
+  return `${SUBNET}.${hostOf(name)}`;
 }
 
 export function isName(text: string): text is Name {

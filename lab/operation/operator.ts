@@ -1,6 +1,6 @@
 /** Types the commands of an operator, and looks at the machines for what they have done. */
 
-import { delay, eventually } from "./clock.ts";
+import { eventually, pause } from "../../test/tools/until.ts";
 import type { Command, Deploy } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
@@ -77,7 +77,7 @@ export class Operator {
     );
     if (!output.includes("Changing the key from")) return;
     for (let count = 0; code !== 0 && count < RESUMES_MAX; count++) {
-      await delay(RESUME_AFTER_MS);
+      await pause(RESUME_AFTER_MS);
       // It may finish the rotation of another step, with another key.
       ({ code } = await this.#type(
         { ...rotation, args: ["keys", "-rotate", "-resume"] },
@@ -134,7 +134,7 @@ export class Operator {
     const here = site.machine(order.at);
     await eventually(
       async () => !here.isAgentStopped && await here.members() !== undefined,
-      { withinMs: LOGIN_MS_MAX },
+      { withinMs: LOGIN_MS_MAX, everyMs: 200 },
     );
     const fromMs = site.nowMs();
     const result = await here.serf(order.args);

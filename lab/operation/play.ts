@@ -1,7 +1,8 @@
 /** Plays a plan on a site, and records its history. Only for the inside of `sandbox.ts`. */
 
+import { eventually, pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";
-import { delay, eventually, watchStalls } from "./clock.ts";
+import { watchStalls } from "./clock.ts";
 import type { History } from "./history.ts";
 import type { Repair } from "./machine.ts";
 import { type Name, SERVERS } from "./names.ts";
@@ -24,10 +25,10 @@ export async function play(site: Site, plan: Plan): Promise<History> {
   const requests = sendRequests(PORTS.recipe, REQUESTS_PER_SECOND, site.nowMs);
   const stalls = watchStalls(site.nowMs);
   await Promise.all(plan.map(async (step) => {
-    await delay(step.atS * 1_000 - site.nowMs());
+    await pause(step.atS * 1_000 - site.nowMs());
     await perform(step, site, operator);
   }));
-  await delay(AFTERMATH_MS);
+  await pause(AFTERMATH_MS);
   const historyNow = async (): Promise<History> => ({
     outcomes: await site.outcomes(),
     endMs: site.nowMs(),
@@ -55,7 +56,7 @@ async function perform(
   site: Site,
   operator: Operator,
 ): Promise<unknown> {
-  const untilItsEnd = () => delay((atS + (forS ?? 0)) * 1_000 - site.nowMs());
+  const untilItsEnd = () => pause((atS + (forS ?? 0)) * 1_000 - site.nowMs());
   const lasting = async (trouble: Promise<Repair>) => {
     const repair = await trouble;
     await untilItsEnd();
@@ -108,7 +109,7 @@ async function perform(
       await Promise.all(
         green.map(async (name) => await (await site.remove(name, "retire"))()),
       );
-      await delay(OVERLAP_MS);
+      await pause(OVERLAP_MS);
       return await atEach((name) => lasting(site.remove(name, "terminate")));
     }
     case "rename":

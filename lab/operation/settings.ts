@@ -47,13 +47,11 @@ export const SCALING_TIMERS = {
 
 /** The agent of another service that has got the address of a machine. */
 export function tenantSettings(
-  name: Name,
   nodeName: string,
   key: string,
 ): object {
   return {
     node_name: `api-${nodeName}`,
-    bind: ipOf(name),
     encrypt_key: key,
     retry_join: [ipOf("lb")],
     tags: { role: "api", port: `${PORTS.web}` },
@@ -82,7 +80,6 @@ export function agentSettings(name: Name, disk: string): object {
   }
   return {
     ...shipped,
-    bind: ipOf(name),
     // The test asks from outside the machine.
     rpc_addr: `0.0.0.0:${PORTS.rpc}`,
     snapshot_path: `${disk}/snapshot`,

@@ -4,12 +4,12 @@
  * `sandbox.ts`.
  */
 
+import { Network } from "../../test/tools/network/network.ts";
+import { eventually, pause } from "../../test/tools/until.ts";
 import { watchList } from "./clients.ts";
-import { delay, eventually } from "./clock.ts";
 import type { List, Outcome, Trouble } from "./history.ts";
 import { Machine, type Repair } from "./machine.ts";
-import { MACHINES, type Name, READERS, SERVERS } from "./names.ts";
-import { mustRun, Network } from "./network.ts";
+import { MACHINES, type Name, READERS, SERVERS, SUBNET } from "./names.ts";
 import {
   DEPLOY_LOG,
   DEPLOY_SCRIPT,
@@ -24,6 +24,11 @@ const START_MS_MAX = 120_000;
  * stranger that comes before the lists have seen a break gets traffic, as documented.
  */
 const VACANT_MS = { api: 8_000, stranger: 20_000 } as const;
+
+/** The packets of gossip, and those of pushed files. */
+const AGENT_PACKETS = ["sport", "dport"].map((port) =>
+  `meta l4proto { tcp, udp } th ${port} { 7946, 7947 }`
+);
 
 export type Tenant = keyof typeof VACANT_MS;
 
@@ -45,18 +50,16 @@ export class Site {
   /** Programs that have ended by themselves. */
   readonly failures: string[] = [];
   readonly lists: List[] = [];
-  readonly #network: Network;
+  readonly #network = new Network({ subnet: SUBNET, hasObserver: true });
   readonly #machines: ReadonlyMap<Name, Machine>;
   /** The time of day from which all times count. */
   #originMs = Date.now();
 
   private constructor(options: SiteOptions) {
-    mustRun("mount", "-t", "tmpfs", "site", "/run");
     Deno.mkdirSync(FOLDER);
     Deno.env.set("TMPDIR", FOLDER);
     Deno.writeTextFileSync(DEPLOY_SCRIPT, DEPLOY_SCRIPT_TEXT);
     Deno.writeTextFileSync(DEPLOY_LOG, "");
-    this.#network = new Network();
     const shared = {
       ...options,
       network: this.#network,
@@ -88,7 +91,12 @@ export class Site {
       ),
     ];
     site.lists.push(...watched);
-    if (!await eventually(() => site.isWhole(), { withinMs: START_MS_MAX })) {
+    if (
+      !await eventually(() => site.isWhole(), {
+        withinMs: START_MS_MAX,
+        everyMs: 200,
+      })
+    ) {
       const state = JSON.stringify([site.failures, site.lists]);
       throw new Error(`Cannot start the site: ${state}`);
     }
@@ -173,7 +181,7 @@ export class Site {
         machine.stopService("SIGTERM"),
         this.stopAgent(name, "SIGINT"),
       ]);
-      const plugIn = this.#network.cut([name], "all");
+      const plugIn = this.#network.cut([name]);
       return async () => {
         plugIn();
         await Promise.all([startService(), startAgent()]);
@@ -194,14 +202,14 @@ export class Site {
     const fromMs = this.nowMs();
     const machine = this.machine(name);
     const isClean = how === "retire";
-    const cutFirst = isClean ? undefined : this.#network.cut([name], "all");
+    const cutFirst = isClean ? undefined : this.#network.cut([name]);
     machine.killCommands();
     const [startService, startAgent] = await Promise.all([
       machine.stopService(isClean ? "SIGTERM" : "SIGKILL"),
       this.stopAgent(name, isClean ? "SIGINT" : "SIGKILL"),
     ]);
-    const plugIn = cutFirst ?? this.#network.cut([name], "all");
-    const moveOut = tenant && delay(VACANT_MS[tenant]).then(() => {
+    const plugIn = cutFirst ?? this.#network.cut([name]);
+    const moveOut = tenant && pause(VACANT_MS[tenant]).then(() => {
       plugIn();
       return this.#begin(
         "reused",
@@ -242,11 +250,11 @@ export class Site {
   }
 
   cut(side: readonly Name[]): Promise<Repair> {
-    return this.#begin("cut", side, () => this.#network.cut(side, "all"));
+    return this.#begin("cut", side, () => this.#network.cut(side));
   }
 
   firewall(side: readonly Name[]): Promise<Repair> {
-    const block = () => this.#network.cut(side, "agents");
+    const block = () => this.#network.cut(side, AGENT_PACKETS);
     return this.#begin("firewall", side, block);
   }
 

@@ -4,8 +4,8 @@
  * settings are the defaults. Only for the inside of `sandbox.ts`.
  */
 
+import { eventually, pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";
-import { delay, eventually } from "./clock.ts";
 import {
   isWithin,
   type List,
@@ -51,7 +51,7 @@ const ROWS: Readonly<Record<string, (stage: Stage) => Promise<unknown>>> = {
     for (const name of MACHINES) {
       site.machine(name).install(serf);
       await site.restartAgent(name);
-      await delay(3_000);
+      await pause(3_000);
     }
   },
   "service killed": ({ site, lasting, without }) =>
@@ -76,9 +76,9 @@ const ROWS: Readonly<Record<string, (stage: Stage) => Promise<unknown>>> = {
   "drain, restart of the service": ({ site, lasting, without }) =>
     without(["w4"], async () => {
       await site.machine("lb").serf(["drain", "w4"]);
-      await delay(1_000);
+      await pause(1_000);
       await lasting(2, site.stopService("w4", "SIGTERM"));
-      await delay(1_000);
+      await pause(1_000);
       await site.machine("lb").serf(["drain", "-undo", "w4"]);
     }),
   "agents of the web servers restarted all at once": ({ site }) =>
@@ -99,7 +99,7 @@ export async function measureTraffic(
   site: Site,
   serf: readonly string[],
 ): Promise<string> {
-  await delay(REST_MS);
+  await pause(REST_MS);
   const loads = [PORTS.recipe, PORTS.withoutSerf].map((port) =>
     sendRequests(port, REQUESTS_PER_SECOND, site.nowMs)
   );
@@ -109,7 +109,7 @@ export async function measureTraffic(
     serf,
     async lasting(seconds, trouble) {
       const repair = await trouble;
-      await delay(seconds * 1_000);
+      await pause(seconds * 1_000);
       await repair();
     },
     async without(servers, action) {
@@ -123,14 +123,19 @@ export async function measureTraffic(
     console.error(title);
     const fromMs = site.nowMs();
     await row(stage);
-    await delay(REST_MS);
-    if (!await eventually(() => site.isWhole(), { withinMs: HEALING_MS_MAX })) {
+    await pause(REST_MS);
+    if (
+      !await eventually(() => site.isWhole(), {
+        withinMs: HEALING_MS_MAX,
+        everyMs: 200,
+      })
+    ) {
       throw new Error(`The site has not recovered from "${title}"`);
     }
-    await delay(fromMs + ROW_DISTANCE_MS - site.nowMs());
+    await pause(fromMs + ROW_DISTANCE_MS - site.nowMs());
     spans.set(title, { fromMs, untilMs: site.nowMs() });
   }
-  await delay(REST_MS);
+  await pause(REST_MS);
   const dns = site.lists.find(({ kind, reader }) =>
     kind === "dns" && reader === "lb"
   ) as List;
