@@ -15,13 +15,13 @@ const EXIT_CODES: Readonly<Record<Level, number>> = { ok: 0, warn: 1, fail: 2 };
 
 export const command: Command = agentCommand({
   help: `doctor [options]
-    Finds problems of an agent and of its connections to other members: UDP,
-    TCP and large packets, seeds, keys, queues, files, names and tags. Says what
-    to do about each problem. With -format=json it also lists the checks that
-    have passed.
+    Finds roles that lack healthy servers, and problems of an agent and of its
+    connections to other members: UDP, TCP and large packets, seeds, keys,
+    queues, files, plug-ins, names and tags. Says what to do about each problem.
+    With -format=json it also lists the checks that have passed.
 
     The exit code is 0 if all checks pass, 1 for warnings and 2 if something does
-    not work or the agent does not answer. Notes about the log and the
+    not work or the agent does not answer. Notes about drains, the log and the
     configuration do not change it.
     $ serf doctor`,
   flags: {

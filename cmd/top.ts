@@ -17,12 +17,17 @@ import { cutText } from "../lib/kit/short_text.ts";
 import { oneLine } from "../lib/kit/visible.ts";
 import { monotonicMs, pause } from "../lib/net/clock.ts";
 import type { RpcMember } from "../lib/control/protocol.ts";
+import type { JsonValue } from "../lib/kit/json_writer.ts";
+import { roles } from "../lib/parts/why/requests.ts";
+import type { RolesReport } from "../lib/parts/why/roles.ts";
+import { LEVELS, roleText } from "../lib/views/summary.ts";
 import { agentCommand, type Command } from "./command.ts";
 import { cellText } from "./format.ts";
 import { integerFlag } from "./flags.ts";
 import type { Terminal, TerminalSize } from "./terminal.ts";
 import { CLEAR, pollUntilInterrupted } from "./watch.ts";
 
+const ERROR_PREFIX = "Error asking agent";
 const PAUSE_MS = 2_000;
 /**
  * The maximum number of coordinates that one poll fetches. The others keep
@@ -32,17 +37,41 @@ const ASKED_MAX = 50;
 const ROWS_DEFAULT = 20;
 const ROWS_MAX = 1_000;
 /**
- * The rows that `linesOf` prints besides the members, plus one for the cursor.
+ * The rows that `linesOf` prints besides the members and the roles, plus one for the cursor.
  */
 const FRAME_ROWS = 6;
-/** The sort order of statuses: the ones that need attention come first. */
+/** The most lines for roles and plug-ins. */
+const HEALTH_ROWS_MAX = 8;
+const VERDICTS = {
+  ok: "All is well",
+  note: "No faults, but see the notes",
+  warn: "Needs attention",
+  fail: "Something does not work",
+} as const;
+/** The sort order of members: the ones that need attention come first. */
+const STATES: readonly string[] = [
+  "failed",
+  "unreachable",
+  "critical",
+  "down",
+  "flapping",
+  "leaving",
+  "no-port",
+  "warning",
+  "drained",
+  "weight-0",
+  "standby",
+  "alive",
+  "left",
+];
 const STATUSES: readonly string[] = ["failed", "leaving", "alive", "left"];
 
 export const command: Command = agentCommand({
   help: `top [options]
-    Shows the cluster live: members by status and round trip, events and queries
-    per second, and the state of this agent. Ctrl-C ends it. In a pipe, it prints
-    the state once and exits.
+    Shows the cluster live: whether all is well, the health of each role,
+    members by state and round trip, events and queries per second, and the
+    state of this agent. Ctrl-C ends it. In a pipe, it prints the state once and
+    exits.
     $ serf top`,
   flags: {
     "rows": integerFlag(
@@ -51,30 +80,52 @@ export const command: Command = agentCommand({
       ROWS_DEFAULT,
     ),
   },
-  run: (call) =>
-    call.withClient("Error asking agent", async (client) => {
-      const { terminal, values: { format, rows } } = call;
-      if (rows < 0 || rows > ROWS_MAX) {
-        return call.failUsage(`-rows must be from 0 to ${ROWS_MAX}`);
-      }
-      const poller = new ClusterPoller(client);
+  async run(call) {
+    const { terminal, values: { format, rows } } = call;
+    if (rows < 0 || rows > ROWS_MAX) {
+      return call.failUsage(`-rows must be from 0 to ${ROWS_MAX}`);
+    }
+    const show = async (poller: ClusterPoller): Promise<number> => {
       if (!terminal.isTerminal || format !== "text") {
         await poller.poll();
         await pause(PAUSE_MS / 2);
         const frame = await poller.poll();
         return call.print({
           text: `${linesOf(frame, rows).join("\n")}\n`,
-          json: frame,
+          json: frame as unknown as JsonValue,
         });
       }
       const screen = new Screen(terminal);
       const poll = () => poller.poll();
       return await pollUntilInterrupted(terminal, PAUSE_MS, poll, (frame) => {
-        const rowsMax = Math.max(1, terminal.size().rows - FRAME_ROWS);
+        const used = FRAME_ROWS + healthLines(frame.health).length;
+        const rowsMax = Math.max(1, terminal.size().rows - used);
         screen.show(linesOf(frame, Math.min(rows, rowsMax)));
       });
-    }),
+    };
+    let hasRoles = true;
+    const code = await call.withClient(ERROR_PREFIX, async (client) => {
+      hasRoles = await knowsRoles(client);
+      return hasRoles ? await show(new ClusterPoller(client, true)) : 0;
+    });
+    // An agent closes the connection after a request that it does not know.
+    return hasRoles ? code : await call.withClient(
+      ERROR_PREFIX,
+      (client) => show(new ClusterPoller(client, false)),
+    );
+  },
 });
+
+/** Whether the agent summarizes roles. HashiCorp's and those before 0.2.2 do not. */
+async function knowsRoles(client: RpcClient): Promise<boolean> {
+  try {
+    await client.call(roles);
+    return true;
+  } catch (error) {
+    if ((error as Error).name === "UnsupportedCommandError") return false;
+    throw error;
+  }
+}
 
 /** The cluster at one time, as `-format=json` shows it. */
 export type Frame = {
@@ -84,11 +135,15 @@ export type Frame = {
   /** The rates since the previous poll. They are 0 after the first poll. */
   readonly events_per_second: number;
   readonly queries_per_second: number;
+  /** Absent if the agent does not summarize roles. */
+  readonly health?: RolesReport;
   /** The members in display order. `rtt_ms` is null if it is unknown. */
   readonly members: readonly {
     readonly name: string;
     readonly address: string;
     readonly status: string;
+    /** What the summary of its role says about a live member, such as `critical`. */
+    readonly state?: string;
     readonly rtt_ms: number | null;
   }[];
 };
@@ -105,10 +160,18 @@ class ClusterPoller {
   #nextIndex = 0;
   #lastSample: { atMs: number; events: number; queries: number } | undefined;
 
-  constructor(private readonly client: RpcClient) {}
+  constructor(
+    private readonly client: RpcClient,
+    private readonly hasRoles: boolean,
+  ) {}
 
   async poll(): Promise<Frame> {
     const members = await this.client.members();
+    const health = this.hasRoles ? await this.client.call(roles) : undefined;
+    const states = new Map(
+      health?.roles.flatMap(({ members }) => members)
+        .map(({ name, state }) => [name, { state }]),
+    );
     const stats = await this.client.stats();
     const name = stats.get("agent")?.get("name") ?? "";
     const figure = (key: string) => Number(stats.get("serf")?.get(key) ?? 0);
@@ -128,10 +191,12 @@ class ClusterPoller {
         figure("query_queue"),
       events_per_second: (sample.events - before.events) / seconds,
       queries_per_second: (sample.queries - before.queries) / seconds,
+      ...(health && { health }),
       members: members.map((member) => ({
         name: member.name,
         address: formatEndpoint(formatIp(member.addr), member.port),
         status: member.status,
+        ...(member.status === "alive" && states.get(member.name)),
         rtt_ms: this.#rttMs(name, member.name),
       })).sort(byAttention),
     };
@@ -170,10 +235,37 @@ class ClusterPoller {
 
 type Row = Frame["members"][number];
 
-/** Sorts by status, then by descending round trip time, then by name. */
+/** Sorts by state, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
-  return STATUSES.indexOf(a.status) - STATUSES.indexOf(b.status) ||
+  return STATES.indexOf(stateOf(a)) - STATES.indexOf(stateOf(b)) ||
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);
+}
+
+function stateOf({ state, status }: Row): string {
+  return state ?? status;
+}
+
+/** The verdict, and a line for each role and for each plug-in with a problem; the worst first. */
+function healthLines(health: RolesReport | undefined): string[] {
+  if (health === undefined) return [];
+  const { level, doubt, roles, plugins } = health;
+  const rows = [
+    ...roles.map((role) => ({ level: role.level, text: roleText(role) })),
+    ...plugins.filter(({ level }) => level !== "ok").map((each) => (
+      { level: each.level, text: `plug-in ${each.name}: ${each.text}` }
+    )),
+  ].sort((a, b) => LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level));
+  const hidden = rows.length - HEALTH_ROWS_MAX;
+  return [
+    "",
+    VERDICTS[level] + (doubt === undefined ? "" : `. ${doubt}`),
+    ...rows.slice(0, HEALTH_ROWS_MAX).map(({ level, text }) =>
+      `${(level === "ok" ? level : level.toUpperCase()).padEnd(4)}  ${
+        oneLine(text)
+      }`
+    ),
+    ...(hidden > 0 ? [`... and ${hidden} more`] : []),
+  ];
 }
 
 export function linesOf(frame: Frame, rows: number): string[] {
@@ -185,19 +277,25 @@ export function linesOf(frame: Frame, rows: number): string[] {
   const shown = members.slice(0, rows)
     .map((member) => ({ ...member, name: cellText(member.name) }));
   const width = Math.max(4, ...shown.map((member) => member.name.length));
+  const stateWidth = Math.max(7, ...shown.map((each) => stateOf(each).length));
   const hidden = members.length - shown.length;
-  const health = score === 0 ? "good" : `impaired (${score})`;
+  const network = score === 0 ? "good" : `impaired (${score})`;
   return [
     `${oneLine(name)}: ${counts.join(", ")}`,
     `${rateText(frame.events_per_second)} events/s, ` +
     `${rateText(frame.queries_per_second)} queries/s, ` +
-    `${queued} messages waiting, health ${health}`,
+    `${queued} messages waiting, network ${network}`,
+    ...healthLines(frame.health),
     "",
-    `${"NAME".padEnd(width)}  STATUS   ROUND TRIP  ADDRESS`,
+    `${"NAME".padEnd(width)}  ${
+      "STATUS".padEnd(stateWidth)
+    }  ROUND TRIP  ADDRESS`,
     ...shown.map((member) => {
-      const { rtt_ms: rttMs, status, address } = member;
+      const { rtt_ms: rttMs, address } = member;
       const rtt = rttMs === null ? "" : `${rttMs.toFixed(1)} ms`;
-      return `${member.name.padEnd(width)}  ${status.padEnd(7)}  ` +
+      return `${member.name.padEnd(width)}  ${
+        stateOf(member).padEnd(stateWidth)
+      }  ` +
         `${rtt.padStart(10)}  ${address}`;
     }),
     ...(hidden > 0 ? [`... and ${hidden} more`] : []),

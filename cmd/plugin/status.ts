@@ -10,6 +10,7 @@ import type {
   RpcPlugin,
   RpcPluginsReport,
 } from "../../lib/control/protocol.ts";
+import { summaryText } from "../../lib/views/summary.ts";
 import type { Rendering } from "../format.ts";
 import type { PluginCall } from "./flags.ts";
 import { watch } from "../watch.ts";
@@ -80,6 +81,7 @@ function rowText(row: RpcPlugin): string {
     text.push(
       ...lines.map((line, i) => `  ${(i > 0 ? "" : label).padEnd(9)}${line}\n`),
     );
+  if (row.traffic) addField("traffic", [oneLine(summaryText(row.traffic))]);
   if (file !== undefined) addField("file", [file]);
   addField("down", (row.servers?.down ?? []).map(({ text }) => oneLine(text)));
   for (const warning of row.warnings ?? []) {

@@ -318,6 +318,23 @@ export interface RpcPlugin {
   readonly warnings?: readonly string[];
   /** How many members its list has, including failed members. */
   readonly members: number;
+  /**
+   * Who gets traffic from its list; absent if it does not feed a load balancer,
+   * still waits for the cluster, or the agent is too old.
+   */
+  readonly traffic?: {
+    readonly level: "ok" | "note" | "warn" | "fail";
+    readonly servers: number;
+    /** How many servers get traffic. */
+    readonly serving: number;
+    readonly healthy: number;
+    /** How many get traffic although they are not healthy. */
+    readonly kept: number;
+    /** The counts for people, such as `2 of 5 get traffic`. */
+    readonly text: string;
+    /** What is special about its servers, such as `web3 is unreachable`. */
+    readonly details: readonly string[];
+  };
   /** Why an older list is used; null if it is current. */
   readonly held: {
     readonly by: "shrink" | "alone" | "cold";

@@ -31,6 +31,7 @@ GET    /v1/members                       |                                 | rea
 GET    /v1/watch/members                 |                                 | read
 GET    /v1/agent                         |                                 | read
 GET    /v1/tags                          |                                 | read
+GET    /v1/roles                         |                                 | read
 GET    /v1/plugins                       |                                 | read
 GET    /v1/why/{name}                    |                                 | read
 GET    /v1/rtt?to=x                      |                                 | read
@@ -100,6 +101,7 @@ RPC    plugins                           |                                 | rea
 RPC    seeds                             |                                 | read
 RPC    why                               | {"Node": "a"}                   | read
 RPC    doctor                            | {}                              | read
+RPC    roles                             |                                 | read
 RPC    checks                            |                                 | read
 RPC    failed-checks                     | {"Nodes": []}                   | read
 RPC    run-checks                        | {"Name": ""}                    | tags:check tags:*

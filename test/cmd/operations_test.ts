@@ -98,7 +98,7 @@ const INCIDENTS: Readonly<
   }],
   held: ["All services are down", {
     detail:
-      "its check web has failed: 5 of 5 members failed their checks, so the list is held until 08:56 UTC",
+      "its check web has failed. Lists keep it because no server is healthy (check critical, port answers), until one is healthy",
   }],
   flaps: ["A service or member flaps", {
     detail: "failed 3 times within 10 min",
@@ -107,6 +107,18 @@ const INCIDENTS: Readonly<
   balancerDown: ["The balancer does not reach it", {
     detail: "HAProxy has web3 DOWN: connection timed out (plug-in web at web1)",
   }],
+  notInStep: ["The balancer does not run", {
+    detail: "the list is not in step: nginx does not run (plug-in web at web1)",
+  }],
+  noPort: ["A member lacks the tag `port`"],
+  unselected: ["A plug-in has a typo in `where`", {
+    detail: "plug-in web selects no member",
+  }],
+  wasUnreachable: ["A link comes and goes", {
+    detail:
+      "web1 took it out of its lists as unreachable 3 times, last 20 s ago",
+  }],
+  replaced: ["Another member has its address", { detail: "api2" }],
   left: ["A member left"],
   forced: ["A member was forced out", { detail: "web2" }],
   paused: ["A process stalled", { detail: "40000" }],

@@ -14,7 +14,7 @@ Deno.test("serf top prints one picture in a pipe, in both formats", async () => 
   assert.equal(code, 0);
   assert.match(
     stdout,
-    /^a: 0 failed, 0 leaving, 2 alive, 0 left\n.* events\/s, .*health good\n\nNAME {2}STATUS/,
+    /^a: 0 failed, 0 leaving, 2 alive, 0 left\n.* events\/s, .*network good\n\nAll is well\n\nNAME {2}STATUS/,
   );
   assert.match(stdout, /^b {5}alive .* 127\./m);
   const json = await serf(["top", "-format=json"], { agent });
@@ -51,13 +51,13 @@ Deno.test("serf top follows the cluster in a terminal until an interrupt, as far
   const memberList = Array.from({ length: 40 }, (_, i) => member(`n${i}`));
   const terminal = new FakeTerminal();
   terminal.isTerminal = true;
-  terminal.fits = { columns: 80, rows: 10 };
+  terminal.fits = { columns: 80, rows: 12 };
   const agent = new FakeTarget({ memberList });
   const ended = serf(["top"], { agent, terminal });
   await until("a picture", () => terminal.stdout.includes("more"));
   terminal.interrupt();
   assert.equal((await ended).code, 0);
-  assert.ok(terminal.stdout.includes("\x1b[9;1H... and 36 more"));
+  assert.ok(terminal.stdout.includes("\x1b[11;1H... and 36 more"));
   assert.equal(terminal.stdout.match(/alive {4}/g)?.length, 4);
 });
 
@@ -78,7 +78,7 @@ Deno.test("linesOf() lists what needs attention, and counts the rest", () => {
   }, 1);
   assert.deepEqual(lines, [
     "a: 1 failed, 0 leaving, 1 alive, 0 left",
-    "12 events/s, 0.0 queries/s, 7 messages waiting, health impaired (2)",
+    "12 events/s, 0.0 queries/s, 7 messages waiting, network impaired (2)",
     "",
     "NAME  STATUS   ROUND TRIP  ADDRESS",
     "x\\ny  failed               10.0.0.1:7946",

@@ -8,11 +8,7 @@
 
 import { type Agent, type Cluster, testCluster } from "../tools/e2e/harness.ts";
 import type { FreeAddress } from "../tools/e2e/ports.ts";
-
-interface Target {
-  readonly labels: { readonly instance: string };
-  readonly health: string;
-}
+import { Prometheus } from "../tools/e2e/prometheus.ts";
 
 /** @param port the HTTP port that it asks for the members */
 function configText(port: string): string {
@@ -30,52 +26,6 @@ function configText(port: string): string {
       }],
     }],
   });
-}
-
-/** A running Prometheus, killed with its scope. */
-class Prometheus implements AsyncDisposable {
-  readonly #child: Deno.ChildProcess;
-  readonly #url: string;
-
-  constructor(cluster: Cluster, config: string) {
-    const at = cluster.takeAddress();
-    const file = cluster.writeFile("prometheus/prometheus.json", config);
-    this.#url = `http://${at.text}`;
-    this.#child = new Deno.Command("prometheus", {
-      args: [
-        `--config.file=${file}`,
-        `--storage.tsdb.path=${file.replace(/[^/]*$/, "data")}`,
-        `--web.listen-address=${at.text}`,
-      ],
-      stdin: "null",
-      stdout: "null",
-      stderr: "null",
-    }).spawn();
-  }
-
-  /** What it scrapes, as `INSTANCE HEALTH`. */
-  async targets(): Promise<string[]> {
-    const answer = await fetch(`${this.#url}/api/v1/targets?state=active`);
-    const { data } = await answer.json();
-    return data.activeTargets.map(({ labels, health }: Target) =>
-      `${labels.instance} ${health}`
-    ).sort();
-  }
-
-  /** The result of an expression, a value for each series. */
-  async values(query: string): Promise<number[]> {
-    const search = new URLSearchParams({ query });
-    const answer = await fetch(`${this.#url}/api/v1/query?${search}`);
-    const { data } = await answer.json();
-    return data.result.map(({ value }: { value: [number, string] }) =>
-      Number(value[1])
-    );
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.#child.kill("SIGKILL");
-    await this.#child.status;
-  }
 }
 
 /** Starts an agent whose HTTP port is the service that it announces. */

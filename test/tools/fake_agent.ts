@@ -3,6 +3,7 @@
 import type { AccessControl, Caller, Rights } from "../../lib/access/rights.ts";
 import type { HttpTarget } from "../../lib/parts/http/endpoint.ts";
 import type { DoctorReport } from "../../lib/parts/why/check.ts";
+import { rolesOf } from "../../lib/parts/why/diagnosis.ts";
 import type { WhyReport } from "../../lib/parts/why/report.ts";
 import { type HostPort, parseIp } from "../../lib/kit/address.ts";
 import { Journal } from "../../lib/parts/journal/journal.ts";
@@ -173,6 +174,11 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
     ...emptyAnswers,
     ...answersOf(whole as AnsweringAgent),
     why: ({ node, all }) => agent.why(node, all),
+    roles: () =>
+      rolesOf({
+        views: agent.views,
+        plugins: { report: () => agent.pluginsReport().plugins },
+      }),
     doctor: ({ all }) => agent.doctor(all),
     forceLeave: ({ node, prune }) => agent.forceLeave(node, prune),
     forceLeaveAll: (request) =>

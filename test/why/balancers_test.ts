@@ -1,6 +1,7 @@
 /** What `serf why` says when load balancers have a verdict of their own. */
 
 import assert from "node:assert/strict";
+import { FactKind } from "../../lib/facts/kinds.ts";
 import type { Testimony } from "../../lib/facts/testimony.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import {
@@ -102,4 +103,56 @@ Deno.test("ReportedFindings takes only findings, and only those of others", () =
     told.add(from, utf8Bytes(JSON.stringify([1, { notes }])));
   }
   assert.deepEqual(told.all, [DOWN]);
+});
+
+Deno.test("a list that is not in step comes first, and is not said to have the member", () => {
+  const text = "the list is not in step: nginx does not run";
+  const { verdict, work } = reportWith({
+    balancers: [{ ...DOWN, level: "warn", text }],
+  });
+  assert.equal(
+    verdict,
+    `The agent of x answers, but ${text} (plug-in web at lb)`,
+  );
+  assert.equal(work?.text, "");
+});
+
+Deno.test("a member is healthy only if it gets traffic, or is not meant to", () => {
+  const causeOf = (traffic: Partial<Case["traffic"]>) =>
+    reportWith({ traffic: { getsTraffic: false, lists: [], ...traffic } })
+      .cause;
+  assert.equal(causeOf({ obstacle: "port" }), "noPort");
+  assert.equal(causeOf({ obstacle: "unreachable" }), "unreachable");
+  assert.equal(
+    causeOf({ getsTraffic: true, emptyLists: ["web"] }),
+    "unselected",
+  );
+  assert.equal(causeOf({ obstacle: "weight" }), "healthy");
+  assert.equal(causeOf({ obstacle: "standby" }), "healthy");
+  const { cause, work } = reportWith({
+    traffic: { getsTraffic: true, lists: [], emptyLists: [] },
+  });
+  assert.deepEqual([cause, work?.text], [
+    "healthy",
+    "No plug-in at lb selects it",
+  ]);
+});
+
+Deno.test("the verdict says that this agent has lately taken the member out", () => {
+  const facts = [{
+    kind: FactKind.unreachable,
+    firstAgoMs: 80_000,
+    lastAgoMs: 20_000,
+    count: 3,
+    other: "",
+    value: 0,
+  }];
+  const { verdict, blamed } = reportWith({
+    testimonies: new Map([["lb", { ...ALIVE, facts }], ["x", ALIVE]]),
+  });
+  assert.equal(
+    verdict,
+    "x answers now, but lb took it out of its lists as unreachable 3 times, last 20 s ago",
+  );
+  assert.deepEqual(blamed, []);
 });

@@ -8,6 +8,7 @@ import {
 } from "../../lib/parts/why/observations.ts";
 import type { Trial } from "../../lib/parts/why/symptoms.ts";
 import { examine } from "../../lib/parts/why/agent_doctor.ts";
+import { WORDS } from "../../lib/parts/why/words.ts";
 import { HEALTHY } from "./healthy.ts";
 
 /** What `serf why b` says. */
@@ -381,4 +382,32 @@ Deno.test("doctor names a handler that keeps other events waiting", () => {
   );
   const levels = [checkOf(1_000, 3), checkOf(20_000, 0), checkOf(700_000, 0)];
   assert.deepEqual(levels.map((check) => check?.level), ["ok", "ok", "warn"]);
+});
+
+Deno.test("members that are silent together get one sentence, and the advice to force them out", () => {
+  const names = ["w3", "w4", "w5"];
+  const { advice } = WORDS.cut;
+  const { checks } = examine({
+    ...HEALTHY,
+    members: [
+      ...HEALTHY.members,
+      ...names.map((name) => ({
+        name,
+        status: "failed" as const,
+        tagBytes: 1,
+        isFitForDns: true,
+      })),
+    ],
+    verdicts: new Map(
+      names.map((
+        name,
+      ) => [name, { cause: "cut", text: `${name} and 2 others`, advice }]),
+    ),
+  });
+  const members = checks.find(({ name }) => name === "members");
+  assert.match(
+    members?.text ?? "",
+    /^Most likely: w3, w4, w5 are silent: [^;]*$/,
+  );
+  assert.match(members?.advice ?? "", /serf force-leave/);
 });

@@ -30,6 +30,7 @@ export const HEALTHY: Observations = {
   services: [{ name: "web", level: "passing", output: "200 OK" }],
   traffic: "it gets traffic",
   plugins: [{ name: "haproxy" }],
+  roles: [],
   otherPlugins: [],
   otherDisks: new Map(),
   configWarnings: [],

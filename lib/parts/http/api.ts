@@ -17,6 +17,7 @@ import { addMembers } from "./routes/members.ts";
 import { addMetrics } from "./routes/metrics.ts";
 import { addPlugins } from "./routes/plugins.ts";
 import { addQueries } from "./routes/queries.ts";
+import { addRoles } from "./routes/roles.ts";
 import { addWhy } from "./routes/why.ts";
 
 /** What the `endpoints` of another part loads. */
@@ -38,6 +39,7 @@ export function makeApi(
   addMembers(app);
   addEvents(app);
   addQueries(app);
+  addRoles(app);
   addWhy(app);
   addAgent(app);
   addKeys(app);

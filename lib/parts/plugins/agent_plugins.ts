@@ -92,12 +92,19 @@ export class AgentPlugins {
    * cannot ask their program for this, and are left out.
    *
    * @param node the name of the member, or "" for the problems of the plug-ins themselves
+   * @param options.isLocal whether the findings stay at this agent, and so may quote errors
    * @returns the findings, failures first
    */
-  findings(node: string): readonly PluginFinding[] {
+  findings(node: string, { isLocal = false } = {}): readonly PluginFinding[] {
     const found = [...this.#running].flatMap(
       ([plugin, running]): PluginFinding | [] => {
         if (node === "") return worstFinding(running.status) ?? [];
+        const { error } = running.status;
+        if (error !== null && running.trafficStatusOf(node) !== undefined) {
+          const reason = isLocal ? `: ${error.text.split("\n")[0]}` : "";
+          const text = `the list is not in step${reason}`;
+          return { plugin, level: "warn", text };
+        }
         const verdict = running.servers?.members.get(node);
         if (verdict === undefined) return [];
         return {

@@ -5,7 +5,10 @@ import type { RpcPlugin } from "../../control/protocol.ts";
 
 export interface PluginFinding {
   readonly plugin: string;
-  /** In a finding about a member, "ok" means that the other program sends it traffic. */
+  /**
+   * In a finding about a member, "ok" means that the other program sends it traffic, "fail" that it
+   * does not, and "warn" that the plug-in is not in step, so that nobody knows.
+   */
   readonly level: "ok" | "warn" | "fail";
   readonly text: string;
 }
@@ -21,10 +24,12 @@ const TEXT_MAX = 240;
  * be sent to every member.
  */
 export function worstFinding(
-  { name: plugin, in_step: isInStep, held, error, servers }: RpcPlugin,
+  status: RpcPlugin,
 ): PluginFinding | undefined {
+  const { name: plugin, in_step: isInStep, held, error, servers } = status;
   if (held?.by === "cold") {
-    return { plugin, level: "fail", text: waitingForClusterText(held.since) };
+    const text = `${held.text}, so it is ${waitingForClusterText(held.since)}`;
+    return { plugin, level: "fail", text };
   }
   const { up = 0, down = [] } = servers ?? {};
   const more = down.length - SHOWN_MAX;
@@ -39,7 +44,33 @@ export function worstFinding(
   if (!isInStep && error !== null) {
     return { plugin, level: "fail", text: `not in step since ${error.since}` };
   }
-  return down.length > 0 ? { plugin, level: "warn", text } : undefined;
+  const { level, healthy, kept } = status.traffic ?? {};
+  if (level === "fail") {
+    const text = healthy === 0
+      ? "its list has no healthy server"
+      : `its list keeps servers that are not healthy (${kept})`;
+    return { plugin, level, text };
+  }
+  if (down.length > 0) return { plugin, level: "warn", text };
+  // One broken server among healthy ones is a problem of its role, not of the plug-in.
+  return level === "warn" && healthy === 0
+    ? { plugin, level, text: "its list has no server" }
+    : undefined;
+}
+
+/**
+ * The state of a plug-in for clients of its own agent, with the text of its error. A plug-in that
+ * is only applying a change is no problem: if that hangs, it gets an error.
+ */
+export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
+  const { in_step: isInStep, held, error, warnings: [warning] = [] } = status;
+  if (!isInStep && error !== null && held?.by !== "cold") {
+    return { level: "fail", text: error.text };
+  }
+  const { level, text } = worstFinding(status) ?? {};
+  if (level !== undefined && text !== undefined) return { level, text };
+  if (warning !== undefined) return { level: "warn", text: warning };
+  return { level: "ok", text: isInStep ? "in step" : "applies a change" };
 }
 
 /**

@@ -23,6 +23,11 @@ export interface PluginKind<T extends OptionTable = OptionTable> {
   /** A one-line description for `serf plugin list`. */
   readonly about: string;
   readonly options: T;
+  /**
+   * Whether its program sends requests to the members at the option `port`. Its status then has a
+   * summary of the list, and a list without a healthy server is a problem.
+   */
+  readonly isBalancer?: true;
   /** Explains to the user what to add, once, to the configuration of the other program. */
   instructions(options: OptionsOf<T>): string;
   /**

@@ -23,6 +23,7 @@ import {
   type TrafficStatus,
   withKept,
 } from "../../views/published.ts";
+import { listSummary } from "../../views/summary.ts";
 import { FORCE_LEAVE_ADVICE } from "../../views/traffic_text.ts";
 import { Cycle, type CycleOutcome } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
@@ -178,6 +179,13 @@ export class RunningPlugin {
     const { fileError, verdict } = this.#lastOutcome;
     const { servers } = this;
     const hold = this.#followsMembers ? heldJson(this.#held) : null;
+    const down = [...servers?.members ?? []].filter(([, { isUp }]) => !isUp);
+    const traffic = this.entry.kind.isBalancer && hold?.by !== "cold" &&
+      listSummary(
+        this.#published,
+        this.#port ?? "",
+        new Set(down.map(([member]) => member)),
+      );
     return {
       name,
       use,
@@ -187,8 +195,7 @@ export class RunningPlugin {
       ...(servers && {
         servers: {
           up: servers.up,
-          down: [...servers.members].filter(([, { isUp }]) => !isUp)
-            .map(([member, { text }]) => ({ member, text })),
+          down: down.map(([member, { text }]) => ({ member, text })),
         },
       }),
       warnings: [
@@ -210,6 +217,7 @@ export class RunningPlugin {
           status !== "left" || getsTraffic
         )
           .length,
+      ...(traffic && { traffic }),
       held: hold,
       error: this.#error,
       last_change: this.#lastChange,

@@ -22,8 +22,9 @@ import {
   type Problem,
 } from "./check.ts";
 import { type Observations, observe } from "./observations.ts";
+import { rolesCheck } from "./roles.ts";
 import { hasSymptom, type Trial, wantsWanProfile } from "./symptoms.ts";
-import type { Cause } from "./words.ts";
+import { type Cause, SILENT_TOGETHER } from "./words.ts";
 
 const TAG_BYTES_MAX = 512;
 const TAG_WARN_SHARE = 0.8;
@@ -91,6 +92,7 @@ export function examine(seen: Observations): DoctorReport {
     configOf(seen),
     handlersOf(seen),
     ACCUSERS,
+    rolesCheck(seen.roles),
   ];
   const level =
     (["fail", "warn"] as const).find((each) =>
@@ -133,10 +135,18 @@ function explained(
   level: Level,
   fact: string,
 ): Problem {
-  const found = names.map((name) =>
-    verdicts.get(name) ??
-      { text: `${name} ${fact}`, advice: "`serf why -all NODE` may know more." }
-  );
+  // Members that are silent together have one cause, and so get one sentence.
+  const cut = names.filter((name) => verdicts.get(name)?.cause === "cut");
+  const cutText = `Most likely: ${listed(cut)} ${SILENT_TOGETHER}`;
+  const found = names.map((name) => {
+    const { text, advice } = verdicts.get(name) ??
+      {
+        text: `${name} ${fact}`,
+        advice: "`serf why -all NODE` may know more.",
+      };
+    const isShared = cut.length > 1 && cut.includes(name);
+    return { text: isShared ? cutText : text, advice };
+  });
   const texts = [...new Set(found.map(({ text }) => text))];
   const advice = [...new Set(found.map(({ advice }) => advice))].join(" ");
   return anyOf(texts, level, advice);

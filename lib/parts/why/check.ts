@@ -14,8 +14,8 @@ export interface Check {
   readonly name: string;
   readonly level: Level;
   /**
-   * The result for people. It has several lines only if it quotes the log or
-   * warnings.
+   * The result for people. It has several lines only if it lists roles, lines
+   * of the log or warnings.
    */
   readonly text: string;
   /**

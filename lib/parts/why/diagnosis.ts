@@ -15,12 +15,14 @@ import { timeText } from "../../views/member_json.ts";
 import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
-import { companionsOf, TestimonyCollector } from "./evidence.ts";
+import {
+  companionsOf,
+  type ListedTraffic,
+  TestimonyCollector,
+} from "./evidence.ts";
 import { reportOf, type WhyReport } from "./report.ts";
-import type {
-  DescribedTraffic,
-  FailingCheck,
-} from "../../views/traffic_text.ts";
+import { type RolesReport, rolesReport } from "./roles.ts";
+import type { FailingCheck } from "../../views/traffic_text.ts";
 import type { AgentPlugins } from "../plugins/agent_plugins.ts";
 import type { AgentViews } from "../../views/agent_views.ts";
 import type { OwnDescriptors } from "../../agent/own_descriptors.ts";
@@ -54,7 +56,10 @@ export interface ExaminedAgent extends PartAgent {
   };
   readonly handlers: Pick<EventHandlers, "blockedLanes">;
   readonly journal: Pick<Journal, "recent">;
-  readonly plugins: Pick<AgentPlugins, "trafficStatusOf" | "findings">;
+  readonly plugins: Pick<
+    AgentPlugins,
+    "trafficStatusOf" | "findings" | "lists" | "report"
+  >;
   readonly views: ViewSource & Pick<AgentViews, "trafficStatusOf">;
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
 }
@@ -119,12 +124,24 @@ export async function whyOf(
       : " that this agent knows. With -all, the other members are asked too";
     throw new RangeError(`There is no member '${node}'${hint}`);
   }
-  const here = agent.plugins.findings(node).map((each) => ({
+  const here = agent.plugins.findings(node, { isLocal: true }).map((each) => ({
     ...each,
     agent: self,
   }));
   const balancers = [...here, ...reported.all];
   return reportOf({ ...known, trials, checks, traffic, balancers });
+}
+
+/** The present state of the agent's roles and plug-ins. */
+export async function rolesOf(
+  { views, plugins }: {
+    readonly views: ViewSource;
+    readonly plugins: Pick<AgentPlugins, "report">;
+  },
+): Promise<RolesReport> {
+  const view = await views.open({});
+  view.close();
+  return rolesReport(view.published, plugins.report());
 }
 
 /**
@@ -137,12 +154,13 @@ export async function whyOf(
 export async function trafficStatusOf(
   { plugins, views, journal, node: { engine } }: ExaminedAgent,
   node: string,
-): Promise<DescribedTraffic | undefined> {
+): Promise<ListedTraffic | undefined> {
   const all = plugins.trafficStatusOf(node);
   const using = all.filter(([, { getsTraffic }]) => getsTraffic);
   const traffic = (using[0] ?? all[0])?.[1] ??
     await views.trafficStatusOf(node);
   if (traffic === undefined) return undefined;
+  const lists = plugins.lists();
   const { returnsMs, ...rest } = traffic;
   const drainMs = traffic.obstacle === "drain"
     ? drainMsOf(journal, node)
@@ -153,6 +171,10 @@ export async function trafficStatusOf(
     drainsSince: drainMs === undefined ? undefined : momentText(drainMs),
     drainReason: drainReasonIn(engine.member(node)?.tags ?? new Map()),
     lists: using.map(([name]) => name),
+    ...(all.length === 0 && lists.length > 0 && {
+      emptyLists: lists.filter(([, list]) => list.length === 0)
+        .map(([name]) => name),
+    }),
   };
 }
 

@@ -23,6 +23,15 @@ import type {
 import type { AgentFinding } from "./balancers.ts";
 import { isAnswered, isTimely, type Trial } from "./symptoms.ts";
 
+/** Whether the subject gets traffic, and what the asker's plug-ins have to do with it. */
+export interface ListedTraffic extends DescribedTraffic {
+  /**
+   * The asker's plug-ins that select no member at all. It is present only if
+   * the asker has lists, and none of them selects the subject.
+   */
+  readonly emptyLists?: readonly string[];
+}
+
 /** Everything that was collected for one diagnosis. */
 export interface Case {
   readonly subject: string;
@@ -40,7 +49,7 @@ export interface Case {
   readonly answerMs?: number;
   /** The subject's health checks that fail now, critical ones first. */
   readonly checks?: readonly FailingCheck[];
-  readonly traffic?: DescribedTraffic | undefined;
+  readonly traffic?: ListedTraffic | undefined;
   /** What load balancers report about the subject. */
   readonly balancers?: readonly AgentFinding[];
 }
@@ -93,7 +102,7 @@ export class Evidence {
   readonly trial: Trial | undefined;
   readonly answerMs: number;
   readonly check: FailingCheck | undefined;
-  readonly traffic: DescribedTraffic | undefined;
+  readonly traffic: ListedTraffic | undefined;
   readonly balancers: readonly AgentFinding[];
   /** The trials of the subject and of its companions. */
   readonly trials: readonly Trial[];

@@ -4,7 +4,7 @@ import type { AnswersTo } from "../../control/port/answers.ts";
 import type { LoadedPart } from "../part.ts";
 import { FailedChecks } from "./ask_checks.ts";
 import { MemberSurveys } from "./ask_members.ts";
-import { type ExaminedAgent, whyOf } from "./diagnosis.ts";
+import { type ExaminedAgent, rolesOf, whyOf } from "./diagnosis.ts";
 import type { ExaminedSettings } from "./observations.ts";
 import type * as requests from "./requests.ts";
 
@@ -16,6 +16,7 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
     return {
       answers: {
         why: ({ node, all }) => whyOf(agent, node, { all, others, surveys }),
+        roles: () => rolesOf(agent),
         failedChecks: ({ nodes }) => others.of(nodes),
         async doctor({ all }, asker) {
           const { examineAgent } = await import("./agent_doctor.ts");

@@ -194,6 +194,20 @@ export function restartFinding(
   };
 }
 
+/** Finds that the asker has lately taken a member that answers now out of its lists. */
+export function unreachableFinding(e: Evidence): Finding | undefined {
+  const marks = e.own.facts.filter(({ kind }) => kind === FactKind.unreachable);
+  if (!e.answers || marks.length === 0) return undefined;
+  const count = marks.reduce((sum, each) => sum + each.count, 0);
+  const agoMs = Math.max(1, Math.min(...marks.map((each) => each.lastAgoMs)));
+  const ago = `${Math.round(agoMs / 1_000)} s ago`;
+  return pastFinding(
+    agoMs,
+    `${e.asker} took it out of its lists as unreachable ` +
+      (count === 1 ? ago : `${count} times, last ${ago}`),
+  );
+}
+
 export function pauseFinding(e: Evidence): Finding | undefined {
   const { newest, lastAgoMs } = e.notedBySubject("late");
   if (newest === undefined || newest.value < STANDSTILL_MS) return undefined;

@@ -29,7 +29,7 @@ import { trafficText } from "../../views/traffic_text.ts";
 import { FactKind } from "../../facts/kinds.ts";
 import type { Fact, FactRing } from "../../facts/fact_ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
-import { worstFinding } from "../plugins/findings.ts";
+import { pluginState } from "../plugins/findings.ts";
 import { LOSS_COUNTERS } from "./losses.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
@@ -41,7 +41,7 @@ import { reportOf } from "./report.ts";
 import { shownCommand } from "../../access/command_line.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../../control/port/answers.ts";
-import { type ExaminedAgent, trafficStatusOf } from "./diagnosis.ts";
+import { type ExaminedAgent, rolesOf, trafficStatusOf } from "./diagnosis.ts";
 import { tryMembers } from "./trials.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
 
@@ -65,6 +65,12 @@ const LINE_MAX = 300;
  * separately.
  */
 const RECEIVES_DROPPED = "memberlist.udp.receive_dropped";
+
+/**
+ * Logged as an error, as by HashiCorp's agent, but about another member, such as
+ * one whose address was taken over. The other checks explain that member.
+ */
+const PING_ERROR = "Failed fallback TCP ping";
 
 export interface ExaminedSettings {
   readonly bodiesDir: string;
@@ -125,11 +131,10 @@ async function observeAll(
   const services = (await answers.checks?.(undefined, asker) ?? []).flatMap((
     { name, level, output },
   ) => level === undefined ? [] : [{ name, level, output }]);
-  // Only ask about traffic if a check fails: it loads the views, which most
-  // agents never need.
   const isFailing = services.some(({ level }) => level === "critical");
   const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
   const plugins = pluginsOf(await answers.plugins(undefined, asker));
+  const { roles } = await rolesOf(agent);
   // Everything else is read from the agent's own state, at one moment.
   const { testimonies } = reported;
   const stats = engine.stats();
@@ -157,6 +162,7 @@ async function observeAll(
     files,
     services,
     plugins,
+    roles,
     ...reported,
     ...suspicions,
     traffic: traffic === undefined ? "" : trafficText(traffic),
@@ -183,7 +189,11 @@ async function observeAll(
       BigInt(stats.get(`${clock}_time`) ?? 0)
     ),
     logged: {
-      errors: linesOf(agent.recentProblems("ERR")),
+      errors: linesOf(
+        agent.recentProblems("ERR").filter(({ line }) =>
+          !line.includes(PING_ERROR)
+        ),
+      ),
       warnings: linesOf(agent.recentProblems("WARN")),
       // As with `serf monitor`, only the right `admin` may read the log.
       isSecret: !asker.rights.allows("admin"),
@@ -407,17 +417,11 @@ async function loopDelay(): Promise<number> {
 
 function pluginsOf({ plugins }: RpcPluginsReport) {
   return plugins.map((status) => {
-    const { name, in_step, held, warnings = [] } = status;
-    const finding = worstFinding(status);
-    const failure = finding?.level === "fail" ? finding.text : undefined;
-    const error = in_step || held?.by === "cold"
-      ? failure
-      : status.error?.text ?? failure ?? "not yet in step";
-    const warning = finding?.level === "warn" ? finding.text : warnings[0];
+    const { level, text } = pluginState(status);
     return {
-      name,
-      ...(error !== undefined && { error }),
-      ...(warning !== undefined && { warning }),
+      name: status.name,
+      ...(level === "fail" && { error: text }),
+      ...(level === "warn" && { warning: text }),
     };
   });
 }

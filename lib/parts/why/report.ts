@@ -5,7 +5,7 @@
 
 import { factName } from "../../facts/kinds.ts";
 import { type AgentFinding, findingsText } from "./balancers.ts";
-import type { Case } from "./evidence.ts";
+import type { Case, ListedTraffic } from "./evidence.ts";
 import { examinedText } from "./examined.ts";
 import { explain } from "./theories.ts";
 import {
@@ -14,11 +14,7 @@ import {
   FACT_WORDS,
   verdictWords,
 } from "./words.ts";
-import {
-  type DescribedTraffic,
-  trafficReport,
-  type WorkReport,
-} from "../../views/traffic_text.ts";
+import { trafficReport, type WorkReport } from "../../views/traffic_text.ts";
 
 /**
  * One line of the timeline: what one or more members recorded at about the same
@@ -117,7 +113,7 @@ export function reportOf(given: Case): WhyReport {
  * load balancers report.
  */
 function correctedTraffic(
-  traffic: DescribedTraffic,
+  traffic: ListedTraffic,
   { asker, balancers = [] }: Case,
   cause: Cause,
 ): WorkReport {
@@ -128,8 +124,16 @@ function correctedTraffic(
     );
   const getsNone = balancers.length > 0 && balancers.every(isDown) &&
     traffic.lists.every(isDownIn);
+  // A list that is not in step may have the member, but its program need not.
+  const lists = traffic.lists.filter((list) =>
+    !balancers.some(({ agent, plugin, level }) =>
+      agent === asker && plugin === list && level === "warn"
+    )
+  );
   const report = trafficReport(
-    getsNone ? { ...traffic, getsTraffic: false, kept: undefined } : traffic,
+    getsNone
+      ? { ...traffic, getsTraffic: false, kept: undefined }
+      : { ...traffic, lists },
     cause,
   );
   // If no plug-in here lists the member, the agent only knows what such a list
@@ -142,13 +146,16 @@ function correctedTraffic(
       `No plug-in at ${asker} has it in a list. A list of its role would keep it ${traffic.kept}`;
     return { ...report, text };
   }
-  const unmentioned = balancers.filter((each) =>
-    cause !== "balancerDown" || !isDown(each)
-  );
-  const text = [report.text, findingsText(unmentioned)].filter((each) =>
-    each !== ""
-  )
-    .join(". ");
+  const isInVerdict = ({ level }: AgentFinding) =>
+    level === "fail" && cause === "balancerDown" ||
+    level === "warn" && cause === "notInStep";
+  const isUnselected = traffic.emptyLists !== undefined &&
+    cause !== "unselected";
+  const text = [
+    cause === "noPort" || cause === "unreachable" ? "" : report.text,
+    isUnselected ? `No plug-in at ${asker} selects it` : "",
+    findingsText(balancers.filter((each) => !isInVerdict(each))),
+  ].filter((each) => each !== "").join(". ");
   return { ...report, text };
 }
 

@@ -1,4 +1,4 @@
-/** The requests behind `serf why` and `serf doctor`. */
+/** The requests behind `serf why`, `serf doctor` and `serf top`. */
 
 import { bool, lossyStr, map, slice, str, struct } from "../../wire/record.ts";
 import { document, json, only } from "../../control/records.ts";
@@ -6,6 +6,7 @@ import { request } from "../../control/request.ts";
 import type { FailedCheck } from "../../views/failed_check.ts";
 import type { DoctorReport } from "./check.ts";
 import type { WhyReport } from "./report.ts";
+import type { RolesReport } from "./roles.ts";
 
 export const why = request("why", {
   args: struct({ node: ["Node", str], all: ["All", bool] }),
@@ -16,6 +17,11 @@ export const why = request("why", {
 export const doctor = request("doctor", {
   args: struct({ all: ["All", bool] }),
   answer: document<DoctorReport>(),
+  scope: "read",
+});
+
+export const roles = request("roles", {
+  answer: document<RolesReport>(),
   scope: "read",
 });
 

@@ -45,6 +45,7 @@ import {
   subjectIsSlow,
   uncomparedText,
   unlessAllAlike,
+  unreachableFinding,
   wasMissed,
 } from "./findings.ts";
 import { isSteady, lossText, type Symptom } from "./symptoms.ts";
@@ -95,6 +96,7 @@ const BACKGROUND: readonly Cause[] = [
   "lateness",
   "brokenStreams",
   "duplicates",
+  "wasUnreachable",
   "restarted",
   "restartedBlank",
   "paused",
@@ -305,20 +307,48 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       return { isCertain: true, detail: findingsText(down) + also };
     },
   },
+  notInStep: {
+    beats: BACKGROUND,
+    holds({ answers, balancers }) {
+      const behind = balancers.filter(({ level }) => level === "warn");
+      if (!answers || behind.length === 0) return undefined;
+      return { isCertain: true, blamed: [], detail: findingsText(behind) };
+    },
+  },
+  noPort: obstacleTheory("port"),
+  unreachable: obstacleTheory("unreachable"),
+  unselected: {
+    beats: BACKGROUND,
+    holds({ answers, traffic, subject, asker }) {
+      const [plugin] = traffic?.emptyLists ?? [];
+      if (!answers || plugin === undefined || subject === asker) {
+        return undefined;
+      }
+      return { blamed: [], detail: `plug-in ${plugin} selects no member` };
+    },
+  },
 
   // --- It is healthy, and something has happened to it
   // ------------------------
 
-  restarted: { holds: (e) => restartFinding(e, true) },
-  restartedBlank: { holds: (e) => restartFinding(e, false) },
+  wasUnreachable: { holds: unreachableFinding },
+  restarted: {
+    beats: ["wasUnreachable"],
+    holds: (e) => restartFinding(e, true),
+  },
+  restartedBlank: {
+    beats: ["wasUnreachable"],
+    holds: (e) => restartFinding(e, false),
+  },
   paused: {
+    beats: ["wasUnreachable"],
     holds: (e) => wasMissed(e) === false ? undefined : pauseFinding(e),
   },
   clockJumped: {
     holds: (e) => wasMissed(e) === false ? pauseFinding(e) : undefined,
   },
   moved: {
-    beats: ["restarted", "restartedBlank"],
+    beats: ["restarted", "restartedBlank", "wasUnreachable"],
     holds(e) {
       const { newest, lastAgoMs } = e.seenByOthers("moved");
       if (!e.answers || newest === undefined) return undefined;
@@ -336,9 +366,9 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
 
   // --- The network as a whole -----------------------------------------------------
 
-  loss: { holds: networkWideLoss },
+  loss: { beats: ["wasUnreachable"], holds: networkWideLoss },
   lateness: {
-    beats: ["loss"],
+    beats: ["loss", "wasUnreachable"],
     holds: (e) => networkWideFinding(e, "answeredLate"),
   },
   // Broken connections are rare, so one member for each witness is enough.
@@ -424,5 +454,16 @@ function trafficTheory(cause: WorkCause): Theory {
       const verdict = e.answers ? explainTraffic(e) : undefined;
       return verdict?.cause === cause ? verdict : undefined;
     },
+  };
+}
+
+/** The theory that a member answers, but the lists leave it out for this reason. */
+function obstacleTheory(obstacle: "port" | "unreachable"): Theory {
+  return {
+    beats: BACKGROUND,
+    holds: ({ answers, traffic }) =>
+      answers && traffic?.obstacle === obstacle && !traffic.getsTraffic
+        ? { isCertain: true }
+        : undefined,
   };
 }

@@ -79,7 +79,12 @@ export type Cause =
   // It runs, but gets no traffic.
   | WorkCause
   | "balancerDown"
+  | "notInStep"
+  | "noPort"
+  | "unselected"
+  | "unreachable"
   // It runs, and something happened to it.
+  | "wasUnreachable"
   | "restarted"
   | "restartedBlank"
   | "paused"
@@ -94,6 +99,11 @@ export type Cause =
   // No cause was found.
   | "healthy"
   | "unknown";
+
+/** Follows the names of several members. */
+export const SILENT_TOGETHER =
+  "are silent: the network to them is cut, or their machines are down";
+const AFTER_SCALE_IN = "After a scale-in, run `serf force-leave -prune NODE`.";
 
 export const WORDS: Readonly<Record<Cause, Words>> = {
   // The member is gone.
@@ -139,7 +149,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     says: (who) =>
       `${who} is silent: its machine is down, or nothing gets through to it`,
     advice:
-      "Ping the machine; look at its power, cable, address and routes. If it is up, its agent may have crashed behind a firewall that drops, as on Windows.",
+      `Ping the machine; look at its power, cable, address and routes. If it is up, its agent may have crashed behind a firewall that drops, as on Windows. ${AFTER_SCALE_IN}`,
   },
   // It runs, or may run, but not where or how the others expect it.
   keyDiffers: {
@@ -175,11 +185,9 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
   },
   cut: {
     says: (who, { detail }) =>
-      `${who} and ${
-        others(detail)
-      } are silent: the network to them is cut, or their machines are down`,
+      `${who} and ${others(detail)} ${SILENT_TOGETHER}`,
     advice:
-      "Look at what they share: a switch, a zone, a firewall, a route, power. Ask a member on their side.",
+      `Look at what they share: a switch, a zone, a firewall, a route, power. Ask a member on their side. ${AFTER_SCALE_IN}`,
   },
   isolated: {
     says: (_, { blamed }) =>
@@ -270,7 +278,33 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
     advice:
       "Try the service from the machine of the balancer. Look at firewalls, the tag port, and the address that the service listens on.",
   },
+  notInStep: {
+    says: (who, { detail }) => `The agent of ${who} answers, but ${detail}`,
+    advice:
+      "Start or repair the program of that plug-in. `serf plugin status` there shows more.",
+  },
+  noPort: {
+    says: (who) => `${who} gets no traffic: it has no port in its tags`,
+    advice:
+      "If it should serve, run `serf tags -set port=PORT` there, or set the tag port.NAME that the list uses.",
+  },
+  unselected: {
+    says: (who, { detail }) =>
+      `${who} is in no list of this agent, and ${detail}`,
+    advice:
+      "If it should be there, compare `where` of that plug-in with the tags in `serf members`.",
+  },
+  unreachable: {
+    says: (who) =>
+      `${who} answers now, but gets no traffic: this agent found it unreachable a moment ago`,
+    advice:
+      "Look at its link and its load. It returns to the lists when it has proved that it is alive.",
+  },
   // It runs, and something happened to it.
+  wasUnreachable: {
+    says: (who, { detail }) => `${who} answers now, but ${detail}`,
+    advice: "Look at its link and its load, and at the network in between.",
+  },
   restarted: {
     says: (who, { detail }) =>
       `${who} is healthy; it was restarted` +

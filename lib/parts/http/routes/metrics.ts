@@ -19,6 +19,8 @@
 import { shownMetricName } from "../../../access/command_line.ts";
 import type { Metric, Reading } from "../../../kit/metrics.ts";
 import { VERSION } from "../../../kit/version.ts";
+import * as requests from "../../why/requests.ts";
+import type { RolesReport } from "../../why/roles.ts";
 import type { App } from "../app.ts";
 
 const PROMETHEUS_TYPE = "text/plain; version=0.0.4; charset=utf-8";
@@ -39,13 +41,63 @@ export function addMetrics(app: App): void {
     about: "Read all metrics, in the text format of Prometheus",
     scope: "read",
     types: [PROMETHEUS_TYPE],
-  }, ({ caller }) => ({
+  }, async ({ caller, ask }) => ({
     headers: { "Content-Type": PROMETHEUS_TYPE },
     body: prometheusText(
-      [BUILD, ...app.agent.metrics.read()],
+      [
+        BUILD,
+        ...roleReadings(await ask(requests.roles, undefined)),
+        ...app.agent.metrics.read(),
+      ],
       (name) => shownMetricName(name, caller.rights),
     ),
   }));
+}
+
+/** The exit code of `serf doctor` for each level. */
+const SEVERITIES = { ok: 0, note: 0, warn: 1, fail: 2 } as const;
+
+const ROLE_COUNTS = [
+  ["servers", "Servers of the role"],
+  ["serving", "Servers of the role that get traffic"],
+  ["healthy", "Servers of the role that are healthy, and not drained"],
+  [
+    "kept",
+    "Servers of the role that get traffic although they are not healthy",
+  ],
+] as const;
+
+/** The summaries as gauges. They are made for each scrape, so a role that is gone has no series. */
+function roleReadings({ roles, plugins }: RolesReport): Reading[] {
+  const gauge = (
+    name: string,
+    meaning: string,
+    labels: Labels,
+    value: number,
+  ): Reading => (
+    { metric: { kind: "gauge", name, unit: "", meaning, labels }, value }
+  );
+  return [
+    ...roles.flatMap(({ role, level, ...counts }) => [
+      gauge(
+        "serf.role.severity",
+        "1 if a server of the role is broken, 2 if none is healthy or broken ones get traffic, else 0",
+        { role },
+        SEVERITIES[level],
+      ),
+      ...ROLE_COUNTS.map(([name, meaning]) =>
+        gauge(`serf.role.${name}`, meaning, { role }, counts[name])
+      ),
+    ]),
+    ...plugins.map(({ name, level }) =>
+      gauge(
+        "serf.plugin.severity",
+        "1 if the plug-in has a warning, 2 if it does not work or has no healthy server, else 0",
+        { plugin: name },
+        SEVERITIES[level],
+      )
+    ),
+  ];
 }
 
 type Labels = Readonly<Record<string, string>>;

@@ -4,6 +4,7 @@ import * as requests from "../../../control/requests.ts";
 import { type App, found } from "../app.ts";
 import { HELD } from "../member_schema.ts";
 import { json } from "../message.ts";
+import { SUMMARY } from "./roles.ts";
 import {
   flag,
   integer,
@@ -39,6 +40,7 @@ const PLUGIN = object({
     "Problems that do not keep it from being in step",
   )),
   members: integer("How many members its list has, with those that failed"),
+  traffic: optional(object(SUMMARY)),
   held: HELD,
   error: nullable(object({
     text: text("Why it is not in step"),

@@ -65,6 +65,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   name: "twemproxy",
   about: "Servers of a twemproxy pool, for memcached and Redis",
   options: OPTIONS,
+  isBalancer: true,
   instructions: ({ pool, file }) =>
     `${file} needs the pool, without its servers:\n\n` +
     `    ${pool}:\n` +

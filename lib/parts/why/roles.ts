@@ -1,0 +1,97 @@
+/**
+ * Answers the question whether all is well: the summary of each role, and the
+ * state of this agent's plug-ins. It asks no other member, so `top`, the
+ * dashboard and Prometheus may poll it.
+ */
+
+import type { RpcPlugin } from "../../control/protocol.ts";
+import type { Published } from "../../views/published.ts";
+import {
+  roleSummaries,
+  type RoleSummary,
+  roleText,
+  type SummaryLevel,
+  worstLevel,
+} from "../../views/summary.ts";
+import { pluginState } from "../plugins/findings.ts";
+import { type Check, check, listed, type Problem } from "./check.ts";
+
+/** The state of the roles and of the plug-ins, as one agent sees it. */
+export interface RolesReport {
+  /** The worst level of all roles, all plug-ins and the agent's view of the cluster. */
+  readonly level: SummaryLevel;
+  /** The worst problem for people; empty if the level is `ok`. */
+  readonly text: string;
+  /** Why this agent may not see the whole cluster; absent if it does. */
+  readonly doubt?: string;
+  /** The worst first, 256 at most. */
+  readonly roles: readonly RoleSummary[];
+  /** In the configured order. */
+  readonly plugins: readonly {
+    readonly name: string;
+    readonly level: SummaryLevel;
+    readonly text: string;
+  }[];
+}
+
+/** Any member can announce any role, and each role is five series in Prometheus. */
+const ROLES_MAX = 256;
+
+const DOUBTS: Readonly<Record<string, string>> = {
+  cold: "This agent has not met the cluster yet",
+  alone: "This agent hears no other member, and may be cut off",
+};
+
+/** @param published a view of all members */
+export function rolesReport(
+  published: Published,
+  statuses: readonly RpcPlugin[],
+): RolesReport {
+  const down = statuses.flatMap(({ servers }) => servers?.down ?? []);
+  const roles = roleSummaries(
+    published,
+    new Set(down.map(({ member }) => member)),
+  ).slice(0, ROLES_MAX);
+  const plugins = statuses.map((status) => (
+    { name: status.name, ...pluginState(status) }
+  ));
+  const doubt = DOUBTS[published.held?.by ?? ""];
+  const findings = [
+    ...roles.map((role) => ({ level: role.level, text: roleText(role) })),
+    ...plugins.map(({ name, level, text }) => (
+      { level, text: `Plug-in ${name}: ${text}` }
+    )),
+  ];
+  const level = worstLevel([
+    ...findings.map((each) => each.level),
+    doubt === undefined ? "ok" : "warn",
+  ]);
+  // A doubt comes first, because it may be the cause of all else.
+  const text = doubt ?? findings.find((each) => each.level === level)?.text;
+  return {
+    level,
+    text: level === "ok" ? "" : text ?? "",
+    ...(doubt !== undefined && { doubt }),
+    roles,
+    plugins,
+  };
+}
+
+/** The check `roles` of `serf doctor`. It has a line for each role that is not well. */
+export function rolesCheck(roles: readonly RoleSummary[]): Check {
+  const unwell = roles.filter(({ level }) => level !== "ok");
+  const problem = (level: SummaryLevel, advice: string): Problem => [
+    unwell[0]?.level === level,
+    level === "note" ? "ok" : level,
+    listed(unwell.map(roleText), "\n"),
+    advice,
+  ];
+  const why = "`serf why NODE` explains a member.";
+  return check(
+    "roles",
+    listed(roles.map(roleText), "\n"),
+    problem("fail", `Repair the servers, or what all of them need. ${why}`),
+    problem("warn", why),
+    problem("note", `Nothing to do, if that is intended. ${why}`),
+  );
+}

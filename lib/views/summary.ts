@@ -1,0 +1,325 @@
+/**
+ * Summarizes a group of servers, such as a role or the list of a load balancer:
+ *
+ *     2 of 5 get traffic; web2 fails its check http, web3 is unreachable, web1 is drained
+ *
+ * `traffic.ts` decides who gets traffic. This file only counts and judges the
+ * result, for `doctor`, `top`, `plugin status`, the dashboard and `/metrics`.
+ *
+ * | Level | The group                                                             |
+ * | ----- | --------------------------------------------------------------------- |
+ * | fail  | has a broken server and no healthy one, or must keep a broken server  |
+ * | warn  | has a broken server                                                   |
+ * | note  | has servers out of service on purpose, or a check that only warns     |
+ * | ok    | has nothing of that                                                   |
+ *
+ * A member that is drained or has left is never broken: an operator meant that.
+ */
+
+import {
+  isLeaving,
+  ownHealthOf,
+  roleOfMember,
+  type ViewMember,
+} from "./member.ts";
+import { type Published, withForgotten, withKept } from "./published.ts";
+import {
+  isKept,
+  offerAt,
+  type Traffic,
+  trafficByRole,
+  trafficOf,
+} from "./traffic.ts";
+
+/** How bad a state is. Only `warn` and `fail` are reasons for an alarm. */
+export type SummaryLevel = "ok" | "note" | "warn" | "fail";
+
+/** The levels, from the best to the worst. */
+export const LEVELS: readonly SummaryLevel[] = ["ok", "note", "warn", "fail"];
+
+/** A server that is not simply healthy. */
+export interface ServerRemark {
+  readonly name: string;
+  /** `down` is a healthy member that a load balancer has taken out by its own check. */
+  readonly state:
+    | "failed"
+    | "unreachable"
+    | "critical"
+    | "down"
+    | "flapping"
+    | "no-port"
+    | "warning"
+    | "drained"
+    | "weight-0"
+    | "left"
+    | "standby";
+  readonly gets_traffic: boolean;
+}
+
+/** The state of a group of servers, as the ports send it. */
+export interface ServersSummary {
+  readonly level: SummaryLevel;
+  /** How many servers it has. Members that left count only while they get traffic. */
+  readonly servers: number;
+  /** How many get traffic. */
+  readonly serving: number;
+  /** How many could get traffic and have no critical check, backups included. */
+  readonly healthy: number;
+  /** How many get traffic although they are not healthy. */
+  readonly kept: number;
+  /** The counts for people, such as `2 of 5 get traffic`. */
+  readonly text: string;
+  /** What is special about its servers, such as `web3 is unreachable`; the worst first. */
+  readonly details: readonly string[];
+  /** The first 100 of these servers, the worst first. */
+  readonly members: readonly ServerRemark[];
+}
+
+/** The summary of the members with one value of the tag `role`. */
+export interface RoleSummary extends ServersSummary {
+  /** Empty for the members without a role. */
+  readonly role: string;
+}
+
+type State = ServerRemark["state"];
+
+/** The states, the worst first, each with its level and its words for one and for several. */
+const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
+  {
+    "failed": ["warn", "has failed", "have failed"],
+    "unreachable": ["warn", "is unreachable", "are unreachable"],
+    "critical": ["warn", "fails its check", "fail their check"],
+    "down": ["warn", "is DOWN at the balancer", "are DOWN at the balancer"],
+    "flapping": ["warn", "keeps failing", "keep failing"],
+    "no-port": [
+      "note",
+      "has no port in its tags",
+      "have no port in their tags",
+    ],
+    "warning": ["note", "has a warning from", "have a warning from"],
+    "drained": ["note", "is drained", "are drained"],
+    "weight-0": ["note", "has the weight 0", "have the weight 0"],
+    "left": ["ok", "has left", "have left"],
+    "standby": ["ok", "stands by", "stand by"],
+  };
+const SERVER_STATES = Object.keys(STATES) as readonly State[];
+
+const MEMBERS_MAX = 100;
+const DETAILS_MAX = 8;
+/** The most names in one detail. */
+const NAMES_MAX = 3;
+
+interface Server extends Omit<ServerRemark, "state"> {
+  /** `undefined` if there is nothing to say. */
+  readonly state: State | undefined;
+  /** The checks that the state is about; empty for other states. */
+  readonly checks: string;
+  readonly isKept: boolean;
+}
+
+/**
+ * Summarizes each role of a view of all members, the worst first. A role whose
+ * members have all left is included for `views.hold` more.
+ *
+ * @param down the members that a load balancer of this agent has taken out
+ */
+export function roleSummaries(
+  published: Published,
+  down: ReadonlySet<string>,
+): RoleSummary[] {
+  // A cold view has no list yet, but it knows some members.
+  const members = published.held?.by === "cold"
+    ? published.current
+    : withForgotten(published);
+  const current = currentOf(published);
+  const roles = Map.groupBy(
+    trafficByRole(members),
+    ({ member }) => roleOfMember(member),
+  );
+  return [...roles].flatMap(([role, traffic]): RoleSummary[] => {
+    const servers = serversOf(traffic, current, down);
+    const isRetired = traffic.every(({ member }) =>
+      isLeaving(member) && !hasJustStopped(member)
+    );
+    if (isRetired || servers.length === 0) return [];
+    const hasPorts = traffic.some(({ port }) => port !== undefined);
+    const summary = summarize(servers, hasPorts);
+    // Members without a role do not stand in for each other, so they cannot be down as a group.
+    const isCapped = role === "" && summary.level === "fail";
+    return [{ role, ...summary, ...(isCapped && { level: "warn" }) }];
+  }).sort((a, b) =>
+    LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level) ||
+    Number(a.role === "") - Number(b.role === "") || (a.role < b.role ? -1 : 1)
+  );
+}
+
+/**
+ * Summarizes the list of a load balancer. Such a list is there to serve, so it is
+ * at fault without a healthy server even if an operator meant that.
+ *
+ * @param port the plug-in's option `port`
+ */
+export function listSummary(
+  published: Published,
+  port: string,
+  down: ReadonlySet<string>,
+): ServersSummary {
+  const traffic = trafficOf(withKept(published), offerAt(port)).map((
+    each,
+  ): Traffic =>
+    // The rule ignores ports if no member has one, but a balancer cannot.
+    each.port === undefined && each.state !== "out"
+      ? { ...each, state: "out", obstacle: "port" }
+      : each
+  );
+  const service = /^\d+$/.test(port) ? "" : port;
+  const servers = serversOf(traffic, currentOf(published), down, service);
+  const summary = summarize(servers, true);
+  if (summary.healthy > 0 || summary.level === "fail") return summary;
+  return { ...summary, level: summary.kept > 0 ? "fail" : "warn" };
+}
+
+/** A summary in one line. */
+export function summaryText(
+  { text, details }: Pick<ServersSummary, "text" | "details">,
+): string {
+  return details.length === 0 ? text : `${text}; ${details.join(", ")}`;
+}
+
+/** A role with its summary in one line. */
+export function roleText(summary: RoleSummary): string {
+  return `${summary.role || "(no role)"}: ${summaryText(summary)}`;
+}
+
+export function worstLevel(levels: readonly SummaryLevel[]): SummaryLevel {
+  return LEVELS.findLast((level) => levels.includes(level)) ?? "ok";
+}
+
+function currentOf({ current }: Published): ReadonlyMap<string, ViewMember> {
+  return new Map(current.map((member) => [member.name, member]));
+}
+
+function hasJustStopped({ stop }: ViewMember): boolean {
+  return stop !== undefined && !stop.isOverdue;
+}
+
+/**
+ * Leaves out members that are forgotten or left long ago, unless they get traffic.
+ *
+ * @param service the only service whose checks count; all count if it is absent
+ */
+function serversOf(
+  traffic: readonly Traffic[],
+  current: ReadonlyMap<string, ViewMember>,
+  down: ReadonlySet<string>,
+  service?: string,
+): Server[] {
+  return traffic.flatMap((each): Server[] => {
+    const { name } = each.member;
+    // An agent that hears nobody lists failed members as alive.
+    const member = current.get(name) ?? each.member.real ?? each.member;
+    const isActive = each.state === "active";
+    const isPast = !current.has(name) ||
+      isLeaving(member) && !hasJustStopped(member);
+    if (isPast && !isActive) return [];
+    const health = healthIn(member, service);
+    const state = stateOf(member, each, health.state, down.has(name));
+    const getsTraffic = isActive && !down.has(name);
+    return [{
+      name,
+      state,
+      gets_traffic: getsTraffic,
+      checks: state === health.state ? health.checks.join(", ") : "",
+      isKept: getsTraffic && (isKept(each) || state === "failed"),
+    }];
+  });
+}
+
+function healthIn(member: ViewMember, service: string | undefined) {
+  const whole = ownHealthOf(member, service);
+  if (service !== undefined) return whole;
+  const all = [whole, ...member.service.checks.values()];
+  return all.find(({ state }) => state === "critical") ??
+    all.find(({ state }) => state === "warning") ?? whole;
+}
+
+function stateOf(
+  member: ViewMember,
+  { obstacle, state }: Traffic,
+  health: string,
+  isDown: boolean,
+): State | undefined {
+  if (isLeaving(member)) return "left";
+  if (member.service.isDraining) return "drained";
+  if (member.status !== "alive") return "failed";
+  if (member.isUnreachable) return "unreachable";
+  if (member.service.weight === 0) return "weight-0";
+  if (health === "critical") return "critical";
+  if (obstacle === "flapping") return "flapping";
+  if (obstacle === "port") return "no-port";
+  if (isDown) return "down";
+  if (health === "warning") return "warning";
+  return state === "standby" ? "standby" : undefined;
+}
+
+function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
+  const count = (test: (server: Server) => boolean) => all.filter(test).length;
+  const counts = {
+    servers: count((each) => each.state !== "left" || each.gets_traffic),
+    serving: count((each) => each.gets_traffic),
+    healthy: count(({ state }) =>
+      state === undefined || state === "warning" || state === "standby"
+    ),
+    kept: count((each) => each.isKept),
+  };
+  const special = SERVER_STATES.flatMap((state) =>
+    all.filter((each) => each.state === state).map((each) => (
+      { ...each, state }
+    ))
+  );
+  const worst = worstLevel(special.map(({ state }) => STATES[state][0]));
+  const mustKeep = all.some((each) => each.isKept && each.state !== "left");
+  const level = worst === "warn" && (counts.healthy === 0 || mustKeep)
+    ? "fail"
+    : worstLevel([worst, counts.healthy === 0 ? "note" : "ok"]);
+  const groups = Map.groupBy(special, (each) => `${each.state} ${each.checks}`);
+  return {
+    level,
+    ...counts,
+    text: countsText(counts, hasPorts),
+    details: [...groups.values()].slice(0, DETAILS_MAX).map(detailOf),
+    members: special.slice(0, MEMBERS_MAX).map((
+      { name, state, gets_traffic },
+    ) => ({ name, state, gets_traffic })),
+  };
+}
+
+function countsText(
+  { servers, serving, healthy }: Record<
+    "servers" | "serving" | "healthy",
+    number
+  >,
+  hasPorts: boolean,
+): string {
+  if (servers === 0) return "no servers";
+  const verb = (count: number) => count === 1 ? "gets" : "get";
+  if (serving > healthy) {
+    const share = `${healthy === 0 ? "none" : healthy} of ${servers} healthy`;
+    return hasPorts
+      ? `${share}, but ${serving} still ${verb(serving)} traffic`
+      : share;
+  }
+  return `${serving} of ${servers} ` +
+    (hasPorts ? `${verb(serving)} traffic` : "in service");
+}
+
+/** @param group servers in the same state */
+function detailOf(group: readonly (Server & ServerRemark)[]): string {
+  const { state, checks } = group[0] as Server & ServerRemark;
+  const names = group.slice(0, NAMES_MAX).map(({ name }) => name);
+  const more = group.length - names.length;
+  const last = more > 0 ? `${more} more` : names.pop();
+  const subject = names.length > 0 ? `${names.join(", ")} and ${last}` : last;
+  const verb = STATES[state][group.length === 1 ? 1 : 2];
+  return `${subject} ${verb}${checks && ` ${checks}`}`;
+}
