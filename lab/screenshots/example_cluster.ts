@@ -56,6 +56,13 @@ function scattered(n: number): number {
   return Math.abs(Math.sin(n * 12.9898) * 43_758.5453) % 1;
 }
 
+function without(member: ViewMember, tag: string): ViewMember {
+  return {
+    ...member,
+    tags: new Map([...member.tags].filter(([key]) => key !== tag)),
+  };
+}
+
 /** What happened, with the minutes since then. */
 function historyOf(members: readonly ViewMember[]): [number, SerfEvent][] {
   const named = (...names: string[]) =>
@@ -80,14 +87,19 @@ function historyOf(members: readonly ViewMember[]): [number, SerfEvent][] {
     deadlineMs: 0,
   });
   return [
+    [60, {
+      type: "member-join",
+      members: named("web-3", "web-6").map((member) =>
+        without(without(member, "check"), "drain")
+      ),
+    }],
     [9.6, { type: "member-join", members: named("web-7", "web-8", "lb-3") }],
     [8.9, user("deploy", "v41")],
-    [8.2, { type: "member-update", members: named("web-5", "web-6") }],
     [7.1, query("load")],
     [5.4, { type: "member-leave", members: named("cache-3") }],
-    [4.2, user("deploy", "v42 <b>canary</b>")],
-    [4.1, { type: "member-update", members: named("web-1") }],
-    [3.9, { type: "member-update", members: named("web-2", "web-3", "web-4") }],
+    [4.2, user("deploy", "v42")],
+    [4.1, { type: "member-update", members: named("web-6") }],
+    [3.2, { type: "member-update", members: named("web-3") }],
     [2.3, { type: "member-failed", members: named("db-2") }],
     [1.2, query("replication-lag")],
     [0.4, user("failover", "db-1")],
@@ -107,6 +119,7 @@ export function exampleCluster(): { target: HttpTarget; emitHistory(): void } {
         role,
         dc,
         ...(role === "web" && { port: "8080", release: n < 9 ? "v42" : "v41" }),
+        ...(name === "web-3" && { check: "critical:http" }),
         ...(name === "web-6" && { drain: "yes" }),
       };
       const member = viewMember(name, tags, {

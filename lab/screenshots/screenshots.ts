@@ -27,6 +27,7 @@ for (const { name, width, height, colorScheme } of PICTURES) {
   const page = await browser.newPage({ viewport, colorScheme });
   await page.goto(`${port.url}/ui/`);
   await page.getByText("Round trip times").waitFor({ state: "attached" });
+  await page.locator("#roles").getByText("get traffic").waitFor();
   const path = join(folder, `${name}.png`);
   await page.screenshot({ path });
   const { success } = await new Deno.Command("pngquant", {

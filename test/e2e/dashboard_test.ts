@@ -25,7 +25,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     return stdout.trim();
   };
   await createToken("anonymous");
-  const token = await createToken("ci", "event:deploy");
+  const token = await createToken("ci", "event:deploy", "query:disk");
   const options = { kind: "ours", profile: "local" } as const;
   const n1 = await cluster.start({
     ...options,
@@ -38,6 +38,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     ...options,
     name: "n2",
     tags: { role: "db" },
+    extraArgs: ["-event-handler=query:disk=echo no space left; exit 1"],
     join,
   });
   let n3 = await cluster.start({ ...options, name: "n3", join });
@@ -51,6 +52,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
     troubles.push("markup was run");
     dialog.dismiss();
   });
+  const header = page.locator(".summary");
   const row = (name: string) =>
     page.getByRole("row").filter({
       has: page.getByRole("button", { name, exact: true }),
@@ -97,10 +99,11 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
   await step("a member dies and returns without a reload", async () => {
     await n3.process.kill();
     await row("n3").getByText("failed").waitFor();
-    await page.getByText("1 of 3 members failed").waitFor();
+    await header.getByText("(no role): 0 of 1 in service; n3 has failed")
+      .waitFor();
     n3 = await cluster.restart(n3);
     await row("n3").getByText("alive").waitFor();
-    await page.getByText("3 members, none failed").waitFor();
+    await header.getByText("All is well: 3 members").waitFor();
   });
   await step("a chosen member says why it is as it is", async () => {
     const choose = () => row("n3").getByRole("button", { name: "n3" }).click();
@@ -150,6 +153,29 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       async () => await events.getByText("serf-rollout").count() > 0,
     );
   });
+  await step("a role filters the members, also after a reload", async () => {
+    await page.locator("#roles").getByText("db", { exact: true }).click();
+    await row("n1").waitFor({ state: "detached" });
+    assert.match(page.url(), /#role=db$/);
+    await page.reload();
+    await row("n2").waitFor();
+    assert.equal(await row("n1").count(), 0);
+  });
+  await step("a query goes to that role, and has results", async () => {
+    await page.keyboard.press("s");
+    const dialog = page.getByRole("dialog");
+    await dialog.getByLabel("Query").click();
+    await dialog.getByText("1 member: n2").waitFor();
+    await dialog.getByLabel("Name").fill("disk");
+    await dialog.getByRole("button", { name: "Send query" }).click();
+    await dialog.getByText("0 of 1 succeeded").waitFor();
+    assert.match(
+      await dialog.locator("li").innerText(),
+      /n2 failed exit status 1[^]*no space left/,
+    );
+    await page.keyboard.press("Escape");
+    await page.locator(".chosen").click();
+  });
   await step("it says when the agent is gone, and finds it again", async () => {
     await n1.process.kill();
     await page.getByText("Disconnected").waitFor();
@@ -164,12 +190,12 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await row("n3").getByText("failed").waitFor();
       await n2.process.kill();
       await row("n2").getByText("failed").waitFor();
-      await page.getByText("2 of 3 members failed").waitFor();
-      await page.getByText(/^The list for programs keeps "n2", "n3" /)
+      await header.getByText("db: none of 1 healthy; n2 has failed").waitFor();
+      await page.getByText(/^The list for programs keeps "n3" /)
         .waitFor();
       const answer = await fetch(`http://${http.text}/v1/members?status=alive`);
       const { members, current } = await answer.json();
-      assert.deepEqual([members.length, current.length], [3, 1]);
+      assert.deepEqual([members.length, current.length], [2, 1]);
     },
   );
   assert.deepEqual(troubles, []);

@@ -35,6 +35,10 @@ interface Page
   ): void;
   setDefaultTimeout(ms: number): void;
   goto(url: string): Promise<unknown>;
+  reload(): Promise<unknown>;
+  setViewportSize(
+    size: { readonly width: number; readonly height: number },
+  ): Promise<void>;
   url(): string;
   title(): Promise<string>;
   evaluate(script: string): Promise<unknown>;

@@ -5,10 +5,18 @@ import { Mark } from "./marks.js";
 
 /** @typedef {import("./state.js").State} State */
 
-/** @typedef {Pick<State, "checks" | "facts" | "self">} AgentProps */
+/** @typedef {Pick<State, "checks" | "facts" | "self" | "report">} AgentProps */
 
 export const Agent = pure((/** @type {AgentProps} */ props) => {
-  const { checks, facts, self } = props;
+  const { facts, self, report } = props;
+  const checks = [
+    ...props.checks,
+    ...(report?.plugins ?? []).map(({ name, level }) => ({
+      name: `plug-in ${name}`,
+      ok: level === "ok",
+      text: `Plug-in ${name}`,
+    })),
+  ];
   return html`
     <section id="agent" class="panel" aria-labelledby="agent-title">
       <header>

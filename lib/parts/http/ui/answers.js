@@ -1,5 +1,6 @@
 /** Converts the answers of the HTTP port into the page's state; see `state.js`. */
 
+import { countText } from "./format.js";
 import { isInternalQuery } from "./story.js";
 
 /**
@@ -20,8 +21,6 @@ export function memberOf(
     ? status
     : unreachable
     ? "unreachable"
-    : service.health === "critical"
-    ? "critical"
     : service.drain
     ? "draining"
     : service.health ?? status;
@@ -31,6 +30,54 @@ export function memberOf(
   const traffic = getsTraffic === isHealthy ? "" : difference;
   const sinceMs = Date.parse(since);
   return { name, addr, port, status, kind, traffic, tags, sinceMs };
+}
+
+/**
+ * Adds what only the summaries know about members that look healthy.
+ *
+ * @param {ReadonlyMap<string, Member>} members
+ * @param {import("./state.js").Report | undefined} report
+ * @returns {ReadonlyMap<string, Member>}
+ */
+export function withRemarks(members, report) {
+  const result = new Map(members);
+  for (const { name, state } of report?.roles.flatMap((r) => r.members) ?? []) {
+    const member = members.get(name);
+    if (member?.kind !== "alive" && member?.kind !== "warning") continue;
+    if (state === "down") {
+      const traffic = "the balancer's check fails";
+      result.set(name, { ...member, kind: state, traffic });
+    } else if (state === "flapping" || state === "critical") {
+      result.set(name, { ...member, kind: state });
+    }
+  }
+  return result;
+}
+
+/**
+ * What the header says. It is `ok` only if the page knows that all is well.
+ *
+ * @param {Pick<import("./state.js").State, "report" | "failure" | "checks" | "members">} state
+ * @returns {{ level: import("./state.js").Level | "unknown", text: string, more: number }}
+ * `more` counts the further problems
+ */
+export function verdictOf({ report, failure, checks, members }) {
+  if (report === undefined || failure !== undefined) {
+    return { level: "unknown", text: "The state is unknown", more: 0 };
+  }
+  const { level, text, doubt, roles, plugins } = report;
+  const alarms = [...roles, ...plugins].filter((each) =>
+    each.level === "warn" || each.level === "fail"
+  );
+  if (level === "warn" || level === "fail") {
+    return { level, text, more: alarms.length - Number(doubt === undefined) };
+  }
+  const missing = checks.find(({ ok }) => !ok);
+  if (missing) return { level: "warn", text: missing.text, more: 0 };
+  if (level === "note") return { level, text, more: 0 };
+  const present = [...members.values()].filter((m) => m.status !== "left");
+  const count = countText(present.length, "member");
+  return { level, text: `All is well: ${count}`, more: 0 };
 }
 
 /**

@@ -2,18 +2,29 @@
  * The root component of the dashboard. It uses the public endpoints, so it can only see and do what
  * its token allows:
  *
- *     /v1/watch/members, /v1/events ──▶ state ──▶ page
- *     /v1/coordinates, /v1/agent, /readyz, /healthz ──┘
+ *     /v1/watch/members, /v1/events ──────────────────────────▶ state ──▶ page
+ *     /v1/roles, /v1/coordinates, /v1/agent, /readyz, /healthz ──┘
  */
 
 import { Component, render } from "preact";
+import { choiceOf, hashOf } from "./address.js";
 import { Agent } from "./agent.js";
-import { entriesOf, factsOf, heldOf, memberOf, summaryOf } from "./answers.js";
+import { Ages } from "./ages.js";
+import {
+  entriesOf,
+  factsOf,
+  heldOf,
+  memberOf,
+  summaryOf,
+  verdictOf,
+  withRemarks,
+} from "./answers.js";
 import { countText, visible } from "./format.js";
 import { html } from "./html.js";
 import { ClusterMap } from "./map.js";
-import { Mark } from "./marks.js";
+import { LEVEL_MARKS, Mark } from "./marks.js";
 import { Members } from "./members.js";
+import { Roles } from "./roles.js";
 import { SendDialog } from "./send.js";
 import { INITIAL } from "./state.js";
 import {
@@ -30,6 +41,9 @@ import { chartEnd, Timeline, withEntries } from "./timeline.js";
 /** @typedef {import("./state.js").State} State */
 
 const POLL_INTERVAL_MS = 10_000;
+const REPORT_INTERVAL_MS = 2_000;
+/** An agent that takes longer no longer counts as well. */
+const REPORT_TIMEOUT_MS = 10_000;
 /** All events that an agent keeps in memory. Most of them may be internal queries. */
 const RECENT_EVENTS = 1_024;
 const TABS = /** @type {const} */ ([
@@ -41,7 +55,10 @@ const TABS = /** @type {const} */ ([
 
 /** @extends {Component<{}, State>} */
 class App extends Component {
-  state = INITIAL;
+  /** @type {State} */
+  state = { ...INITIAL, ...choiceOf(location.hash) };
+  #ages = new Ages();
+  #isAskingForReport = false;
   #story = new Story();
 
   componentDidMount() {
@@ -60,17 +77,30 @@ class App extends Component {
     );
     setInterval(() => this.setState({ nowMs: Date.now() }), 1_000);
     setInterval(() => this.#poll(), POLL_INTERVAL_MS);
+    setInterval(
+      () => document.hidden || this.#pollReport(),
+      REPORT_INTERVAL_MS,
+    );
     if (document.hidden) this.#poll();
+    addEventListener(
+      "hashchange",
+      () => this.setState(choiceOf(location.hash)),
+    );
     document.addEventListener("keydown", (event) => this.#onKey(event));
   }
 
-  componentDidUpdate() {
-    const failed = this.#count("failed");
-    const mark = this.state.failure !== undefined
-      ? "… "
-      : failed > 0
-      ? `(${failed}) `
-      : "";
+  /**
+   * @param {{}} _
+   * @param {State} before
+   */
+  componentDidUpdate(_, before) {
+    const hash = hashOf(this.state);
+    if (hash !== hashOf(before)) {
+      history.replaceState(null, "", hash || location.pathname);
+    }
+    const { level, more } = verdictOf(this.state);
+    const isAlarm = level === "warn" || level === "fail";
+    const mark = level === "unknown" ? "… " : isAlarm ? `(${more + 1}) ` : "";
     document.title = `${mark}${visible(this.state.self) || "serf"} · serf`;
   }
 
@@ -82,12 +112,16 @@ class App extends Component {
           /** @type {any} */ each,
         ) => [each.name, memberOf(each)]),
       );
+      this.#ages.forgetChanges();
       this.setState({ members, isLoaded: true, held: heldOf(data.held) });
     } else if (event === "put" || event === "delete") {
       this.setState(({ members }) => {
         const next = new Map(members);
-        if (event === "put") next.set(data.name, memberOf(data));
-        else next.delete(data.name);
+        if (event === "put") {
+          const member = memberOf(data);
+          this.#ages.seeChange(members.get(data.name), member, Date.now());
+          next.set(data.name, member);
+        } else next.delete(data.name);
         return { members: next };
       });
     } else if (event === "held") {
@@ -97,6 +131,7 @@ class App extends Component {
 
   /** @param {import("./stream.js").Message} message */
   #onEvent(message) {
+    this.#ages.seeEvent(message);
     const added = entriesOf(message, this.#story);
     if (added.length === 0) return;
     this.setState(({ entries }) => ({ entries: withEntries(entries, added) }));
@@ -107,6 +142,7 @@ class App extends Component {
 
   /** Polls the endpoints that have no stream. */
   async #poll() {
+    this.#pollReport();
     if (document.hidden) return await this.#pollHidden();
     try {
       const [agent, ready, health, coordinates] = await Promise.all(
@@ -123,7 +159,20 @@ class App extends Component {
     }
   }
 
-  /** A hidden page closes its streams. It polls, so that its title still counts failed members. */
+  async #pollReport() {
+    if (this.#isAskingForReport) return;
+    this.#isAskingForReport = true;
+    const signal = AbortSignal.timeout(REPORT_TIMEOUT_MS);
+    const report = await ask("v1/roles", { signal })
+      .then((answer) => answer.json()).catch(() => undefined);
+    this.#isAskingForReport = false;
+    if (JSON.stringify(report) === JSON.stringify(this.state.report)) return;
+    this.setState({ report });
+    // The agent's own checks usually change with it.
+    if (report !== undefined) this.#poll();
+  }
+
+  /** A hidden page closes its streams. It polls, so that its title still counts problems. */
   async #pollHidden() {
     try {
       const [agent, list] = await Promise.all(
@@ -158,17 +207,24 @@ class App extends Component {
     }
   }
 
-  /** @param {string} status */
-  #count(status) {
-    return [...this.state.members.values()]
-      .filter((member) => member.status === status).length;
+  /** @type {Pick<State, "members" | "report"> & { result: State["members"] } | undefined} */
+  #remarked;
+
+  /** The members with the remarks of the summaries; the same object while neither changes. */
+  #members() {
+    const { members, report } = this.state;
+    const last = this.#remarked;
+    if (last?.members === members && last.report === report) return last.result;
+    this.#remarked = { members, report, result: withRemarks(members, report) };
+    return this.#remarked.result;
   }
 
   /** @param {Partial<State>} changes */
   #change = (changes) => this.setState(changes);
 
   render() {
-    const { state } = this;
+    const state = { ...this.state, members: this.#members() };
+    const { report, role } = state;
     const { failure, held, self, tab, isSending, nowMs } = state;
     const { members, coordinates, selected, checks, facts } = state;
     const { entries, eventsError } = state;
@@ -185,7 +241,7 @@ class App extends Component {
       <div class=${failure === undefined ? "app" : "app stale"} data-tab=${tab}>
         <header class="bar">
           <h1>serf <span><bdi>${self}</bdi></span></h1>
-          <p role="status" class="summary">${this.#summary()}</p>
+          <${Verdict} ...${verdictOf(state)} />
           <p role="status" class=${failure === undefined
             ? "link"
             : "link lost"}>
@@ -212,33 +268,32 @@ class App extends Component {
           )}
         </nav>
         <main>
-          <${Members} state=${state} change=${change} />
+          <${Roles} ...${{ report, role, change }} />
+          <${Members} state=${state} ages=${this.#ages} change=${change} />
           <div class="side">
-            <${ClusterMap} ...${map} />
-            <${Agent} ...${{ checks, facts, self }} />
             <${Timeline} ...${events} />
+            <${Agent} ...${{ checks, facts, self, report }} />
+            <${ClusterMap} ...${map} />
           </div>
         </main>
         <${SendDialog}
+          ...${{ members, role, selected }}
           isOpen=${isSending} onClose=${() => change({ isSending: false })}
         />
       </div>
     `;
   }
+}
 
-  #summary() {
-    const { members, isLoaded } = this.state;
-    if (!isLoaded) return "";
-    const failed = this.#count("failed");
-    const present = members.size - this.#count("left");
-    return failed === 0
-      ? html`<${Mark} kind="alive" />${
-        countText(present, "member")
-      }, none failed`
-      : html`<${Mark} kind="failed" />${failed} of ${
-        countText(present, "member")
-      } failed`;
-  }
+/** @param {ReturnType<typeof verdictOf>} props */
+function Verdict({ level, text, more }) {
+  return html`
+    <p role="status" class=${`summary ${level}`} title=${text}>
+      <${Mark} kind=${LEVEL_MARKS[level]} />
+      <span>${text}</span>
+      ${more > 0 && html`<i>+ ${countText(more, "more problem")}</i>`}
+    </p>
+  `;
 }
 
 /**

@@ -3,7 +3,9 @@
  * two packages are rewritten to relative paths.
  */
 
+import address from "./address.js" with { type: "text" };
 import agent from "./agent.js" with { type: "text" };
+import ages from "./ages.js" with { type: "text" };
 import answers from "./answers.js" with { type: "text" };
 import arrows from "./arrows.js" with { type: "text" };
 import app from "./app.js" with { type: "text" };
@@ -17,16 +19,21 @@ import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
 import preact from "preact" with { type: "text" };
+import roles from "./roles.js" with { type: "text" };
+import rolesStyle from "./roles.css" with { type: "text" };
 import send from "./send.js" with { type: "text" };
 import state from "./state.js" with { type: "text" };
 import story from "./story.js" with { type: "text" };
 import stream from "./stream.js" with { type: "text" };
 import style from "./style.css" with { type: "text" };
 import timeline from "./timeline.js" with { type: "text" };
+import where from "./where.js" with { type: "text" };
 import why from "./why.js" with { type: "text" };
 
 const SCRIPTS = {
+  "address.js": address,
   "agent.js": agent,
+  "ages.js": ages,
   "answers.js": answers,
   "app.js": app,
   "arrows.js": arrows,
@@ -38,11 +45,13 @@ const SCRIPTS = {
   "members.js": members,
   "layout.js": layout,
   "preact.js": preact,
+  "roles.js": roles,
   "send.js": send,
   "state.js": state,
   "story.js": story,
   "stream.js": stream,
   "timeline.js": timeline,
+  "where.js": where,
   "why.js": why,
 };
 
@@ -51,6 +60,7 @@ export const FILES: ReadonlyMap<string, string> = new Map([
   ["index.html", page],
   ["style.css", style],
   ["panels.css", panels],
+  ["roles.css", rolesStyle],
   ...Object.entries(SCRIPTS).map(([name, text]): [string, string] => [
     name,
     text.replaceAll(/ from "(htm|preact)";/g, ' from "./$1.js";'),

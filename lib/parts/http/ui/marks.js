@@ -7,6 +7,8 @@ const HALF = html`
   <path d="M0-4.5a4.5 4.5 0 0 1 0 9z" />
 `;
 
+const TRIANGLE = html`<path d="M0-4.5l4.5 8.5h-9z" />`;
+
 /**
  * Shapes in a square of 12 units around the origin.
  *
@@ -20,7 +22,11 @@ const SHAPES = {
     <circle r="3.75" class="hollow" />
     <path d="M-4 4l8-8" class="line" />
   `,
-  critical: html`<path d="M0-4.5l4.5 8.5h-9z" />`,
+  critical: TRIANGLE,
+  down: TRIANGLE,
+  flapping: TRIANGLE,
+  warn: TRIANGLE,
+  note: HALF,
   warning: html`<path d="M0-4l4 7.5h-8z" class="hollow" />`,
   left: html`<circle r="3.75" class="hollow" />`,
   failed: html`<path d="M-4-4l8 8M4-4l-8 8" class="line" />`,
@@ -32,6 +38,15 @@ const SHAPES = {
   gap: html`<path d="M-4 0h2M2 0h2" class="line" />`,
   ok: html`<path d="M-4 .5l2.7 2.7L4-3" class="line" />`,
   missing: html`<path d="M-4-4l8 8M4-4l-8 8" class="line" />`,
+};
+
+/** The mark for each level of a summary. */
+export const LEVEL_MARKS = {
+  ok: "alive",
+  note: "note",
+  warn: "warn",
+  fail: "failed",
+  unknown: "gap",
 };
 
 /**

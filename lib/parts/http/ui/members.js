@@ -12,12 +12,13 @@ import { Why } from "./why.js";
  * @typedef {import("./state.js").State} State
  */
 
-const STATUSES = ["failed", "leaving", "alive", "left"];
 /** The sort order of the list. Members that need attention come first. */
 const KINDS = [
   "failed",
   "unreachable",
   "critical",
+  "down",
+  "flapping",
   "leaving",
   "warning",
   "draining",
@@ -33,12 +34,13 @@ const NAMES = new Intl.Collator("en", { numeric: true });
 /**
  * The members that match the filter, in the order of the list.
  *
- * @param {Pick<State, "members" | "filter" | "hidden">} state
+ * @param {readonly Member[]} members
+ * @param {Pick<State, "filter" | "hidden">} state
  */
-function visibleMembers({ members, filter, hidden }) {
+function visibleMembers(members, { filter, hidden }) {
   const words = filter.toLowerCase().split(/\s+/).filter((word) => word !== "");
-  return [...members.values()]
-    .filter((member) => !hidden.has(member.status))
+  return members
+    .filter((member) => !hidden.has(member.kind))
     .filter((member) => {
       const text = searchText(member);
       return words.every((word) => text.includes(word));
@@ -56,15 +58,31 @@ function searchText({ name, addr, port, status, kind, traffic, tags }) {
     .toLowerCase();
 }
 
-/** @param {{ state: State, change: (changes: Partial<State>) => void }} props */
-export function Members({ state, change }) {
-  const { members, filter, hidden } = state;
-  const visible = visibleMembers(state);
+/**
+ * @typedef {object} Props
+ * @property {State} state
+ * @property {import("./ages.js").Ages} ages
+ * @property {(changes: Partial<State>) => void} change
+ */
+
+/** @param {Props} props */
+export function Members({ state, ages, change }) {
+  const { role, filter, hidden } = state;
+  const members = [...state.members.values()].filter(({ tags }) =>
+    role === undefined || (tags.role ?? "") === role
+  );
+  const visible = visibleMembers(members, state);
   const hiddenCount = visible.length - ROWS_MAX;
   return html`
     <section id="members" class="panel" aria-labelledby="members-title">
       <header>
         <h2 id="members-title">Members</h2>
+        ${role !== undefined && html`
+          <button
+            type="button" class="chosen" title="Show all roles"
+            onClick=${() => change({ role: undefined })}
+          ><i>role</i> <bdi>${role || "(none)"}</bdi> ✕</button>
+        `}
         <input
           id="filter" type="search" placeholder="Filter by name, address or tag"
           aria-label="Filter members" aria-keyshortcuts="/"
@@ -75,7 +93,7 @@ export function Members({ state, change }) {
         />
         <${Toggles} ...${{ members, hidden, change }} />
       </header>
-      <${Table} ...${{ state, change, visible }} />
+      <${Table} ...${{ state, ages, change, visible }} />
       ${visible.length === 0 && html`
         <p class="empty">${emptyText(state)}</p>
       `}
@@ -88,13 +106,8 @@ export function Members({ state, change }) {
   `;
 }
 
-/**
- * @param {{
- *   state: State, visible: readonly Member[],
- *   change: (changes: Partial<State>) => void,
- * }} props
- */
-function Table({ state, visible, change }) {
+/** @param {Props & { visible: readonly Member[] }} props */
+function Table({ state, ages, visible, change }) {
   const { nowMs, selected, self, coordinates } = state;
   const own = coordinates.get(self);
   /** @param {string} name */
@@ -118,11 +131,13 @@ function Table({ state, visible, change }) {
       </thead>
       <tbody onKeyDown=${moveFocus}>
         ${visible.slice(0, ROWS_MAX).map((member, index) => {
-          const { name, sinceMs } = member;
+          const { name } = member;
+          const sinceMs = ages.sinceMsOf(member);
           const props = {
             index,
             member,
-            age: ageText(nowMs - sinceMs),
+            sinceMs,
+            age: sinceMs === undefined ? "" : ageText(nowMs - sinceMs),
             distance: distance(name),
             isSelf: name === self,
             isSelected: name === selected,
@@ -142,30 +157,27 @@ function Table({ state, visible, change }) {
 }
 
 /**
- * Buttons that hide the members with a status.
+ * Counts the members of each kind. A click hides them.
  *
- * @param {Pick<State, "members" | "hidden"> & {
- *   change: (changes: Partial<State>) => void,
- * }} props
+ * @param {Pick<State, "hidden"> & Pick<Props, "change"> & { members: readonly Member[] }} props
  */
 function Toggles({ members, hidden, change }) {
-  /** @param {string} status */
-  const toggle = (status) => {
+  /** @param {string} kind */
+  const toggle = (kind) => {
     const next = new Set(hidden);
-    if (!next.delete(status)) next.add(status);
+    if (!next.delete(kind)) next.add(kind);
     change({ hidden: next });
   };
   return html`
     <div class="toggles" role="group" aria-label="Shown statuses">
-      ${STATUSES.map((status) => {
-        const count = [...members.values()]
-          .filter((member) => member.status === status).length;
-        return html`
+      ${KINDS.map((kind) => {
+        const count = members.filter((member) => member.kind === kind).length;
+        return (count > 0 || hidden.has(kind)) && html`
           <button
-            key=${status} type="button" class=${count === 0 ? "none" : ""}
-            aria-pressed=${hidden.has(status) ? "false" : "true"}
-            onClick=${() => toggle(status)}
-          ><${Mark} kind=${status} />${status} <b>${count}</b></button>
+            key=${kind} type="button"
+            aria-pressed=${hidden.has(kind) ? "false" : "true"}
+            onClick=${() => toggle(kind)}
+          ><${Mark} kind=${kind} />${kind} <b>${count}</b></button>
         `;
       })}
     </div>
@@ -184,7 +196,8 @@ function emptyText({ members, isLoaded }) {
  * @typedef {object} RowProps
  * @property {number} index in the list
  * @property {Member} member
- * @property {string} age for how long it has had its status
+ * @property {number | undefined} sinceMs when its present kind began, if that is known
+ * @property {string} age the time since then
  * @property {string} distance from this agent
  * @property {boolean} isSelf
  * @property {boolean} isSelected
@@ -193,9 +206,10 @@ function emptyText({ members, isLoaded }) {
 
 const Row = pure((/** @type {RowProps} */ props) => {
   const { index, member, age, distance, isSelf, isSelected, change } = props;
-  const { name, addr, port, kind, traffic, tags, sinceMs } = member;
+  const { name, addr, port, kind, traffic, tags } = member;
   const address = addr.includes(":") ? `[${addr}]:${port}` : `${addr}:${port}`;
-  const since = `since ${new Date(sinceMs).toLocaleString()}`;
+  const since = props.sinceMs &&
+    `since ${new Date(props.sinceMs).toLocaleString()}`;
   const select = () => change({ selected: isSelected ? undefined : name });
   return html`
     <tr class=${isSelected ? `${kind} selected` : kind}>

@@ -1,22 +1,31 @@
 /** The dialog that sends an event or a query. */
 
 import { Component } from "preact";
-import { payloadText } from "./answers.js";
-import { countText } from "./format.js";
+import { countText, listText } from "./format.js";
 import { html } from "./html.js";
-import { ask, failureOf, keepToken, messagesOf, userToken } from "./stream.js";
+import { Mark } from "./marks.js";
+import { ask, failureOf, keepToken, userToken } from "./stream.js";
+import { conditionOf, targetsOf } from "./where.js";
 
 /**
  * @typedef {object} Props
  * @property {boolean} isOpen
  * @property {() => void} onClose
+ * @property {ReadonlyMap<string, import("./state.js").Member>} members
+ * @property {string | undefined} role the role that the page shows
+ * @property {string | undefined} selected the member that the page explains
  *
- * @typedef {object} Answer
- * @property {string} from
- * @property {string} payload
+ * @typedef {object} Answer the result of a member, as `/v1/queries/results` has it
+ * @property {string} node
+ * @property {string} state
+ * @property {string} output
+ * @property {string} stderr
+ * @property {string} error
+ * @property {boolean} truncated
  *
  * @typedef {object} Progress
  * @property {"event" | "query"} kind
+ * @property {string} where the members that a query is for
  * @property {boolean} isSending
  * @property {string} result
  * @property {boolean} hasFailed
@@ -31,13 +40,20 @@ export class SendDialog extends Component {
   #dialog = null;
 
   /** @type {Progress} */
-  state = { kind: "event", isSending: false, ...NO_RESULT };
+  state = { kind: "event", where: "", isSending: false, ...NO_RESULT };
 
   /** @param {Props} before */
   componentDidUpdate(before) {
     if (this.props.isOpen === before.isOpen) return;
     if (!this.props.isOpen) return this.#dialog?.close();
-    this.setState(NO_RESULT);
+    const { role, selected } = this.props;
+    const where = selected !== undefined
+      ? conditionOf("name", selected)
+      : role !== undefined
+      ? conditionOf("role", role)
+      : "";
+    // The results of a query that still runs belong to its conditions.
+    if (!this.state.isSending) this.setState({ ...NO_RESULT, where });
     this.#dialog?.showModal();
   }
 
@@ -46,45 +62,62 @@ export class SendDialog extends Component {
     event.preventDefault();
     const fields = new FormData(/** @type {HTMLFormElement} */ (event.target));
     const { name, payload } = Object.fromEntries(fields);
-    const isEvent = this.state.kind === "event";
+    const { kind, where } = this.state;
     this.setState({ isSending: true, ...NO_RESULT });
     try {
-      const answer = await ask(isEvent ? "v1/events" : "v1/queries", {
-        method: "POST",
-        headers: { "content-type": "application/json" },
-        body: JSON.stringify({ name, payload }),
-      });
-      if (isEvent) this.setState({ result: `Sent ${name}` });
-      else await this.#follow(answer, `${name}`);
+      if (kind === "event") {
+        await post("v1/events", { name, payload });
+        this.setState({ result: `Sent ${name}` });
+      } else {
+        const { fields } = targetsOf(where, this.props.members.values());
+        this.setState({ result: "Waiting for the results…" });
+        const body = { name, payload, ...fields };
+        this.#show(await (await post("v1/queries/results", body)).json());
+      }
     } catch (error) {
-      this.setState({ result: failureOf(error).text, hasFailed: true });
+      const isOurs = error instanceof SyntaxError;
+      const result = isOurs ? error.message : failureOf(error).text;
+      this.setState({ result, hasFailed: true });
     }
     this.setState({ isSending: false });
   };
 
   /**
-   * Shows the answers to a query.
+   * Shows the result of each member, failures first.
    *
-   * @param {Response} answer
-   * @param {string} name
+   * @param {{ ok: boolean, sent: boolean, results: Answer[], away: { name: string }[] }} list
    */
-  async #follow(answer, name) {
-    for await (const { event, data } of messagesOf(answer)) {
-      if (event === "response") {
-        const row = { from: data.from, payload: payloadText(data) };
-        this.setState(({ answers }) => ({ answers: [...answers, row] }));
-      } else if (event === "done") {
-        const result =
-          `${data.acked} of ${countText(data.asked, "member")} received ` +
-          `${name}, ${data.responses} answered`;
-        this.setState({ result });
-      }
+  #show({ ok, sent, results, away }) {
+    const good = results.filter(({ state }) => state === "ok");
+    const bad = results.filter(({ state }) => state !== "ok");
+    const count = sent
+      ? `${good.length} of ${results.length} succeeded`
+      : "No live member matches, so nothing was sent";
+    const left = away.length === 0
+      ? ""
+      : `; not asked, because just left: ${listText(away.map((m) => m.name))}`;
+    const answers = [...bad, ...good];
+    this.setState({ result: count + left, hasFailed: !ok, answers });
+  }
+
+  /** Says who would get the query. */
+  #targetsText() {
+    try {
+      const { names } = targetsOf(
+        this.state.where,
+        this.props.members.values(),
+      );
+      return names.length === 0
+        ? "No member matches"
+        : `${countText(names.length, "member")}: ${listText(names)}`;
+    } catch (error) {
+      return /** @type {Error} */ (error).message;
     }
   }
 
   render() {
     const { onClose } = this.props;
-    const { kind, isSending, result, hasFailed, answers } = this.state;
+    const { kind, where, isSending, result, hasFailed, answers } = this.state;
     return html`
       <dialog
         aria-labelledby="send-title" onClose=${onClose}
@@ -116,6 +149,20 @@ export class SendDialog extends Component {
           </fieldset>
           <label>Name <input name="name" required autocomplete="off" autocapitalize="none" autofocus /></label>
           <label>Payload <textarea name="payload" rows="2"></textarea></label>
+          ${kind === "event"
+            ? html`<p class="note">An event goes to all members.</p>`
+            : html`
+              <label>Members
+                <input
+                  name="where" autocomplete="off" autocapitalize="none" spellcheck="false"
+                  placeholder="All, or such as role=web dc=eu, or name=web1|web2"
+                  value=${where}
+                  onInput=${(/** @type {any} */ event) =>
+                    this.setState({ where: event.target.value })}
+                />
+              </label>
+              <p class="note targets">${this.#targetsText()}</p>
+            `}
           <label>Token
             <input
               name="token" type="password" autocomplete="off"
@@ -136,18 +183,39 @@ export class SendDialog extends Component {
   }
 }
 
+/**
+ * @param {string} path
+ * @param {object} body
+ */
+function post(path, body) {
+  return ask(path, {
+    method: "POST",
+    headers: { "content-type": "application/json" },
+    body: JSON.stringify(body),
+  });
+}
+
 /** @param {Pick<Progress, "answers">} props */
 function Answers({ answers }) {
   return answers.length > 0 && html`
-    <dl class="answers">
-      ${answers.map(({ from, payload }) =>
-        html`
-          <div key=${from}>
-            <dt><bdi>${from}</bdi></dt>
-            <dd><bdi>${payload}</bdi></dd>
-          </div>
-        `
-      )}
-    </dl>
+    <ul class="answers" aria-label="Results">
+      ${answers.map(({ node, state, output, stderr, error, truncated }) => {
+        const text = [
+          output,
+          stderr,
+          truncated ? "(some output is missing)" : "",
+        ]
+          .map((each) => each.trimEnd()).filter((each) => each !== "").join(
+            "\n",
+          );
+        return html`
+          <li key=${node}>
+            <${Mark} kind=${state === "ok" ? "ok" : "missing"} />
+            <b><bdi>${node}</bdi></b> ${state} <i>${error}</i>
+            ${text !== "" && html`<pre>${text}</pre>`}
+          </li>
+        `;
+      })}
+    </ul>
   `;
 }

@@ -28,7 +28,27 @@
  * @property {boolean} isCold whether they get none yet
  * @property {string} text
  *
+ * @typedef {"ok" | "note" | "warn" | "fail"} Level
+ *
+ * @typedef {object} Role its summary
+ * @property {string} role
+ * @property {Level} level
+ * @property {number} servers
+ * @property {number} healthy
+ * @property {string} text
+ * @property {readonly string[]} details
+ * @property {readonly { name: string, state: string }[]} members
+ *
+ * @typedef {object} Report the answer of `/v1/roles`
+ * @property {Level} level
+ * @property {string} text the worst problem
+ * @property {string} [doubt] why the agent may not see the whole cluster
+ * @property {readonly Role[]} roles
+ * @property {readonly { name: string, level: Level, text: string }[]} plugins
+ *
  * @typedef {object} State
+ * @property {Report | undefined} report absent until it arrives, and while the agent gives none
+ * @property {string | undefined} role the only role whose members are listed
  * @property {ReadonlyMap<string, Member>} members
  * @property {boolean} isLoaded whether the members have arrived
  * @property {Held | undefined} held
@@ -42,7 +62,7 @@
  * @property {readonly Check[]} checks
  * @property {readonly (readonly [string, string])[]} facts about the agent
  * @property {string} filter
- * @property {ReadonlySet<string>} hidden statuses
+ * @property {ReadonlySet<string>} hidden the kinds of members that are not listed
  * @property {string | undefined} selected the member in the middle of the map
  * @property {boolean} isSending whether the dialog is open
  * @property {string} tab the panel that a phone shows
@@ -51,6 +71,8 @@
 
 /** @type {State} */
 export const INITIAL = {
+  report: undefined,
+  role: undefined,
   members: new Map(),
   isLoaded: false,
   held: undefined,
