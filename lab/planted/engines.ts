@@ -508,24 +508,24 @@ const STORIES: readonly Mistake[] = [
 const VIEWS: readonly Mistake[] = [
   {
     effect: "a load balancer loses most of its servers within seconds",
-    file: "lib/views/guard.ts",
-    right: "const isShrinking = 100 * lost > rules",
-    wrong: "const isShrinking = -1 * lost > rules",
+    file: "lib/views/traffic.ts",
+    right: "(rules?.viewShrinkPercent ?? 100) / 100",
+    wrong: "(rules?.viewShrinkPercent ?? 100) / 1",
     tests: ["lab/sim/stories/views_test.ts"],
   },
   {
-    effect: "an agent that is cut off empties the lists of its readers",
-    file: "lib/views/guard.ts",
-    right: "const isAlone = 100 * cluster",
-    wrong: "const isAlone = -1 * cluster",
-    tests: ["lab/sim/stories/views_test.ts"],
+    effect: "an agent that is cut off believes that all others have failed",
+    file: "lib/views/engine.ts",
+    right: "return alive >= ALONE_MEMBERS_MIN",
+    wrong: "return -alive >= ALONE_MEMBERS_MIN",
+    tests: ["lab/traffic/traffic_test.ts"],
   },
   {
-    effect: "members that failed stay in a list for twice the promised time",
-    file: "lib/views/guard.ts",
-    right: "this.#hold.sinceMs + this.#census.rules.viewHoldMs",
-    wrong: "this.#hold.sinceMs + 2 * this.#census.rules.viewHoldMs",
-    tests: ["lab/sim/stories/views_test.ts"],
+    effect: "a stranger at the address of a lost server gets its traffic",
+    file: "lib/views/dials.ts",
+    right: 'BREAK_DIALS ? "silent" : "broken"',
+    wrong: 'BREAK_DIALS ? "silent" : "silent"',
+    tests: ["lab/traffic/traffic_test.ts"],
   },
 ];
 
