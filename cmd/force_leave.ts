@@ -136,9 +136,9 @@ async function hintAtMember(
   const shown = oneLine(name);
   const found = members.find((member) => member.name === name);
   if (found === undefined) {
-    // Queries count such a member until it is forced to leave.
-    const { unlistedMembers } = await import("../lib/operator/members.ts");
-    const unlisted = await unlistedMembers(client).catch(() => undefined);
+    // Queries count such a member, or lists keep it, until it is forced to leave.
+    const { rememberedMembers } = await import("../lib/operator/members.ts");
+    const unlisted = await rememberedMembers(client).catch(() => undefined);
     if (unlisted?.includes(name)) return;
     const meant = nearest(name, members.map((member) => member.name));
     terminal.err(

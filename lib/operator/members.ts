@@ -3,7 +3,7 @@
 import type { RpcClient } from "../api/rpc_client.ts";
 import type { Selection } from "../kit/selection.ts";
 import type { Member } from "../serf/member/member.ts";
-import { MISSING_SECTION } from "../parts/away.ts";
+import { MISSING_SECTION, REMEMBERED_SECTION } from "../parts/away.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
@@ -49,4 +49,14 @@ export async function unlistedMembers(
   client: Pick<RpcClient, "stats">,
 ): Promise<readonly string[]> {
   return [...(await client.stats()).get(MISSING_SECTION)?.keys() ?? []];
+}
+
+/** Returns the names that the agent does not list, but that its snapshot or its views know. */
+export async function rememberedMembers(
+  client: Pick<RpcClient, "stats">,
+): Promise<readonly string[]> {
+  const stats = await client.stats();
+  return [MISSING_SECTION, REMEMBERED_SECTION].flatMap((
+    section,
+  ) => [...stats.get(section)?.keys() ?? []]);
 }

@@ -8,6 +8,8 @@ const MISSING_MAX = 256;
 
 /** The section of `serf info` with the members that only the snapshot knows. */
 export const MISSING_SECTION = "missing";
+/** The section with the servers that only the views know, each with its status. */
+export const REMEMBERED_SECTION = "remembered";
 
 /**
  * Builds that section: the members that the agent knew before it restarted, and has not met since.

@@ -57,6 +57,7 @@ export class AgentViews implements ViewSource {
   readonly #serversPath: string | undefined;
   readonly #startedMs = monotonicMs();
   #loading: Promise<ViewDriver> | undefined;
+  #driver: ViewDriver | undefined;
   #isClosed = false;
 
   constructor(
@@ -94,6 +95,15 @@ export class AgentViews implements ViewSource {
     const view = await this.open({});
     view.close();
     return view.trafficStatusOf(name);
+  }
+
+  /** The status of each server that the views remember, and the node does not know. */
+  get remembered(): ReadonlyMap<string, string> {
+    return new Map(
+      this.#driver?.forgotten.values().map((
+        { name, status },
+      ) => [name, status]),
+    );
   }
 
   /**
@@ -138,7 +148,7 @@ export class AgentViews implements ViewSource {
     });
     node.watchMembers((names) => driver.membersChanged(names));
     node.watchReachability();
-    return driver;
+    return this.#driver = driver;
   }
 }
 

@@ -25,7 +25,7 @@ import { isMemberEvent, type SerfEvent } from "../serf/event.ts";
 import { DIAL_TIMEOUT_MS } from "./dial_port.ts";
 import type { Dial, Replies } from "./dials.ts";
 import { type MemberChange, ViewEngine } from "./engine.ts";
-import { viewMember } from "./member.ts";
+import { type ViewMember, viewMember } from "./member.ts";
 import { VIEW_METRICS } from "./metrics.ts";
 import { type PastEvent, replayPast } from "./past.ts";
 import {
@@ -190,6 +190,11 @@ export class ViewDriver implements ViewSource {
       wallMs: this.#wallMs,
       warn: (text) => log("WARN", `agent: ${text}`),
     });
+  }
+
+  /** See `Census.forgotten`. */
+  get forgotten(): ReadonlyMap<string, ViewMember> {
+    return this.#engine.census.forgotten;
   }
 
   async close(): Promise<void> {

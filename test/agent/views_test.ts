@@ -11,6 +11,8 @@ import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
 import { Metrics } from "../../lib/kit/metrics.ts";
 import { monotonicMs, pause } from "../../lib/net/clock.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
+import { serf } from "../tools/command.ts";
+import { tempFolder } from "../tools/folder.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
 import { acceptDial, rosterOf } from "../tools/view/cluster.ts";
@@ -142,6 +144,32 @@ Deno.test("the first view of an agent knows what has happened before", async () 
     true,
     true,
   ]);
+});
+
+Deno.test("why, info and force-leave know a server that only the lists remember", async () => {
+  const stored = {
+    name: "web1",
+    addr: "127.0.0.1",
+    port: 1,
+    tags: [["role", "web"]],
+  };
+  const saved = Date.now();
+  const members = [{ ...stored, stopped: saved, broken: true }];
+  using folder = tempFolder({
+    "snap.servers": JSON.stringify({ members, saved, format: 1 }),
+  });
+  await using a = await TestAgent.start("a", {
+    snapshotPath: folder.at("snap"),
+  });
+  const view = await a.agent.views.open({ name: "web1" });
+  const run = (...args: string[]) => serf(args, { agent: a });
+  assert.match(
+    (await run("why", "web1")).stdout,
+    /^web1 is no longer a member.*\n.*\n.*would keep it because no server/,
+  );
+  assert.match((await run("info")).stdout, /^remembered:\n\tweb1 = left$/m);
+  assert.equal((await run("force-leave", "web1")).stderr, "");
+  assert.equal(shown(view), "");
 });
 
 Deno.test("a release covers failures that the views have not seen yet", async () => {
