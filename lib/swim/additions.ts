@@ -180,6 +180,7 @@ export class Additions implements Hooks {
   ): void {
     this.#ring.update(before, after);
     if (before && !after) this.#roundTrips.forget(before.name);
+    if (after && !before) this.silence.measure(after.name);
   }
 
   onForgotten(member: Member): void {

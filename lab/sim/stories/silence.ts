@@ -12,6 +12,8 @@ export interface SilenceOptions extends ClusterOptions {
   readonly nodes: number;
   /** Whether the nodes know each other from the start; by default, unless `makeEngine` is given. */
   readonly isFormed?: boolean;
+  /** Whether to begin before the probes have measured all round trips. */
+  readonly isYoung?: boolean;
   /** Which nodes have readers; by default all. */
   readonly hasReaders?: (node: SimNode) => boolean;
 }
@@ -58,7 +60,7 @@ export class SilenceRun {
     else for (const node of nodes) cluster.start(node, nodes.slice(0, 1));
     // Otherwise all nodes would probe at the same instants.
     for (const node of nodes) cluster.jumpClock(node, random.below(1_000));
-    if (nodes.length <= MEASURED_NODES_MAX) {
+    if (nodes.length <= MEASURED_NODES_MAX && !options.isYoung) {
       this.wait(MEASURING_MS * nodes.length);
     }
     this.wait(SETTLING_MS + random.below(4_000));

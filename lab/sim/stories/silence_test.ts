@@ -56,6 +56,14 @@ for (const loss of [0, 0.2]) {
   });
 }
 
+Deno.test("a silent machine is out as soon in a young cluster", () => {
+  const times = seeds(11).map((seed) => {
+    const [run, victim] = runOf({ seed, nodes: 15, isYoung: true });
+    return run.silence([victim]).outMs;
+  }).sort((a, b) => a - b);
+  assert.ok((times[5] as number) <= 2_000, `${times}`);
+});
+
 Deno.test("a fifth of the machines at once is out long before they fail", () => {
   const [run] = runOf({ nodes: 30 });
   const { outMs } = run.silence(run.pick(6));

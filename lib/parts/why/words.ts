@@ -335,7 +335,7 @@ export const WORDS: Readonly<Record<Cause, Words>> = {
         ? ""
         : `, and had to prove ${detail} times that it is alive`),
     advice:
-      "Look at its load, memory and CPU limits, and at its link. Round trips above 500 ms need -profile=wan on all members.",
+      "Look at its load, memory and CPU limits, and at its link. With the default profile, round trips above 500 ms need -profile=wan.",
   },
   keysChanged: {
     says: (who, { detail }) =>

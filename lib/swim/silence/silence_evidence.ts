@@ -108,7 +108,25 @@ export class SilenceEvidence {
   watch(): void {
     if (this.#isReader) return;
     this.#isReader = true;
-    for (const member of this.#core.members.all()) this.#check(member);
+    for (const member of this.#core.members.all()) {
+      this.measure(member.name);
+      this.#check(member);
+    }
+  }
+
+  /**
+   * Measures the round trip of a new member, so that its check need not wait for the whole probe
+   * timeout. In a large cluster that would cost many pings, and a suspicion takes longer anyway.
+   */
+  measure(name: string): void {
+    const core = this.#core;
+    if (!this.#isReader || !this.#isOn || !this.#isSmall) return;
+    const member = core.members.get(name);
+    if (member?.isLive && !core.isSelf(name)) this.#roundTrips.measure(member);
+  }
+
+  get #isSmall(): boolean {
+    return this.#core.members.liveCount <= SMALL_CLUSTER;
   }
 
   /** Adds to our suspect message whether the dial of our probe was unanswered. */
@@ -126,8 +144,7 @@ export class SilenceEvidence {
       this.#passedOn.add(suspicion);
       this.#claims.gossip(claim);
     }
-    const isSmall = this.#core.members.liveCount <= SMALL_CLUSTER;
-    if (claim.isSilent ?? isSmall) this.#check(member);
+    if (claim.isSilent ?? this.#isSmall) this.#check(member);
   }
 
   /** Ends the mark of a member, if it has one. */
