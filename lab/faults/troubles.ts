@@ -16,11 +16,16 @@
 import { pause } from "../../lib/net/clock.ts";
 import { openBrowser } from "../../test/tools/browser.ts";
 import { type Agent, Cluster } from "../../test/tools/e2e/harness.ts";
-import { type Web, WebSite } from "../../test/tools/e2e/web_site.ts";
+import {
+  DEPLOY_SECONDS,
+  type Web,
+  WebSite,
+} from "../../test/tools/e2e/web_site.ts";
 
 const INSIDE = "SERF_TROUBLES_INSIDE";
 /** How long a calm situation is watched after its action, and a trouble after its first alert. */
 const WATCH_MS = 6_000;
+const DRAIN_WAIT_MS = 1_000;
 
 interface Scene {
   readonly cluster: Cluster;
@@ -35,14 +40,7 @@ const CALM: Readonly<Record<string, Situation>> = {
   "healthy": () => {},
   "drain": ({ webs }) =>
     webs[0].agent.succeed("ours", "drain", ["-reason=new kernel"]),
-  "rollout": ({ site }) =>
-    site.lb.succeed("ours", "rollout", [
-      "deploy",
-      "v42",
-      "-where=role=web",
-      "-drain",
-      "-batch=1",
-    ]),
+  "rollout": deploy,
   "role-retired": ({ db }) => db.succeed("ours", "leave"),
   "agent-starts": ({ cluster, site }) =>
     cluster.start({
@@ -83,6 +81,31 @@ const TROUBLES: Readonly<Record<string, Situation>> = {
   },
   "balancer-stopped": ({ site }) => site.stopHaproxy(),
 };
+
+/** A rollout with drains, in which each service is down for long enough to fail all checks. */
+async function deploy({ cluster, site, webs }: Scene): Promise<void> {
+  const restart = async ({ agent, server }: Web) => {
+    await cluster.eventually(
+      `${agent.name} drains`,
+      async () => (await agent.members()).get(agent.name)?.Tags.drain === "yes",
+      300_000,
+    );
+    await pause(DRAIN_WAIT_MS);
+    await server.stop();
+    await pause(DEPLOY_SECONDS * 1_000);
+    server.start();
+  };
+  const flags = [
+    "-where=role=web",
+    "-batch=1",
+    "-drain",
+    `-drain-wait=${DRAIN_WAIT_MS}ms`,
+  ];
+  await Promise.all([
+    site.lb.succeed("ours", "rollout", ["deploy", "v42", ...flags]),
+    ...webs.map(restart),
+  ]);
+}
 
 /** Drops all packets to and from the ports of a web server. */
 async function silence({ agent, server }: Web): Promise<void> {
@@ -133,7 +156,10 @@ async function play(
         `${code}: ${names.join(", ")}`,
         /(WARN|FAIL) (?!work)/.test(names.join()),
       ],
-      [top.split("\n")[0] ?? "", /^(WARN|FAIL)/m.test(top)],
+      [
+        top.split("\n", 2).join(": ").replace(/ +/g, " "),
+        /^(WARN|FAIL)/m.test(top),
+      ],
       [
         `${level}: ${(await header.innerText()).replace(/\s+/g, " ")}`,
         level !== "ok" && level !== "note",

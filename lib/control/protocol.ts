@@ -309,6 +309,8 @@ export interface RpcPlugin {
     readonly down: readonly {
       readonly member: string;
       readonly text: string;
+      /** Present for 10 s after it came into the list, while it is no alarm. */
+      readonly returning?: boolean;
     }[];
   };
   /**

@@ -302,15 +302,15 @@ function countsText(
   hasPorts: boolean,
 ): string {
   if (servers === 0) return "no servers";
-  const verb = (count: number) => count === 1 ? "gets" : "get";
-  if (serving > healthy) {
-    const share = `${healthy === 0 ? "none" : healthy} of ${servers} healthy`;
-    return hasPorts
-      ? `${share}, but ${serving} still ${verb(serving)} traffic`
-      : share;
+  if (!hasPorts) {
+    return `${Math.min(serving, healthy)} of ${servers} in service`;
   }
-  return `${serving} of ${servers} ` +
-    (hasPorts ? `${verb(serving)} traffic` : "in service");
+  const traffic = serving === 1 ? "gets traffic" : "get traffic";
+  return serving > healthy
+    ? `${
+      healthy || "none"
+    } of ${servers} healthy, but ${serving} still ${traffic}`
+    : `${serving} of ${servers} ${traffic}`;
 }
 
 /** @param group servers in the same state */

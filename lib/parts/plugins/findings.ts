@@ -51,11 +51,18 @@ export function worstFinding(
       : `its list keeps servers that are not healthy (${kept})`;
     return { plugin, level, text };
   }
-  if (down.length > 0) return { plugin, level: "warn", text };
+  if (lastingDown(down).length > 0) return { plugin, level: "warn", text };
   // One broken server among healthy ones is a problem of its role, not of the plug-in.
   return level === "warn" && healthy === 0
     ? { plugin, level, text: "its list has no server" }
     : undefined;
+}
+
+/** The servers that a balancer has down, without those that it is only about to take back. */
+export function lastingDown<T extends { readonly returning?: boolean }>(
+  down: readonly T[] = [],
+): T[] {
+  return down.filter(({ returning }) => !returning);
 }
 
 /**

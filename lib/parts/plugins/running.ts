@@ -28,7 +28,7 @@ import { FORCE_LEAVE_ADVICE } from "../../views/traffic_text.ts";
 import { Cycle, type CycleOutcome } from "./cycle.ts";
 import { PLUGIN_METRICS } from "./metrics.ts";
 import type { CheckedEntry } from "./entry.ts";
-import { waitingForClusterText } from "./findings.ts";
+import { lastingDown, waitingForClusterText } from "./findings.ts";
 import { EmptyListGuard } from "./empty_list_guard.ts";
 import {
   type Plugin,
@@ -36,6 +36,7 @@ import {
   type PluginTools,
   type ServerHealth,
 } from "./plugin.ts";
+import { ReturningServers } from "./returning_servers.ts";
 import { Schedule } from "./schedule.ts";
 
 /** A cycle that takes longer than this is reported as stuck, ms. It is not cancelled. */
@@ -62,6 +63,7 @@ export class RunningPlugin {
   readonly #emptyListGuard: EmptyListGuard;
   readonly #cycle: Cycle;
   readonly #schedule: Schedule;
+  readonly #returning = new ReturningServers();
   readonly #wakeUp = new WakeUp(() => {
     this.#running = this.#run();
   });
@@ -179,12 +181,17 @@ export class RunningPlugin {
     const { fileError, verdict } = this.#lastOutcome;
     const { servers } = this;
     const hold = this.#followsMembers ? heldJson(this.#held) : null;
-    const down = [...servers?.members ?? []].filter(([, { isUp }]) => !isUp);
+    const down = [...servers?.members ?? []].filter(([, { isUp }]) => !isUp)
+      .map(([member, { text }]) => ({
+        member,
+        text,
+        ...(this.#returning.has(member, monotonicMs()) && { returning: true }),
+      }));
     const traffic = this.entry.kind.isBalancer && hold?.by !== "cold" &&
       listSummary(
         this.#published,
         this.#port ?? "",
-        new Set(down.map(([member]) => member)),
+        new Set(lastingDown(down).map(({ member }) => member)),
       );
     return {
       name,
@@ -195,7 +202,7 @@ export class RunningPlugin {
       ...(servers && {
         servers: {
           up: servers.up,
-          down: down.map(([member, { text }]) => ({ member, text })),
+          down,
         },
       }),
       warnings: [
@@ -316,6 +323,7 @@ export class RunningPlugin {
     const { changes, failures } = metrics.of(PLUGIN_METRICS);
     const before = this.#lastOutcome.fileError;
     this.#lastOutcome = outcome;
+    this.#returning.see(this.servers, monotonicMs());
     // The cycle returns the same error object until it retries, so each attempt counts once.
     if (fileError !== undefined && fileError !== before) {
       failures.add();

@@ -13,7 +13,7 @@ import {
   type SummaryLevel,
   worstLevel,
 } from "../../views/summary.ts";
-import { pluginState } from "../plugins/findings.ts";
+import { lastingDown, pluginState } from "../plugins/findings.ts";
 import { type Check, check, listed, type Problem } from "./check.ts";
 
 /** The state of the roles and of the plug-ins, as one agent sees it. */
@@ -47,11 +47,8 @@ export function rolesReport(
   published: Published,
   statuses: readonly RpcPlugin[],
 ): RolesReport {
-  const down = statuses.flatMap(({ servers }) => servers?.down ?? []);
-  const roles = roleSummaries(
-    published,
-    new Set(down.map(({ member }) => member)),
-  ).slice(0, ROLES_MAX);
+  const down = statuses.flatMap(({ servers }) => lastingDown(servers?.down));
+  const roles = rolesIn(published, down.map(({ member }) => member));
   const plugins = statuses.map((status) => (
     { name: status.name, ...pluginState(status) }
   ));
@@ -75,6 +72,24 @@ export function rolesReport(
     roles,
     plugins,
   };
+}
+
+/** The last summaries of each state of the view. Thousands of members take milliseconds. */
+const summarized = new WeakMap<
+  Published,
+  { readonly key: string; readonly roles: readonly RoleSummary[] }
+>();
+
+function rolesIn(
+  published: Published,
+  down: readonly string[],
+): readonly RoleSummary[] {
+  const key = JSON.stringify(down);
+  const last = summarized.get(published);
+  if (last?.key === key) return last.roles;
+  const roles = roleSummaries(published, new Set(down)).slice(0, ROLES_MAX);
+  summarized.set(published, { key, roles });
+  return roles;
 }
 
 /** The check `roles` of `serf doctor`. It has a line for each role that is not well. */

@@ -9,20 +9,32 @@ import { Prometheus } from "./prometheus.ts";
 /** Replaces the `for` of each alert, so that a test need not wait for minutes. */
 const ALERT_AFTER = "3s";
 
+/** How long the handler of the query `deploy` takes. */
+export const DEPLOY_SECONDS = 10;
+
 /** A web server within this process. */
 export class WebServer {
   /** What `/health` answers. */
   status = 200;
-  readonly #server: Deno.HttpServer;
+  #server: Deno.HttpServer;
 
   constructor(readonly port: number) {
-    this.#server = Deno.serve(
-      { hostname: "127.0.0.1", port, onListen() {} },
+    this.#server = this.#listen();
+  }
+
+  #listen(): Deno.HttpServer {
+    return Deno.serve(
+      { hostname: "127.0.0.1", port: this.port, onListen() {} },
       () =>
         new Response(this.status === 200 ? "ok" : "database is down", {
           status: this.status,
         }),
     );
+  }
+
+  /** Listens again after `stop`. */
+  start(): void {
+    this.#server = this.#listen();
   }
 
   stop(): Promise<void> {
@@ -149,7 +161,7 @@ export class WebSite implements AsyncDisposable {
     const config = {
       tags: { role: "web", port: `${server.port}` },
       checks: [{ name: "http", http, interval: "2s" }],
-      event_handlers: ["query:deploy=sleep 2; echo installed"],
+      event_handlers: [`query:deploy=sleep ${DEPLOY_SECONDS}; echo installed`],
       allow_drain: true,
     };
     const file = cluster.writeFile(`${name}.json`, JSON.stringify(config));

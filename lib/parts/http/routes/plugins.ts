@@ -31,6 +31,11 @@ const PLUGIN = object({
       object({
         member: text("Its name"),
         text: text("The verdict of the other program, with its reason"),
+        returning: optional(
+          flag(
+            "Present for 10 s after it came into the list, while it is no alarm",
+          ),
+        ),
       }),
       "Members that should get traffic, but fail the checks of the other program",
     ),

@@ -33,7 +33,7 @@ export function memberOf(
 }
 
 /**
- * Adds what only the summaries know about members that look healthy.
+ * Adds what only the summaries know, such as the verdicts of load balancers.
  *
  * @param {ReadonlyMap<string, Member>} members
  * @param {import("./state.js").Report | undefined} report
@@ -41,10 +41,14 @@ export function memberOf(
  */
 export function withRemarks(members, report) {
   const result = new Map(members);
-  for (const { name, state } of report?.roles.flatMap((r) => r.members) ?? []) {
+  for (const remark of report?.roles.flatMap(({ members }) => members) ?? []) {
+    const { name, state, gets_traffic: getsTraffic } = remark;
     const member = members.get(name);
-    if (member?.kind !== "alive" && member?.kind !== "warning") continue;
-    if (state === "down") {
+    if (member === undefined) continue;
+    if (member.kind !== "alive" && member.kind !== "warning") {
+      // A list may keep a server that the balancer has taken out.
+      if (!getsTraffic) result.set(name, { ...member, traffic: "" });
+    } else if (state === "down") {
       const traffic = "the balancer's check fails";
       result.set(name, { ...member, kind: state, traffic });
     } else if (state === "flapping" || state === "critical") {

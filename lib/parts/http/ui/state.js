@@ -37,7 +37,7 @@
  * @property {number} healthy
  * @property {string} text
  * @property {readonly string[]} details
- * @property {readonly { name: string, state: string }[]} members
+ * @property {readonly { name: string, state: string, gets_traffic: boolean }[]} members
  *
  * @typedef {object} Report the answer of `/v1/roles`
  * @property {Level} level
