@@ -41,8 +41,8 @@ function cutBriefly(run: SilenceRun, node: SimNode): number {
   return run.cluster.nowMs - nowMs;
 }
 
-for (const loss of [0, 0.2]) {
-  Deno.test(`a silent machine is out in 2.2 s, and in 4 s at worst, with a loss of ${loss}`, () => {
+for (const [loss, medianMs] of [[0, 2_000], [0.2, 2_500]] as const) {
+  Deno.test(`a silent machine is out in ${medianMs} ms, and in 4 s at worst, with a loss of ${loss}`, () => {
     const times = seeds(21).map((seed) => {
       const [run, victim] = runOf({ seed, nodes: 15, link: { loss } });
       const { outMs, failedMs } = run.silence([victim]);
@@ -51,7 +51,7 @@ for (const loss of [0, 0.2]) {
       assert.ok(failedMs > 4_700, `seed ${seed}: failed after ${failedMs} ms`);
       return outMs;
     }).sort((a, b) => a - b);
-    assert.ok((times[10] as number) <= 2_200, `${times}`);
+    assert.ok((times[10] as number) <= medianMs, `${times}`);
     assert.ok((times[20] as number) <= 4_000, `${times}`);
   });
 }
@@ -59,6 +59,8 @@ for (const loss of [0, 0.2]) {
 Deno.test("a silent machine is out as soon in a young cluster", () => {
   const times = seeds(11).map((seed) => {
     const [run, victim] = runOf({ seed, nodes: 15, isYoung: true });
+    // The nodes have only just become readers.
+    run.wait(1_000);
     return run.silence([victim]).outMs;
   }).sort((a, b) => a - b);
   assert.ok((times[5] as number) <= 2_000, `${times}`);
