@@ -32,8 +32,10 @@ export const SNAPSHOT_TARGETS: readonly FuzzTarget[] = [{
       const again = readSnapshot(new TextEncoder().encode(text), {
         rejoinAfterLeave,
       });
+      // The clock from before a leave matters only for the next start, which this one was.
+      const { queryClockAtLeave: _, ...kept } = restored;
       assert.deepEqual(again, {
-        ...restored,
+        ...kept,
         clock: believed(restored.clock),
         eventClock: believed(restored.eventClock),
         queryClock: believed(restored.queryClock),

@@ -9,8 +9,11 @@ import { peelLabel } from "../../lib/wire/label.ts";
 import { decodeMessage, encodeMessage } from "../../lib/wire/messages.ts";
 import { PACKET_BYTES_MAX, PacketCodec } from "../../lib/wire/packet.ts";
 import {
+  type Confirmation,
+  decodeConfirmation,
   decodeReminder,
   decodeReport,
+  encodeConfirmation,
   encodeReminder,
   encodeReport,
   type Reminder,
@@ -154,7 +157,7 @@ function decoder(
   return { name, seeds, run: (bytes) => void decode(bytes) };
 }
 
-/** HashiCorp's agents send neither of these, so there are no recorded ones. */
+/** HashiCorp's agents send none of these, so there are no recorded ones. */
 const REPORT: Report = {
   index: 0,
   piece: Uint8Array.of(1, 2, 3),
@@ -174,6 +177,12 @@ const REMINDER: Reminder = {
   pieces: [1, 2],
   query: Uint8Array.of(4),
   ageMs: 250,
+};
+const CONFIRMATION: Confirmation = {
+  nonce: 5,
+  sentMs: 1_000,
+  isRelayed: false,
+  lease: { ageMs: 1, leftMs: 59_999, beginMs: 3_200 },
 };
 
 export const WIRE_TARGETS: readonly FuzzTarget[] = [
@@ -307,6 +316,11 @@ export const WIRE_TARGETS: readonly FuzzTarget[] = [
     decodeConflictResponse,
   ),
   decoder("decodeReport", () => [encodeReport(REPORT)], decodeReport),
+  decoder(
+    "decodeConfirmation",
+    () => [encodeConfirmation(CONFIRMATION)],
+    decodeConfirmation,
+  ),
   decoder("decodeReminder", () => [encodeReminder(REMINDER)], decodeReminder),
   decoder(
     "decodePingPayload",

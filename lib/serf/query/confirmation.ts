@@ -146,8 +146,10 @@ export class Confirmations {
       return this.#end(wait, { kind: "beforeJoin" });
     }
     // If the answer was too slow to prove anything, the next request decides.
-    if (earliestMs >= this.#startedMs && nowMs < sentMs + lease.beginMs) {
-      this.#end(wait, { kind: "confirmed", deadlineMs: sentMs + lease.leftMs });
+    const deadlineMs = Math.min(sentMs + lease.leftMs, wait.query.deadlineMs);
+    const isInTime = nowMs < Math.min(sentMs + lease.beginMs, deadlineMs);
+    if (earliestMs >= this.#startedMs && isInTime) {
+      this.#end(wait, { kind: "confirmed", deadlineMs });
     }
   }
 
