@@ -336,6 +336,8 @@ export interface RpcPlugin {
     readonly text: string;
     /** What is special about its servers, such as `web3 is unreachable`. */
     readonly details: readonly string[];
+    /** The roles of its servers. */
+    readonly roles: readonly string[];
   };
   /** Why an older list is used; null if it is current. */
   readonly held: {

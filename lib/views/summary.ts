@@ -163,7 +163,7 @@ export function listSummary(
   published: Published,
   port: string,
   down: ReadonlySet<string>,
-): ServersSummary {
+): ServersSummary & { readonly roles: readonly string[] } {
   const traffic = trafficOf(withKept(published), offerAt(port)).map((
     each,
   ): Traffic =>
@@ -174,7 +174,9 @@ export function listSummary(
   );
   const service = /^\d+$/.test(port) ? "" : port;
   const servers = serversOf(traffic, currentOf(published), down, service);
-  const summary = summarize(servers, true);
+  const roles = traffic.filter(({ port }) => port !== undefined)
+    .map(({ member }) => roleOfMember(member));
+  const summary = { ...summarize(servers, true), roles: [...new Set(roles)] };
   if (summary.healthy > 0 || summary.level === "fail") return summary;
   return { ...summary, level: summary.kept > 0 ? "fail" : "warn" };
 }

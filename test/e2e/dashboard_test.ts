@@ -191,7 +191,7 @@ testCluster("the dashboard follows the cluster", async (cluster, step) => {
       await n2.process.kill();
       await row("n2").getByText("failed").waitFor();
       await header.getByText("db: 0 of 1 in service; n2 has failed").waitFor();
-      await page.getByText(/^The list for programs keeps "n3" /)
+      await page.getByText(/^The list for load balancers and DNS keeps "n3" /)
         .waitFor();
       const answer = await fetch(`http://${http.text}/v1/members?status=alive`);
       const { members, current } = await answer.json();

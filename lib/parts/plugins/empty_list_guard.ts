@@ -12,6 +12,7 @@
 import { wallMs } from "../../net/clock.ts";
 import type { ViewMember } from "../../views/member.ts";
 import type { Held } from "../../views/published.ts";
+import { NOBODY_SELECTED } from "./findings.ts";
 import { contentFor, type Plugin } from "./plugin.ts";
 import { readTarget } from "./target_file.ts";
 
@@ -43,7 +44,7 @@ export class EmptyListGuard {
       by: "cold",
       sinceMs: wallMs(),
       untilMs: undefined,
-      text: "no member that it selects was seen since the start",
+      text: NOBODY_SELECTED,
     };
     return true;
   }

@@ -13,6 +13,10 @@ export interface PluginFinding {
   readonly text: string;
 }
 
+/** Why `EmptyListGuard` holds a list. */
+export const NOBODY_SELECTED =
+  "no member that it selects was seen since the start";
+
 /** The most servers that one finding names. */
 const SHOWN_MAX = 3;
 /** The longest list of servers, in characters. It must fit into the answer to a query. */
@@ -28,7 +32,9 @@ export function worstFinding(
 ): PluginFinding | undefined {
   const { name: plugin, in_step: isInStep, held, error, servers } = status;
   if (held?.by === "cold") {
-    const text = `${held.text}, so it is ${waitingForClusterText(held.since)}`;
+    const text = held.text === NOBODY_SELECTED
+      ? "its `where` has selected no member since the plug-in started, so its program keeps the old list"
+      : waitingForClusterText(held.since);
     return { plugin, level: "fail", text };
   }
   const { up = 0, down = [] } = servers ?? {};
@@ -44,11 +50,11 @@ export function worstFinding(
   if (!isInStep && error !== null) {
     return { plugin, level: "fail", text: `not in step since ${error.since}` };
   }
-  const { level, healthy, kept } = status.traffic ?? {};
+  const { level, healthy } = status.traffic ?? {};
   if (level === "fail") {
     const text = healthy === 0
       ? "its list has no healthy server"
-      : `its list keeps servers that are not healthy (${kept})`;
+      : "its list keeps servers that are not healthy";
     return { plugin, level, text };
   }
   if (lastingDown(down).length > 0) return { plugin, level: "warn", text };

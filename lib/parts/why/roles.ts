@@ -7,6 +7,7 @@
 import type { RpcPlugin } from "../../control/protocol.ts";
 import type { Published } from "../../views/published.ts";
 import {
+  LEVELS,
   roleSummaries,
   type RoleSummary,
   roleText,
@@ -48,7 +49,9 @@ export function rolesReport(
   statuses: readonly RpcPlugin[],
 ): RolesReport {
   const down = statuses.flatMap(({ servers }) => lastingDown(servers?.down));
-  const roles = rolesIn(published, down.map(({ member }) => member));
+  const roles = rolesIn(published, down.map(({ member }) => member))
+    .map((role) => withBalancers(role, statuses))
+    .sort((a, b) => LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level));
   const plugins = statuses.map((status) => (
     { name: status.name, ...pluginState(status) }
   ));
@@ -71,6 +74,36 @@ export function rolesReport(
     ...(doubt !== undefined && { doubt }),
     roles,
     plugins,
+  };
+}
+
+/**
+ * Corrects a summary by the load balancers of this agent that serve the role. A role that has left
+ * is not retired while one of them depends on it.
+ */
+function withBalancers(
+  summary: RoleSummary,
+  statuses: readonly RpcPlugin[],
+): RoleSummary {
+  const { role, level, healthy, details } = summary;
+  const balancers = statuses.filter(({ traffic }) =>
+    traffic?.roles.includes(role)
+  );
+  const isMissed = healthy === 0 &&
+    balancers.some((each) =>
+      each.traffic?.level === "fail" ||
+      each.servers?.up === 0 && each.servers.down.length > 0
+    );
+  const behind = balancers.filter(({ error }) => error !== null)
+    .map(({ name }) => `but plug-in ${name} is not in step`);
+  return {
+    ...summary,
+    level: worstLevel([
+      level,
+      isMissed ? "fail" : "ok",
+      behind.length > 0 ? "note" : "ok",
+    ]),
+    details: [...details, ...behind],
   };
 }
 

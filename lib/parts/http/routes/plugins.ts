@@ -45,7 +45,12 @@ const PLUGIN = object({
     "Problems that do not keep it from being in step",
   )),
   members: integer("How many members its list has, with those that failed"),
-  traffic: optional(object(SUMMARY)),
+  traffic: optional(
+    object({
+      ...SUMMARY,
+      roles: list(text("A role"), "The roles of its servers"),
+    }),
+  ),
   held: HELD,
   error: nullable(object({
     text: text("Why it is not in step"),

@@ -10,10 +10,11 @@ import { Mark } from "./marks.js";
 export const Agent = pure((/** @type {AgentProps} */ props) => {
   const { facts, self, report } = props;
   const checks = [
-    ...props.checks,
+    ...props.checks.map((check) => ({ ...check, mark: "missing" })),
     ...(report?.plugins ?? []).map(({ name, level }) => ({
       name: `plug-in ${name}`,
       ok: level === "ok",
+      mark: level === "warn" ? "warn" : "missing",
       text: `Plug-in ${name}`,
     })),
   ];
@@ -24,10 +25,10 @@ export const Agent = pure((/** @type {AgentProps} */ props) => {
         <p class="note"><bdi>${self}</bdi></p>
       </header>
       <ul class="checks">
-        ${checks.map(({ name, ok, text }) =>
+        ${checks.map(({ name, ok, text, mark }) =>
           html`
             <li key=${name} class=${ok ? "ok" : "missing"}>
-              <${Mark} kind=${ok ? "ok" : "missing"} />${text}
+              <${Mark} kind=${ok ? "ok" : mark} />${text}
             </li>
           `
         )}

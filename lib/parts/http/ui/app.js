@@ -309,7 +309,7 @@ async function read(path) {
 function heldText({ isCold, text }) {
   return isCold
     ? `Programs get no members yet: ${text}.`
-    : `The list for programs ${text}.`;
+    : `The list for load balancers and DNS ${text}.`;
 }
 
 /**
