@@ -2,26 +2,27 @@
  * Measures the size of the executable, its response time, and the memory of its
  * agents, compared with HashiCorp's and with our program from source.
  *
- *     deno task compile && deno run -A lab/bench/executable.ts [--no-memory] [EXECUTABLE]
+ *     deno task compile && deno task bench:executable [--no-memory] [EXECUTABLE]
  *
  * The programs take turns, so that a noisy machine affects all of them alike.
  * Times are medians. A first start has an empty cache directory
  * (`SERF_CACHE_DIR`). Memory is read from /proc (Linux only), from ten idle
- * agents in one cluster. "Resident" is what `ps` shows. "Private" would be free
- * again if one agent ended. "Share" is its private memory plus its part of the
- * memory that it shares with others, so shares add up.
+ * agents in one cluster. `footprint.ts` explains its three kinds.
  */
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { SerfProcess } from "../../test/tools/process.ts";
+import { has } from "../../test/tools/programs.ts";
+import { commandOf, FROM_SOURCE, type Program } from "../../test/tools/serf.ts";
+import { pause } from "../../test/tools/until.ts";
 import {
   freePort,
-  hasSerf,
   median,
-  pause,
+  type Memory,
+  memoryOf,
   print,
   timeInTurn,
-  waitForOutput,
 } from "./footprint.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
@@ -30,72 +31,42 @@ const AGENTS = 10;
 /** After the last one has joined, ms. */
 const IDLE_MS = 15_000;
 
-/** Whose program, and the command line that starts it. */
+/** A row of the tables. */
 interface Side {
   readonly name: string;
-  readonly command: readonly [string, ...string[]];
-}
-
-interface Memory {
-  readonly residentMb: number;
-  readonly privateMb: number;
-  readonly shareMb: number;
-}
-
-function memoryOf(pid: number): Memory {
-  const text = Deno.readTextFileSync(`/proc/${pid}/smaps_rollup`);
-  const mb = (name: string): number =>
-    Number(new RegExp(`^${name}:\\s+(\\d+) kB`, "m").exec(text)?.[1]) / 1_024;
-  return {
-    residentMb: mb("Rss"),
-    privateMb: mb("Private_Clean") + mb("Private_Dirty"),
-    shareMb: mb("Pss"),
-  };
+  readonly program: Program;
 }
 
 /** Agents of one cluster, which end when disposed of. */
 class Agents implements AsyncDisposable {
-  readonly #children: Deno.ChildProcess[] = [];
+  readonly #processes: SerfProcess[] = [];
   #firstBind = "";
   rpc = "";
 
   constructor(readonly side: Side) {}
 
   async start(): Promise<void> {
-    const [program, ...args] = this.side.command;
     const bind = `127.0.0.1:${freePort()}`;
     const rpc = `127.0.0.1:${freePort()}`;
-    const child = new Deno.Command(program, {
-      args: [
-        ...args,
-        "agent",
-        `-node=n${this.#children.length}`,
-        `-bind=${bind}`,
-        `-rpc-addr=${rpc}`,
-        ...(this.#firstBind ? [`-join=${this.#firstBind}`] : []),
-      ],
-      stdout: "piped",
-      stderr: "null",
-    }).spawn();
-    this.#children.push(child);
-    await waitForOutput(child, "Log data will now stream in");
+    const agent = new SerfProcess([
+      "agent",
+      `-node=n${this.#processes.length}`,
+      `-bind=${bind}`,
+      `-rpc-addr=${rpc}`,
+      ...(this.#firstBind ? [`-join=${this.#firstBind}`] : []),
+    ], { program: this.side.program });
+    this.#processes.push(agent);
+    await agent.ready();
     this.#firstBind ||= bind;
     this.rpc ||= rpc;
   }
 
   memories(): Memory[] {
-    return this.#children.map(({ pid }) => memoryOf(pid));
+    return this.#processes.map(({ pid }) => memoryOf(pid));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    for (const child of this.#children) {
-      try {
-        child.kill("SIGKILL");
-      } catch {
-        // It has ended by itself, which the measurement reports.
-      }
-      await child.status;
-    }
+    for (const agent of this.#processes) await agent.kill();
   }
 }
 
@@ -159,7 +130,7 @@ async function measureStarts(sides: readonly Side[]): Promise<void> {
   const times = await timeInTurn(
     calls.flatMap((call) =>
       sides.map((side) => {
-        const [program, ...args] = side.command;
+        const [program = "", ...args] = commandOf(side.program);
         return [label(side, call), program, [...args, ...call]] as const;
       })
     ),
@@ -181,13 +152,10 @@ if (import.meta.main) {
   });
   const executable = Deno.realPathSync(path);
   const sides: Side[] = [
-    { name: "executable", command: [executable] },
-    {
-      name: "from source",
-      command: [Deno.execPath(), "run", "-A", join(ROOT, "main.ts")],
-    },
+    { name: "executable", program: [executable] },
+    { name: "from source", program: FROM_SOURCE },
   ];
-  if (await hasSerf()) sides.push({ name: "HashiCorp's", command: ["serf"] });
+  if (has("serf")) sides.push({ name: "HashiCorp's", program: "hashicorp" });
   const size = Deno.statSync(executable).size / 1e6;
   const firstMs = await measureFirstStarts(executable);
   print([

@@ -4,16 +4,21 @@
  */
 
 import { tableText } from "../../build/markdown.ts";
+import { Process } from "../../test/tools/process.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 const STARTS = 15;
 /** Processor time in /proc is counted in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
 
-/** "Resident" is what `ps` shows. "Private" would be free again if the process ended. */
+/**
+ * "Resident" is what `ps` shows. "Private" would be free again if the process ended. "Share" is
+ * the private memory plus a part of the memory that it shares with others, so shares add up.
+ */
 export interface Memory {
   readonly residentMb: number;
   readonly privateMb: number;
+  readonly shareMb: number;
 }
 
 export function memoryOf(pid: number): Memory {
@@ -23,6 +28,7 @@ export function memoryOf(pid: number): Memory {
   return {
     residentMb: kb("Rss") / 1_024,
     privateMb: (kb("Private_Clean") + kb("Private_Dirty")) / 1_024,
+    shareMb: kb("Pss") / 1_024,
   };
 }
 
@@ -33,28 +39,28 @@ export function cpuSecondsOf(pid: number): number {
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
 }
 
-/** Reads a child's output until the text is there. */
-export async function waitForOutput(
-  child: Deno.ChildProcess,
-  text: string,
-): Promise<void> {
-  const decoder = new TextDecoder();
-  let seen = "";
-  const reader = child.stdout.getReader();
-  while (!seen.includes(text)) {
-    const { value, done } = await reader.read();
-    if (done) {
-      throw new Error(`The process ended without printing ${text}: ${seen}`);
-    }
-    seen += decoder.decode(value, { stream: true });
-  }
-  reader.releaseLock();
-  // The rest is read and thrown away, so that the child never blocks.
-  child.stdout.pipeTo(new WritableStream()).catch(() => {});
+/** Processor time of all ended child processes and of theirs, ms. */
+function childrenMs(): number {
+  const stat = Deno.readTextFileSync("/proc/self/stat");
+  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
+  // The errors of these coarse ticks cancel out over many runs.
+  return 1_000 * (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
 }
 
-export function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
+/**
+ * Runs a program to its end, or until it prints a text.
+ *
+ * @returns its processor time, including that of the programs that it calls, ms
+ */
+export async function processorMs(
+  command: readonly string[],
+  text?: string,
+): Promise<number> {
+  const beforeMs = childrenMs();
+  const process = new Process(command);
+  await (text === undefined ? process.exited : process.says(text));
+  await process.kill();
+  return childrenMs() - beforeMs;
 }
 
 export function freePort(): number {
@@ -109,16 +115,4 @@ export async function timeInTurn(
 /** Prints a Markdown table. */
 export function print(rows: readonly (readonly string[])[]): void {
   console.log(tableText(rows));
-}
-
-/** The real Serf, when it is installed. */
-export async function hasSerf(): Promise<boolean> {
-  try {
-    return (await new Deno.Command("serf", {
-      args: ["version"],
-      stdout: "null",
-    }).output()).success;
-  } catch {
-    return false;
-  }
 }

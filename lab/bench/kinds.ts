@@ -1,7 +1,7 @@
 /**
  * Does the output of `deno compile` cost the same as the self-extracting file?
  *
- *     deno run -A lab/bench/kinds.ts [ROUNDS [EXECUTABLE]]
+ *     deno task bench:kinds [ROUNDS [EXECUTABLE]]
  *
  * It builds the self-extracting file and the unpacked output of the compiler
  * (`build/unpacked.ts`), which take turns. A complete Deno reads all files of the unpacked
@@ -14,8 +14,9 @@ import { dirname } from "node:path";
 import { ALL_FILES } from "../../build/bundle.ts";
 import { Builder } from "../../build/executables.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import { freePort, median, pause, print, waitForOutput } from "./footprint.ts";
-import { processorMs } from "./start.ts";
+import { READY, SerfProcess } from "../../test/tools/process.ts";
+import { pause } from "../../test/tools/until.ts";
+import { freePort, median, print, processorMs } from "./footprint.ts";
 
 const ROUNDS_DEFAULT = 3;
 const STARTS_PER_ROUND = 10;
@@ -23,7 +24,6 @@ const EVENTS = 10_000;
 const PAYLOAD_BYTES = 100;
 /** Long enough for V8 to return the memory that it no longer needs, ms. */
 const IDLE_MS = 20_000;
-const READY = "Log data will now stream in";
 const AGENT = ["agent", "-log-level=warn", "-bind=127.0.0.1:0"];
 
 interface Side {
@@ -40,18 +40,16 @@ function note(rows: Map<string, number[]>, row: string, value: number): void {
 
 class Agent implements AsyncDisposable {
   readonly address = `127.0.0.1:${freePort()}`;
-  readonly child: Deno.ChildProcess;
+  readonly process: SerfProcess;
 
   constructor(readonly side: Side) {
-    this.child = new Deno.Command(side.program, {
-      args: [...AGENT, `-rpc-addr=${this.address}`],
-      stdout: "piped",
-    }).spawn();
+    const args = [...AGENT, `-rpc-addr=${this.address}`];
+    this.process = new SerfProcess(args, { program: [side.program] });
   }
 
   /** @param field of /proc/PID/status */
   noteMemory(row: string, field: string): void {
-    const status = Deno.readTextFileSync(`/proc/${this.child.pid}/status`);
+    const status = Deno.readTextFileSync(`/proc/${this.process.pid}/status`);
     const [, kb] = new RegExp(`^${field}:\\s+(\\d+)`, "m").exec(status) ?? [];
     note(this.side.memory, row, Number(kb) / 1_024);
   }
@@ -63,16 +61,20 @@ class Agent implements AsyncDisposable {
     }
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    this.child.kill("SIGKILL");
-    await this.child.status;
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.process.kill();
   }
+}
+
+/** The processor time of the start of an agent, ms. */
+function startMs(program: string): Promise<number> {
+  return processorMs([program, ...AGENT, "-rpc-addr=127.0.0.1:0"], READY);
 }
 
 async function measureRound(sides: readonly Side[]): Promise<void> {
   await using stack = new AsyncDisposableStack();
   const agents = sides.map((side) => stack.use(new Agent(side)));
-  for (const { child } of agents) await waitForOutput(child, READY);
+  for (const { process } of agents) await process.ready();
   const settleAndMeasure = async (when: string) => {
     await pause(IDLE_MS);
     for (const agent of agents) {
@@ -86,13 +88,8 @@ async function measureRound(sides: readonly Side[]): Promise<void> {
   for (const agent of agents) agent.noteMemory("peak: resident", "VmHWM");
   for (let i = 0; i < STARTS_PER_ROUND; i++) {
     for (const { side: { program, times }, address } of agents) {
-      const start = {
-        program,
-        args: [...AGENT, "-rpc-addr=127.0.0.1:0"],
-        until: READY,
-      };
-      note(times, "start of an agent", await processorMs(start));
-      const members = { program, args: ["members", `-rpc-addr=${address}`] };
+      note(times, "start of an agent", await startMs(program));
+      const members = [program, "members", `-rpc-addr=${address}`];
       note(times, "serf members", await processorMs(members));
     }
   }
@@ -158,12 +155,8 @@ try {
   const sides = await buildSides(scratch);
   // The first starts unpack the file, and fill its cache of compiled code.
   for (const { program } of [...sides, ...sides]) {
-    await processorMs({
-      program,
-      args: [...AGENT, "-rpc-addr=127.0.0.1:0"],
-      until: READY,
-    });
-    await processorMs({ program, args: ["members", "-h"] });
+    await startMs(program);
+    await processorMs([program, "members", "-h"]);
   }
   for (let round = 0; round < rounds; round++) await measureRound(sides);
   report(sides);

@@ -10,7 +10,8 @@
  * The figures are facts, not limits, because our code cannot remove most of these costs:
  *
  * - Even an empty program needs more processor time than the whole start of HashiCorp's agent.
- *   Loading the compiled code of an agent takes about as much again (`start.ts`).
+ *   Of the 71 ms of an agent's start on an AMD EPYC, the head of the self-extracting file took 6,
+ *   the run-time 24, loading our compiled code 22, and running it 19.
  * - Resident memory is mostly pages of the run-time's file.
  * - After many events, an agent holds the newest events, code that V8 has compiled for speed,
  *   and gaps in the pages of V8's heap.
@@ -21,15 +22,9 @@ import { parseArgs } from "node:util";
 import { HERE } from "../../build/executables.ts";
 import { buildSelfExtracting } from "../../build/self_extracting.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import {
-  freePort,
-  median,
-  memoryOf,
-  pause,
-  print,
-  timeInTurn,
-  waitForOutput,
-} from "./footprint.ts";
+import { Process, READY } from "../../test/tools/process.ts";
+import { pause } from "../../test/tools/until.ts";
+import { freePort, median, memoryOf, print, timeInTurn } from "./footprint.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
 const EXECUTABLE = join(ROOT, "dist/serf");
@@ -68,7 +63,7 @@ async function buildEmpty(scratch: string): Promise<string> {
 }
 
 interface Started {
-  readonly child: Deno.ChildProcess;
+  readonly process: Process;
   readonly ms: number;
   readonly cpuMs: number;
 }
@@ -80,19 +75,10 @@ async function start(
   text: string,
 ): Promise<Started> {
   const startMs = performance.now();
-  const child = new Deno.Command(program, {
-    args: [...args],
-    stdout: "piped",
-    stderr: "null",
-  }).spawn();
-  await waitForOutput(child, text);
+  const process = new Process([program, ...args]);
+  await process.says(text);
   const ms = performance.now() - startMs;
-  return { child, ms, cpuMs: cpuMsOf(child.pid) };
-}
-
-async function stop({ child }: Started): Promise<void> {
-  child.kill("SIGKILL");
-  await child.status;
+  return { process, ms, cpuMs: cpuMsOf(process.pid) };
 }
 
 /** Processor time of all threads; finer than what `cpuSecondsOf` reads. */
@@ -110,8 +96,6 @@ function agentArgs(rpc = `127.0.0.1:${freePort()}`): string[] {
   return ["agent", `-bind=127.0.0.1:${freePort()}`, `-rpc-addr=${rpc}`];
 }
 
-const READY = "Log data will now stream in";
-
 async function measureCommands(empty: string): Promise<Comparison[]> {
   const rpc = `127.0.0.1:${freePort()}`;
   const agent = await start(EXECUTABLE, agentArgs(rpc), READY);
@@ -121,7 +105,7 @@ async function measureCommands(empty: string): Promise<Comparison[]> {
     ["members", EXECUTABLE, ["members", `-rpc-addr=${rpc}`]],
     ["event", EXECUTABLE, ["event", `-rpc-addr=${rpc}`, "deploy"]],
   ]);
-  await stop(agent);
+  await agent.process.kill();
   const reference = times.get("empty") as number;
   const compare = (name: string): Comparison => ({
     title: `serf ${name}`,
@@ -143,7 +127,7 @@ async function measureStarts(empty: string): Promise<Comparison[]> {
       ] as const
     ) {
       const started = await start(program, args, text);
-      await stop(started);
+      await started.process.kill();
       // The first start fills caches.
       if (i > 0) list.push(started);
     }
@@ -168,7 +152,7 @@ async function measureGrowth(): Promise<Comparison> {
   const rpc = `127.0.0.1:${freePort()}`;
   const agent = await start(EXECUTABLE, agentArgs(rpc), READY);
   await pause(IDLE_MS);
-  const before = memoryOf(agent.child.pid).residentMb;
+  const before = memoryOf(agent.process.pid).residentMb;
   const client = await RpcClient.connect({ address: rpc });
   for (let i = 0; i < EVENTS; i++) {
     await client.userEvent(`e${i}`);
@@ -176,8 +160,8 @@ async function measureGrowth(): Promise<Comparison> {
   }
   client.close();
   await pause(IDLE_AFTER_EVENTS_MS);
-  const after = memoryOf(agent.child.pid).residentMb;
-  await stop(agent);
+  const after = memoryOf(agent.process.pid).residentMb;
+  await agent.process.kill();
   return {
     title: `resident memory after ${EVENTS} events and a minute`,
     value: after,
@@ -190,10 +174,10 @@ async function measureMemory(empty: string): Promise<Comparison> {
   const agent = await start(EXECUTABLE, agentArgs(), READY);
   const other = await start(empty, ["stay"], "ready");
   await pause(IDLE_MS);
-  const value = memoryOf(agent.child.pid).residentMb;
-  const reference = memoryOf(other.child.pid).residentMb;
-  await stop(agent);
-  await stop(other);
+  const value = memoryOf(agent.process.pid).residentMb;
+  const reference = memoryOf(other.process.pid).residentMb;
+  await agent.process.kill();
+  await other.process.kill();
   return { title: "idle agent: resident memory", value, reference, unit: "MB" };
 }
 

@@ -1,7 +1,7 @@
 /**
  * What plug-ins cost in a large and restless cluster.
  *
- *     deno run -A lab/bench/plugin_load.ts
+ *     deno task bench:plugins
  *
  * An agent's views and its host of plug-ins run with 1,000 made-up members, of which 50
  * change each second: first their tags, then they leave and return. Each kind writes a

@@ -167,7 +167,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     hasProcessNamespace: true,
   },
   executable: {
-    commands: ["deno run -A lab/bench/executable.ts --no-memory"],
+    commands: ["deno task bench:executable --no-memory"],
     minutes: 0.3,
     isTimed: true,
   },
@@ -185,7 +185,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     ],
   },
   kinds: {
-    commands: ["deno run -A lab/bench/kinds.ts 1"],
+    commands: ["deno task bench:kinds 1"],
     minutes: 1.3,
     isTimed: true,
     // The memory after events needs several rounds, because it depends on when V8 collects garbage.

@@ -2,7 +2,7 @@
  * How much harm do the lists do, in both directions? Plays seeded operations against
  * the real views, and compares the list with the truth.
  *
- *     deno run -A lab/traffic/main.ts [--runs 2000] [--seed 1] [--kind tcp] [--against CHECKOUT]
+ *     deno task sim:traffic [--runs 2000] [--seed 1] [--kind tcp] [--against CHECKOUT]
  *
  * `--against` adds the views of another checkout, and names the seeds at which ours
  * are worst in comparison. `--runs 1` tells the story of a seed.

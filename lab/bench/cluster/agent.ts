@@ -8,29 +8,11 @@
 
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
 import { MsgpackText } from "../../../lib/wire/msgpack_value.ts";
+import { SerfProcess } from "../../../test/tools/process.ts";
+import { run } from "../../../test/tools/run.ts";
 
-/** Longest start of an agent, ms; a busy machine compiles many at a time. */
-const START_LIMIT_MS = 60_000;
 export const GOSSIP_PORT = 17_946;
 const RPC_PORT = 17_373;
-/** Lines kept for the message when an agent ends by itself. */
-const LINES_KEPT = 20;
-
-/** Everything that was started and has not ended. */
-const running = new Set<Deno.ChildProcess>();
-
-/** Ends every agent at once, for a program that is about to end. */
-export function killAllAgents(): void {
-  for (const child of running) kill(child);
-}
-
-function kill(child: Deno.ChildProcess): void {
-  try {
-    child.kill("SIGKILL");
-  } catch {
-    // It has just ended by itself.
-  }
-}
 
 /** What the log of an agent says of a member. */
 export type Change = "Join" | "Leave" | "Failed" | "Unreachable";
@@ -56,8 +38,7 @@ export interface AgentOptions {
 export class Agent {
   readonly options: AgentOptions;
   readonly #listener: Listener;
-  readonly #lines: string[] = [];
-  #child: Deno.ChildProcess | undefined;
+  #process: SerfProcess | undefined;
   #client: RpcClient | undefined;
   /** Whether `openViews` was called since the process started. */
   #hasViews = false;
@@ -81,8 +62,10 @@ export class Agent {
   }
 
   get pid(): number {
-    if (this.#child === undefined) throw new Error(`${this.name} does not run`);
-    return this.#child.pid;
+    if (this.#process === undefined) {
+      throw new Error(`${this.name} does not run`);
+    }
+    return this.#process.pid;
   }
 
   get client(): RpcClient {
@@ -99,35 +82,18 @@ export class Agent {
    */
   async start(join?: string): Promise<number> {
     const { command, flags, name, host } = this.options;
-    const [program = "", ...args] = command;
     const rpcAddress = `${host}:${RPC_PORT}`;
     const startMs = performance.now();
-    const child = new Deno.Command(program, {
-      args: [
-        ...args,
-        "agent",
-        `-node=${name}`,
-        `-bind=${this.address}`,
-        `-rpc-addr=${rpcAddress}`,
-        ...(join === undefined ? [] : [`-join=${join}`]),
-        ...flags,
-      ],
-      stdin: "null",
-      stdout: "piped",
-      stderr: "null",
-    }).spawn();
-    running.add(child);
-    this.#child = child;
+    this.#process = new SerfProcess([
+      "agent",
+      `-node=${name}`,
+      `-bind=${this.address}`,
+      `-rpc-addr=${rpcAddress}`,
+      ...(join === undefined ? [] : [`-join=${join}`]),
+      ...flags,
+    ], { program: command, onLine: (line) => this.#onLine(line) });
     this.#hasViews = false;
-    const runs = Promise.withResolvers<boolean>();
-    this.#readLog(child, () => runs.resolve(true))
-      .then(() => runs.resolve(false));
-    const limit = setTimeout(() => runs.resolve(false), START_LIMIT_MS);
-    const isRunning = await runs.promise;
-    clearTimeout(limit);
-    if (!isRunning) {
-      throw new Error(`${name} did not start:\n${this.#lines.join("\n")}`);
-    }
+    await this.#process.says("Serf agent running!");
     this.#client = await RpcClient.connect({ address: rpcAddress });
     const tookMs = performance.now() - startMs;
     await this.#client.stream("user", (record) => {
@@ -145,52 +111,35 @@ export class Agent {
   async openViews(): Promise<void> {
     if (this.#hasViews) return;
     this.#hasViews = true;
-    const { command: [program = "", ...args], name, host } = this.options;
-    await new Deno.Command(program, {
-      args: [...args, "why", `-rpc-addr=${host}:${RPC_PORT}`, name],
-      stdin: "null",
-    }).output();
+    const { command, name, host } = this.options;
+    await run([...command, "why", `-rpc-addr=${host}:${RPC_PORT}`, name], {
+      cwd: Deno.cwd(),
+    });
   }
 
   /** Stops the process where it is; `kill` still ends it. */
   freeze(): void {
-    this.#child?.kill("SIGSTOP");
+    this.#process?.signal("SIGSTOP");
   }
 
   /** Ends it without warning, and waits until it is gone. */
   async kill(): Promise<void> {
-    if (this.#child !== undefined) kill(this.#child);
+    this.#process?.signal("SIGKILL");
     await this.ended();
   }
 
   /** Waits until the process has ended. */
   async ended(): Promise<void> {
-    const child = this.#child;
-    await child?.status;
+    await this.#process?.exited;
     this.#client?.close();
     this.#client = undefined;
-    this.#child = undefined;
+    this.#process = undefined;
   }
 
-  /** Reads until the process ends. */
-  async #readLog(child: Deno.ChildProcess, onRunning: () => void) {
-    child.status.then(() => running.delete(child));
-    let partialLine = "";
-    for await (
-      const text of child.stdout.pipeThrough(new TextDecoderStream())
-    ) {
-      const nowMs = performance.now();
-      const lines = (partialLine + text).split("\n");
-      partialLine = lines.pop() ?? "";
-      for (const line of lines) {
-        if (line.includes("Serf agent running!")) onRunning();
-        const change = readChange(line);
-        if (change === undefined) continue;
-        this.#listener.onChange(this, change.change, change.member, nowMs);
-      }
-      this.#lines.push(...lines.slice(-LINES_KEPT));
-      this.#lines.splice(0, this.#lines.length - LINES_KEPT);
-    }
+  #onLine(line: string): void {
+    const said = readChange(line);
+    if (said === undefined) return;
+    this.#listener.onChange(this, said.change, said.member, performance.now());
   }
 }
 

@@ -5,7 +5,7 @@
  * fall on the same moment of the agents' gossip interval.
  */
 
-import { pause } from "../footprint.ts";
+import { pause } from "../../../test/tools/until.ts";
 import type { Agent } from "./agent.ts";
 import {
   type Bench,

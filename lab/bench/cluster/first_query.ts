@@ -5,7 +5,7 @@
  * Each agent is alone and idle. The agents that only ack have no handler to start.
  */
 
-import { pause } from "../footprint.ts";
+import { pause } from "../../../test/tools/until.ts";
 import { Agent } from "./agent.ts";
 import { type Bench, between, byLabel } from "./bench.ts";
 import type { RowId } from "./results.ts";

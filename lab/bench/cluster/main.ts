@@ -47,7 +47,7 @@ import {
 } from "../../../cmd/flags.ts";
 import { timeLeftText } from "../../../cmd/terminal.ts";
 import { machine } from "../machine.ts";
-import { GOSSIP_PORT, killAllAgents } from "./agent.ts";
+import { GOSSIP_PORT } from "./agent.ts";
 import { Cluster } from "./cluster.ts";
 import { measureCluster } from "./measures.ts";
 import { OwnNetwork } from "./network.ts";
@@ -337,8 +337,8 @@ if (import.meta.main) {
   const progress = new Progress();
   for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
     Deno.addSignalListener(signal, () => {
-      killAllAgents();
       progress.end();
+      // This kills the agents, too.
       Deno.exit(130);
     });
   }

@@ -3,7 +3,8 @@
  * loses members and gets them back.
  */
 
-import { memoryOf, pause } from "../footprint.ts";
+import { pause } from "../../../test/tools/until.ts";
+import { memoryOf } from "../footprint.ts";
 import type { Agent } from "./agent.ts";
 import { type Bench, byLabel } from "./bench.ts";
 import { costsOf, minus } from "./costs.ts";

@@ -4,7 +4,7 @@
  * A change that not all other members have seen after a minute counts as missing.
  */
 
-import { pause } from "../footprint.ts";
+import { pause } from "../../../test/tools/until.ts";
 import type { Agent, Change } from "./agent.ts";
 import { type Bench, between, pick, recordLast, waitForAll } from "./bench.ts";
 import type { RowId } from "./results.ts";

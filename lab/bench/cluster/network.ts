@@ -11,6 +11,7 @@
  */
 
 import { openLibc } from "../../../lib/platform/libc.ts";
+import { mustRun } from "../../../test/tools/run.ts";
 
 /** The flag of `unshare(2)` for a new network namespace. */
 const CLONE_NEWNET = 0x4000_0000;
@@ -34,8 +35,8 @@ export class OwnNetwork {
    */
   static enter(hosts: readonly string[], port: number): OwnNetwork | undefined {
     try {
-      run("ip", "-V");
-      run("nft", "-v");
+      mustRun(["ip", "-V"]);
+      mustRun(["nft", "-v"]);
       // This concerns the calling thread, which also connects and starts processes.
       const libc = openLibc({
         unshare: { parameters: ["i32"], result: "i32" },
@@ -46,39 +47,25 @@ export class OwnNetwork {
     } catch {
       return undefined;
     }
-    run("ip", "link", "set", "lo", "up");
-    run("nft", rulesFor(hosts, port));
+    mustRun(["ip", "link", "set", "lo", "up"]);
+    mustRun(["nft", rulesFor(hosts, port)]);
     return new OwnNetwork();
   }
 
   /** What each host has sent since the beginning. */
   traffic(): Map<string, Traffic> {
-    return parseCounters(run("nft", "-j", "list", "counters"));
+    return parseCounters(mustRun(["nft", "-j", "list", "counters"]));
   }
 
   /** Drops every packet to a host's gossip port. */
   cut(host: string): void {
-    run("nft", `add element ip ${TABLE} cut { ${host} }`);
+    mustRun(["nft", `add element ip ${TABLE} cut { ${host} }`]);
   }
 
   /** Ends all cuts. */
   mend(): void {
-    run("nft", `flush set ip ${TABLE} cut`);
+    mustRun(["nft", `flush set ip ${TABLE} cut`]);
   }
-}
-
-/**
- * Runs a program and returns what it prints.
- *
- * @throws {Error} when it fails or is not there
- */
-function run(program: string, ...args: readonly string[]): string {
-  const { success, stdout, stderr } = new Deno.Command(program, {
-    args: [...args],
-  }).outputSync();
-  const decoder = new TextDecoder();
-  if (!success) throw new Error(`${program}: ${decoder.decode(stderr)}`);
-  return decoder.decode(stdout);
 }
 
 /** Rules that count what each host sends, and drop what is for those cut off. */

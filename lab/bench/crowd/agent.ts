@@ -1,7 +1,9 @@
 /** The measured agent: its process, its ports and its costs. */
 
 import { RpcClient } from "../../../lib/api/rpc_client.ts";
-import { cpuSecondsOf, pause } from "../footprint.ts";
+import { SerfProcess } from "../../../test/tools/process.ts";
+import { until } from "../../../test/tools/until.ts";
+import { cpuSecondsOf } from "../footprint.ts";
 import { inRealTime } from "./helper.ts";
 
 export const GOSSIP = "127.0.0.1:7000";
@@ -10,13 +12,12 @@ export const HTTP = { hostname: "127.0.0.1", port: 7_002 } as const;
 export const DNS = { hostname: "127.0.0.1", port: 7_003 } as const;
 /** The event that has a handler. */
 export const HANDLED = "bench";
-const START_TRIES_MAX = 100;
 
 export class MeasuredAgent implements AsyncDisposable {
   readonly program: string;
   readonly #folder = Deno.makeTempDirSync({ prefix: "serf_crowd_" });
   readonly #args: readonly string[];
-  #child: Deno.ChildProcess | undefined;
+  #process: SerfProcess | undefined;
   #rpc: RpcClient | undefined;
   /** Processor time of its processes that have ended, s. */
   #endedCpuSeconds = 0;
@@ -49,30 +50,27 @@ export class MeasuredAgent implements AsyncDisposable {
   }
 
   async start(): Promise<void> {
-    const [program, ...options] = inRealTime("agent");
-    this.#child = new Deno.Command(program, {
-      args: [...options, this.program, ...this.#args],
-      stdout: "null",
-      stderr: "null",
-    }).spawn();
-    for (let tries = 1; this.#rpc === undefined; tries++) {
-      try {
-        this.#rpc = await RpcClient.connect({ address: RPC });
-      } catch (error) {
-        if (tries === START_TRIES_MAX) throw error;
-        await pause(50);
-      }
-    }
+    this.#process = new SerfProcess(this.#args, {
+      program: [this.program],
+      through: inRealTime("agent"),
+      // An agent that waits for this process to read its log would seem to pause.
+      logFile: "/dev/null",
+    });
+    await until("the agent answers", async () => {
+      this.#rpc = await RpcClient.connect({ address: RPC }).catch(() =>
+        undefined
+      );
+      return this.#rpc !== undefined;
+    }, { everyMs: 50 });
   }
 
   async kill(): Promise<void> {
     this.#rpc?.close();
     this.#rpc = undefined;
-    if (this.#child === undefined) return;
+    if (this.#process === undefined) return;
     this.#endedCpuSeconds = this.cpuSeconds;
-    this.#child.kill("SIGKILL");
-    await this.#child.status;
-    this.#child = undefined;
+    await this.#process.kill();
+    this.#process = undefined;
   }
 
   get rpc(): RpcClient {
@@ -81,8 +79,8 @@ export class MeasuredAgent implements AsyncDisposable {
   }
 
   get #pid(): number {
-    if (this.#child === undefined) throw new Error("The agent does not run");
-    return this.#child.pid;
+    if (this.#process === undefined) throw new Error("The agent does not run");
+    return this.#process.pid;
   }
 
   get cpuSeconds(): number {

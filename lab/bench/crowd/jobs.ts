@@ -1,7 +1,7 @@
 /** What the measured agent has to do, one job after another. */
 
 import { TYPE } from "../../../lib/wire/dns/record.ts";
-import { pause } from "../footprint.ts";
+import { pause } from "../../../test/tools/until.ts";
 import { HANDLED, type MeasuredAgent } from "./agent.ts";
 import { askDns, get, HttpClient } from "./clients.ts";
 import type { Order } from "./members.ts";

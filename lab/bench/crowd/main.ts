@@ -12,8 +12,8 @@
 
 import { taskFlags } from "../../../build/task_flags.ts";
 import { type FlagValues, textFlag } from "../../../cmd/flags.ts";
+import { pause } from "../../../test/tools/until.ts";
 import { OwnNetwork } from "../cluster/network.ts";
-import { pause } from "../footprint.ts";
 import { GOSSIP, hasHttp, MeasuredAgent } from "./agent.ts";
 import { Helper } from "./helper.ts";
 import { type Crowd, JOBS } from "./jobs.ts";

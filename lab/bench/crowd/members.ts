@@ -32,7 +32,7 @@ import {
   StreamReader,
   type StreamRole,
 } from "../../../lib/wire/stream_frame.ts";
-import { pause } from "../footprint.ts";
+import { pause } from "../../../test/tools/until.ts";
 import { push, sealStream } from "../../../test/tools/wire/whole.ts";
 
 /** What the members do, one after another. */

@@ -1,7 +1,7 @@
 /**
  * The promises of `docs/queries.md` as rules, in a small cluster with random faults.
  *
- *     deno run -A lab/sim/stories/query_rules.ts [SEEDS [FIRST_SEED]]
+ *     deno task sim:queries [SEEDS [FIRST_SEED]]
  *
  * | Rule        | Is broken if                                                                    |
  * | ----------- | ------------------------------------------------------------------------------- |

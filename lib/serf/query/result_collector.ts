@@ -25,6 +25,9 @@
  * We ask the members of `meant_members.ts`. Any other member that replies is added then, because
  * its tags are newer than those we know. We send reminders to members whose result is missing, and
  * `output_fetcher.ts` asks for the pieces of outputs.
+ *
+ * Measured without leases, with a handler that prints one line: all results take 1.1 times as long
+ * as all answers of a plain query.
  */
 
 import { EMPTY_BYTES } from "../../kit/bytes.ts";

@@ -13,7 +13,7 @@ import { lacks, lacksAbility } from "../programs.ts";
 import { mustRun, type Outcome, run } from "../run.ts";
 
 /** From `sched.h` of Linux. */
-export const CLONE_NEWNET = 0x4000_0000;
+const CLONE_NEWNET = 0x4000_0000;
 /** No command takes this long, unless it hangs. */
 const COMMAND_MS_MAX = 120_000;
 
