@@ -8,6 +8,7 @@ import { command as rollout } from "../../cmd/rollout.ts";
 import { PUSHED_FILES_MAX } from "../../lib/parts/pushed_files/limits.ts";
 import { SmallDisk } from "../tools/faults/small_disk.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { SerfProcess } from "../tools/process.ts";
 import { until } from "../tools/until.ts";
 import { lacksAbility } from "../tools/programs.ts";
 import {
@@ -139,22 +140,11 @@ Deno.test("of two pushes in waves, the second is refused; a push to all ends the
 async function killedPush(fleet: Fleet, text: string): Promise<void> {
   const { cluster } = fleet;
   await Deno.writeTextFile(`${cluster.folder}/killed`, text);
-  const program = new URL("../../main.ts", import.meta.url).pathname;
-  const child = new Deno.Command(Deno.execPath(), {
-    args: [
-      ...["run", "-A", "--no-check", program, "config", "push"],
-      ...[`-rpc-addr=${cluster.at(0).rpcAddress}`, "-canary=b", "-settle=5s"],
-      ...["app", `${cluster.folder}/killed`],
-    ],
-    stdout: "null",
-    stderr: "inherit",
-  }).spawn();
-  try {
-    await until("the canary to have it", () => fleet.loads("b").endsWith(text));
-  } finally {
-    child.kill("SIGKILL");
-    await child.status;
-  }
+  await using _command = new SerfProcess([
+    ...["config", "push", `-rpc-addr=${cluster.at(0).rpcAddress}`],
+    ...["-canary=b", "-settle=5s", "app", `${cluster.folder}/killed`],
+  ]);
+  await until("the canary to have it", () => fleet.loads("b").endsWith(text));
 }
 
 Deno.test("a push whose command was killed is finished by another one", async () => {

@@ -10,6 +10,7 @@ import {
   freeAddress,
   PortSource,
 } from "../tools/e2e/ports.ts";
+import { Process } from "../tools/process.ts";
 import { run } from "../tools/run.ts";
 import { untilTrue } from "../tools/until.ts";
 
@@ -105,44 +106,23 @@ export class DnsCluster implements AsyncDisposable {
 }
 
 /** A program that runs until its scope ends. */
-export class Program implements AsyncDisposable {
-  readonly #child: Deno.ChildProcess;
-  readonly #outputs: Promise<void>[];
-  readonly #endSignal: Deno.Signal;
-  output = "";
-
+export class Program extends Process {
   /** @param endSignal SIGTERM for a program that has to end its own children */
   constructor(
     program: string,
     args: readonly string[],
-    endSignal: Deno.Signal = "SIGKILL",
+    private readonly endSignal: Deno.Signal = "SIGKILL",
   ) {
-    this.#endSignal = endSignal;
-    this.#child = new Deno.Command(program, {
-      args: [...args],
-      stdin: "null",
-      stdout: "piped",
-      stderr: "piped",
-    }).spawn();
-    this.#outputs = [this.#child.stdout, this.#child.stderr].map((stream) =>
-      this.#read(stream)
-    );
+    super([program, ...args]);
   }
 
-  async #read(stream: ReadableStream<Uint8Array>): Promise<void> {
-    for await (const text of stream.pipeThrough(new TextDecoderStream())) {
-      this.output += text;
-    }
+  get output(): string {
+    return this.stdout + this.stderr;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    try {
-      this.#child.kill(this.#endSignal);
-    } catch {
-      // It has ended by itself.
-    }
-    await this.#child.status;
-    await Promise.all(this.#outputs);
+  override async [Symbol.asyncDispose](): Promise<void> {
+    this.signal(this.endSignal);
+    await this.ended();
   }
 }
 

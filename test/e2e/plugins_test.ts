@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { dirname } from "node:path";
-import { SERF } from "../tools/serf.ts";
+import { SerfProcess } from "../tools/process.ts";
 import {
   type Agent,
   type Cluster,
@@ -163,50 +163,41 @@ testCluster(
     Deno.chmodSync(folder, 0o500);
     const rpc = cluster.takeAddress();
     // Root may write everywhere, unless it has lost that capability.
-    const agent = new Deno.Command("/bin/sh", {
-      args: [
+    await using _agent = new SerfProcess([
+      ...["agent", "-node=hub", `-config-file=${config}`],
+      ...[`-bind=${cluster.takeAddress().text}`, `-rpc-addr=${rpc.text}`],
+    ], {
+      through: [
         // As the service for systemd has it.
-        ...["-c", 'umask 077; exec setpriv "$@"', "sh"],
+        ...["/bin/sh", "-c", 'umask 077; exec setpriv "$@"', "sh"],
         ...["--bounding-set=-all", "--inh-caps=-all"],
-        ...[...SERF, "agent", "-node=hub"],
-        ...[`-bind=${cluster.takeAddress().text}`, `-rpc-addr=${rpc.text}`],
-        `-config-file=${config}`,
       ],
-      cwd: new URL("../..", import.meta.url),
-      stdin: "null",
-      stdout: "null",
-      stderr: "null",
-    }).spawn();
-    try {
-      const status = async () => {
-        const { stdout } = await runCli("ours", [
-          "plugin",
-          "status",
-          "-format=json",
-          `-rpc-addr=${rpc.text}`,
-        ]);
-        return JSON.parse(stdout).plugins as Status[];
-      };
-      await cluster.eventually("the reason is told", async () => {
-        const text = (await status())[0]?.error?.text;
-        return text?.includes("closed/servers: permission denied. To let") ||
-          text;
-      });
-      assert.equal(read(file), "old");
-      Deno.chmodSync(folder, 0o700);
-      await cluster.eventually(
-        "it heals",
-        async () => (await status()).every(({ in_step }) => in_step),
-      );
-      assert.equal(read(file), "");
-      // Other programs can read what was made for them.
-      const modeOf = (path: string) => (Deno.statSync(path).mode ?? 0) & 0o777;
-      assert.equal(modeOf(`${folder}-new`), 0o755);
-      assert.equal(modeOf(`${folder}-new/servers`), 0o644);
-    } finally {
-      agent.kill("SIGKILL");
-      await agent.status;
-    }
+    });
+    const status = async () => {
+      const { stdout } = await runCli("ours", [
+        "plugin",
+        "status",
+        "-format=json",
+        `-rpc-addr=${rpc.text}`,
+      ]);
+      return JSON.parse(stdout).plugins as Status[];
+    };
+    await cluster.eventually("the reason is told", async () => {
+      const text = (await status())[0]?.error?.text;
+      return text?.includes("closed/servers: permission denied. To let") ||
+        text;
+    });
+    assert.equal(read(file), "old");
+    Deno.chmodSync(folder, 0o700);
+    await cluster.eventually(
+      "it heals",
+      async () => (await status()).every(({ in_step }) => in_step),
+    );
+    assert.equal(read(file), "");
+    // Other programs can read what was made for them.
+    const modeOf = (path: string) => (Deno.statSync(path).mode ?? 0) & 0o777;
+    assert.equal(modeOf(`${folder}-new`), 0o755);
+    assert.equal(modeOf(`${folder}-new/servers`), 0o644);
   },
   { needs: ["setpriv"] },
 );

@@ -12,12 +12,12 @@ import { parseAllDocuments } from "yaml";
 import { randomKey } from "../tools/e2e/harness.ts";
 import { runCli } from "../tools/e2e/programs.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
+import { SerfProcess } from "../tools/process.ts";
 import {
   lacks,
   lacksMoreLoopbacks,
   lacksOwnMounts,
 } from "../tools/programs.ts";
-import { SERF } from "../tools/serf.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { untilTrue } from "../tools/until.ts";
@@ -118,8 +118,7 @@ interface World {
 
 class Pod implements AsyncDisposable {
   readonly #container: Container;
-  readonly #child: Deno.ChildProcess;
-  readonly #output: Promise<string>;
+  readonly #process: SerfProcess;
   /** For commands inside of the container. */
   readonly env: Readonly<Record<string, string>>;
 
@@ -177,26 +176,13 @@ class Pod implements AsyncDisposable {
     if (!args.some((arg) => arg.startsWith("-rpc-addr="))) {
       args.push(`-rpc-addr=${this.env["SERF_RPC_ADDR"]}`);
     }
-    this.#child = new Deno.Command("unshare", {
-      args: [
-        "-mu",
-        "sh",
-        "-ec",
-        IN_POD,
-        `${place}/run`,
-        name,
-        ...SERF,
-        ...args,
-      ],
+    this.#process = new SerfProcess(args, {
+      through: ["unshare", "-mu", "sh", "-ec", IN_POD, `${place}/run`, name],
       env: {
         KUBERNETES_SERVICE_HOST: "127.0.0.1",
         KUBERNETES_SERVICE_PORT_HTTPS: `${apiPort}`,
       },
-      stdin: "null",
-      stdout: "piped",
-      stderr: "inherit",
-    }).spawn();
-    this.#output = new Response(this.#child.stdout).text();
+    });
   }
 
   /** Asks as the kubelet does. */
@@ -225,18 +211,12 @@ class Pod implements AsyncDisposable {
 
   /** Ends the pod as Kubernetes does. */
   async terminate(): Promise<number> {
-    this.#child.kill("SIGTERM");
-    return (await this.#child.status).code;
+    this.#process.signal("SIGTERM");
+    return (await this.#process.ended()).code;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
-    try {
-      this.#child.kill("SIGKILL");
-    } catch {
-      // The test has ended it.
-    }
-    await this.#child.status;
-    await this.#output;
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#process.kill();
   }
 }
 

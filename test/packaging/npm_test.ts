@@ -9,6 +9,7 @@ import config from "../../deno.json" with { type: "json" };
 import manifest from "../../package.json" with { type: "json" };
 import { testCluster } from "../tools/e2e/harness.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
+import { SerfProcess } from "../tools/process.ts";
 import { until } from "../tools/until.ts";
 import {
   HAS_RUN_TIMES,
@@ -136,7 +137,6 @@ testCluster(
   "the npm package has the command and the library",
   async (cluster, step) => {
     const project = Deno.makeTempDirSync({ prefix: "serf_npm_" });
-    let agent: Deno.ChildProcess | undefined;
     const env = { XDG_CACHE_HOME: join(project, "cache"), HOME: project };
     try {
       const serf = await install(project);
@@ -152,15 +152,11 @@ testCluster(
         assert.deepEqual(second, { ...first, stderr: "" });
       });
       const [gossip, rpc, http] = [freeAddress(), freeAddress(), freeAddress()];
-      agent = new Deno.Command(serf, {
-        args: [
-          ...["agent", "-node=ours", `-bind=${gossip.text}`],
-          ...[`-rpc-addr=${rpc.text}`, `-http-addr=${http.text}`],
-          `-join=${theirs.gossip.text}`,
-        ],
-        env,
-        stdout: "null",
-      }).spawn();
+      await using agent = new SerfProcess([
+        ...["agent", "-node=ours", `-bind=${gossip.text}`],
+        ...[`-rpc-addr=${rpc.text}`, `-http-addr=${http.text}`],
+        `-join=${theirs.gossip.text}`,
+      ], { program: [serf], env });
       const ask = async (...args: string[]) => {
         const { stdout } = await new Deno.Command(serf, {
           args: [...args, `-rpc-addr=${rpc.text}`],
@@ -176,7 +172,7 @@ testCluster(
             /ours .*alive[^]*theirs .*alive/.test(await ask("members")),
         );
         if (Deno.build.os !== "linux") return;
-        const name = Deno.readTextFileSync(`/proc/${agent?.pid}/comm`);
+        const name = Deno.readTextFileSync(`/proc/${agent.pid}/comm`);
         assert.equal(name.trim(), "serf");
       });
 
@@ -210,8 +206,8 @@ testCluster(
       }
 
       await step("a signal makes the agent leave", async () => {
-        agent?.kill("SIGINT");
-        assert.equal((await agent?.status)?.code, 0);
+        agent.signal("SIGINT");
+        assert.equal((await agent.ended()).code, 0);
       });
 
       if (!HAS_RUN_TIMES) return;

@@ -14,6 +14,7 @@ import {
   ResultCluster,
 } from "../serf/query/result_cluster.ts";
 import { serf } from "../tools/command.ts";
+import { SerfProcess } from "../tools/process.ts";
 import { hasRelease, ReleasedProgram } from "./releases.ts";
 
 /** The last release without results. */
@@ -133,112 +134,101 @@ testCluster(
     });
 
     await using release = await ReleasedProgram.of(RELEASE);
-    const [path, ...words] = release.program;
     const oldRpc = cluster.takeAddress().text;
-    const oldAgent = new Deno.Command(path, {
-      args: [
-        ...words,
-        "agent",
-        "-node=old",
-        "-profile=local",
-        `-bind=${cluster.takeAddress().text}`,
-        `-rpc-addr=${oldRpc}`,
-        `-retry-join=${a.gossip.text}`,
-        "-retry-interval=1s",
-        ...handlers(runs),
-      ],
-      stdout: "piped",
-    }).spawn();
-    const oldOutput = new Response(oldAgent.stdout).text();
-    try {
-      const go = await start("hashicorp", "go", [a.gossip.text]);
-      await cluster.eventually(
-        "all have joined",
-        async () =>
-          (await a.members()).size === 4 && (await go.members()).size === 4,
-      );
+    await using oldAgent = new SerfProcess([
+      "agent",
+      "-node=old",
+      "-profile=local",
+      `-bind=${cluster.takeAddress().text}`,
+      `-rpc-addr=${oldRpc}`,
+      `-retry-join=${a.gossip.text}`,
+      "-retry-interval=1s",
+      ...handlers(runs),
+    ], { program: release.program });
+    const go = await start("hashicorp", "go", [a.gossip.text]);
+    await cluster.eventually(
+      "all have joined",
+      async () =>
+        (await a.members()).size === 4 && (await go.members()).size === 4,
+    );
 
-      await step("beside HashiCorp's agent and 0.2.0", async () => {
-        const answered = {
-          state: "ok",
-          exit_code: null,
-          output: "1.2\n",
-        } as const;
-        expect(await ask(a, "-timeout=30s", "version"), 0, {
-          ...both({ state: "ok" }),
-          go: answered,
-          old: answered,
-        });
-        Deno.writeTextFileSync(runs, "");
-        const unknown = { state: "unknown", exit_code: null } as const;
-        expect(await ask(a, "restart"), 1, {
-          a: SILENT,
-          b: FAILED,
-          go: unknown,
-          old: unknown,
-        });
-        await cluster.eventually(
-          "each has run once",
-          () =>
-            Deno.readTextFileSync(runs).split("\n").sort().join(" ") ===
-              " a b go old",
-        );
+    await step("beside HashiCorp's agent and 0.2.0", async () => {
+      const answered = {
+        state: "ok",
+        exit_code: null,
+        output: "1.2\n",
+      } as const;
+      expect(await ask(a, "-timeout=30s", "version"), 0, {
+        ...both({ state: "ok" }),
+        go: answered,
+        old: answered,
       });
-
-      await step(
-        "their control ports refuse it, and send no query",
-        async () => {
-          for (const rpcAddress of [go.rpc.text, oldRpc]) {
-            const args = ["query", "-results", "refused"];
-            const { code, stdout } = await serf(args, {
-              agent: { rpcAddress },
-            });
-            assert.equal(code, 1);
-            assert.match(
-              stdout,
-              /needs an agent of 0\.2\.1 or later.*No query was sent/,
-            );
-          }
-        },
+      Deno.writeTextFileSync(runs, "");
+      const unknown = { state: "unknown", exit_code: null } as const;
+      expect(await ask(a, "restart"), 1, {
+        a: SILENT,
+        b: FAILED,
+        go: unknown,
+        old: unknown,
+      });
+      await cluster.eventually(
+        "each has run once",
+        () =>
+          Deno.readTextFileSync(runs).split("\n").sort().join(" ") ===
+            " a b go old",
       );
+    });
 
-      await step(
-        "members that are silent, or have failed, are named",
-        async () => {
-          // The reminders wait for it, so it gets them all.
-          go.signal("SIGSTOP");
-          const silent = await ask(a, "-node=go", "-timeout=500ms", "version");
-          go.signal("SIGCONT");
-          expect(silent, 1, { go: { state: "no-answer" } });
-          await b.process.kill();
-          await cluster.eventually(
-            "b has failed",
-            async () => (await a.members()).get("b")?.Status === "failed",
-          );
-          const { code, stdout } = await a.command("ours", "query", [
-            "-results",
-            "-node=a",
-            "-node=b",
-            "version",
-          ]);
+    await step(
+      "their control ports refuse it, and send no query",
+      async () => {
+        for (const rpcAddress of [go.rpc.text, oldRpc]) {
+          const args = ["query", "-results", "refused"];
+          const { code, stdout } = await serf(args, {
+            agent: { rpcAddress },
+          });
           assert.equal(code, 1);
           assert.match(
             stdout,
-            /^a {2}ok +\S+s {2}1\.2\nb {2}no-answer +failed since \d\d:\d\d\n1 of 2 succeeded\n$/,
+            /needs an agent of 0\.2\.1 or later.*No query was sent/,
           );
-        },
-      );
-      assert.doesNotMatch(
-        go.output,
-        /\[(WARN|ERR)\] serf|Received event: query: _serf/,
-      );
-      assert.doesNotMatch(a.output, /query: refused/);
-    } finally {
-      oldAgent.kill("SIGKILL");
-      await oldAgent.status;
-      await oldOutput;
-    }
-    assert.doesNotMatch(await oldOutput, /\[(WARN|ERR)\] serf/);
+        }
+      },
+    );
+
+    await step(
+      "members that are silent, or have failed, are named",
+      async () => {
+        // The reminders wait for it, so it gets them all.
+        go.signal("SIGSTOP");
+        const silent = await ask(a, "-node=go", "-timeout=500ms", "version");
+        go.signal("SIGCONT");
+        expect(silent, 1, { go: { state: "no-answer" } });
+        await b.process.kill();
+        await cluster.eventually(
+          "b has failed",
+          async () => (await a.members()).get("b")?.Status === "failed",
+        );
+        const { code, stdout } = await a.command("ours", "query", [
+          "-results",
+          "-node=a",
+          "-node=b",
+          "version",
+        ]);
+        assert.equal(code, 1);
+        assert.match(
+          stdout,
+          /^a {2}ok +\S+s {2}1\.2\nb {2}no-answer +failed since \d\d:\d\d\n1 of 2 succeeded\n$/,
+        );
+      },
+    );
+    assert.doesNotMatch(
+      go.output,
+      /\[(WARN|ERR)\] serf|Received event: query: _serf/,
+    );
+    assert.doesNotMatch(a.output, /query: refused/);
+    await oldAgent.kill();
+    assert.doesNotMatch(oldAgent.stdout, /\[(WARN|ERR)\] serf/);
   },
   { ignore, needs: ["serf"] },
 );

@@ -6,6 +6,7 @@
  */
 
 import assert from "node:assert/strict";
+import { SerfProcess } from "../tools/process.ts";
 import { until } from "../tools/until.ts";
 import { lacksAbility } from "../tools/programs.ts";
 import { PortSource } from "../tools/e2e/ports.ts";
@@ -25,7 +26,7 @@ class Home implements AsyncDisposable {
   readonly #rpc = this.#ports.take("127.0.0.1").text;
   readonly #config = `${this.folder}/agent.json`;
   #command: Program = SERF;
-  #child: Deno.ChildProcess | undefined;
+  #agent: SerfProcess | undefined;
 
   /** @param known the settings of the release */
   constructor(known: readonly string[]) {
@@ -62,12 +63,10 @@ class Home implements AsyncDisposable {
   async start(command: Program): Promise<void> {
     await this.#kill();
     this.#command = command;
-    const [program, ...args] = command;
-    this.#child = new Deno.Command(program, {
-      args: [...args, "agent", `-config-file=${this.#config}`],
+    this.#agent = new SerfProcess(["agent", `-config-file=${this.#config}`], {
+      program: command,
       cwd: this.folder,
-      stdout: "null",
-    }).spawn();
+    });
     await until("the agent answers", async () => {
       const { success } = await this.#run("info");
       return success;
@@ -103,9 +102,7 @@ class Home implements AsyncDisposable {
   }
 
   async #kill(): Promise<void> {
-    this.#child?.kill("SIGKILL");
-    await this.#child?.status;
-    this.#child = undefined;
+    await this.#agent?.kill();
   }
 
   async [Symbol.asyncDispose](): Promise<void> {

@@ -10,18 +10,12 @@
 import assert from "node:assert/strict";
 import { VERSION } from "../../lib/kit/version.ts";
 import { DebianMachine } from "./debian_machine.ts";
-import { run } from "./run.ts";
+import { Network } from "./network/network.ts";
 
+const SUBNET = "10.0.0";
 const PACKAGE = `/root/serf_${VERSION}_${
   Deno.build.arch === "aarch64" ? "arm64" : "amd64"
 }.deb`;
-
-/** Keeps a network with a bridge until its input ends. */
-const SWITCH = `
-ip link add switch type bridge
-ip link set switch up
-echo ready
-exec cat`;
 
 export class DebianCluster implements AsyncDisposable {
   /** By host name, in the order of their addresses. */
@@ -42,19 +36,12 @@ export class DebianCluster implements AsyncDisposable {
     for (const name of names) assert.match(name, /^[a-z][a-z\d-]*$/);
     const hosts = names.map((name, i) => `${addressOf(i)} ${name}`).join("\n");
     await using parts = new AsyncDisposableStack();
-    const switchPid = await startSwitch(parts);
+    const network = parts.use(new Network({ subnet: SUBNET }));
     const machines = new Map<string, DebianMachine>();
     for (const [i, name] of names.entries()) {
       const machine = parts.use(await DebianMachine.boot({ hasSystemd: true }));
-      const { code, stderr } = await run([
-        ...["nsenter", `--target=${switchPid}`, "-n", "sh", "-ec"],
-        `ip link add port${i} type veth peer name eth0 netns ${machine.pid}
-        ip link set port${i} master switch up`,
-      ]);
-      assert.equal(code, 0, stderr);
+      network.add(`m${i + 1}`, { host: i + 1, pid: machine.pid });
       await machine.call(`
-        ip addr add ${addressOf(i)}/24 dev eth0
-        ip link set eth0 up
         hostname ${name}
         echo ${name} > /etc/hostname
         echo '127.0.0.1 localhost\n${hosts}' > /etc/hosts
@@ -79,23 +66,5 @@ export class DebianCluster implements AsyncDisposable {
 
 /** The address of the machine with this index, counted from 0. */
 export function addressOf(index: number): string {
-  return `10.0.0.${index + 1}`;
-}
-
-/** @returns the id of a process in the network of the switch */
-async function startSwitch(parts: AsyncDisposableStack): Promise<number> {
-  const child = new Deno.Command("unshare", {
-    args: ["-n", "sh", "-ec", SWITCH],
-    stdin: "piped",
-    stdout: "piped",
-  }).spawn();
-  const output = child.stdout.getReader();
-  parts.defer(async () => {
-    await child.stdin.close();
-    await Promise.all([child.status, output.cancel()]);
-  });
-  // Before this line, the process may still be in the network of this machine.
-  const { value } = await output.read();
-  assert.equal(new TextDecoder().decode(value), "ready\n");
-  return child.pid;
+  return `${SUBNET}.${index + 1}`;
 }

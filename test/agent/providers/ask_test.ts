@@ -73,8 +73,7 @@ Deno.test("srv: and dns: ask BIND", { ignore: lacks("named") }, async () => {
       "dns:elsewhere.example.org",
     ]
   ) await assert.rejects(ask(seed + at), Error, seed);
-  named.process.kill("SIGKILL");
-  await named.process.status;
+  await named.process.kill();
   await assert.rejects(ask(`dns:n1.example.com${at}`));
 });
 

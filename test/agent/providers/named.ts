@@ -2,13 +2,14 @@
 
 import { PortSource } from "../../tools/e2e/ports.ts";
 import { type Folder, tempFolder } from "../../tools/folder.ts";
+import { Process } from "../../tools/process.ts";
 import { until } from "../../tools/until.ts";
 
 export class Named implements AsyncDisposable {
   private constructor(
     readonly address: string,
     private readonly folder: Folder,
-    readonly process: Deno.ChildProcess,
+    readonly process: Process,
     private readonly ports: PortSource,
   ) {}
 
@@ -36,12 +37,7 @@ export class Named implements AsyncDisposable {
       controls {};
       zone "example.com" { type primary; file "zone"; };\n`,
     );
-    const process = new Deno.Command("named", {
-      args: ["-f", "-n", "1", "-c", config],
-      stdin: "null",
-      stdout: "null",
-      stderr: "null",
-    }).spawn();
+    const process = new Process(["named", "-f", "-n", "1", "-c", config]);
     const named = new Named(text, folder, process, ports);
     await until("BIND answers", async () => {
       try {
@@ -56,12 +52,7 @@ export class Named implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
-    try {
-      this.process.kill("SIGKILL");
-    } catch {
-      // It has ended.
-    }
-    await this.process.status;
+    await this.process.kill();
     this.ports[Symbol.dispose]();
     this.folder[Symbol.dispose]();
   }
