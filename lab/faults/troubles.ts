@@ -1,7 +1,7 @@
 /**
  * Does any tool say that all is well during a trouble, or raise an alarm without one?
  *
- *     deno run -A lab/faults/troubles.ts [--shots=FOLDER] [NAME...]
+ *     deno task faults:troubles [--shots=FOLDER] [NAME...]
  *
  * Each situation gets a new site (`test/tools/e2e/web_site.ts`): three web servers behind HAProxy, a
  * database without port and checks, and Prometheus. All tools ask the balancer's agent. After a

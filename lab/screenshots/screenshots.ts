@@ -1,7 +1,7 @@
 /**
  * Takes the pictures of the dashboard for the README and `docs/http.md`, with Chromium:
  *
- *     deno run -A lab/screenshots/screenshots.ts [FOLDER]
+ *     deno task screenshots [FOLDER]
  *
  * `pngquant` makes them small.
  */
