@@ -18,7 +18,7 @@ const DEPLOYED_MS = 100_000;
 async function verify(
   entry: Readonly<Record<string, string>>,
   startMs: number,
-  ignored: readonly string[] = [],
+  { ignored = [] as readonly string[], hasFailed = false } = {},
 ): Promise<[string | undefined, number]> {
   const [spec] = readChecks(
     [new Map(Object.entries(entry))],
@@ -28,6 +28,9 @@ async function verify(
   const check = new Check(spec, new Random(1), 0);
   const passing = { level: "passing", output: "" } as const;
   check.observe(passing, 0);
+  for (let i = 0; hasFailed && i < spec.fall; i++) {
+    check.observe({ level: "critical", output: "" }, DEPLOYED_MS);
+  }
   let nowMs = DEPLOYED_MS;
   const isUp = () => nowMs >= DEPLOYED_MS + startMs;
   const failure = await verifyChecks(
@@ -63,11 +66,21 @@ Deno.test("verifyChecks() goes by new runs, and gives a service time to start", 
     undefined,
     50_000,
   ]);
-  assert.deepEqual(await verify(WEB, Infinity, ["web"]), [undefined, 0]);
+  assert.deepEqual(await verify(WEB, Infinity, { ignored: ["web"] }), [
+    undefined,
+    0,
+  ]);
 });
 
 Deno.test("verifyChecks() waits for a new report, but not for a rare one", async () => {
   const job = { name: "job", ttl: "1h" };
   assert.deepEqual(await verify(job, 3_000), [undefined, 3_000]);
   assert.deepEqual(await verify(job, Infinity), [undefined, 20_000]);
+});
+
+Deno.test("verifyChecks() does not let a drain end while the check still counts as critical", async () => {
+  assert.deepEqual(await verify(WEB, 0, { hasFailed: true }), [
+    undefined,
+    2_000,
+  ]);
 });

@@ -18,6 +18,7 @@ const RETRY_MS = 1_000;
 
 /**
  * Waits until each check has passed once, or one has used up its time. A warning counts as passed.
+ * Before a drain ends, it also waits until no check counts as critical, within the same time.
  *
  * @param run runs a check once
  * @returns why the member is not healthy; `undefined` if all checks pass
@@ -43,6 +44,10 @@ export async function verifyChecks(
       const [line = ""] = result.output.split("\n");
       const text = `its check ${name} fails${line && `: ${line}`}`;
       return { check, text, isOver };
+    }
+    // A drain that ended before the check has risen would show a broken server for a moment.
+    if (awaitsReports && !isReported && check.state === "critical" && !isOver) {
+      return { check, text: `its check ${name} has only just passed`, isOver };
     }
     // An application may report less often than we can wait. Then its last report counts.
     const isStale = isReported && awaitsReports && check.lastMs < beganMs;
