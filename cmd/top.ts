@@ -58,6 +58,7 @@ const STATES: readonly string[] = [
   "leaving",
   "no-port",
   "warning",
+  "recovered",
   "drained",
   "weight-0",
   "standby",

@@ -81,7 +81,11 @@ function rowText(row: RpcPlugin): string {
     text.push(
       ...lines.map((line, i) => `  ${(i > 0 ? "" : label).padEnd(9)}${line}\n`),
     );
-  if (row.traffic) addField("traffic", [oneLine(summaryText(row.traffic))]);
+  if (row.traffic) {
+    // After an error, the program may do something else.
+    const label = error === null ? "traffic" : "wanted";
+    addField(label, [oneLine(summaryText(row.traffic))]);
+  }
   if (file !== undefined) addField("file", [file]);
   addField("down", (row.servers?.down ?? []).map(({ text }) => oneLine(text)));
   for (const warning of row.warnings ?? []) {

@@ -40,7 +40,10 @@ export const LEVELS: readonly SummaryLevel[] = ["ok", "note", "warn", "fail"];
 /** A server that is not simply healthy. */
 export interface ServerRemark {
   readonly name: string;
-  /** `down` is a healthy member that a load balancer has taken out by its own check. */
+  /**
+   * `down` is a healthy member that a load balancer has taken out by its own check.
+   * `flapping` is kept out because it failed often, and `recovered` is needed in spite of that.
+   */
   readonly state:
     | "failed"
     | "unreachable"
@@ -49,6 +52,7 @@ export interface ServerRemark {
     | "flapping"
     | "no-port"
     | "warning"
+    | "recovered"
     | "drained"
     | "weight-0"
     | "left"
@@ -97,6 +101,11 @@ const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
       "have no port in their tags",
     ],
     "warning": ["note", "has a warning from", "have a warning from"],
+    "recovered": [
+      "note",
+      "has failed often lately",
+      "have failed often lately",
+    ],
     "drained": ["note", "is drained", "are drained"],
     "weight-0": ["note", "has the weight 0", "have the weight 0"],
     "left": ["ok", "has left", "have left"],
@@ -232,7 +241,8 @@ function serversOf(
       state,
       gets_traffic: getsTraffic,
       checks: state === health.state ? health.checks.join(", ") : "",
-      isKept: getsTraffic && (isKept(each) || state === "failed"),
+      isKept: getsTraffic && !isHealthy(state) &&
+        (isKept(each) || state === "failed"),
     }];
   });
 }
@@ -257,11 +267,17 @@ function stateOf(
   if (member.isUnreachable) return "unreachable";
   if (member.service.weight === 0) return "weight-0";
   if (health === "critical") return "critical";
-  if (obstacle === "flapping") return "flapping";
+  if (obstacle === "flapping" && state !== "active") return "flapping";
   if (obstacle === "port") return "no-port";
   if (isDown) return "down";
   if (health === "warning") return "warning";
+  if (obstacle === "flapping") return "recovered";
   return state === "standby" ? "standby" : undefined;
+}
+
+function isHealthy(state: State | undefined): boolean {
+  return state === undefined ||
+    ["warning", "recovered", "standby"].includes(state);
 }
 
 function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
@@ -269,9 +285,7 @@ function summarize(all: readonly Server[], hasPorts: boolean): ServersSummary {
   const counts = {
     servers: count((each) => each.state !== "left" || each.gets_traffic),
     serving: count((each) => each.gets_traffic),
-    healthy: count(({ state }) =>
-      state === undefined || state === "warning" || state === "standby"
-    ),
+    healthy: count(({ state }) => isHealthy(state)),
     kept: count((each) => each.isKept),
   };
   const special = SERVER_STATES.flatMap((state) =>

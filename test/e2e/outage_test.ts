@@ -43,6 +43,10 @@ testCluster("an outage never looks fine", async (cluster, step) => {
         why,
         /The agent of web2 answers, but the list is not in step: .*HAProxy/,
       );
+      assert.match(
+        await lb.succeed("ours", "why", ["lb"]),
+        /The agent of lb answers, but /,
+      );
       assert.doesNotMatch(why, /has it in its list/);
     },
   );

@@ -158,3 +158,22 @@ Deno.test("an agent that has just started knows of no broken role", () => {
     ["ok"],
   );
 });
+
+Deno.test("a member that has flapped is broken only while it is kept out", () => {
+  const flap = (names: string) => (cluster: FakeCluster) => {
+    for (let i = 0; i < 3; i++) {
+      cluster.set("failed", names);
+      cluster.advance(1_000);
+      cluster.set("alive", names);
+      cluster.advance(1_000);
+    }
+  };
+  assert.equal(
+    after(flap("w1")).roles[0],
+    "warn web: 2 of 3 get traffic; w1 keeps failing",
+  );
+  assert.equal(
+    after(flap(ALL)).roles[0],
+    "note web: 3 of 3 get traffic; w1, w2 and w3 have failed often lately",
+  );
+});

@@ -156,3 +156,11 @@ Deno.test("the verdict says that this agent has lately taken the member out", ()
   );
   assert.deepEqual(blamed, []);
 });
+
+Deno.test("a drain that the balancer has not got is not the first thing said", () => {
+  const { cause, also } = reportWith({
+    traffic: { getsTraffic: false, obstacle: "drain", lists: [] },
+    balancers: [{ ...DOWN, level: "warn", text: "the list is not in step" }],
+  });
+  assert.deepEqual([cause, also?.[0]?.cause], ["notInStep", "drained"]);
+});

@@ -411,3 +411,11 @@ Deno.test("members that are silent together get one sentence, and the advice to 
   );
   assert.match(members?.advice ?? "", /serf force-leave/);
 });
+
+Deno.test("a plug-in that fails does not hide the warning of another", () => {
+  const plugins = [{ name: "a", warning: "odd" }, { name: "b", error: "down" }];
+  const found = examine({ ...HEALTHY, plugins }).checks.find(({ name }) =>
+    name === "plugins"
+  );
+  assert.deepEqual([found?.level, found?.text], ["fail", "b: down; a: odd"]);
+});

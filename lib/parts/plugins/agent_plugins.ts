@@ -93,14 +93,21 @@ export class AgentPlugins {
    *
    * @param node the name of the member, or "" for the problems of the plug-ins themselves
    * @param options.isLocal whether the findings stay at this agent, and so may quote errors
+   * @param options.isSelf whether the member is this agent, which all its plug-ins concern
    * @returns the findings, failures first
    */
-  findings(node: string, { isLocal = false } = {}): readonly PluginFinding[] {
+  findings(
+    node: string,
+    { isLocal = false, isSelf = false } = {},
+  ): readonly PluginFinding[] {
     const found = [...this.#running].flatMap(
       ([plugin, running]): PluginFinding | [] => {
         if (node === "") return worstFinding(running.status) ?? [];
         const { error } = running.status;
-        if (error !== null && running.trafficStatusOf(node) !== undefined) {
+        if (
+          error !== null &&
+          (isSelf || running.trafficStatusOf(node) !== undefined)
+        ) {
           const reason = isLocal ? `: ${error.text.split("\n")[0]}` : "";
           const text = `the list is not in step${reason}`;
           return { plugin, level: "warn", text };

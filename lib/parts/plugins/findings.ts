@@ -78,7 +78,7 @@ export function lastingDown<T extends { readonly returning?: boolean }>(
 export function pluginState(status: RpcPlugin): Omit<PluginFinding, "plugin"> {
   const { in_step: isInStep, held, error, warnings: [warning] = [] } = status;
   if (!isInStep && error !== null && held?.by !== "cold") {
-    return { level: "fail", text: error.text };
+    return { level: "fail", text: error.text.replace(/\s*\n\s*/g, " ") };
   }
   const { level, text } = worstFinding(status) ?? {};
   if (level !== undefined && text !== undefined) return { level, text };

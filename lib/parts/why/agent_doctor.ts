@@ -550,11 +550,18 @@ function pluginsOf({ plugins, otherPlugins }: Observations): Check {
     elsewhere(level).length === 0
       ? advice
       : "`serf plugin status` at that member shows more.";
+  const failures = [...bad, ...elsewhere("fail")];
+  const warnings = [...odd, ...elsewhere("warn")];
   return check(
     "plugins",
     okText,
-    anyOf([...bad, ...elsewhere("fail")], "fail", adviceFor("fail")),
-    anyOf([...odd, ...elsewhere("warn")], "warn", adviceFor("warn")),
+    [
+      failures.length > 0,
+      "fail",
+      listed([...failures, ...warnings], "; "),
+      adviceFor("fail"),
+    ],
+    anyOf(warnings, "warn", adviceFor("warn")),
   );
 }
 

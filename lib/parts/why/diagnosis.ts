@@ -124,7 +124,10 @@ export async function whyOf(
       : " that this agent knows. With -all, the other members are asked too";
     throw new RangeError(`There is no member '${node}'${hint}`);
   }
-  const here = agent.plugins.findings(node, { isLocal: true }).map((each) => ({
+  const here = agent.plugins.findings(node, {
+    isLocal: true,
+    isSelf: node === self,
+  }).map((each) => ({
     ...each,
     agent: self,
   }));

@@ -12,6 +12,7 @@ import {
   ACTS_OF_OTHERS,
   type Cause,
   FACT_WORDS,
+  type Verdict,
   verdictWords,
 } from "./words.ts";
 import { trafficReport, type WorkReport } from "../../views/traffic_text.ts";
@@ -99,7 +100,8 @@ export function reportOf(given: Case): WhyReport {
     ...(isHealthy && { examined: examinedText(given) }),
     witnesses: [...testimonies.keys()].sort(),
     timeline: timelineOf(given),
-    ...(traffic && { work: correctedTraffic(traffic, given, verdict.cause) }),
+    ...(traffic &&
+      { work: correctedTraffic(traffic, given, [verdict, ...further]) }),
     ...(balancers.length > 0 && {
       balancers: balancers.map(({ agent, plugin, level, text }) => (
         { agent, plugin, up: level === "ok", text }
@@ -115,8 +117,11 @@ export function reportOf(given: Case): WhyReport {
 function correctedTraffic(
   traffic: ListedTraffic,
   { asker, balancers = [] }: Case,
-  cause: Cause,
+  verdicts: readonly [Verdict, ...Verdict[]],
 ): WorkReport {
+  const [{ cause }] = verdicts;
+  const says = (wanted: Cause) =>
+    verdicts.some((each) => each.cause === wanted);
   const isDown = ({ level }: AgentFinding) => level === "fail";
   const isDownIn = (list: string) =>
     balancers.some((each) =>
@@ -147,12 +152,12 @@ function correctedTraffic(
     return { ...report, text };
   }
   const isInVerdict = ({ level }: AgentFinding) =>
-    level === "fail" && cause === "balancerDown" ||
-    level === "warn" && cause === "notInStep";
+    level === "fail" && says("balancerDown") ||
+    level === "warn" && says("notInStep");
   const isUnselected = traffic.emptyLists !== undefined &&
-    cause !== "unselected";
+    !says("unselected");
   const text = [
-    cause === "noPort" || cause === "unreachable" ? "" : report.text,
+    says("noPort") || says("unreachable") ? "" : report.text,
     isUnselected ? `No plug-in at ${asker} selects it` : "",
     findingsText(balancers.filter((each) => !isInVerdict(each))),
   ].filter((each) => each !== "").join(". ");

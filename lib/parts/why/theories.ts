@@ -290,6 +290,15 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
   // --- It answers, but gets no traffic
   // ----------------------------------------
 
+  // It comes first, because the balancer may not do what the other causes say.
+  notInStep: {
+    beats: BACKGROUND,
+    holds({ answers, balancers }) {
+      const behind = balancers.filter(({ level }) => level === "warn");
+      if (!answers || behind.length === 0) return undefined;
+      return { isCertain: true, blamed: [], detail: findingsText(behind) };
+    },
+  },
   drained: trafficTheory("drained"),
   held: trafficTheory("held"),
   checkFails: trafficTheory("checkFails"),
@@ -305,14 +314,6 @@ const THEORIES: Readonly<Partial<Record<Cause, Theory>>> = {
       const isFailing = check?.isCritical && check.heldUntil === undefined;
       const also = isFailing ? `; its check ${check.name} fails too` : "";
       return { isCertain: true, detail: findingsText(down) + also };
-    },
-  },
-  notInStep: {
-    beats: BACKGROUND,
-    holds({ answers, balancers }) {
-      const behind = balancers.filter(({ level }) => level === "warn");
-      if (!answers || behind.length === 0) return undefined;
-      return { isCertain: true, blamed: [], detail: findingsText(behind) };
     },
   },
   noPort: obstacleTheory("port"),
