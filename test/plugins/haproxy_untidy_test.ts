@@ -81,6 +81,19 @@ for (const by of ["the option", "the process"]) {
 }
 
 testWithHaproxy(
+  "the option may name the backend's file too",
+  async (haproxy) => {
+    const file = await splitFiles(haproxy, { isRelative: true });
+    const program = ["haproxy", "-f", haproxy.file, "-f", file];
+    await expectLimit(
+      haproxy,
+      entryFor(haproxy, { file, haproxy: program }),
+      "6",
+    );
+  },
+);
+
+testWithHaproxy(
   "what is not understood is in the status, and members are served",
   async (haproxy) => {
     const file = await splitFiles(haproxy, { isRelative: true });

@@ -152,7 +152,10 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   open: (options) => new Haproxy(options),
 };
 
-function checkOf({ haproxy }: Options, candidate: string): string[] {
+function checkOf({ haproxy, file }: Options, candidate: string): string[] {
+  // If the option names all files, the candidate takes the place of its own.
+  const at = haproxy.indexOf(file);
+  if (haproxy[at - 1] === "-f") return [...haproxy.with(at, candidate), "-c"];
   return [...haproxy, "-c", "-f", candidate];
 }
 
