@@ -61,7 +61,7 @@ testCluster("an outage never looks fine", async (cluster, step) => {
       return code === 2 &&
           stdout.includes(`FAIL  roles        web: ${summary}`) &&
           top.includes(`FAIL  web: ${summary}`) &&
-          status.includes(`traffic  ${summary}`) || [stdout, top, status];
+          status.includes(`wanted   ${summary}`) || [stdout, top, status];
     });
   });
 }, { needs: ["promtool", "haproxy"] });
