@@ -5,9 +5,19 @@
  * garbage collection. A view into a shared buffer takes 100 bytes, and a string 16.
  */
 
-/** Stores bytes as a string with one character for each. Only for up to a few thousand bytes. */
+/** The most bytes that are passed to one call, whose arguments all lie on the stack. */
+const ARGUMENTS_MAX = 8_192;
+
+/** Stores bytes as a string with one character for each. */
 export function packBytes(bytes: Uint8Array): string {
-  return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  if (bytes.length <= ARGUMENTS_MAX) {
+    return String.fromCharCode.apply(null, bytes as unknown as number[]);
+  }
+  let text = "";
+  for (let start = 0; start < bytes.length; start += ARGUMENTS_MAX) {
+    text += packBytes(bytes.subarray(start, start + ARGUMENTS_MAX));
+  }
+  return text;
 }
 
 /** Whether a string equals `packBytes` of the bytes from `start` to `end`. */

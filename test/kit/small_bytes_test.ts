@@ -17,6 +17,11 @@ Deno.test("packBytes() keeps every byte", () => {
   assert(!isPacked(packed, ALL.subarray(1)));
 });
 
+Deno.test("packBytes() takes more bytes than a call can have arguments", () => {
+  const bytes = Uint8Array.from({ length: 1_000_003 }, (_, i) => i % 251);
+  assert(isPacked(packBytes(bytes), bytes));
+});
+
 Deno.test("SharedBuffer makes arrays that do not overlap", () => {
   const shared = new SharedBuffer(16);
   const lengths = [3, 4, 0, 4, 4, 5, 2];
