@@ -26,6 +26,8 @@ echo '{ "node_name": "here", "bind": "127.0.0.2", "profile": "local",
   "keyring_file": "/var/lib/serf/keys" }' > /etc/serf/serf.json
 setsid /opt/witness agent -node=witness -bind=127.0.0.3 ${WITNESS} -profile=local \\
   -keyring-file=/opt/keys > /opt/log 2>&1 &
+# The package of this machine may have been installed without its service.
+update-rc.d serf enable
 service serf start
 until serf info && serf info ${WITNESS}; do sleep 0.1; done > /dev/null 2>&1
 serf join 127.0.0.3
