@@ -336,8 +336,10 @@ async function tryLock(file: OpenFile): Promise<boolean> {
   }
 }
 
-function openForAppending(path: string, mode: number): Promise<OpenFile> {
-  return openFile(path, { read: true, append: true, create: true, mode });
+async function openForAppending(path: string, mode: number): Promise<OpenFile> {
+  // With limited permissions, Deno does not create the target of a link.
+  const target = await targetOf(path);
+  return openFile(target, { read: true, append: true, create: true, mode });
 }
 
 function openError(reason: string, cause: unknown): SnapshotError {
