@@ -111,8 +111,7 @@ export const PARTS: Readonly<Record<string, Part>> = {
     commands: ["deno task sim --story silence --loss 20"],
     quick: ["deno task sim --story silence --nodes 5 --loss 20"],
     minutes: 3,
-    // The second table has only zeros, or else the command fails.
-    show: ([times = []]) => [
+    show: ([times = [], troubles = []]) => [
       columns(times, {
         "nodes": "Members",
         "silent": "Silent machines",
@@ -121,6 +120,12 @@ export const PARTS: Readonly<Record<string, Part>> = {
         "out everywhere, median": "No more traffic, median",
         "worst": "Worst",
         "failed, median": "`failed`, median",
+        "healthy members out": "Healthy members that lost traffic",
+      }),
+      columns(troubles, {
+        "trouble": "Trouble among 15 members",
+        "loss": "Packet loss",
+        "runs": "Runs",
         "healthy members out": "Healthy members that lost traffic",
       }),
     ],

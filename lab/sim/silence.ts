@@ -21,7 +21,7 @@ function runsFor(nodes: number): number {
   return Math.max(5, Math.min(30, Math.round(1_000 / nodes)));
 }
 
-/** @returns whether no healthy member lost its traffic */
+/** @returns whether no healthy member lost its traffic, except a paused one during loss */
 export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
   const optionsOf = (nodes: number, loss: number, runs = runsFor(nodes)) =>
     Array.from(
@@ -76,7 +76,9 @@ export function runSilence({ seed, sizes, losses }: SilenceArgs): boolean {
     for (const loss of new Set([0, Math.max(...losses)])) {
       const runs = optionsOf(nodes, loss);
       const wrong = runs.flatMap((each) => lostTraffic(each, trouble)).length;
-      mistakes += wrong;
+      // Only dials show that a paused process is there, and all of them may be lost.
+      const isPromised = loss === 0 || !name.includes("pause");
+      if (isPromised) mistakes += wrong;
       printTableRow([nodes, `${100 * loss} %`, name, runs.length, wrong]);
     }
   }
