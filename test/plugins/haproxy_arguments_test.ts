@@ -93,6 +93,11 @@ testWithHaproxy(
         Object.entries(await haproxy.column("bck"))
           .some(([name, bck]) => name.startsWith("a:") && bck === "1"),
     );
+    // The backup is added before its predecessor is taken out.
+    await until(
+      "only b serves",
+      async () => await haproxy.get() === "b" && await haproxy.get() === "b",
+    );
     await plugin.inStep();
     assert.equal(await haproxy.get(), "b");
   },
