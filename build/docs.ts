@@ -42,7 +42,7 @@ export async function documents(): Promise<Map<string, string>> {
   return files;
 }
 
-/** For docs/configuration.md: a heading and a table for each group of settings. */
+/** For docs/reference/configuration.md: a heading and a table for each group of settings. */
 export function settingsTable(): string {
   return [...settingGroups()].map(([title, settings]) =>
     `### ${title}\n\n${tableOf(settings)}`
@@ -89,7 +89,7 @@ const RIGHTS = [
   ["keys", "listing and changing the encryption keys"],
   [
     "rollout:NAME",
-    "[rollouts](rollout.md) that run handlers of this query",
+    "[rollouts](rollouts.md) that run handlers of this query",
     "`query`",
   ],
   ["admin", "everything, including the log, which shows what others do"],
@@ -105,7 +105,7 @@ function scopesFor(command: string): readonly Scope[] {
   return scopesOf(request, request.args && decodeBody(request.args));
 }
 
-/** For docs/access.md, from the requests to the control port. */
+/** For docs/reference/access.md, from the requests to the control port. */
 export function rightsTable(): string {
   const commands = [...COMMANDS.keys()].sort().flatMap((command) =>
     scopesFor(command)
@@ -126,7 +126,7 @@ const ANSWERED: Readonly<Record<MemberQuery["needsKey"], string>> = {
   always: "holders of the key",
 };
 
-/** For docs/protocol/differences.md, from the queries between members. */
+/** For docs/internals/protocol/differences.md, from the queries between members. */
 export function memberQueriesTable(): string {
   const { perSecond } = SWIM_LIMITS.internalReplies.overAll;
   const rows = Object.entries<MemberQuery>(MEMBER_QUERIES).map((
@@ -174,10 +174,10 @@ export function withTable(
 
 if (import.meta.main) {
   const tables = [
-    ["docs/configuration.md", "Keys", settingsTable()],
-    ["docs/access.md", "Scopes", rightsTable()],
+    ["docs/reference/configuration.md", "Keys", settingsTable()],
+    ["docs/reference/access.md", "Scopes", rightsTable()],
     [
-      "docs/protocol/differences.md",
+      "docs/internals/protocol/differences.md",
       "Queries between members",
       memberQueriesTable(),
     ],

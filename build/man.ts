@@ -11,7 +11,7 @@ import { synopses } from "../cmd/overview.ts";
 import { parseMarkdown, type Section, sectionOf } from "./markdown.ts";
 import { bold, codeLines, literal, page, plain, renderBlocks } from "./roff.ts";
 
-const DOCS = new URL("../docs/", import.meta.url);
+const DOCS = new URL("../docs/reference/", import.meta.url);
 
 /** Gives flags the defaults that they have when no variable is set. */
 export const NO_ENVIRONMENT = { env: () => undefined };

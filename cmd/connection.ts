@@ -2,7 +2,7 @@
  * Connects a command to its agent: defines the `-rpc-*` flags, and explains
  * connection errors.
  *
- * Source: `docs/protocol/cli.md` 1.5.
+ * Source: `docs/internals/protocol/cli.md` 1.5.
  */
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";

@@ -5,7 +5,7 @@
  * a boolean never takes a separate value. Hand-written because Node's `parseArgs` cannot
  * stop at the first positional or accept negative numbers.
  *
- * Source: Go, package flag, `FlagSet.parseOne`; texts in `docs/protocol/cli.md` 1.3.
+ * Source: Go, package flag, `FlagSet.parseOne`; texts in `docs/internals/protocol/cli.md` 1.3.
  */
 
 import { meantDuration, parseDuration } from "../lib/kit/duration.ts";
@@ -342,7 +342,7 @@ export function durationForm(text: string): string {
 
 /**
  * Splits each `key=value` at its first `=`. If a key is repeated, the last
- * value wins. Source: `docs/protocol/cli.md` 1.6.
+ * value wins. Source: `docs/internals/protocol/cli.md` 1.6.
  *
  * @throws {FlagError} `Invalid tag: 'TEXT'` when there is no `=` or no key
  */

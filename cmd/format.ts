@@ -105,7 +105,7 @@ export function valueOf(
 }
 
 // --- Columns ------------------------------------------------------------------------
-// The layout is that of ryanuber/columnize; see `docs/protocol/cli.md` 1.7 and 1.8. Names, tags
+// The layout is that of ryanuber/columnize; see `docs/internals/protocol/cli.md` 1.7 and 1.8. Names, tags
 // and reasons come from other members, so cells are escaped and cannot imitate column gaps.
 
 /**

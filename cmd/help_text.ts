@@ -1,7 +1,7 @@
 /**
  * Renders help texts in the layout that HashiCorp's Serf uses.
  *
- * Source: `docs/protocol/cli.md` 1.2.
+ * Source: `docs/internals/protocol/cli.md` 1.2.
  */
 
 import { type Flag, type FlagTable, shownFlag } from "./flags.ts";

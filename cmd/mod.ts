@@ -6,7 +6,7 @@
  *
  * The rules and exit codes are those of mitchellh/cli, which HashiCorp's Serf
  * uses. One difference is deliberate: `serf help` and `serf help COMMAND` print
- * help on standard output and succeed. Source: `docs/protocol/cli.md` 1.2.
+ * help on standard output and succeed. Source: `docs/internals/protocol/cli.md` 1.2.
  */
 
 import { errorDetails } from "../lib/kit/error_details.ts";

@@ -7,7 +7,7 @@ import { agentCommand, type Command } from "./command.ts";
 import { pagesOf, RETENTION_HELP, retentionText, shownTime } from "./events.ts";
 import { booleanFlag, textFlag } from "./flags.ts";
 
-/** Parses a line of the audit log; see `docs/access.md`. */
+/** Parses a line of the audit log; see `docs/reference/access.md`. */
 const CHANGE = /^token=(\S+) from=(\S+) change="(.*)" result=(\w+|".*")$/s;
 
 export const command: Command = agentCommand({

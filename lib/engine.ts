@@ -2,8 +2,8 @@
  * The protocol as a value, for drivers of your own.
  *
  * `SerfEngine` has no socket, timer or clock. A driver feeds it packets, stream
- * data and the time, and performs its outputs. `docs/architecture.md` describes
- * this contract and `docs/library.md` has an example; `lib/net/driver.ts` and
+ * data and the time, and performs its outputs. `docs/internals/architecture.md` describes
+ * this contract and `docs/reference/library.md` has an example; `lib/net/driver.ts` and
  * `lib/sim/cluster.ts` are two drivers.
  *
  * @module

@@ -49,7 +49,7 @@ const PURE_ROOMS = [
   "test/wire",
 ];
 /** Where examples are looked for. */
-const DOCUMENTED = ["lib", "docs/library.md"];
+const DOCUMENTED = ["lib", "docs/reference/library.md"];
 
 /** Files that one process runs. */
 export interface Batch {

@@ -1,4 +1,4 @@
-/** The configuration of the site: what the packages ship, and the recipe of `web-service.md`. */
+/** The configuration of the site: what the packages ship, and the recipe of the guide for HAProxy. */
 
 import shipped from "../../packaging/config/service.json" with { type: "json" };
 import { ipOf, isServer, type Name, READERS, SERVERS } from "./names.ts";
@@ -143,7 +143,7 @@ ${recipeBackend()}`;
 
 /** The backend as the page has it, so that the test follows the page. */
 function recipeBackend(): string {
-  const page = new URL("../../docs/web-service.md", import.meta.url);
+  const page = new URL("../../docs/guides/haproxy.md", import.meta.url);
   const backend = /^backend web\n(?: .*\n)*/m.exec(Deno.readTextFileSync(page));
   if (backend === null) throw new Error(`Cannot find "backend web" in ${page}`);
   return backend[0];

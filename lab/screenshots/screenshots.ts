@@ -1,5 +1,5 @@
 /**
- * Takes the pictures of the dashboard for the README and `docs/http.md`, with Chromium:
+ * Takes the pictures of the dashboard for the README and `docs/reference/http.md`, with Chromium:
  *
  *     deno task screenshots [FOLDER]
  *

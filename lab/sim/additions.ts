@@ -1,4 +1,4 @@
-/** `deno task sim --story additions`: the table of `docs/gossip.md`. */
+/** `deno task sim --story additions`: the table of `docs/internals/gossip.md`. */
 
 import { printTableHead, printTableRow } from "./printing.ts";
 import { LIMIT_MS } from "./stories/additions/scene.ts";

@@ -1,6 +1,6 @@
 /**
  * What the agent of the balancer learns of the world, and how late. The delays are
- * those of `docs/benchmarks.md` and `docs/checks.md`.
+ * those of `docs/benchmarks.md` and `docs/reference/checks.md`.
  */
 
 import { parseIp } from "../../lib/kit/address.ts";

@@ -1,4 +1,4 @@
-/** Situations with the list that is right in them. `docs/traffic.md` names those that the rule gets wrong. */
+/** Situations with the list that is right in them. `docs/reference/traffic.md` names those that the rule gets wrong. */
 
 import {
   type Change,

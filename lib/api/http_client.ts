@@ -6,7 +6,7 @@
  * ended. If something was missed, `events` says so in an event of type `gap`, and
  * `watchMembers` delivers the whole list in any case.
  *
- * Not for: other languages. They need no client; see `docs/http.md`.
+ * Not for: other languages. They need no client; see `docs/reference/http.md`.
  */
 
 import { base64Text } from "../kit/bytes.ts";
@@ -54,7 +54,7 @@ export interface HttpMemberSelection {
   readonly tags?: TextMap;
 }
 
-/** An event in the cluster; `docs/http.md` describes its `data`. */
+/** An event in the cluster; `docs/reference/http.md` describes its `data`. */
 export interface HttpEvent {
   /** Such as `member-failed`, `user` or `gap`. */
   readonly type: string;
@@ -226,7 +226,7 @@ export class HttpClient implements Disposable {
   }
 
   /**
-   * Sends any request of `docs/http.md` that has a single answer.
+   * Sends any request of `docs/reference/http.md` that has a single answer.
    *
    * @returns the answer from JSON; `undefined` if it is empty
    * @throws {HttpClientError} if it is refused

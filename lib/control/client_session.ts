@@ -20,7 +20,7 @@
  * happens with HashiCorp's agents: without a token they refuse both the header
  * and the body of a request.
  *
- * Source: serf, `client/rpc_client.go`; `docs/protocol/rpc.md` 4 and 7.
+ * Source: serf, `client/rpc_client.go`; `docs/internals/protocol/rpc.md` 4 and 7.
  */
 
 import { concatBytes, EMPTY_BYTES } from "../kit/bytes.ts";

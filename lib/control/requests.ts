@@ -8,7 +8,7 @@
  * wrote is decoded with U+FFFD for invalid UTF-8, so that one bad
  * tag does not make a whole list fail.
  *
- * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 5.
+ * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/internals/protocol/rpc.md` 5.
  */
 
 import { queryChange, queryScopes } from "../access/query_rights.ts";

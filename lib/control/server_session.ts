@@ -29,7 +29,7 @@
  *   except where the protocol requires one.
  * - Responses are written whole, and before any waiting record.
  *
- * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/protocol/rpc.md` 3 to 6.
+ * Source: serf, `cmd/serf/command/agent/ipc.go`; `docs/internals/protocol/rpc.md` 3 to 6.
  */
 
 import { type Holder, NO_RIGHTS, type Scope } from "../access/rights.ts";

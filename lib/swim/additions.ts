@@ -2,7 +2,7 @@
  * Attaches our additions to plain SWIM. This is the only file that knows both sides: the protocol
  * calls the hooks (`protocol/hooks.ts`), and each hook here calls the additions that need it.
  *
- * `docs/gossip.md` explains each addition, and shows what gets worse without it.
+ * `docs/internals/gossip.md` explains each addition, and shows what gets worse without it.
  */
 
 import type {

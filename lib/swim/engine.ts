@@ -1,7 +1,7 @@
 /**
  * The SWIM engine: membership and failure detection for one node. This file only routes inputs and
  * requests. The rules of plain SWIM are in `protocol/`, and `additions.ts` attaches all others.
- * `docs/gossip.md` says in which order to read them.
+ * `docs/internals/gossip.md` says in which order to read them.
  *
  * It follows the contract of `lib/kit/engine.ts`, except that its methods take no time argument:
  * the layer above (the host, which is Serf) sets the current time in the shared `Moment`.

@@ -1,5 +1,5 @@
 /**
- * The one rule for who gets traffic; `docs/traffic.md` states it for operators.
+ * The one rule for who gets traffic; `docs/reference/traffic.md` states it for operators.
  * Plug-ins, DNS, the Consul API, `serf why` and rollouts pass in their members,
  * and only translate the result into their format.
  *

@@ -13,7 +13,7 @@
  * reminders drop it without a log line. A confirmation and its request are responses with flags of
  * their own, so that members can relay them.
  *
- * Source: our own; see `docs/protocol/differences.md`.
+ * Source: our own; see `docs/internals/protocol/differences.md`.
  */
 
 import { EMPTY_BYTES } from "../kit/bytes.ts";

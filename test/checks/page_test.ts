@@ -1,4 +1,4 @@
-/** What `docs/checks.md` says about options is so. */
+/** What `docs/reference/checks.md` says about options is so. */
 
 import assert from "node:assert/strict";
 import { CHECK_KINDS, readCheck } from "../../lib/parts/checks/entry.ts";
@@ -6,7 +6,7 @@ import { formatDuration } from "../../lib/kit/duration.ts";
 import { isMap, readJson } from "../../lib/kit/json_reader.ts";
 
 const PAGE = await Deno.readTextFile(
-  new URL("../../docs/checks.md", import.meta.url),
+  new URL("../../docs/reference/checks.md", import.meta.url),
 );
 
 Deno.test("the example of the page is valid", () => {

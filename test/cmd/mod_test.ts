@@ -86,7 +86,7 @@ Deno.test("serf version names the kind of file only at a terminal", async () => 
   assert.equal(forPeople.stdout, `${forScripts.stdout}Executable: source\n`);
 });
 
-Deno.test("serf help lists every command once, by purpose, as docs/commands.md does", async () => {
+Deno.test("serf help lists every command once, by purpose, as docs/reference/commands.md does", async () => {
   const { code, stdout } = await serf(["help"]);
   assert.equal(code, 0);
   assert.deepEqual(Object.keys(synopses()), [...COMMANDS.keys()]);
@@ -101,7 +101,7 @@ Deno.test("serf help lists every command once, by purpose, as docs/commands.md d
     const names = rows.map((row) => `\`${row.trim().split(" ")[0]}\``);
     return `| ${purpose.replace(":", "")} | ${names.join(", ")} |`;
   });
-  const page = Deno.readTextFileSync("docs/commands.md");
+  const page = Deno.readTextFileSync("docs/reference/commands.md");
   assert.ok(page.replaceAll(/ +/g, " ").includes(groups.join("\n")));
 });
 

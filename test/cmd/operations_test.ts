@@ -1,5 +1,5 @@
 /**
- * The commands in `docs/operations.md` print what the page shows, and in other situations
+ * The commands in `docs/reference/diagnosis.md` print what the page shows, and in other situations
  * what `operations.txt` does.
  *
  * Members that `serf why` explains are simulated, so that the cause is known and
@@ -22,9 +22,9 @@ import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { HEALTHY } from "../why/healthy.ts";
 
-const TEXTS = ["../../docs/operations.md", "operations.txt"].map((path) =>
-  Deno.readTextFileSync(new URL(path, import.meta.url))
-);
+const TEXTS = ["../../docs/reference/diagnosis.md", "operations.txt"].map((
+  path,
+) => Deno.readTextFileSync(new URL(path, import.meta.url)));
 
 interface Example {
   readonly line: string;

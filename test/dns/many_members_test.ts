@@ -24,7 +24,7 @@ import { answers, bindConfig, Program, serversInUse } from "./cluster.ts";
 /** So many that BIND would refuse a zone with all SRV records of a name. */
 const MEMBERS = 3_000;
 const PAGE = Deno.readTextFileSync(
-  new URL("../../docs/dns.md", import.meta.url),
+  new URL("../../docs/reference/dns.md", import.meta.url),
 );
 
 async function serve(

@@ -1,4 +1,4 @@
-/** The commands and settings of `docs/dns.md` work. */
+/** The commands and settings of `docs/reference/dns.md` work. */
 
 import assert from "node:assert/strict";
 import { decodeConfig } from "../../lib/agent/config/decode.ts";
@@ -6,10 +6,10 @@ import { lacks, lacksMoreLoopbacks } from "../tools/programs.ts";
 import { answers, DnsCluster } from "./cluster.ts";
 
 const PAGE = Deno.readTextFileSync(
-  new URL("../../docs/dns.md", import.meta.url),
+  new URL("../../docs/reference/dns.md", import.meta.url),
 );
 
-Deno.test("the commands of docs/dns.md print what the page shows", {
+Deno.test("the commands of docs/reference/dns.md print what the page shows", {
   ignore: lacks("dig") || lacksMoreLoopbacks(),
 }, async () => {
   await using cluster = await DnsCluster.start();
@@ -27,7 +27,7 @@ Deno.test("the commands of docs/dns.md print what the page shows", {
   }
 });
 
-Deno.test("the settings of docs/dns.md are valid", () => {
+Deno.test("the settings of docs/reference/dns.md are valid", () => {
   const [, block = ""] = /```json\n(.*?)```/s.exec(PAGE) ?? [];
   const { layer, problem } = decodeConfig(
     new TextEncoder().encode(block),

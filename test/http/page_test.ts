@@ -5,12 +5,12 @@ import { FakeTarget } from "../tools/fake_agent.ts";
 import { servePort } from "../tools/http_port.ts";
 
 const PAGE = Deno.readTextFileSync(
-  new URL("../../docs/http.md", import.meta.url),
+  new URL("../../docs/reference/http.md", import.meta.url),
 );
 /** The curl commands of the page, in order. */
 const COMMANDS = [...PAGE.matchAll(/^curl .*$/gm)].map(([command]) => command);
 
-Deno.test("docs/http.md has a command for every endpoint", async () => {
+Deno.test("docs/reference/http.md has a command for every endpoint", async () => {
   const shown = COMMANDS.map((command) => {
     const path = /127\.0\.0\.1:7380([^?' ]*)/.exec(command)?.[1];
     const method = /-X (\w+)/.exec(command)?.[1] ??

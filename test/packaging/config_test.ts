@@ -1,6 +1,6 @@
 /**
  * The example configurations. Their directories are replaced by one of the test, which
- * has the files that `docs/service.md` says to create.
+ * has the files that `docs/reference/service.md` says to create.
  */
 
 import assert from "node:assert/strict";
@@ -48,9 +48,11 @@ Deno.test("the examples are those that their README explains", () => {
   );
 });
 
-Deno.test("the project files that docs/service.md names exist", () => {
+Deno.test("the project files that docs/reference/service.md names exist", () => {
   const known = filesBelow("packaging");
-  const named = read("docs/service.md").matchAll(/packaging[\\/][\w.\\/-]*\w/g);
+  const named = read("docs/reference/service.md").matchAll(
+    /packaging[\\/][\w.\\/-]*\w/g,
+  );
   for (const [name] of named) {
     const path = name.replaceAll("\\", "/");
     assert.ok(

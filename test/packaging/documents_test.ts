@@ -17,10 +17,10 @@ import { filesBelow, read, serf } from "./tools.ts";
 
 Deno.test("the tables of settings, rights and queries match the code", () => {
   const tables = [
-    ["docs/configuration.md", "Keys", settingsTable()],
-    ["docs/access.md", "Scopes", rightsTable()],
+    ["docs/reference/configuration.md", "Keys", settingsTable()],
+    ["docs/reference/access.md", "Scopes", rightsTable()],
     [
-      "docs/protocol/differences.md",
+      "docs/internals/protocol/differences.md",
       "Queries between members",
       memberQueriesTable(),
     ],
@@ -32,9 +32,9 @@ Deno.test("the tables of settings, rights and queries match the code", () => {
   }
 });
 
-Deno.test("docs/configuration.md names the keys that need a restart", () => {
+Deno.test("docs/reference/configuration.md names the keys that need a restart", () => {
   const [, list = ""] = /need a restart:([^.]*)\./.exec(
-    read("docs/configuration.md"),
+    read("docs/reference/configuration.md"),
   ) ?? [];
   const named = [...list.matchAll(/`(\w+)`/g)].map(([, key]) => key);
   const late = [...FILE_SETTINGS.values()]
@@ -42,8 +42,8 @@ Deno.test("docs/configuration.md names the keys that need a restart", () => {
   assert.deepEqual(named.toSorted(), late.map(({ key }) => key).toSorted());
 });
 
-Deno.test("docs/commands.md describes the document of each command that prints JSON", async () => {
-  const page = read("docs/commands.md");
+Deno.test("docs/reference/commands.md describes the document of each command that prints JSON", async () => {
+  const page = read("docs/reference/commands.md");
   for (const { name, flags } of await allHelp()) {
     if (!flags.some(({ shown }) => shown.startsWith("format="))) continue;
     const place = name === "agent" ? "`serf agent -check" : `\n- \`${name}\`: `;

@@ -1,7 +1,7 @@
 /**
  * The library as its users have it: from the packed file, on Node, Bun and Deno.
  *
- * The programs are those of `docs/library.md`, as they stand there. Each runs as three
+ * The programs are those of `docs/reference/library.md`, as they stand there. Each runs as three
  * processes that form a cluster, and must do what the page says of it.
  */
 
@@ -65,7 +65,7 @@ async function makeProject(folder: string, packed: string): Promise<void> {
   );
   assert.equal(code, 0, stderr);
   Deno.writeTextFileSync(join(folder, "package.json"), '{"type":"module"}');
-  const programs = blocksOf(read("docs/library.md"))
+  const programs = blocksOf(read("docs/reference/library.md"))
     .filter(({ kind }) => kind === "text")
     .filter(({ text }) => text.includes("import "));
   for (const [index, { text }] of programs.entries()) {

@@ -14,7 +14,10 @@ const FILES = [
   ...["/usr/share/man/man1/serf.1.gz", "/usr/share/man/man5/serf-config.5.gz"],
   "/usr/share/bash-completion/completions/serf",
   "/usr/share/fish/vendor_completions.d/serf.fish",
-  ...["/usr/share/doc/serf/copyright", "/usr/share/doc/serf/docs/service.md"],
+  ...[
+    "/usr/share/doc/serf/copyright",
+    "/usr/share/doc/serf/docs/reference/service.md",
+  ],
 ];
 
 /**

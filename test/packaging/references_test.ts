@@ -50,13 +50,13 @@ const FOLDERS = new Set([...FILES].flatMap((path) => {
 const CODE = [...FILES].filter((path) => path.endsWith(".ts"))
   .map(read).join("\n");
 
-const DIFFERENCES = "docs/protocol/differences.md";
+const DIFFERENCES = "docs/internals/protocol/differences.md";
 /** About our own side. */
 const OWN = ["behaviour", "differences", "metrics"]
-  .map((name) => `docs/protocol/${name}.md`);
+  .map((name) => `docs/internals/protocol/${name}.md`);
 /** Pages about the original, with names of its files and functions. */
 const REFERENCE = PAGES.filter((page) =>
-  page.startsWith("docs/protocol/") && !OWN.includes(page)
+  page.startsWith("docs/internals/protocol/") && !OWN.includes(page)
 );
 const OWN_PAGES = PAGES.filter((page) => !REFERENCE.includes(page));
 
@@ -306,7 +306,9 @@ function numbersOf(cell: string): number[] {
 
 /** The cells of all rows in the tables of limits whose second column has this name. */
 function limitRows(column: string): Table {
-  return tablesOf(["docs/limits.md", DIFFERENCES].map(read).join("\n"))
+  return tablesOf(
+    ["docs/reference/limits.md", DIFFERENCES].map(read).join("\n"),
+  )
     .filter(([header]) => header?.[0] === "What" && header[1] === column)
     .flatMap(([, ...rows]) => rows);
 }

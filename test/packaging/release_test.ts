@@ -142,7 +142,11 @@ Deno.test({
           "man/serf.1",
         ],
         ...["man/serf-agent.1", "man/serf-config.5", "completions/serf.bash"],
-        ...["completions/_serf", "completions/serf.fish", "docs/service.md"],
+        ...[
+          "completions/_serf",
+          "completions/serf.fish",
+          "docs/reference/service.md",
+        ],
         ...packaging,
       ]
     ) assert.ok(listed.includes(`${LINUX}/${path}`), path);

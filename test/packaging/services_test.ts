@@ -235,7 +235,9 @@ Deno.test("the probes of services ask whether the agent is ready", () => {
 
 Deno.test("each command that the pages name exists", async () => {
   const names = (await allHelp()).map(({ name }) => name);
-  const pages = ["docs/commands.md", "docs/service.md"].map(read).join("\n");
+  const pages = ["docs/reference/commands.md", "docs/reference/service.md"].map(
+    read,
+  ).join("\n");
   for (const [, name = ""] of pages.matchAll(/`serf ([a-z-]+)/g)) {
     assert.ok(names.includes(name), name);
   }

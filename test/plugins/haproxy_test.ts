@@ -189,7 +189,7 @@ testWithHaproxy(
 testWithHaproxy(
   "the backend of the web service page repeats only what may be repeated",
   async (haproxy) => {
-    const page = await Deno.readTextFile("docs/web-service.md");
+    const page = await Deno.readTextFile("docs/guides/haproxy.md");
     const [, lines = ""] = /^backend web\n([^`]+)/m.exec(page) ?? [];
     haproxy.edit(
       "    option redispatch\n    retry-on all-retryable-errors\n",

@@ -8,7 +8,7 @@ import { viewMember } from "../tools/fake_agent.ts";
 
 function page(name: string): string {
   return Deno.readTextFileSync(
-    new URL(`../../docs/${name}`, import.meta.url),
+    new URL(`../../docs/reference/${name}`, import.meta.url),
   );
 }
 
@@ -19,7 +19,7 @@ function blocks(text: string, language: string): string[] {
   )].map(([, code = ""]) => code);
 }
 
-Deno.test("docs/plugins.md has a row for each kind", async () => {
+Deno.test("docs/reference/plugins.md has a row for each kind", async () => {
   const rows = [
     ...page("plugins.md").matchAll(/^\| `([\w-]+)` +\| (.*?) +\|$/gm),
   ]
@@ -28,7 +28,7 @@ Deno.test("docs/plugins.md has a row for each kind", async () => {
   assert.deepEqual(rows, kinds.map(({ name, about }) => [name, about]));
 });
 
-Deno.test("the template of docs/templates.md gives the result shown there", async () => {
+Deno.test("the template of docs/reference/templates.md gives the result shown there", async () => {
   const folder = await Deno.makeTempDir();
   const text = page("templates.md");
   const [template = ""] = blocks(text, "liquid");
@@ -46,7 +46,7 @@ Deno.test("the template of docs/templates.md gives the result shown there", asyn
 });
 
 Deno.test(
-  "the script of docs/templates.md gets the fields that the page names",
+  "the script of docs/reference/templates.md gets the fields that the page names",
   { ignore: lacks("jq") },
   async () => {
     const folder = await Deno.makeTempDir();

@@ -46,7 +46,7 @@ for (const [project, group] of RELEASES_BY_PROJECT) {
 }
 
 Deno.test("the deno.json of today's page is among those, and names no registry", () => {
-  const page = Deno.readTextFileSync(`${ROOT}/docs/library.md`);
+  const page = Deno.readTextFileSync(`${ROOT}/docs/reference/library.md`);
   const [, shown = ""] = /^```json\n([^`]*)```/m.exec(page) ?? [];
   assert.ok(RELEASES_BY_PROJECT.has(JSON.stringify(JSON.parse(shown))), shown);
   assert.doesNotMatch(page, /(jsr|npm):@serf|npx serf/);

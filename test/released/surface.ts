@@ -64,6 +64,13 @@ const DOCUMENTS: Readonly<Record<string, readonly string[]>> = {
   "reload": [],
   "leave": [],
 };
+/** Where this or an earlier release has its reference. */
+const FOLDERS_OF_PAGES = [
+  "docs",
+  "docs/reference",
+  "docs/protocol",
+  "docs/internals/protocol",
+];
 /** Objects of these paths have names of members, tags and so on as their keys. */
 const MAPS = /(^|\.)(tags|set|responses|errors|messages|keys)$/i;
 
@@ -81,7 +88,7 @@ export async function surfaceOf(root: string): Promise<Surface> {
     flags: Object.fromEntries(flags),
     settings: namesInTables(root, ["configuration.md", "handlers.md"]),
     ...await seenAtAgents(commands),
-    metrics: namesInTables(root, ["protocol/metrics.md", "metrics.md"]),
+    metrics: namesInTables(root, ["metrics.md"]),
     exports: await exportsOf(root),
   };
 }
@@ -95,10 +102,12 @@ export async function commandsOfProgram(): Promise<string[]> {
 /**
  * What the tables of pages explain: their first columns.
  *
- * @param pages below `docs/`; a version may lack some
+ * @param pages names of files in any folder of `docs/`; a version may lack some
  */
 function namesInTables(root: string, pages: readonly string[]): string[] {
-  return pages.map((page) => `${root}/docs/${page}`).filter(existsSync)
+  return FOLDERS_OF_PAGES
+    .flatMap((folder) => pages.map((page) => `${root}/${folder}/${page}`))
+    .filter(existsSync)
     .flatMap((path) => [
       ...Deno.readTextFileSync(path).matchAll(/^\| `([a-z_.]+)` /gm),
     ])

@@ -239,7 +239,10 @@ Deno.test("the first agent of a cluster is healthy, also with its own address as
 });
 
 Deno.test("each counter of losses is a documented metric", async () => {
-  const page = new URL("../../docs/protocol/metrics.md", import.meta.url);
+  const page = new URL(
+    "../../docs/internals/protocol/metrics.md",
+    import.meta.url,
+  );
   const text = await Deno.readTextFile(page);
   const unknown = LOSS_COUNTERS.filter(({ name }) =>
     !text.includes(`\`${name}\``)

@@ -1,5 +1,5 @@
 /**
- * The promises of `docs/queries.md` as rules, in a small cluster with random faults.
+ * The promises of `docs/reference/queries.md` as rules, in a small cluster with random faults.
  *
  *     deno task sim:queries [SEEDS [FIRST_SEED]]
  *

@@ -1,4 +1,4 @@
-/** Sorts the settings by subject, for `serf help agent` and `docs/configuration.md`. */
+/** Sorts the settings by subject, for `serf help agent` and `docs/reference/configuration.md`. */
 
 import { type Setting, SETTINGS } from "./table.ts";
 

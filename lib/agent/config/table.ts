@@ -2,7 +2,7 @@
  * Lists every setting of an agent in one table.
  *
  * Types, defaults, file keys, flags, help, `serf agent -check`, error hints and
- * the table in `docs/configuration.md` are all derived from it. To add a
+ * the table in `docs/reference/configuration.md` are all derived from it. To add a
  * setting, add a row to `rows.ts` or to a part (`lib/parts`), and the code that
  * uses it.
  */

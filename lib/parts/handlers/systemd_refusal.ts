@@ -12,7 +12,7 @@ const REFUSAL =
   /(?:^|\n)(Failed to (?:(?:start|stop|[a-z-]*restart|reload) [\w@:.\\-]+: (?:Access denied|Interactive authentication required)|connect to bus: [A-Za-z ]+))\.?\n(?:See system logs .*\n)?$/;
 /** Enough for these two lines with a usual name of a unit. */
 const END_BYTES = 512;
-const PAGE = "/usr/share/doc/serf/docs/handler-rights.md";
+const PAGE = "/usr/share/doc/serf/docs/guides/deploys.md";
 
 /** Returns the refusal and the page that helps, or `undefined` if the output ends otherwise. */
 export function systemdRefusal(output: Uint8Array): string | undefined {

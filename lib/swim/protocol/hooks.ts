@@ -2,7 +2,7 @@
  * Every point at which an addition can observe the protocol or change a decision of it.
  *
  * With `PLAIN_SWIM`, the files of this folder are SWIM with Lifeguard as memberlist runs it, but
- * for the few details at the end of `docs/gossip.md`. `additions.ts` implements the same interface, and is the only file that connects the two sides.
+ * for the few details at the end of `docs/internals/gossip.md`. `additions.ts` implements the same interface, and is the only file that connects the two sides.
  */
 
 import type {

@@ -1,4 +1,4 @@
-/** The texts are those of systemd 252. The test of `docs/handler-rights.md` runs the real one. */
+/** The texts are those of systemd 252. The test of `docs/guides/deploys.md` runs the real one. */
 
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";

@@ -44,7 +44,7 @@ export interface Note {
   readonly stays?: RegExp;
 }
 
-/** What `docs/service.md` does. */
+/** What `docs/reference/service.md` does. */
 const INSTALLED = `
   useradd --system --home-dir /var/lib/serf --shell /usr/sbin/nologin serf
   install -d -o serf -g serf -m 711 /var/lib/serf
@@ -89,7 +89,7 @@ END`,
       until ./dist/serf members | grep 'web2 .* failed'; do sleep 0.1; done
       ./dist/serf why web2`,
   },
-  "docs/access.md": {
+  "docs/reference/access.md": {
     before: INSTALLED,
     notes: {
       '{ "tokens_file"': { file: "/etc/serf/access.json" },
@@ -111,7 +111,7 @@ END`,
     },
     needs: ["jq"],
   },
-  "docs/dns.md": {
+  "docs/reference/dns.md": {
     needs: ["dig"],
     notes: {
       "dig +short @127.0.0.1 -p 7353 web.role": {
@@ -121,13 +121,13 @@ END`,
       },
     },
   },
-  "docs/executable.md": {
+  "docs/reference/executable.md": {
     before: "cd serf; install -D /usr/local/bin/serf dist/serf",
     notes: {
       "deno task compile": { skipped: BUILT },
     },
   },
-  "docs/handler-rights.md": {
+  "docs/guides/deploys.md": {
     needs: ["pkaction"],
     machines: ["web1", "web2", "web3"],
     // A cluster, and a service that reads its release when it starts, as another user.
@@ -158,7 +158,7 @@ END`,
         systemctl is-active web &&
         ! setpriv --reuid=nobody --clear-groups --regid=nogroup systemctl restart web`,
   },
-  "docs/http.md": {
+  "docs/reference/http.md": {
     needs: ["curl"],
     // Answers with an error status count as failures.
     before: `
@@ -200,7 +200,7 @@ END`,
       [`curl --json '{"action"`]: { fill: { '"KEY"': `"${KEY}"` } },
     },
   },
-  "docs/checks.md": {
+  "docs/reference/checks.md": {
     needs: ["curl", "python3", "systemd-analyze"],
     needsRelease: true,
     hasSystemd: true,
@@ -211,7 +211,7 @@ END`,
         "http_addr": "127.0.0.1:7380"}' > /etc/serf/jobs.json
       systemctl restart serf`,
   },
-  "docs/pushed-files.md": {
+  "docs/reference/pushed-files.md": {
     notes: {
       "serf config push -canary": {
         skipped: "test/agent/config_push_test.ts has members that refuse",
@@ -225,7 +225,7 @@ END`,
       },
     },
   },
-  "docs/keys.md": {
+  "docs/reference/keys.md": {
     needs: ["systemd-analyze"],
     needsRelease: true,
     hasSystemd: true,
@@ -259,7 +259,7 @@ END`,
       },
     },
   },
-  "docs/operations.md": {
+  "docs/reference/diagnosis.md": {
     notes: {
       "serf why": { skipped: SIMULATED },
       "serf doctor": { skipped: SIMULATED },
@@ -278,13 +278,13 @@ END`,
       },
     },
   },
-  "docs/library.md": {
+  "docs/reference/library.md": {
     notes: {
       "npm ": { skipped: PACKED },
       "node ": { skipped: EMBEDDED },
     },
   },
-  "docs/plugins.md": {
+  "docs/reference/plugins.md": {
     needs: ["haproxy", "systemd-analyze"],
     needsRelease: true,
     hasSystemd: true,
@@ -314,7 +314,7 @@ END`,
       grep 'server .* 10.0.0.1:8080' /etc/haproxy/haproxy.cfg &&
         systemctl reload haproxy`,
   },
-  "docs/queries.md": {
+  "docs/reference/queries.md": {
     needs: ["jq"],
     before: `
       install -m 755 /dev/stdin /usr/local/bin/systemctl << 'END'
@@ -336,7 +336,7 @@ END
       },
     },
   },
-  "docs/rollout.md": {
+  "docs/reference/rollouts.md": {
     before: `
       install -m 755 /dev/stdin /usr/local/bin/install-release << 'END'
 #!/bin/sh
@@ -371,7 +371,7 @@ END
       },
     },
   },
-  "docs/seeds.md": {
+  "docs/reference/seeds.md": {
     // A name server for example.com, which knows web2.
     before: `
       mkdir /etc/serf
@@ -385,7 +385,7 @@ END
     },
     after: "until serf members | grep web2; do sleep 0.1; done",
   },
-  "docs/install.md": {
+  "docs/reference/install.md": {
     needsRelease: true,
     before: "cp /mnt/* .",
     notes: {
@@ -395,7 +395,7 @@ END
       "npm ": { skipped: PACKED },
     },
   },
-  "docs/service.md": {
+  "docs/reference/service.md": {
     needsRelease: true,
     before: `cp /mnt/* .
       tar -xzf serf_*.tar.gz
@@ -411,7 +411,7 @@ END
       "kubectl ": { skipped: "needs Kubernetes" },
     },
   },
-  "docs/templates.md": {
+  "docs/reference/templates.md": {
     needs: ["jq"],
     before: `${INSTALLED}
       ln -s /bin/true /usr/local/bin/systemctl
@@ -422,7 +422,7 @@ END
       "# Written by serf. Changes are lost.\n{%-": { file: "pool.liquid" },
     },
   },
-  "docs/web-service.md": {
+  "docs/guides/haproxy.md": {
     needs: ["curl", "haproxy", "python3", "systemd-analyze"],
     needsRelease: true,
     hasSystemd: true,
@@ -466,7 +466,7 @@ END
       done
       serf why web2 | grep 'check web'`,
   },
-  "docs/views.md": {
+  "docs/reference/views.md": {
     before: `
       echo '{"allow_drain": true}' > drain.json
       machine web1 1

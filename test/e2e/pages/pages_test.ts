@@ -17,11 +17,11 @@ import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import { type Note, type Page, PAGES } from "./notes.ts";
 import { lacksSandbox, Sandbox } from "./sandbox.ts";
 
-/** With SERF_PAGE=docs/keys.md, only that page. */
+/** With SERF_PAGE=docs/reference/keys.md, only that page. */
 const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
   "README.md",
   ...filesBelow("docs")
-    .filter((path) => /^docs\/(guides\/)?[^/]+\.md$/.test(path)),
+    .filter((path) => /^docs\/(?!internals).*\.md$/.test(path)),
 ];
 /** May be repeated until they show what has just happened elsewhere. */
 const ONLY_READS =

@@ -1,6 +1,6 @@
 /**
  * A small site on loopback: web servers with their agents and checks, HAProxy with its agent `lb`,
- * and a Prometheus with the alerts of `docs/monitoring.md`.
+ * and a Prometheus with the alerts of `docs/reference/monitoring.md`.
  */
 
 import type { Agent, Cluster } from "./harness.ts";
@@ -208,7 +208,7 @@ export class WebSite implements AsyncDisposable {
 /** The rules of the page, without the one about a slow machine. */
 function documentedRules(): string {
   const page = Deno.readTextFileSync(
-    new URL("../../../docs/monitoring.md", import.meta.url),
+    new URL("../../../docs/reference/monitoring.md", import.meta.url),
   );
   const [, rules = ""] = /```yaml\n(groups:[^`]*)```/.exec(page) ?? [];
   return rules.replace(/ *- alert: SlowAgent[^]*/, "")

@@ -27,7 +27,7 @@ import type { Switch, Take } from "./scene.ts";
 export type Summary = "median" | "9 of 10" | "99 of 100" | "mean" | "sum";
 
 export interface Row {
-  /** The name in `docs/gossip.md`. */
+  /** The name in `docs/internals/gossip.md`. */
   readonly title: string;
   readonly addition: Switch;
   /** What is measured. Less is better. */

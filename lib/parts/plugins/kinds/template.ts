@@ -238,7 +238,7 @@ function hideSize(tags: object): void {
   }
 }
 
-/** What a template gets; `docs/templates.md` describes it. */
+/** What a template gets; `docs/reference/templates.md` describes it. */
 function valuesOf(members: readonly ViewMember[], port: string) {
   const all = new Map(members.map((each) => [each, memberJson(each)] as const));
   const servers = serversOf(members, port)
