@@ -2,22 +2,23 @@
  * Measures the size of the executable, its response time, and the memory of its
  * agents, compared with HashiCorp's and with our program from source.
  *
- *     deno task compile && deno task bench:executable [--no-memory] [EXECUTABLE]
+ *     deno task compile && deno task bench:executable [--no-memory] [--quick] [EXECUTABLE]
  *
  * The programs take turns, so that a noisy machine affects all of them alike.
  * Times are medians. A first start has an empty cache directory
  * (`SERF_CACHE_DIR`). Memory is read from /proc (Linux only), from ten idle
- * agents in one cluster. `footprint.ts` explains its three kinds.
+ * agents in one cluster. `footprint.ts` explains its three kinds. `--quick`
+ * only shows that the benchmark works; its figures mean little.
  */
 
 import { join } from "node:path";
 import { parseArgs } from "node:util";
+import { freeAddress } from "../../test/tools/e2e/ports.ts";
 import { SerfProcess } from "../../test/tools/process.ts";
 import { has } from "../../test/tools/programs.ts";
 import { commandOf, FROM_SOURCE, type Program } from "../../test/tools/serf.ts";
 import { pause } from "../../test/tools/until.ts";
 import {
-  freePort,
   median,
   type Memory,
   memoryOf,
@@ -26,10 +27,19 @@ import {
 } from "./footprint.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
-const FIRST_STARTS = 5;
-const AGENTS = 10;
-/** After the last one has joined, ms. */
-const IDLE_MS = 15_000;
+
+/** How much is measured. */
+interface Effort {
+  readonly firstStarts: number;
+  /** Of each command. */
+  readonly starts: number;
+  readonly agents: number;
+  /** After the last agent has joined, ms. */
+  readonly idleMs: number;
+}
+
+const FULL: Effort = { firstStarts: 5, starts: 15, agents: 10, idleMs: 15_000 };
+const QUICK: Effort = { firstStarts: 1, starts: 1, agents: 2, idleMs: 0 };
 
 /** A row of the tables. */
 interface Side {
@@ -46,8 +56,8 @@ class Agents implements AsyncDisposable {
   constructor(readonly side: Side) {}
 
   async start(): Promise<void> {
-    const bind = `127.0.0.1:${freePort()}`;
-    const rpc = `127.0.0.1:${freePort()}`;
+    const bind = freeAddress().text;
+    const rpc = freeAddress().text;
     const agent = new SerfProcess([
       "agent",
       `-node=n${this.#processes.length}`,
@@ -74,8 +84,11 @@ function mb(value: number): string {
   return `${value.toFixed(1)} MB`;
 }
 
-async function measureMemory(sides: readonly Side[]): Promise<void> {
-  const rows = [["", "resident", "private", "share", "all ten"]];
+async function measureMemory(
+  sides: readonly Side[],
+  { agents: count, idleMs }: Effort,
+): Promise<void> {
+  const rows = [["", "resident", "private", "share", `all ${count}`]];
   const row = (name: string, memories: readonly Memory[]) => {
     const of = (pick: (memory: Memory) => number) =>
       mb(median(memories.map(pick)));
@@ -91,19 +104,22 @@ async function measureMemory(sides: readonly Side[]): Promise<void> {
   for (const side of sides) {
     await using agents = new Agents(side);
     await agents.start();
-    await pause(IDLE_MS);
+    await pause(idleMs);
     row(`${side.name}: one agent`, agents.memories());
-    for (let i = 1; i < AGENTS; i++) await agents.start();
-    await pause(IDLE_MS);
-    row(`${side.name}: ten, each`, agents.memories());
+    for (let i = 1; i < count; i++) await agents.start();
+    await pause(idleMs);
+    row(`${side.name}: ${count} agents, each`, agents.memories());
   }
   print(rows);
 }
 
 /** Time of `serf version` when nothing is unpacked yet, ms. */
-async function measureFirstStarts(executable: string): Promise<number> {
+async function measureFirstStarts(
+  executable: string,
+  { firstStarts }: Effort,
+): Promise<number> {
   const times: number[] = [];
-  for (let i = 0; i < FIRST_STARTS; i++) {
+  for (let i = 0; i < firstStarts; i++) {
     const cache = Deno.makeTempDirSync();
     try {
       const startMs = performance.now();
@@ -121,7 +137,10 @@ async function measureFirstStarts(executable: string): Promise<number> {
   return median(times);
 }
 
-async function measureStarts(sides: readonly Side[]): Promise<void> {
+async function measureStarts(
+  sides: readonly Side[],
+  { starts }: Effort,
+): Promise<void> {
   await using agents = new Agents(sides[0] as Side);
   await agents.start();
   const calls = [["version"], ["members", `-rpc-addr=${agents.rpc}`]];
@@ -134,6 +153,7 @@ async function measureStarts(sides: readonly Side[]): Promise<void> {
         return [label(side, call), program, [...args, ...call]] as const;
       })
     ),
+    starts,
   );
   print([
     ["", ...calls.map(([command]) => `serf ${command}`)],
@@ -147,9 +167,10 @@ async function measureStarts(sides: readonly Side[]): Promise<void> {
 if (import.meta.main) {
   const { values, positionals: [path = join(ROOT, "dist/serf")] } = parseArgs({
     args: Deno.args,
-    options: { "no-memory": { type: "boolean" } },
+    options: { "no-memory": { type: "boolean" }, "quick": { type: "boolean" } },
     allowPositionals: true,
   });
+  const effort = values.quick ? QUICK : FULL;
   const executable = Deno.realPathSync(path);
   const sides: Side[] = [
     { name: "executable", program: [executable] },
@@ -157,11 +178,11 @@ if (import.meta.main) {
   ];
   if (has("serf")) sides.push({ name: "HashiCorp's", program: "hashicorp" });
   const size = Deno.statSync(executable).size / 1e6;
-  const firstMs = await measureFirstStarts(executable);
+  const firstMs = await measureFirstStarts(executable, effort);
   print([
     ["size of the executable", "first start, which unpacks it"],
     [`${size.toFixed(1)} MB`, `${firstMs.toFixed(0)} ms`],
   ]);
-  await measureStarts(sides);
-  if (!values["no-memory"]) await measureMemory(sides);
+  await measureStarts(sides, effort);
+  if (!values["no-memory"]) await measureMemory(sides, effort);
 }

@@ -7,7 +7,6 @@ import { tableText } from "../../build/markdown.ts";
 import { Process } from "../../test/tools/process.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
-const STARTS = 15;
 /** Processor time in /proc is counted in hundredths of a second. */
 const TICKS_PER_SECOND = 100;
 
@@ -95,14 +94,15 @@ export type Timed = readonly [
   args: readonly string[],
 ];
 
-/** Medians of several commands, started in turn. */
+/** Medians of several commands, started in turn, each `starts` times. */
 export async function timeInTurn(
   commands: readonly Timed[],
+  starts: number,
 ): Promise<Map<string, number>> {
   const times = new Map<string, number[]>(
     commands.map(([label]) => [label, []]),
   );
-  for (let i = 0; i <= STARTS; i++) {
+  for (let i = 0; i <= starts; i++) {
     for (const [label, command, args] of commands) {
       const tookMs = await timeMs(command, args);
       // The first start fills caches and is not counted.

@@ -1,11 +1,12 @@
 /**
  * How much of the cost of our program belongs to the run-time, and how much to our code?
  *
- *     deno task compile && deno task bench:overhead [--events]
+ *     deno task compile && deno task bench:overhead [--events] [--quick] [EXECUTABLE]
  *
  * Measures `dist/serf` in turn with an empty program in the same packaging, which is the least
  * that any program on this run-time needs. `--events` also measures the memory that many events
- * leave behind, which takes two minutes. Linux only.
+ * leave behind, which takes two minutes. `--quick` only shows that the benchmark works; its figures
+ * mean little. Linux only.
  *
  * The figures are facts, not limits, because our code cannot remove most of these costs:
  *
@@ -22,18 +23,45 @@ import { parseArgs } from "node:util";
 import { HERE } from "../../build/executables.ts";
 import { buildSelfExtracting } from "../../build/self_extracting.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
+import { freeAddress } from "../../test/tools/e2e/ports.ts";
 import { Process, READY } from "../../test/tools/process.ts";
 import { pause } from "../../test/tools/until.ts";
-import { freePort, median, memoryOf, print, timeInTurn } from "./footprint.ts";
+import { median, memoryOf, print, timeInTurn } from "./footprint.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
-const EXECUTABLE = join(ROOT, "dist/serf");
-const STARTS = 10;
-const EVENTS = 3_000;
-/** How long a program is idle after its start before its memory is read, ms. */
-const IDLE_MS = 15_000;
-/** The same after many events, so that V8 can return the memory that it no longer needs, ms. */
-const IDLE_AFTER_EVENTS_MS = 60_000;
+
+/** How much is measured. */
+interface Effort {
+  readonly commandStarts: number;
+  readonly agentStarts: number;
+  readonly events: number;
+  /** How long a program is idle after its start before its memory is read, ms. */
+  readonly idleMs: number;
+  /** The same after many events, so that V8 can return the memory that it no longer needs, ms. */
+  readonly idleAfterEventsMs: number;
+}
+
+const FULL: Effort = {
+  commandStarts: 15,
+  agentStarts: 10,
+  events: 3_000,
+  idleMs: 15_000,
+  idleAfterEventsMs: 60_000,
+};
+const QUICK: Effort = {
+  commandStarts: 1,
+  agentStarts: 1,
+  events: 10,
+  idleMs: 0,
+  idleAfterEventsMs: 0,
+};
+
+interface Setup extends Effort {
+  /** The path of our executable. */
+  readonly ours: string;
+  /** The path of the empty program. */
+  readonly empty: string;
+}
 
 /** A figure beside the figure that it is compared with. */
 interface Comparison {
@@ -92,19 +120,21 @@ function cpuMsOf(pid: number): number {
   return ns / 1e6;
 }
 
-function agentArgs(rpc = `127.0.0.1:${freePort()}`): string[] {
-  return ["agent", `-bind=127.0.0.1:${freePort()}`, `-rpc-addr=${rpc}`];
+function agentArgs(rpc = freeAddress().text): string[] {
+  return ["agent", `-bind=${freeAddress().text}`, `-rpc-addr=${rpc}`];
 }
 
-async function measureCommands(empty: string): Promise<Comparison[]> {
-  const rpc = `127.0.0.1:${freePort()}`;
-  const agent = await start(EXECUTABLE, agentArgs(rpc), READY);
+async function measureCommands(
+  { ours, empty, commandStarts }: Setup,
+): Promise<Comparison[]> {
+  const rpc = freeAddress().text;
+  const agent = await start(ours, agentArgs(rpc), READY);
   const times = await timeInTurn([
     ["empty", empty, []],
-    ["version", EXECUTABLE, ["version"]],
-    ["members", EXECUTABLE, ["members", `-rpc-addr=${rpc}`]],
-    ["event", EXECUTABLE, ["event", `-rpc-addr=${rpc}`, "deploy"]],
-  ]);
+    ["version", ours, ["version"]],
+    ["members", ours, ["members", `-rpc-addr=${rpc}`]],
+    ["event", ours, ["event", `-rpc-addr=${rpc}`, "deploy"]],
+  ], commandStarts);
   await agent.process.kill();
   const reference = times.get("empty") as number;
   const compare = (name: string): Comparison => ({
@@ -116,14 +146,16 @@ async function measureCommands(empty: string): Promise<Comparison[]> {
   return [compare("version"), compare("members"), compare("event")];
 }
 
-async function measureStarts(empty: string): Promise<Comparison[]> {
+async function measureStarts(
+  { ours, empty, agentStarts }: Setup,
+): Promise<Comparison[]> {
   const agents: Started[] = [];
   const others: Started[] = [];
-  for (let i = 0; i <= STARTS; i++) {
+  for (let i = 0; i <= agentStarts; i++) {
     for (
       const [list, program, args, text] of [
         [others, empty, ["stay"], "ready"],
-        [agents, EXECUTABLE, agentArgs(), READY],
+        [agents, ours, agentArgs(), READY],
       ] as const
     ) {
       const started = await start(program, args, text);
@@ -148,32 +180,38 @@ async function measureStarts(empty: string): Promise<Comparison[]> {
 }
 
 /** Measures the memory that many events leave behind in an agent. */
-async function measureGrowth(): Promise<Comparison> {
-  const rpc = `127.0.0.1:${freePort()}`;
-  const agent = await start(EXECUTABLE, agentArgs(rpc), READY);
-  await pause(IDLE_MS);
+async function measureGrowth(
+  { ours, events, idleMs, idleAfterEventsMs }: Setup,
+): Promise<Comparison> {
+  const rpc = freeAddress().text;
+  const agent = await start(ours, agentArgs(rpc), READY);
+  await pause(idleMs);
   const before = memoryOf(agent.process.pid).residentMb;
   const client = await RpcClient.connect({ address: rpc });
-  for (let i = 0; i < EVENTS; i++) {
+  for (let i = 0; i < events; i++) {
     await client.userEvent(`e${i}`);
     if (i % 10 === 0) await pause(100);
   }
   client.close();
-  await pause(IDLE_AFTER_EVENTS_MS);
+  await pause(idleAfterEventsMs);
   const after = memoryOf(agent.process.pid).residentMb;
   await agent.process.kill();
   return {
-    title: `resident memory after ${EVENTS} events and a minute`,
+    title: `resident memory after ${events} events and ${
+      idleAfterEventsMs / 1_000
+    } s`,
     value: after,
     reference: before,
     unit: "MB",
   };
 }
 
-async function measureMemory(empty: string): Promise<Comparison> {
-  const agent = await start(EXECUTABLE, agentArgs(), READY);
+async function measureMemory(
+  { ours, empty, idleMs }: Setup,
+): Promise<Comparison> {
+  const agent = await start(ours, agentArgs(), READY);
   const other = await start(empty, ["stay"], "ready");
-  await pause(IDLE_MS);
+  await pause(idleMs);
   const value = memoryOf(agent.process.pid).residentMb;
   const reference = memoryOf(other.process.pid).residentMb;
   await agent.process.kill();
@@ -187,24 +225,27 @@ function cellsOf({ title, value, reference, unit }: Comparison): string[] {
 }
 
 if (import.meta.main) {
-  const { values } = parseArgs({
+  const { values, positionals: [path = join(ROOT, "dist/serf")] } = parseArgs({
     args: Deno.args,
-    options: { events: { type: "boolean" } },
+    options: { events: { type: "boolean" }, quick: { type: "boolean" } },
+    allowPositionals: true,
   });
+  const effort = values.quick ? QUICK : FULL;
+  const ours = Deno.realPathSync(path);
   const scratch = Deno.makeTempDirSync();
   try {
-    const empty = await buildEmpty(scratch);
+    const setup = { ...effort, ours, empty: await buildEmpty(scratch) };
     const comparisons = [
-      ...await measureCommands(empty),
-      ...await measureStarts(empty),
-      await measureMemory(empty),
+      ...await measureCommands(setup),
+      ...await measureStarts(setup),
+      await measureMemory(setup),
     ];
     print([
       ["", "ours", "empty program", "difference"],
       ...comparisons.map(cellsOf),
     ]);
     if (values.events) {
-      const growth = await measureGrowth();
+      const growth = await measureGrowth(setup);
       print([["", "after", "before", "difference"], cellsOf(growth)]);
     }
   } finally {

@@ -21,6 +21,7 @@ import {
   type Web,
   WebSite,
 } from "../../test/tools/e2e/web_site.ts";
+import { PATIENCE_MS } from "../../test/tools/until.ts";
 
 const INSIDE = "SERF_TROUBLES_INSIDE";
 /** How long a calm situation is watched after its action, and a trouble after its first alert. */
@@ -140,6 +141,7 @@ async function play(
   });
   const viewport = { width: 1280, height: 800 };
   const page = await browser.newPage({ viewport, colorScheme: "light" });
+  page.setDefaultTimeout(PATIENCE_MS);
   await page.goto(`http://${site.http}/ui/`);
   await page.getByText("All is well: 5 members").waitFor();
   const look = async (): Promise<readonly Cell[]> => {

@@ -1,8 +1,10 @@
-/** The planted mistakes still fit the program; `deno task planted` shows whether they are found. */
+/** The planted mistakes still fit the program, and one is found. `deno task planted` tries all. */
 
 import assert from "node:assert/strict";
+import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { ROOT } from "../../test/tools/run.ts";
+import { lacks, lacksAbility } from "../../test/tools/programs.ts";
+import { ROOT, runTask } from "../../test/tools/run.ts";
 import { planted, ROOMS } from "./rooms.ts";
 
 for (const [room, mistakes] of Object.entries(ROOMS)) {
@@ -15,3 +17,15 @@ for (const [room, mistakes] of Object.entries(ROOMS)) {
     }
   });
 }
+
+Deno.test("planted makes a mistake in a copy, and a test finds it", {
+  ignore: lacks("git") ||
+    lacksAbility("a checkout of Git", existsSync(join(ROOT, ".git"))),
+}, async () => {
+  const effect = "a metric whose name has a colon is lost in statsd";
+  const { code, stdout, stderr } = await runTask("planted", [
+    "agent",
+    `-only=${effect}`,
+  ]);
+  assert.deepEqual([code, stdout], [0, `found   agent: ${effect}\n`], stderr);
+});

@@ -173,11 +173,13 @@ export const PARTS: Readonly<Record<string, Part>> = {
   },
   executable: {
     commands: ["deno task bench:executable --no-memory"],
+    quick: ["deno task bench:executable --no-memory --quick"],
     minutes: 0.3,
     isTimed: true,
   },
   overhead: {
     commands: ["deno task bench:overhead"],
+    quick: ["deno task bench:overhead --quick"],
     minutes: 0.5,
     isTimed: true,
     // The figures of an agent itself are in other tables.

@@ -9,6 +9,7 @@
 import { join } from "node:path";
 import { servePort } from "../../test/tools/http_port.ts";
 import { openBrowser } from "../../test/tools/browser.ts";
+import { PATIENCE_MS } from "../../test/tools/until.ts";
 import { exampleCluster } from "./example_cluster.ts";
 
 const PICTURES = [
@@ -25,6 +26,7 @@ await using browser = await openBrowser();
 for (const { name, width, height, colorScheme } of PICTURES) {
   const viewport = { width, height };
   const page = await browser.newPage({ viewport, colorScheme });
+  page.setDefaultTimeout(PATIENCE_MS);
   await page.goto(`${port.url}/ui/`);
   await page.getByText("Round trip times").waitFor({ state: "attached" });
   await page.locator("#roles").getByText("get traffic").waitFor();

@@ -128,6 +128,11 @@ const PROGRAMS = {
     use: "the dashboard",
     isInstalled: true,
   },
+  pngquant: {
+    debian: "pngquant",
+    use: "small pictures of the dashboard",
+    isInstalled: true,
+  },
   haproxy: {
     debian: "haproxy",
     use: "a load balancer that follows the members",

@@ -44,6 +44,15 @@ export async function run(
   };
 }
 
+/** Runs a task of `deno.json`. */
+export function runTask(
+  name: string,
+  args: readonly string[],
+  options: RunOptions = {},
+): Promise<Outcome> {
+  return run([Deno.execPath(), "task", "--quiet", name, ...args], options);
+}
+
 /**
  * Runs a short program, such as `ip` or `nft`, and blocks until it has ended.
  *

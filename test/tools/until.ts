@@ -9,7 +9,7 @@
  * comes with the next exchange of state, within two of its intervals; the longest
  * that tests here wait for is that of the LAN profile, 30 s.
  */
-const PATIENCE_MS = 75_000;
+export const PATIENCE_MS = 75_000;
 /** What counts of the time between two looks, ms: the machine may have stood still. */
 const COUNTED_MS_MAX = 1_000;
 const LOOK_INTERVAL_MS = 5;
