@@ -1,0 +1,166 @@
+/**
+ * Checks the text of the code: that a job which has one place is done nowhere else,
+ * that comments name existing files, and that there are no leftovers.
+ *
+ * It searches with regular expressions, so it also reports a match inside a string.
+ */
+
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { ROOT } from "./tools/run.ts";
+import { sourceFiles } from "./tools/sources.ts";
+
+const LEFTOVERS = [
+  /\bTODO\b/,
+  /\bFIXME\b/,
+  /\bXXX\b/,
+  /console\.log\(/,
+  /Deno\.test\.only/,
+];
+
+/**
+ * Longer than any file that contains one thing. What a shorter one contains, a reader
+ * decides.
+ */
+const LINES_MAX = 1_000;
+
+/** Paths of all files below a folder that are part of the project. */
+function filesBelow(folder: string): string[] {
+  return [...Deno.readDirSync(join(ROOT, folder))].flatMap((entry) => {
+    const path = folder === "." ? entry.name : `${folder}/${entry.name}`;
+    if (/^(\.git|dist|coverage|node_modules)$/.test(entry.name)) return [];
+    return entry.isDirectory ? filesBelow(path) : [path];
+  });
+}
+
+const COMMENT = /\/\*[\s\S]*?\*\/|(?:^|\s)\/\/.*$/gm;
+
+/** Files of ours that a comment names in code font. */
+const NAMED_FILE = /`([\w./-]*\w\.(?:ts|md))`/g;
+
+Deno.test("files that comments name exist", () => {
+  const files = [...sourceFiles("lib", "cmd", "build", "demo", "lab", "test")];
+  const paths = [
+    "main.ts",
+    ...files.map(({ path }) => path),
+    ...filesBelow(".").filter((path) => path.endsWith(".md")),
+  ];
+  const problems: string[] = [];
+  let count = 0;
+  for (const { path, text } of files) {
+    for (const [comment] of text.matchAll(COMMENT)) {
+      for (const [, name = ""] of comment.matchAll(NAMED_FILE)) {
+        count++;
+        const isThere = paths.some((each) =>
+          each === name || each.endsWith(`/${name}`)
+        );
+        if (!isThere) problems.push(`${path}: ${name}`);
+      }
+    }
+  }
+  assert.deepEqual(problems, []);
+  assert.ok(count > 50, `only ${count} names were found`);
+});
+
+Deno.test("only one file starts processes", () => {
+  const starts =
+    /new Deno\.Command\b|Deno\.(spawn|run)\w*\(|node:child_process/;
+  assert.deepEqual(
+    [...sourceFiles("lib", "cmd")].filter(({ code }) => starts.test(code))
+      .map(({ path }) => path),
+    ["lib/platform/children.ts"],
+  );
+});
+
+/** Code that opens TLS or asks a web server, and the files that may have it. */
+const CLIENT_CODE: readonly (readonly [RegExp, readonly string[]])[] = [
+  // The runtimes' own calls.
+  [/\bDeno\.(connectTls|startTls|createHttpClient)\b|"node:http[s2]?"/, [
+    "lib/platform/deno.ts",
+    "lib/platform/node/machine.ts",
+  ]],
+  [/\b(startTls|fetchWith)\(|\/unverified_tls\.ts"/, [
+    "lib/net/tls_client.ts",
+    "lib/platform/",
+  ]],
+  // Pushed files have a function of the same name, which takes an object.
+  [/(?<![.#\w])fetch\((?!\{|wanted\b)|globalThis\b.*\.fetch\b/, [
+    "lib/net/tls_client.ts",
+    "lib/platform/",
+  ]],
+  [/\b(fetchAlone|askDirectly)\(/, [
+    "lib/net/direct_http.ts",
+    "lib/net/http_request.ts",
+    "lib/net/tls_client.ts",
+  ]],
+];
+
+Deno.test("one place opens TLS as a client, and one asks web servers", () => {
+  const files = [...sourceFiles("lib", "cmd")];
+  for (const [pattern, places] of CLIENT_CODE) {
+    const users = files.filter(({ code }) => pattern.test(code))
+      .map(({ path }) => path);
+    assert.ok(users.length > 0, `nothing matches ${pattern}`);
+    const others = users.filter((path) =>
+      !places.some((place) => path.startsWith(place))
+    );
+    assert.deepEqual(others, [], String(pattern));
+  }
+});
+
+/** Code that takes a slash for the only separator of paths. */
+const SLASH_IN_PATH =
+  /(path|file|folder)\.((lastIndexOf|indexOf|includes|startsWith|split)\("\/"|replace\(\/.*\\\/)|(folder|directory|dir)\}\//i;
+
+Deno.test("one file takes paths apart and joins them", () => {
+  assert.deepEqual(
+    [...sourceFiles("lib", "cmd")]
+      .filter(({ code }) => SLASH_IN_PATH.test(code))
+      .map(({ path }) => path).sort(),
+    [
+      // All but `paths.ts` have paths of URLs, or code that only Unix reaches.
+      "lib/agent/providers/kubernetes.ts",
+      "lib/net/disk/paths.ts",
+      "lib/parts/http/head.ts",
+      "lib/parts/syslog/syslog.ts",
+      "lib/platform/children.ts",
+    ],
+  );
+});
+
+Deno.test("there are no leftovers and no files that are too long", () => {
+  const problems: string[] = [];
+  for (const file of sourceFiles("lib", "cmd", "build")) {
+    for (const leftover of LEFTOVERS) {
+      const match = leftover.exec(file.text);
+      if (match !== null) problems.push(`${file.path}: ${match[0]}`);
+    }
+    const lines = file.text.split("\n").length;
+    if (lines > LINES_MAX) problems.push(`${file.path}: ${lines} lines`);
+  }
+  assert.deepEqual(problems, []);
+});
+
+/** A documentation tag after other text on its line, where `deno doc` does not read it. */
+const INLINE_TAG = /^[ \t]*(?:\/\*)?\* +\S.* @(?:param|returns|throws)\b/m;
+/** An object literal that is spread only to keep its properties on one line. */
+const SPREAD_LITERAL = /^[ \t]*\.\.\.\{/m;
+
+Deno.test("no code is squeezed into fewer lines than the formatter would use", () => {
+  const problems: string[] = [];
+  const files = sourceFiles("lib", "cmd", "build", "demo", "lab", "test");
+  for (const { path, text, code } of files) {
+    // Programs that were written against a release never change.
+    if (/^test\/released\/\w+\//.test(path)) continue;
+    const match = INLINE_TAG.exec(text) ?? SPREAD_LITERAL.exec(code);
+    if (match !== null) problems.push(`${path}: ${match[0].trim()}`);
+  }
+  assert.deepEqual(problems, []);
+});
+
+Deno.test("the patterns for squeezed code can match", () => {
+  assert.match("/** Opens it. @throws {Error} */", INLINE_TAG);
+  assert.doesNotMatch(" * Opens it.\n *\n * @throws {Error}", INLINE_TAG);
+  assert.match("x = {\n  ...{ a, b },\n};", SPREAD_LITERAL);
+  assert.doesNotMatch("x = {\n  ...(a && { b }),\n};", SPREAD_LITERAL);
+});
