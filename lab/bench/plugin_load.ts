@@ -16,7 +16,7 @@ import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { AgentPlugins } from "../../lib/parts/plugins/agent_plugins.ts";
 import type { Member, MemberStatus } from "../../lib/serf/member/member.ts";
 import { member as fakeMember } from "../../test/tools/fake_agent.ts";
-import { until } from "../../test/tools/until.ts";
+import { pause, until } from "../../test/tools/until.ts";
 import { type EntryJson, rawEntry } from "../../test/tools/plugins/harness.ts";
 import { RULES } from "../../test/tools/view/cluster.ts";
 import { cpuSecondsOf, memoryOf } from "./footprint.ts";
@@ -107,7 +107,7 @@ export async function measure(
         : member(i, 0, hasLeft ? "alive" : "left");
     }
     views.membersChanged(changed);
-    await new Promise((resolve) => setTimeout(resolve, 20));
+    await pause(20);
   }
   const cost = {
     changes,

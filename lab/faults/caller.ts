@@ -10,6 +10,7 @@
 import { encode } from "@msgpack/msgpack";
 import net from "node:net";
 import { concatBytes } from "../../lib/kit/bytes.ts";
+import { pause } from "../../test/tools/until.ts";
 
 /** Connections reset a second. */
 const RESETS_PER_SECOND = 50;
@@ -37,10 +38,6 @@ function requestBytes(
 
 function isOver(): boolean {
   return performance.now() >= endMs;
-}
-
-function pause(ms: number): Promise<void> {
-  return new Promise((resolve) => setTimeout(resolve, ms));
 }
 
 /** A connection that is reset as soon as it stands. */

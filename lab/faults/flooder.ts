@@ -12,6 +12,7 @@
 
 import { COSTLY_PACKETS } from "./costly_packets.ts";
 import { compress } from "../../test/tools/wire/whole.ts";
+import { pause } from "../../test/tools/until.ts";
 
 /** Different packets of a kind, which take turns. */
 const VARIANTS = 64;
@@ -75,12 +76,12 @@ for (let atMs = 0; atMs < Number(seconds) * 1_000;) {
   }
   atMs = performance.now() - startMs;
   if (sent >= Number(perSecond) * atMs / 1_000) {
-    await new Promise((resolve) => setTimeout(resolve, TICK_MS));
+    await pause(TICK_MS);
     atMs = performance.now() - startMs;
   }
 }
 const rate = Math.round(sent / ((performance.now() - startMs) / 1_000));
 // Wait for answers that are still on their way.
-await new Promise((resolve) => setTimeout(resolve, LAST_ANSWERS_MS));
+await pause(LAST_ANSWERS_MS);
 socket.close();
 console.log(JSON.stringify({ sent, rate, bytes, returned }));

@@ -16,6 +16,7 @@ import {
 } from "../../test/tools/e2e/harness.ts";
 import { codecConfig } from "../../test/tools/wire/vectors.ts";
 import { VICTIM } from "./costly_packets.ts";
+import { pause } from "../../test/tools/until.ts";
 
 const TOKEN = "token-of-the-victim";
 /** The probe timeout of the LAN profile, ms. */
@@ -334,7 +335,7 @@ export class Siege implements AsyncDisposable {
   ): Promise<void> {
     while (!isOver()) {
       await look();
-      await new Promise((resolve) => setTimeout(resolve, everyMs));
+      await pause(everyMs);
     }
   }
 

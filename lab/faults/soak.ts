@@ -31,7 +31,7 @@ import {
   randomKey,
 } from "../../test/tools/e2e/harness.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import { eventually } from "../../test/tools/until.ts";
+import { eventually, pause } from "../../test/tools/until.ts";
 import { childrenOf, markOf } from "./soak_children.ts";
 import { Features } from "./soak_features.ts";
 import { Troubles } from "./soak_troubles.ts";
@@ -159,7 +159,7 @@ class Soak {
     ) => {
       for (let dueMs = startMs + everyMs; dueMs < endMs;) {
         const waitMs = Math.max(0, dueMs - performance.now());
-        await new Promise((resolve) => setTimeout(resolve, waitMs));
+        await pause(waitMs);
         await inTime(what, work());
         // Do not catch up after a delay.
         dueMs = Math.max(dueMs + everyMs, performance.now());

@@ -10,6 +10,7 @@ import { RpcClient } from "../../lib/api/rpc_client.ts";
 import { readChange } from "../bench/cluster/agent.ts";
 import type { Fault } from "../../test/tools/network/fault.ts";
 import type { Host, Lan } from "../../test/tools/faults/lan.ts";
+import { pause } from "../../test/tools/until.ts";
 
 const EVENT_EVERY_MS = 500;
 const LOOK_EVERY_MS = 250;
@@ -177,5 +178,5 @@ function failuresIn(output: string): string[] {
 
 async function pauseUntil(atMs: number): Promise<void> {
   const waitMs = Math.max(0, atMs - performance.now());
-  await new Promise((resolve) => setTimeout(resolve, waitMs));
+  await pause(waitMs);
 }

@@ -11,8 +11,8 @@
 
 import assert from "node:assert/strict";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import { pause } from "../../lib/net/clock.ts";
 import { type Agent, testCluster } from "../tools/e2e/harness.ts";
+import { until } from "../tools/until.ts";
 
 const EVENT_EVERY_MS = 20;
 const KILLS = 60;
@@ -55,7 +55,9 @@ class Consumer {
     }).spawn();
     let hasEnded = false;
     const ended = process.status.finally(() => hasEnded = true);
-    while (!hasEnded && !isOver()) await pause(POLL_MS);
+    await until("curl has lived long enough", () => hasEnded || isOver(), {
+      everyMs: POLL_MS,
+    });
     assert.ok(!hasEnded, "curl has ended by itself");
     process.kill("SIGKILL");
     await ended;

@@ -57,7 +57,10 @@ for (const kind of ["memcached", "redis"] satisfies CacheKind[]) {
       using conn = await caches.connect();
       members[2] = cacheAt((await caches.start()).port, "new", "cache3");
       plugin.set(members);
-      while (!plugin.status.in_step) await caches.find(["none"]);
+      await until("the new process serves", async () => {
+        await caches.find(["none"]);
+        return plugin.status.in_step;
+      }, { everyMs: 0 });
       // First, because the old process ends after some seconds.
       assert.equal(await conn.write(new Uint8Array(1)), 1);
       assert.equal(await caches.find(KEYS), KEYS.length - share);

@@ -13,6 +13,7 @@ import { filesBelow, read } from "../../packaging/tools.ts";
 import { DebianCluster } from "../../tools/debian_cluster.ts";
 import { lacksBootedMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
+import { eventually } from "../../tools/until.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import { type Note, type Page, PAGES } from "./notes.ts";
 import { lacksSandbox, Sandbox } from "./sandbox.ts";
@@ -184,17 +185,20 @@ class Reader {
   }
 
   async #compare({ text: command, output }: Typed): Promise<void> {
-    const deadline = Date.now() + (ONLY_READS.test(command) ? DEADLINE_MS : 0);
-    while (true) {
+    let last = "";
+    const isAsOnPage = async () => {
       const { code, text } = await this.#sandbox.run(command);
-      if (output === undefined ? code === 0 : isShown(output, text)) return;
-      assert.ok(
-        Date.now() < deadline,
-        `${command}\nexits with ${code} and prints:\n${text}` +
-          (output === undefined ? "" : `not, as on the page:\n${output}`),
-      );
-      await new Promise((done) => setTimeout(done, POLL_MS));
-    }
+      last = `${command}\nexits with ${code} and prints:\n${text}`;
+      return output === undefined ? code === 0 : isShown(output, text);
+    };
+    const patience = { withinMs: DEADLINE_MS, everyMs: POLL_MS };
+    const isRight = ONLY_READS.test(command)
+      ? await eventually(isAsOnPage, patience)
+      : await isAsOnPage();
+    assert.ok(
+      isRight,
+      last + (output === undefined ? "" : `not, as on the page:\n${output}`),
+    );
   }
 }
 

@@ -20,6 +20,7 @@ import { resolve } from "node:path";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { DebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
+import { eventually } from "../../tools/until.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");
 /** What an agent prints when it runs, and has joined what `-join` names. */
@@ -235,13 +236,18 @@ export class Sandbox implements AsyncDisposable {
     const job = await this.#read();
     const terminal = { command, job, file };
     this.#terminals.add(terminal);
-    const deadline = Date.now() + DEADLINE_MS;
-    while (true) {
+    let output = "";
+    const hasSaidOrEnded = async () => {
       const { text, code } = await this.run(`cat ${file}; kill -0 ${job}`);
-      if (text.match(says)) return text;
-      assert.ok(code === 0 && Date.now() < deadline, `${command}\n${text}`);
-      await new Promise((done) => setTimeout(done, POLL_MS));
-    }
+      output = text;
+      return text.match(says) !== null || code !== 0;
+    };
+    await eventually(hasSaidOrEnded, {
+      withinMs: DEADLINE_MS,
+      everyMs: POLL_MS,
+    });
+    assert.ok(output.match(says), `${command}\n${output}`);
+    return output;
   }
 
   /** Presses Ctrl-C in the terminals whose command matches, and waits. */
