@@ -21,6 +21,7 @@ import type { JsonValue } from "../lib/kit/json_writer.ts";
 import { roles } from "../lib/parts/why/requests.ts";
 import type { RolesReport } from "../lib/parts/why/roles.ts";
 import { LEVELS, roleText } from "../lib/views/summary.ts";
+import { STATE_ORDER } from "../lib/parts/http/ui/order.js";
 import { agentCommand, type Command } from "./command.ts";
 import { cellText } from "./format.ts";
 import { integerFlag } from "./flags.ts";
@@ -48,23 +49,6 @@ const VERDICTS = {
   warn: "Needs attention",
   fail: "Something does not work",
 } as const;
-/** The sort order of members: the ones that need attention come first. */
-const STATES: readonly string[] = [
-  "failed",
-  "unreachable",
-  "critical",
-  "down",
-  "flapping",
-  "leaving",
-  "no-port",
-  "warning",
-  "recovered",
-  "drained",
-  "weight-0",
-  "standby",
-  "alive",
-  "left",
-];
 const STATUSES: readonly string[] = ["failed", "leaving", "alive", "left"];
 
 export const command: Command = agentCommand({
@@ -238,7 +222,7 @@ type Row = Frame["members"][number];
 
 /** Sorts by state, then by descending round trip time, then by name. */
 function byAttention(a: Row, b: Row): number {
-  return STATES.indexOf(stateOf(a)) - STATES.indexOf(stateOf(b)) ||
+  return STATE_ORDER.indexOf(stateOf(a)) - STATE_ORDER.indexOf(stateOf(b)) ||
     (b.rtt_ms ?? -1) - (a.rtt_ms ?? -1) || (a.name < b.name ? -1 : 1);
 }
 

@@ -15,6 +15,7 @@ import htm from "htm" with { type: "text" };
 import map from "./map.js" with { type: "text" };
 import marks from "./marks.js" with { type: "text" };
 import members from "./members.js" with { type: "text" };
+import order from "./order.js" with { type: "text" };
 import panels from "./panels.css" with { type: "text" };
 import page from "./index.html" with { type: "text" };
 import layout from "./layout.js" with { type: "text" };
@@ -44,6 +45,7 @@ const SCRIPTS = {
   "marks.js": marks,
   "members.js": members,
   "layout.js": layout,
+  "order.js": order,
   "preact.js": preact,
   "roles.js": roles,
   "send.js": send,

@@ -5,6 +5,7 @@ import { ageText, countText, rttText } from "./format.js";
 import { html, pure } from "./html.js";
 import { Mark } from "./marks.js";
 import { rttMsOf } from "./layout.js";
+import { STATE_ORDER } from "./order.js";
 import { Why } from "./why.js";
 
 /**
@@ -12,20 +13,6 @@ import { Why } from "./why.js";
  * @typedef {import("./state.js").State} State
  */
 
-/** The sort order of the list. Members that need attention come first. */
-const KINDS = [
-  "failed",
-  "unreachable",
-  "critical",
-  "down",
-  "flapping",
-  "leaving",
-  "warning",
-  "draining",
-  "alive",
-  "left",
-  "none",
-];
 /** The most rows shown. Longer lists are slow to draw, and nobody reads them. */
 const ROWS_MAX = 500;
 
@@ -46,7 +33,7 @@ function visibleMembers(members, { filter, hidden }) {
       return words.every((word) => text.includes(word));
     })
     .sort((a, b) =>
-      KINDS.indexOf(a.kind) - KINDS.indexOf(b.kind) ||
+      STATE_ORDER.indexOf(a.kind) - STATE_ORDER.indexOf(b.kind) ||
       NAMES.compare(a.name, b.name)
     );
 }
@@ -170,7 +157,7 @@ function Toggles({ members, hidden, change }) {
   };
   return html`
     <div class="toggles" role="group" aria-label="Shown statuses">
-      ${KINDS.map((kind) => {
+      ${STATE_ORDER.map((kind) => {
         const count = members.filter((member) => member.kind === kind).length;
         return (count > 0 || hidden.has(kind)) && html`
           <button
