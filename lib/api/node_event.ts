@@ -23,7 +23,25 @@ import {
 /** Answers a query; throws as `SerfEngine.respond` does. */
 type Respond = (query: QueryEvent, payload: Uint8Array) => void;
 
-/** A query from any member, ourselves included. It may be answered once. */
+/**
+ * A query from any member, ourselves included. It may be answered once.
+ *
+ * ```ts
+ * import { SerfNode } from "@serf/serf";
+ * import assert from "node:assert/strict";
+ *
+ * await using node = await SerfNode.start({ name: "a", bind: "127.0.0.1:0" });
+ * const queries = node.events({ types: ["query"] });
+ * const replies = node.query("echo", { payload: "hello" });
+ * for await (const query of queries) {
+ *   if (query.type === "lost") continue;
+ *   query.respond(query.text);
+ *   break;
+ * }
+ * const { responses } = await replies.collect();
+ * assert.equal(responses[0]?.text, "hello");
+ * ```
+ */
 export class ReceivedQuery extends ReceivedPayload {
   /** Distinguishes a query from other events. */
   readonly type = "query";

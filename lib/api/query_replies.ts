@@ -19,6 +19,19 @@ export interface QueryResult {
  * iteration ends when every member that was asked has answered, or when the query
  * times out. Leaving the loop early gives the query up. No reply is dropped: there
  * is at most one ack and one answer from each member.
+ *
+ * ```ts
+ * import { SerfNode } from "@serf/serf";
+ * import assert from "node:assert/strict";
+ *
+ * await using node = await SerfNode.start({ name: "a", bind: "127.0.0.1:0" });
+ * node.respondTo("load", () => "0.31");
+ * const loads = new Map<string, string>();
+ * for await (const reply of node.query("load")) {
+ *   if (reply.kind === "response") loads.set(reply.from, reply.text);
+ * }
+ * assert.equal(loads.get("a"), "0.31");
+ * ```
  */
 export class QueryReplies extends Subscription<ReceivedReply> {
   /** @param onEnd called once, when the query has ended or is given up */

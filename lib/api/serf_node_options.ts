@@ -33,7 +33,14 @@ const DEFAULT_PORT = 7_946;
 
 /**
  * Further settings of the protocol. All members of a cluster should use the same.
- * `SerfConfig` and `SwimConfig` explain each of them.
+ * {@linkcode SerfConfig} and {@linkcode SwimConfig} explain each of them, and show its default.
+ *
+ * ```ts
+ * import { type NodeSettings, SerfNode } from "@serf/serf";
+ *
+ * const settings: NodeSettings = { reconnectTimeoutMs: 3_600_000, label: "shop" };
+ * await using node = await SerfNode.start({ bind: "127.0.0.1:0", settings });
+ * ```
  */
 export type NodeSettings = Partial<
   & Omit<SerfConfig, "snapshot" | "swim" | "tags">

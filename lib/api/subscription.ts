@@ -32,6 +32,20 @@ export interface SubscriptionOptions<T> {
  * The iteration never fails; it ends with its source or when its signal is aborted.
  * A subscription that is neither read nor ended keeps its full buffer until the
  * source ends.
+ *
+ * ```ts
+ * import { SerfNode } from "@serf/serf";
+ * import assert from "node:assert/strict";
+ *
+ * await using node = await SerfNode.start({ name: "a", bind: "127.0.0.1:0" });
+ * const events = node.events({ types: ["user"] });
+ * node.userEvent("deploy", "v42");
+ * for await (const event of events) {
+ *   if (event.type === "lost") continue;
+ *   assert.equal(`${event.name} ${event.text}`, "deploy v42");
+ *   break;
+ * }
+ * ```
  */
 export class Subscription<T> implements AsyncIterableIterator<T> {
   readonly #options: SubscriptionOptions<T>;

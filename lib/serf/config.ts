@@ -20,90 +20,168 @@ export interface SnapshotConfig {
   /** The contents of the file. */
   readonly restored: RestoredSnapshot;
   /**
-   * Smallest size at which the file is compacted, bytes; 128 KiB unless given. Lower
-   * keeps the file shorter, higher rewrites it less often.
+   * Smallest size at which the file is compacted, bytes. Lower keeps the file shorter, higher
+   * rewrites it less often.
+   *
+   * @default {131_072}
    */
   readonly compactBytesMin?: number;
 }
 
-/** All settings of a Serf engine. Create them with `serfConfig`. */
+/** All settings of a Serf engine. `serfConfig` adds the defaults. */
 export interface SerfConfig {
   /** The layer below: name, address, timing. */
   readonly swim: SwimConfig;
-  /** The Serf protocol to speak, 2 to 5. Version 2 sends only the role, not tags. */
+  /**
+   * The Serf protocol to speak, 2 to 5. Version 2 sends only the role, not tags.
+   *
+   * @default {5}
+   */
   readonly protocolVersion: number;
-  /** Our tags at the start; at most 512 bytes encoded. */
+  /**
+   * Our tags at the start; at most 512 bytes encoded.
+   *
+   * @default {new Map()}
+   */
   readonly tags: ReadonlyMap<string, string>;
   /**
    * Longest wait for one of our intents or updates to be gossiped, ms. It is only
    * reached if the others do not respond. A leave waits up to twice as long.
+   *
+   * @default {5000}
    */
   readonly broadcastTimeoutMs: number;
   /**
    * Wait at the end of a leave, so that it spreads before we are gone, ms. If this
    * is too short, members that have missed the leave show us as failed for a while.
+   *
+   * @default {1000}
    */
   readonly leavePropagateDelayMs: number;
   /**
    * How long member events are collected at most, ms. If this or the quiescent
    * period is 0, each event is delivered immediately.
+   *
+   * @default {0}
    */
   readonly coalescePeriodMs: number;
-  /** Collecting ends earlier if no event arrives for this time, ms. */
+  /**
+   * Collecting ends earlier if no event arrives for this time, ms.
+   *
+   * @default {0}
+   */
   readonly quiescentPeriodMs: number;
-  /** As `coalescePeriodMs`, for user events that allow it. */
+  /**
+   * As `coalescePeriodMs`, for user events that allow it.
+   *
+   * @default {0}
+   */
   readonly userCoalescePeriodMs: number;
-  /** As `quiescentPeriodMs`, for user events, ms. */
+  /**
+   * As `quiescentPeriodMs`, for user events, ms.
+   *
+   * @default {0}
+   */
   readonly userQuiescentPeriodMs: number;
-  /** How often members and intents are checked for expiry, ms; 0 for never. */
+  /**
+   * How often members and intents are checked for expiry, ms; 0 for never.
+   *
+   * @default {15_000}
+   */
   readonly reapIntervalMs: number;
-  /** How often we try to reach a failed member again, ms; 0 for never. */
+  /**
+   * How often we try to reach a failed member again, ms; 0 for never.
+   *
+   * @default {30_000}
+   */
   readonly reconnectIntervalMs: number;
-  /** After this time, failed members are forgotten and no longer tried, ms. */
+  /**
+   * After this time, failed members are forgotten and no longer tried, ms.
+   *
+   * @default {86_400_000}
+   */
   readonly reconnectTimeoutMs: number;
-  /** After this time, members that have left are forgotten, ms. */
+  /**
+   * After this time, members that have left are forgotten, ms.
+   *
+   * @default {86_400_000}
+   */
   readonly tombstoneTimeoutMs: number;
-  /** A failed member that comes back within this time has flapped, ms. */
+  /**
+   * A failed member that comes back within this time has flapped, ms.
+   *
+   * @default {60_000}
+   */
   readonly flapTimeoutMs: number;
-  /** How long an intent waits for its member, ms: longer than gossip needs to reach everybody. */
+  /**
+   * How long an intent waits for its member, ms: longer than gossip needs to reach everybody.
+   *
+   * @default {300_000}
+   */
   readonly recentIntentTimeoutMs: number;
   /**
    * For how many Lamport times user events are remembered, at least 1. With more,
    * events may arrive later, and a joining node receives more past events, but
    * push/pulls get larger. Should be the same in the whole cluster.
+   *
+   * @default {512}
    */
   readonly eventBuffer: number;
-  /** For how many Lamport times queries are remembered, at least 1. */
+  /**
+   * For how many Lamport times queries are remembered, at least 1.
+   *
+   * @default {512}
+   */
   readonly queryBuffer: number;
   /**
    * Largest name plus payload, and largest encoded event, bytes; at most 9216. An
    * event that does not fit into a packet is not gossiped, and spreads only by
    * push/pull.
+   *
+   * @default {512}
    */
   readonly userEventBytesMax: number;
-  /** Largest encoded query that we send, bytes. We accept queries of any size. */
+  /**
+   * Largest encoded query that we send, bytes. We accept queries of any size.
+   *
+   * @default {1024}
+   */
   readonly queryBytesMax: number;
-  /** Largest encoded answer that we send, and largest relayed one, bytes. Each is a datagram. */
+  /**
+   * Largest encoded answer that we send, and largest relayed one, bytes. Each is a datagram.
+   *
+   * @default {1024}
+   */
   readonly queryResponseBytesMax: number;
   /**
    * Default duration of a query: this many gossip intervals, times
    * ceil(log10(members + 1)). If it is too short, answers arrive too late; if it is
    * too long, the asker waits longer than necessary for a member that does not
    * answer.
+   *
+   * @default {16}
    */
   readonly queryTimeoutMult: number;
   /**
    * Whether the members vote if another node claims our name. The loser shuts down.
    * If fewer than half of the members answer, neither does. Without a vote both go
    * on, and each other member keeps the one that it met first.
+   *
+   * @default {true}
    */
   readonly enableNameConflictResolution: boolean;
-  /** Whether we compute network coordinates, which makes each ack 130 bytes longer. */
+  /**
+   * Whether we compute network coordinates, which makes each ack 130 bytes longer.
+   *
+   * @default {true}
+   */
   readonly enableCoordinates: boolean;
   /**
-   * Whether the driver saves the keyring. If so, each change is a `saveKeyring`
-   * output, and is confirmed to the asker after it was saved. If not, changes last
-   * as long as the engine. The keyring itself is `swim.keyring`.
+   * Whether the driver saves the keyring. If so, each change is a `saveKeyring` output, and is
+   * confirmed to the asker after it was saved. If not, changes last as long as the engine. The
+   * keyring itself is `swim.keyring`. A `SerfNode` never saves it, whatever this says.
+   *
+   * @default {false}
    */
   readonly savesKeyring: boolean;
   /** The last key rotation that this node knew of before its restart. */
@@ -113,11 +191,21 @@ export interface SerfConfig {
    * those of other members whenever they arrive (see `node_name.ts`). Other members
    * may still accept them, and then see other members than we do. A join into a
    * cluster that has such a member fails.
+   *
+   * @default {false}
    */
   readonly validateNodeNames: boolean;
-  /** Our cluster: members whose tag `cluster` names another are refused; empty to accept all. */
+  /**
+   * Our cluster: members whose tag `cluster` names another are refused; empty to accept all.
+   *
+   * @default {""}
+   */
   readonly clusterName: string;
-  /** Most broadcasts in each queue; beyond this, the most-sent one is dropped. */
+  /**
+   * Most broadcasts in each queue; beyond this, the most-sent one is dropped.
+   *
+   * @default {4096}
+   */
   readonly queueDepthMax: number;
   /**
    * The snapshot of an earlier run. We continue its clocks, rejoin through its
@@ -127,10 +215,16 @@ export interface SerfConfig {
   readonly snapshot?: SnapshotConfig;
   /**
    * Whether a node without a snapshot delivers the user events from before its arrival when other
-   * members join it. A join of our own has the option `ignoreOld` instead. The default is false.
+   * members join it. A join of our own has the option `ignoreOld` instead.
+   *
+   * @default {false}
    */
   readonly replaysPast?: boolean;
-  /** Limits on the work that peers can cause. */
+  /**
+   * Limits on the work that peers can cause.
+   *
+   * @default {SERF_LIMITS}
+   */
   readonly limits: SerfLimits;
 }
 

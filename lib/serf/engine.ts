@@ -75,7 +75,27 @@ export type SerfView = Pick<
   | "testimony"
 >;
 
-/** One node of a cluster. It owns no socket, timer or clock; a driver provides them. */
+/**
+ * One node of a cluster. It owns no socket, timer or clock; a driver provides them.
+ *
+ * ```ts
+ * import { Random, serfConfig, SerfEngine } from "@serf/serf/engine";
+ * import assert from "node:assert/strict";
+ *
+ * const advertiseAddr = Uint8Array.of(10, 0, 0, 1);
+ * const swim = { name: "a", advertiseAddr, advertisePort: 7946 };
+ * const engine = new SerfEngine(serfConfig({ swim }), {
+ *   random: new Random(1),
+ *   nextNonce: () => crypto.getRandomValues(new Uint8Array(12)),
+ * });
+ * engine.start(0);
+ * engine.join([{ address: "10.0.0.2:7946" }], { ignoreOld: false }, 0);
+ *
+ * // The driver now dials, and calls `handleDialed` or `handleDialFailed`.
+ * const dial = engine.drain().find((output) => output.kind === "dial");
+ * assert.equal(dial?.to, "10.0.0.2:7946");
+ * ```
+ */
 export class SerfEngine implements Engine<Output> {
   /** Everything that this node counts, with the SWIM layer. The driver may count here too. */
   readonly metrics: Metrics;

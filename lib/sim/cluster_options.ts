@@ -32,6 +32,11 @@ export interface ClusterOptions {
    * @default {ALL_FAULTS}
    */
   readonly mask?: FaultMask;
+  /**
+   * Changes to the configuration of every node.
+   *
+   * @default {{}}
+   */
   readonly settings?: SimSettings;
   /**
    * Keys that each node starts with, the primary first. Without them nothing is

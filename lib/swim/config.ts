@@ -102,15 +102,35 @@ export interface SwimConfig {
   readonly name: string;
   /** The address that we announce: 4 bytes for IPv4, 16 for IPv6. */
   readonly advertiseAddr: Uint8Array;
-  /** Whether we begin by announcing an IPv4 address in 16 bytes; see `address_form.ts`. */
+  /**
+   * Whether we begin by announcing an IPv4 address in 16 bytes; see `address_form.ts`.
+   *
+   * @default {false}
+   */
   readonly mapsIpv4: boolean;
   readonly advertisePort: number;
-  /** Used if a very old member does not announce its port. */
+  /**
+   * Used if a very old member does not announce its port.
+   *
+   * @default {advertisePort}
+   */
   readonly bindPort: number;
+  /**
+   * The timing of probes and gossip.
+   *
+   * @default {PROFILES.lan}
+   */
   readonly profile: SwimProfile;
-  /** The protocol version we speak, 1 to 5; only 1 changes what we send. */
+  /**
+   * The protocol version we speak, 1 to 5; only 1 changes what we send.
+   *
+   * @default {2}
+   */
   readonly protocolVersion: number;
-  /** Protocol versions of the layer above, which we announce; it speaks `current`. */
+  /**
+   * Protocol versions of the layer above, which we announce; it speaks `current`. `serfConfig`
+   * always sets them.
+   */
   readonly delegateVersion: {
     readonly min: number;
     readonly max: number;
@@ -118,49 +138,102 @@ export interface SwimConfig {
   };
   /** Encryption keys; without any, nothing is encrypted. */
   readonly keyring?: Keyring;
-  /** Refuse plaintext if keys are installed. Turn this off only while you introduce encryption. */
+  /**
+   * Refuse plaintext if keys are installed. Turn this off only while you introduce encryption.
+   *
+   * @default {true}
+   */
   readonly verifyIncoming: boolean;
-  /** Encrypt what we send if keys are installed. */
+  /**
+   * Encrypt what we send if keys are installed.
+   *
+   * @default {true}
+   */
   readonly verifyOutgoing: boolean;
+  /**
+   * Whether we compress what we send. We accept both forms in any case.
+   *
+   * @default {true}
+   */
   readonly compression: boolean;
-  /** Separates clusters on one network; at most 255 bytes of UTF-8, empty for none. */
+  /**
+   * Separates clusters on one network; at most 255 bytes of UTF-8, empty for none.
+   *
+   * @default {""}
+   */
   readonly label: string;
-  /** Packets are filled up to this size before compression and encryption, bytes. */
+  /**
+   * Packets are filled up to this size before compression and encryption, bytes.
+   *
+   * @default {1400}
+   */
   readonly packetBytesMax: number;
   /**
    * How long a member must be dead before its name is free for another address, ms. A member
    * that was wrongly called dead refutes sooner. With 0, the name is free once the dead member
    * is forgotten.
+   *
+   * @default {1000}
    */
   readonly deadNodeReclaimMs: number;
-  /** Whether to ping over a stream as well if a direct ping fails. */
+  /**
+   * Whether to ping over a stream as well if a direct ping fails.
+   *
+   * @default {true}
+   */
   readonly streamPings: boolean;
   /**
    * Whether a member whose machine closes its connections and refuses new ones is declared failed
    * within a second, once others confirm it. For this, neighbours keep watch connections open, and
    * an ack is overdue as soon as it takes clearly longer than usual. If this is off, the timing is
    * memberlist's. Needs `streamPings`.
+   *
+   * @default {true}
    */
   readonly crashEvidence: boolean;
   /**
    * Whether a suspect whose machine answers none of our pings and dials counts as unreachable, so
    * that views give it no traffic. This does not make it fail sooner. Needs `crashEvidence`.
+   *
+   * @default {true}
    */
   readonly silenceEvidence: boolean;
-  /** Lowest level of log lines that are emitted. */
+  /**
+   * Lowest level of log lines that are emitted.
+   *
+   * @default {"DEBUG"}
+   */
   readonly logLevel: LogLevel;
   /**
    * Most members in the table, ourselves included. New names beyond it are refused and
    * counted, so a hostile peer cannot make the table grow forever.
+   *
+   * @default {65_536}
    */
   readonly membersMax: number;
-  /** Most inbound streams that have not sent a byte yet; by default 512. */
+  /**
+   * Most inbound streams that have not sent a byte yet.
+   *
+   * @default {512}
+   */
   readonly silentStreamsMax?: number;
-  /** Most inbound streams with an incomplete message; by default 128. */
+  /**
+   * Most inbound streams with an incomplete message.
+   *
+   * @default {128}
+   */
   readonly inboundStreamsMax?: number;
-  /** Limits on what peers can make us send. */
+  /**
+   * Limits on what peers can make us send.
+   *
+   * @default {SWIM_LIMITS}
+   */
   readonly limits: SwimLimits;
-  /** How many facts to keep for `serf why`, see `facts/fact_ring.ts`; 0 for none. */
+  /**
+   * How many facts to keep for `serf why`, see `facts/fact_ring.ts`; 0 for none.
+   *
+   * @default {2048}
+   */
   readonly factsMax: number;
 }
 

@@ -73,9 +73,17 @@ export interface SeedOptions {
   readonly intervalMs: number;
   /** Whether past user events are not delivered when we find the cluster. */
   readonly ignoreOld: boolean;
-  /** Members that should be alive. While some are missing, the waits do not grow. */
+  /**
+   * Members that should be alive. While some are missing, the waits do not grow.
+   *
+   * @default {0}
+   */
   readonly expect?: number;
-  /** Whether there are more seeds, whose addresses are not known yet. */
+  /**
+   * Whether there are more seeds, whose addresses are not known yet.
+   *
+   * @default {false}
+   */
   readonly isIncomplete?: boolean;
 }
 

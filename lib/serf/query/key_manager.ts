@@ -36,7 +36,11 @@ export type KeyRequestParams =
     readonly kind: "install" | "use" | "remove";
     /** 16, 24 or 32 bytes; the members check that. */
     readonly key: Uint8Array;
-    /** How many members relay a copy of each answer, 0 to 255. */
+    /**
+     * How many members relay a copy of each answer, 0 to 255.
+     *
+     * @default {0}
+     */
     readonly relayFactor?: number;
   }
   | { readonly kind: "list"; readonly relayFactor?: number }

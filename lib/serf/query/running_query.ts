@@ -70,11 +70,23 @@ export interface QueryParams {
    * of that tag; a missing tag counts as empty.
    */
   readonly filterTags?: ReadonlyMap<string, string>;
-  /** Whether each member that the filters match confirms the query with an ack. */
+  /**
+   * Whether each member that the filters match confirms the query with an ack.
+   *
+   * @default {false}
+   */
   readonly requestAck?: boolean;
-  /** How many members relay a copy of each ack and answer, 0 to 255. */
+  /**
+   * How many members relay a copy of each ack and answer, 0 to 255.
+   *
+   * @default {0}
+   */
   readonly relayFactor?: number;
-  /** How long to wait, ms: 0 for the default, negative to end at once. */
+  /**
+   * How long to wait, ms: 0 for the default, negative to end at once.
+   *
+   * @default {0}
+   */
   readonly timeoutMs?: number;
   /**
    * Asks for one result from each member, and changes the replies: an ack says that the member

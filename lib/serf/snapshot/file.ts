@@ -127,7 +127,11 @@ export function hasOthers(
 export interface ReadSnapshotOptions {
   /** Whether a `leave` is ignored; otherwise it clears what came before. */
   readonly rejoinAfterLeave: boolean;
-  /** Most members kept; beyond this, the one named longest ago is forgotten. */
+  /**
+   * Most members kept; beyond this, the one named longest ago is forgotten.
+   *
+   * @default {65_536}
+   */
   readonly membersMax?: number;
 }
 

@@ -31,7 +31,17 @@ export interface CurveOptions {
    */
   readonly formedAbove?: number;
   readonly profile: ProfileName;
+  /**
+   * Replaces fields of the profile.
+   *
+   * @default {{}}
+   */
   readonly timing?: Partial<SwimProfile>;
+  /**
+   * The links between nodes. A field that is absent keeps its default.
+   *
+   * @default {LAN_LINK}
+   */
   readonly link?: Partial<LinkProfile>;
   /**
    * Share of the nodes that crash before the event is sent, in [0, 1). With 0

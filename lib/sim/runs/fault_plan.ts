@@ -24,7 +24,11 @@ export interface FaultPlanOptions {
   /** When all faults have ended, ms: partitions heal, paused nodes resume. */
   readonly toMs: number;
   readonly mask: FaultMask;
-  /** Average time between two faults in a small cluster, ms. */
+  /**
+   * Average time between two faults in a small cluster, ms.
+   *
+   * @default {8000}
+   */
   readonly everyMs?: number;
 }
 
