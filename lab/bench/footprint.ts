@@ -4,7 +4,6 @@
  */
 
 import { tableText } from "../../build/markdown.ts";
-import { Process } from "../../test/tools/process.ts";
 
 const ROOT = new URL("../..", import.meta.url).pathname;
 /** Processor time in /proc is counted in hundredths of a second. */
@@ -36,37 +35,6 @@ export function cpuSecondsOf(pid: number): number {
   const stat = Deno.readTextFileSync(`/proc/${pid}/stat`);
   const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
   return (Number(fields[11]) + Number(fields[12])) / TICKS_PER_SECOND;
-}
-
-/** Processor time of all ended child processes and of theirs, ms. */
-function childrenMs(): number {
-  const stat = Deno.readTextFileSync("/proc/self/stat");
-  const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-  // The errors of these coarse ticks cancel out over many runs.
-  return 1_000 * (Number(fields[13]) + Number(fields[14])) / TICKS_PER_SECOND;
-}
-
-/**
- * Runs a program to its end, or until it prints a text.
- *
- * @returns its processor time, including that of the programs that it calls, ms
- */
-export async function processorMs(
-  command: readonly string[],
-  text?: string,
-): Promise<number> {
-  const beforeMs = childrenMs();
-  const process = new Process(command);
-  await (text === undefined ? process.exited : process.says(text));
-  await process.kill();
-  return childrenMs() - beforeMs;
-}
-
-export function freePort(): number {
-  const listener = Deno.listen({ hostname: "127.0.0.1", port: 0 });
-  const { port } = listener.addr;
-  listener.close();
-  return port;
 }
 
 async function timeMs(

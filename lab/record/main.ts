@@ -3,7 +3,7 @@
  * writes the figures there and into the README.
  *
  *     deno task record                    all parts that are missing at this commit
- *     deno task record -only=scale,kinds
+ *     deno task record -only=scale,cluster
  *     deno task record -list              the parts, and how long they take
  *     deno task record -quick             tries all parts at their smallest size
  *
@@ -38,7 +38,7 @@ const PROGRAM = [
 ];
 
 const FLAGS = {
-  "only": textFlag("Only these parts, such as scale,kinds."),
+  "only": textFlag("Only these parts, such as scale,cluster."),
   "list": booleanFlag("Shows the parts, and how long they take."),
   "quick": booleanFlag(`
     Tries everything with small clusters, and fills

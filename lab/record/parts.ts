@@ -191,15 +191,6 @@ export const PARTS: Readonly<Record<string, Part>> = {
       }),
     ],
   },
-  kinds: {
-    commands: ["deno task bench:kinds 1"],
-    minutes: 1.3,
-    isTimed: true,
-    // The memory after events needs several rounds, because it depends on when V8 collects garbage.
-    show: ([kinds = []]) => [
-      kinds.filter(([title = ""]) => !title.startsWith("after ")),
-    ],
-  },
   members: {
     commands: [
       "deno task bench:crowd -members=10000 -rounds=3 -jobs=idle,departures,restart",
