@@ -108,14 +108,12 @@ function overviewPage(commands: readonly CommandHelp[]): string {
       ]),
     },
     asPart(sectionOf(docs, "Environment")),
+    asPart(sectionOf(docs, "In scripts")),
     asPart(sectionOf(docs, "Exit codes")),
     asPart(sectionOf(read("service.md"), "Files")),
     {
       title: "Output in JSON",
-      lines: [
-        ...renderBlocks(sectionOf(docs, "For programs").blocks),
-        ...renderBlocks(sectionOf(docs, "Documents").blocks),
-      ],
+      lines: read("json.md").flatMap(({ blocks }) => renderBlocks(blocks)),
     },
     seeAlso("serf-agent(1)", "serf-members(1)", "serf-config(5)"),
   ]);

@@ -3,7 +3,7 @@
  * the files that run it as a service. The same files give the same bytes.
  */
 
-import { dirname, join } from "node:path";
+import { join } from "node:path";
 import { documents } from "./docs.ts";
 import { gzip, tar, type TarFile, textFile } from "./tar.ts";
 import { zip } from "./zip.ts";
@@ -11,8 +11,8 @@ import { zip } from "./zip.ts";
 const ROOT = join(import.meta.dirname ?? "", "..");
 /** Files and whole directories that are copied unchanged. */
 const INCLUDED = [
-  ...["CHANGELOG.md", "COMPATIBILITY.md", "LICENSE", "README.md"],
-  ...["RELIABILITY.md", "SECURITY.md"],
+  ...["CHANGELOG.md", "COMPATIBILITY.md", "CONTRIBUTING.md", "LICENSE"],
+  ...["README.md", "RELIABILITY.md", "SECURITY.md"],
   ...["docs", "packaging"],
 ];
 /**
@@ -32,12 +32,11 @@ sudo install -m 755 serf /usr/local/bin/
 \`\`\`
 
 On Windows, copy \`serf.exe\` to a directory of the \`PATH\`.
-[Install](docs/install.md) has the packages for Debian and RPM, the manual pages
-and the completions.
+[Install](docs/reference/install.md) has the packages for Debian and RPM, the manual pages
+and the completions. [Get started](docs/start.md) leads to three machines.
 
 `,
 };
-const LINK = /\[([^\]]*)\]\((?!https?:)([^)#]+)(#[^)]*)?\)/g;
 
 export interface Archive {
   readonly name: string;
@@ -82,29 +81,13 @@ function nameOnWindows(executable: Uint8Array): string {
 
 /** The pages, the manual, the completions, and the files for services. */
 export async function commonFiles(notices: string): Promise<TarFile[]> {
-  const packed = INCLUDED.flatMap(filesAt);
-  const names = new Set(packed.map(({ name }) => name));
   return [
-    ...packed.map((file) =>
-      file.name.endsWith(".md") ? pageOf(file, names) : file
+    ...INCLUDED.flatMap(filesAt).map((file) =>
+      file.name === "README.md" ? readmeForArchive(file) : file
     ),
     textFile("NOTICES.txt", notices),
     ...[...await documents()].map(([name, text]) => textFile(name, text)),
   ];
-}
-
-/** A page without links to files that are not in the archive; their text stays. */
-function pageOf({ name, bytes }: TarFile, names: ReadonlySet<string>): TarFile {
-  const text = new TextDecoder().decode(bytes);
-  const page = name === "README.md" ? readmeForArchive(text) : text;
-  const isThere = (target: string) => names.has(join(dirname(name), target));
-  return textFile(
-    name,
-    page.replaceAll(
-      LINK,
-      (link, shown, target) => isThere(target) ? link : shown,
-    ),
-  );
 }
 
 /**
@@ -112,8 +95,8 @@ function pageOf({ name, bytes }: TarFile, names: ReadonlySet<string>): TarFile {
  *
  * @throws {Error} if README.md lacks one of the sections
  */
-function readmeForArchive(text: string): string {
-  let readme = text.replaceAll("./dist/serf", "serf");
+function readmeForArchive({ name, bytes }: TarFile): TarFile {
+  let readme = new TextDecoder().decode(bytes);
   for (const [title, instead] of Object.entries(SECTIONS)) {
     const start = readme.indexOf(`## ${title}\n`);
     const end = readme.indexOf("\n## ", start) + 1;
@@ -122,7 +105,7 @@ function readmeForArchive(text: string): string {
     }
     readme = readme.slice(0, start) + instead + readme.slice(end);
   }
-  return readme;
+  return textFile(name, readme);
 }
 
 function filesAt(path: string): TarFile[] {

@@ -1,5 +1,5 @@
 # An agent on each node of Kubernetes. The members are the nodes: they have their names and
-# addresses, and also find agents on other machines. docs/reference/service.md explains how to install it.
+# addresses, and also find agents on other machines. docs/reference/containers.md explains how to install it.
 #
 # The agent leaves the cluster on SIGTERM, because the settings in the image say so. Kubernetes
 # sends it for what is planned: a new version of the pod, or a graceful shutdown of the node. So

@@ -1,5 +1,5 @@
 # A cluster of pods, in which each member keeps its name and its data: serf-0, serf-1, and so
-# on. Your own container can stand beside the agent. docs/reference/service.md explains how to install it.
+# on. Your own container can stand beside the agent. docs/reference/containers.md explains how to install it.
 #
 # The agent leaves the cluster on SIGTERM, because the settings in the image say so. A pod that
 # is scaled away has left for good, and its volume is deleted, too. One that is replaced comes

@@ -1,6 +1,6 @@
 /**
- * The commands in `docs/reference/diagnosis.md` print what the page shows, and in other situations
- * what `operations.txt` does.
+ * The commands in `docs/troubleshooting.md` and `docs/reference/keys.md` print what the pages
+ * show, and in other situations what `operations.txt` does.
  *
  * Members that `serf why` explains are simulated, so that the cause is known and
  * the output is the same each time. `serf keys` asks real agents. A line `...` stands for any
@@ -22,7 +22,11 @@ import { serf } from "../tools/command.ts";
 import { tempFolder } from "../tools/folder.ts";
 import { HEALTHY } from "../why/healthy.ts";
 
-const TEXTS = ["../../docs/reference/diagnosis.md", "operations.txt"].map((
+const TEXTS = [
+  "../../docs/troubleshooting.md",
+  "../../docs/reference/keys.md",
+  "operations.txt",
+].map((
   path,
 ) => Deno.readTextFileSync(new URL(path, import.meta.url)));
 
@@ -125,7 +129,7 @@ const INCIDENTS: Readonly<
   restarted: ["A process was restarted"],
 };
 
-Deno.test("the page says what serf why says of each incident", () => {
+Deno.test("serf why has the words of the table for each incident", () => {
   const rows = Object.entries(INCIDENTS).map(([cause, [happened, more]]) => {
     const { says, advice } = WORDS[cause as Cause];
     const verdict: Verdict = {
@@ -138,7 +142,8 @@ Deno.test("the page says what serf why says of each incident", () => {
     };
     return [happened, says("web3", verdict), advice];
   });
-  const shown = TEXTS[0]?.split("| What happened")[1]?.split("\n\n")[0] ?? "";
+  const shown = TEXTS.at(-1)?.split("| What happened")[1]?.split("\n\n")[0] ??
+    "";
   const cells = shown.split("\n").slice(2).map((line) =>
     line.slice(2, -2).split(" | ").map((cell) => cell.trim())
   );

@@ -42,8 +42,8 @@ Deno.test("docs/reference/configuration.md names the keys that need a restart", 
   assert.deepEqual(named.toSorted(), late.map(({ key }) => key).toSorted());
 });
 
-Deno.test("docs/reference/commands.md describes the document of each command that prints JSON", async () => {
-  const page = read("docs/reference/commands.md");
+Deno.test("docs/reference/json.md describes the document of each command that prints JSON", async () => {
+  const page = read("docs/reference/json.md");
   for (const { name, flags } of await allHelp()) {
     if (!flags.some(({ shown }) => shown.startsWith("format="))) continue;
     const place = name === "agent" ? "`serf agent -check" : `\n- \`${name}\`: `;

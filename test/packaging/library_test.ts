@@ -1,7 +1,7 @@
 /**
  * The library as its users have it: from the packed file, on Node, Bun and Deno.
  *
- * The programs are those of `docs/reference/library.md`, as they stand there. Each runs as three
+ * The programs are those of its two pages, as they stand there. Most run as three
  * processes that form a cluster, and must do what the page says of it.
  */
 
@@ -14,6 +14,9 @@ import manifest from "../../package.json" with { type: "json" };
 import { writeLibrary } from "../../build/library.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import { blocksOf } from "../e2e/pages/page.ts";
+import { TestAgent } from "../agent/test_agent.ts";
+import { serf } from "../tools/command.ts";
+import { Process } from "../tools/process.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
 import { until } from "../tools/until.ts";
@@ -30,9 +33,15 @@ import { read } from "./tools.ts";
 const DENO = [Deno.execPath(), "run", "-A", "--unstable-net", "--cached-only"];
 /** Reads the packed file. */
 const CHECKER = ["npm:publint@0.3.25", "--strict"];
-/** The first line of a program names it, except for that of the first one. */
+const PAGES = [
+  "docs/reference/library.md",
+  "docs/reference/library-programs.md",
+];
+/** The first line of a program names it. */
 const NAMED = /^\/\/ (\w+\.mjs) /;
-const FIRST = "first.mjs";
+/** The one program without a name has this text. */
+const EMBEDS = 'node.respondTo("load"';
+const EMBEDDING = "embedding.mjs";
 const HOURS_AGO = new Date(Date.now() - 7_200_000);
 
 /**
@@ -65,11 +74,9 @@ async function makeProject(folder: string, packed: string): Promise<void> {
   );
   assert.equal(code, 0, stderr);
   Deno.writeTextFileSync(join(folder, "package.json"), '{"type":"module"}');
-  const programs = blocksOf(read("docs/reference/library.md"))
-    .filter(({ kind }) => kind === "text")
-    .filter(({ text }) => text.includes("import "));
-  for (const [index, { text }] of programs.entries()) {
-    const [, name] = index === 0 ? ["", FIRST] : NAMED.exec(text) ?? [];
+  for (const { kind, text } of PAGES.map(read).flatMap(blocksOf)) {
+    if (kind !== "text") continue;
+    const name = text.includes(EMBEDS) ? EMBEDDING : NAMED.exec(text)?.[1];
     if (name !== undefined) Deno.writeTextFileSync(join(folder, name), text);
   }
 }
@@ -219,12 +226,24 @@ type Story = (command: readonly string[], folder: string) => Promise<void>;
 
 /** What the page says of each program. */
 const STORIES: Readonly<Record<string, Story>> = {
-  async [FIRST](command, folder) {
-    const { code, stdout, stderr } = await run([...command, FIRST], {
+  async [EMBEDDING](command, folder) {
+    const { code, stdout, stderr } = await run([...command, EMBEDDING], {
       cwd: folder,
     });
     assert.equal(code, 0, stderr);
     assert.match(stdout, /^deploy: v42\n.*load of web1: 0\.31/);
+  },
+
+  async "follow.mjs"(command, folder) {
+    const { text: httpAddr } = freeAddress();
+    const tags = new Map([["role", "web"], ["port", "8080"]]);
+    await using a = await TestAgent.start("a", { httpAddr, tags });
+    await using follower = new Process([...command, `http://${httpAddr}`], {
+      cwd: folder,
+    });
+    await follower.says("127.0.0.1:8080\n");
+    assert.equal((await serf(["drain"], { agent: a })).code, 0);
+    await follower.says("127.0.0.1:8080\n\n");
   },
 
   async "peers.mjs"(command, folder) {

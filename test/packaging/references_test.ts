@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import { dirname, normalize } from "node:path/posix";
+import manifest from "../../package.json" with { type: "json" };
 import { VERSION } from "../../lib/kit/version.ts";
 import { RPC_LIMITS } from "../../lib/control/limits.ts";
 import {
@@ -12,16 +13,17 @@ import {
 import { type Table, tablesOf } from "../../build/markdown.ts";
 import { anchorsOf, filesBelow, read } from "./tools.ts";
 
-const PAGES = [
+/** The pages that users get with a release. */
+const SHIPPED = [
   "CHANGELOG.md",
   "COMPATIBILITY.md",
   "CONTRIBUTING.md",
   "README.md",
   "RELIABILITY.md",
   "SECURITY.md",
-  "lib/README.md",
-  ...filesBelow("docs").filter((path) => !path.endsWith(".png")),
+  ...filesBelow("docs").filter((path) => path.endsWith(".md")),
 ];
+const PAGES = [...SHIPPED, "lib/README.md", "docs/demo.svg"];
 const ROOMS = [
   "build",
   "cmd",
@@ -32,17 +34,7 @@ const ROOMS = [
   "packaging",
   "test",
 ];
-const FILES = new Set([
-  ...[
-    "CHANGELOG.md",
-    "COMPATIBILITY.md",
-    "CONTRIBUTING.md",
-    "README.md",
-    "RELIABILITY.md",
-    "SECURITY.md",
-  ],
-  ...ROOMS.flatMap(filesBelow),
-]);
+const FILES = new Set([...SHIPPED, ...ROOMS.flatMap(filesBelow)]);
 const FOLDERS = new Set([...FILES].flatMap((path) => {
   const parts = path.split("/").slice(0, -1);
   return parts.map((_, i) => parts.slice(0, i + 1).join("/"));
@@ -52,8 +44,7 @@ const CODE = [...FILES].filter((path) => path.endsWith(".ts"))
 
 const DIFFERENCES = "docs/internals/protocol/differences.md";
 /** About our own side. */
-const OWN = ["behaviour", "differences", "metrics"]
-  .map((name) => `docs/internals/protocol/${name}.md`);
+const OWN = [DIFFERENCES, "docs/internals/protocol/behaviour.md"];
 /** Pages about the original, with names of its files and functions. */
 const REFERENCE = PAGES.filter((page) =>
   page.startsWith("docs/internals/protocol/") && !OWN.includes(page)
@@ -68,22 +59,53 @@ function found(expression: RegExp, pages = OWN_PAGES): string[][] {
   );
 }
 
+/** Matches a link within the project, with its path and its anchor. */
+const LINK = /\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g;
+
+function targetOf(page: string, path: string): string {
+  return path === "" ? page : normalize(`${dirname(page)}/${path}`);
+}
+
 Deno.test("links between the pages work", () => {
-  const links = found(/\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)/g, PAGES);
+  const links = found(LINK, [...FILES].filter((path) => path.endsWith(".md")));
   assert.ok(links.length > 5);
   for (const [page = "", path = "", anchor = ""] of links) {
-    const target = path === "" ? page : normalize(`${dirname(page)}/${path}`);
+    const target = targetOf(page, path);
     assert.ok(FILES.has(target), `${page}: ${path}`);
     if (anchor === "") continue;
     assert.ok(anchorsOf(read(target)).includes(anchor), `${page}: #${anchor}`);
   }
 });
 
-Deno.test("README.md leads to every page", () => {
-  const readme = read("README.md");
-  for (const page of PAGES) {
-    if (page === "README.md" || !/^(docs\/)?[^/]+\.md$/.test(page)) continue;
-    assert.ok(readme.includes(`](${page})`), page);
+Deno.test("README.md and the list of pages lead to every page", () => {
+  const linked = found(LINK, ["README.md", "docs/README.md"])
+    .map(([page = "", path = ""]) => targetOf(page, path));
+  for (const page of SHIPPED) {
+    if (page === "README.md" || page.includes("/protocol/")) continue;
+    assert.ok(linked.includes(page), page);
+  }
+});
+
+Deno.test("the pages in the npm package link only to files in it", () => {
+  const isPacked = (path: string) =>
+    ["README.md", ...manifest.files]
+      .some((entry) => `${path}/`.startsWith(`${entry}/`));
+  assert.deepEqual(SHIPPED.filter((page) => !isPacked(page)), []);
+  for (const [page = "", path = ""] of found(LINK, SHIPPED)) {
+    assert.ok(isPacked(targetOf(page, path)), `${page}: ${path}`);
+  }
+});
+
+Deno.test("the pages that messages, comments and packaged files name exist", () => {
+  const sources = [...FILES].filter((path) =>
+    /^(build|cmd|lab|lib)\/.*\.ts$|^packaging\//.test(path)
+  );
+  const named = found(/\b(docs[\\/][\w\\/-]+\.md)/g, sources);
+  assert.ok(named.length > 20);
+  for (const [source, name = ""] of named) {
+    // TigerBeetle's page, which is credited.
+    if (name.endsWith("/vopr.md")) continue;
+    assert.ok(FILES.has(name.replaceAll("\\", "/")), `${source}: ${name}`);
   }
 });
 
@@ -105,7 +127,7 @@ Deno.test("files, folders and tasks that the pages name exist", () => {
     assert.ok(names.includes(name), `${page}: ${name}`);
   }
   const { tasks } = JSON.parse(read("deno.json"));
-  for (const [page, task = ""] of found(/deno task ([a-z]+)/g)) {
+  for (const [page, task = ""] of found(/deno task ([a-z]+(?::[a-z]+)?)/g)) {
     assert.ok(task in tasks, `${page}: deno task ${task}`);
   }
 });
@@ -279,6 +301,7 @@ const OTHER_LIMITS = [
   "Decompressed bytes of one packet",
   "An answer of an agent",
   "An answer without",
+  "Name, payload and filters",
   "Work for the filters",
 ];
 

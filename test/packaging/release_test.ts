@@ -176,7 +176,7 @@ Deno.test({
     }
     const readme = Deno.readTextFileSync(`${folder.path}/${LINUX}/README.md`);
     assert.equal(/^## .*$/m.exec(readme)?.[0], "## Install");
-    assert.match(readme, /^serf agent /m);
+    assert.match(readme, /\[Get started\]\(docs\/start\.md\) leads/);
     assert.doesNotMatch(readme, /^npx /m);
     const notices = Deno.readTextFileSync(
       `${folder.path}/${LINUX}/NOTICES.txt`,

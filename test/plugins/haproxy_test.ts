@@ -187,10 +187,10 @@ testWithHaproxy(
 );
 
 testWithHaproxy(
-  "the backend of the web service page repeats only what may be repeated",
+  "the backend of the guide repeats only what may be repeated",
   async (haproxy) => {
     const page = await Deno.readTextFile("docs/guides/haproxy.md");
-    const [, lines = ""] = /^backend web\n([^`]+)/m.exec(page) ?? [];
+    const [, lines = ""] = /^backend web\n((?: .*\n)+)/m.exec(page) ?? [];
     haproxy.edit(
       "    option redispatch\n    retry-on all-retryable-errors\n",
       "",

@@ -17,6 +17,11 @@ const PACKAGE = `/root/serf_${VERSION}_${
   Deno.build.arch === "aarch64" ? "arm64" : "amd64"
 }.deb`;
 
+export interface ClusterOptions {
+  /** Whether the machines keep Debian's package of HashiCorp's Serf. Its agent does not run. */
+  readonly hasDebiansSerf?: boolean;
+}
+
 export class DebianCluster implements AsyncDisposable {
   /** By host name, in the order of their addresses. */
   readonly machines: ReadonlyMap<string, DebianMachine>;
@@ -31,7 +36,10 @@ export class DebianCluster implements AsyncDisposable {
   }
 
   /** @param names the host names, at most 254 */
-  static async boot(names: readonly string[]): Promise<DebianCluster> {
+  static async boot(
+    names: readonly string[],
+    { hasDebiansSerf = false }: ClusterOptions = {},
+  ): Promise<DebianCluster> {
     assert.equal(new Set(names).size, names.length, "two names are the same");
     for (const name of names) assert.match(name, /^[a-z][a-z\d-]*$/);
     const hosts = names.map((name, i) => `${addressOf(i)} ${name}`).join("\n");
@@ -45,8 +53,10 @@ export class DebianCluster implements AsyncDisposable {
         hostname ${name}
         echo ${name} > /etc/hostname
         echo '127.0.0.1 localhost\n${hosts}' > /etc/hosts
-        dpkg --purge serf
-        rm -rf /etc/serf /var/lib/serf /usr/local/bin/serf`);
+        rm -rf /etc/serf/*.json /var/lib/serf /usr/local/bin/serf`);
+      if (!hasDebiansSerf) {
+        await machine.call("dpkg --purge serf; rm -rf /etc/serf");
+      }
       await machine.addPackage(PACKAGE);
       machines.set(name, machine);
     }

@@ -16,7 +16,7 @@ export interface Situation {
   /** Where we promise that there is no mistake, even if HashiCorp's agent makes some. */
   readonly promises?: readonly Measure[];
   /**
-   * Where ours is known to be worse, which "Look at these points first" in COMPATIBILITY.md
+   * Where ours is known to be worse, which "Where it can be worse" in COMPATIBILITY.md
    * must say. The table marks these cells, but the comparison does not fail because of them.
    */
   readonly knownWorse?: readonly Measure[];

@@ -3,7 +3,7 @@
  *
  * The runtime has one when the variable `OTEL_DENO` is `true`. It sends OTLP, and
  * is configured by the standard variables of OpenTelemetry. Names and units are
- * those of `docs/internals/protocol/metrics.md`; a sample is a histogram.
+ * those of `docs/reference/metrics.md`; a sample is a histogram.
  *
  * Each data point has the name of the member as the attribute `node`. It cannot be an attribute of
  * the OpenTelemetry resource, because the runtime fixes the resource before the agent knows its

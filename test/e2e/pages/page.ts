@@ -4,9 +4,15 @@
  *
  * Commands are in blocks marked `sh`, or follow a `$`. Their output follows them: up to
  * the next `$`, or in a block without a language that comes directly after theirs.
+ *
+ * A page for several machines says in bold where the next blocks belong: **On web1 and web2**,
+ * or **on every machine**.
  */
 
-export type Block = Typed | Text;
+export type Block = (Typed | Text) & {
+  /** The host names that the page has named last; `undefined` for every machine. */
+  readonly machines: readonly string[] | undefined;
+};
 
 /** A command that a reader types. */
 export interface Typed {
@@ -25,6 +31,8 @@ export interface Text {
 
 const FENCED = /^( *)```(\S*)[^\n]*\n(.*?)^\1```$/gms;
 
+const PLACE = /\*\*on\s+([^*]+)\*\*/gi;
+
 export function blocksOf(page: string): Block[] {
   const blocks: Block[] = [];
   let end = 0;
@@ -32,20 +40,31 @@ export function blocksOf(page: string): Block[] {
     const [whole, , language = "", text = ""] = match;
     const isNext = page.slice(end, match.index).trim() === "";
     end = match.index + whole.length;
+    const machines = machinesAfter(page.slice(0, match.index));
+    const add = (found: readonly (Typed | Text)[]): void => {
+      blocks.push(...found.map((block) => ({ ...block, machines })));
+    };
     const last = blocks.at(-1);
     if (text.startsWith("$ ")) {
-      blocks.push(...typedWithOutput(text));
+      add(typedWithOutput(text));
     } else if (language === "sh" && !text.startsWith("#!")) {
-      blocks.push(...typed(text));
+      add(typed(text));
     } else if (
       isNext && last?.kind === "command" && ["", "txt"].includes(language)
     ) {
       last.output = text;
     } else {
-      blocks.push({ kind: "text", text });
+      add([{ kind: "text", text }]);
     }
   }
   return blocks;
+}
+
+/** Returns the machines at which a reader is after this text, or `undefined` for all. */
+function machinesAfter(text: string): string[] | undefined {
+  const [, place] = [...text.matchAll(PLACE)].at(-1) ?? [];
+  if (place === undefined || /^every\s+machine$/.test(place)) return undefined;
+  return place.split(/\s+and\s+/);
 }
 
 function typedWithOutput(text: string): Typed[] {
@@ -97,6 +116,7 @@ function generalized(text: string): string {
     .replaceAll(/\b[\da-f]{8,64}\b/g, "HASH")
     .replaceAll(/:[3-6]\d{4}\b/g, ":PORT")
     .replaceAll(/\b\d+(\.\d+)?m?s\b/g, "TIME")
+    .replaceAll(/ +$/gm, "")
     // Columns of times are aligned at the right.
     .replaceAll(/ +TIME/g, " TIME");
 }

@@ -15,18 +15,24 @@ import { lacksBootedMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
 import { eventually } from "../../tools/until.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
-import { type Note, type Page, PAGES } from "./notes.ts";
+import type { Note, Page } from "./notes.ts";
+import { GUIDES, SET_UP } from "./guides.ts";
+import { REFERENCE } from "./reference.ts";
 import { lacksSandbox, Sandbox } from "./sandbox.ts";
 
-/** With SERF_PAGE=docs/reference/keys.md, only that page. */
+const PAGES = { ...GUIDES, ...REFERENCE };
+/** With SERF_PAGE=docs/start.md, only that page. */
 const PATHS = Deno.env.get("SERF_PAGE")?.split(",") ?? [
   "README.md",
   ...filesBelow("docs")
     .filter((path) => /^docs\/(?!internals).*\.md$/.test(path)),
 ];
 /** May be repeated until they show what has just happened elsewhere. */
-const ONLY_READS =
-  /^(cat|dig|curl( -H \S+)? '?http|(serf|deno task start) (config status|members|rollout -status|rtt|seeds|timeline))\b/;
+const ONLY_READS = new RegExp(
+  "^(cat /|dig |getent |journalctl |promtool query |curl( -fs)?( -H \\S+)? '?http|" +
+    "(serf|deno task start) (config status|keys -status|members|plugin status|" +
+    "rollout -status|rtt|seeds|timeline|why)\\b)",
+);
 /** An agent in the foreground, or in the background of the reader's terminal. */
 const STARTS_AGENT = /^(.*\/)?(serf|deno task start) agent\b(?!.*-check)/s;
 /** Goes on for ever; each record has this. */
@@ -69,6 +75,12 @@ testAtOnce(
   }),
 );
 
+Deno.test("Get started and each guide run on machines with systemd", () => {
+  for (const path of ["docs/start.md", ...filesBelow("docs/guides")]) {
+    assert.ok(PAGES[path]?.machines, path);
+  }
+});
+
 Deno.test("each note is about a block of a page", () => {
   for (const [path, { notes = {} }] of Object.entries(PAGES)) {
     const blocks = blocksOf(read(path));
@@ -101,11 +113,15 @@ async function followOnMachines(
   page: Page,
   blocks: readonly Block[],
 ): Promise<void> {
-  await using cluster = await DebianCluster.boot(page.machines ?? []);
+  await using cluster = await DebianCluster.boot(page.machines ?? [], page);
   await using terminals = new AsyncDisposableStack();
   const readers = new Map<string, Reader>();
   for (const [name, machine] of cluster.machines) {
     readers.set(name, new Reader(terminals.use(Sandbox.on(machine))));
+  }
+  if (page.continuesStart) {
+    const [steps = ""] = read("docs/start.md").split(SET_UP.endsBefore);
+    await follow(SET_UP, blocksOf(steps), readers);
   }
   await follow(page, blocks, readers);
 }
@@ -130,12 +146,15 @@ async function follow(
     }
   };
   await doOn(all, (reader) => reader.succeed(page.before));
-  let names: readonly string[] = all;
   for (const block of blocks) {
     const note = noteFor(page, block);
-    names = note.on ?? names;
     if (note.skipped !== undefined) continue;
+    const names = block.machines ?? all;
     await doOn(names, (reader) => reader.follow(block, note));
+    const { copied } = note;
+    if (copied === undefined) continue;
+    const text = await readers.get(names[0] ?? "")?.read(copied) ?? "";
+    await doOn(all, (reader) => reader.write(copied, text));
   }
   await doOn(all, (reader) => reader.succeed(page.after));
 }
@@ -153,8 +172,18 @@ class Reader {
     if (block.kind === "command") {
       await this.#type(block, note);
     } else if (note.file !== undefined) {
-      await this.succeed(`cat > ${note.file} << 'END'\n${block.text}END`);
+      await this.write(note.file, block.text);
     }
+  }
+
+  async read(path: string): Promise<string> {
+    const { code, text } = await this.#sandbox.run(`cat ${path}`);
+    assert.equal(code, 0, text);
+    return text;
+  }
+
+  async write(path: string, text: string): Promise<void> {
+    await this.succeed(`cat > ${path} << 'END'\n${text.trimEnd()}\nEND`);
   }
 
   async succeed(commands: string | undefined): Promise<void> {

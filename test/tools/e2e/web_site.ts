@@ -1,6 +1,6 @@
 /**
  * A small site on loopback: web servers with their agents and checks, HAProxy with its agent `lb`,
- * and a Prometheus with the alerts of `docs/reference/monitoring.md`.
+ * and a Prometheus with the alerts of `docs/guides/monitoring.md`.
  */
 
 import type { Agent, Cluster } from "./harness.ts";
@@ -208,9 +208,9 @@ export class WebSite implements AsyncDisposable {
 /** The rules of the page, without the one about a slow machine. */
 function documentedRules(): string {
   const page = Deno.readTextFileSync(
-    new URL("../../../docs/reference/monitoring.md", import.meta.url),
+    new URL("../../../docs/guides/monitoring.md", import.meta.url),
   );
-  const [, rules = ""] = /```yaml\n(groups:[^`]*)```/.exec(page) ?? [];
+  const [, rules = ""] = /^(groups:\n[^`]*?)^END$/m.exec(page) ?? [];
   return rules.replace(/ *- alert: SlowAgent[^]*/, "")
     .replaceAll(/for: \w+/g, `for: ${ALERT_AFTER}`);
 }
