@@ -15,7 +15,7 @@ import {
 import { queryScopes } from "../lib/access/query_rights.ts";
 import type { Scope } from "../lib/access/rights.ts";
 import { COMMANDS } from "../lib/agent/answers.ts";
-import { settingGroups } from "../lib/agent/config/groups.ts";
+import { settingGroups } from "../cmd/setting_groups.ts";
 import { DEFAULT_SETTINGS, type Setting } from "../lib/agent/config/table.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import { decodeBody, scopesOf } from "../lib/control/request.ts";

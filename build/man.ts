@@ -4,7 +4,7 @@
  */
 
 import { shownFlag } from "../cmd/flags.ts";
-import { settingGroups } from "../lib/agent/config/groups.ts";
+import { settingGroups } from "../cmd/setting_groups.ts";
 import { flagGroups, flagText, partsOfHelp } from "../cmd/help_text.ts";
 import { COMMANDS } from "../cmd/mod.ts";
 import { synopses } from "../cmd/overview.ts";

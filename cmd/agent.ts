@@ -17,7 +17,6 @@ import {
   SETTINGS,
   type UnreadSettings,
 } from "../lib/agent/config/table.ts";
-import { settingGroups } from "../lib/agent/config/groups.ts";
 import { isAccessControl } from "../lib/agent/config/lost_guards.ts";
 import { AgentConsole } from "../lib/agent/console.ts";
 import type { AgentLog } from "../lib/log/log.ts";
@@ -45,6 +44,7 @@ import {
 } from "./flags.ts";
 import { OutputQueue, type OutputWatcher } from "./output_queue.ts";
 import { agentNeeds } from "./permissions.ts";
+import { settingGroups } from "./setting_groups.ts";
 import type { OutputStream } from "./terminal.ts";
 
 /** The flags that are not settings. */

@@ -11,6 +11,7 @@ import { checkConfiguration, type CheckReport } from "../lib/agent/check.ts";
 import { effectiveFile, effectiveText } from "../lib/agent/config/effective.ts";
 import type { GivenSources } from "../lib/agent/config/settings.ts";
 import { type JsonValue, renderJson } from "../lib/kit/json_writer.ts";
+import { summarizeSecurity } from "./agent_security.ts";
 import type { Terminal } from "./terminal.ts";
 
 /**
@@ -44,7 +45,8 @@ export async function checkAgent(
   const report = await checkConfiguration(sources);
   const { layers, notes, problems } = report;
   const settings = problems.length === 0 ? report.merged : undefined;
-  const security = settings && report.security;
+  const security = settings &&
+    await summarizeSecurity({ merged: settings, layers });
   const file = settings && effectiveFile(settings) as JsonValue;
   if (format === "report") {
     const document = {

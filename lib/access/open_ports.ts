@@ -1,6 +1,6 @@
 /** Describes who can reach the ports of an agent, and what clients may do there. */
 
-import { parseIp } from "../kit/address.ts";
+import { type HostPort, parseIp } from "../kit/address.ts";
 import { resolveEndpoint } from "../net/listener.ts";
 
 export interface OpenPort {
@@ -14,6 +14,19 @@ export interface OpenPort {
   /** The warning for the case that other machines can connect; absent if that is safe. */
   readonly danger?: string;
 }
+
+/** The port for gossip. Further ports for members share its address and its keys. */
+export interface GossipPort {
+  /** The address as it is configured. */
+  readonly bind: string;
+  /** `undefined` if `bind` cannot be resolved. */
+  readonly at: HostPort | undefined;
+  readonly reach: Reach;
+  readonly hasKey: boolean;
+}
+
+/** The `users` of a port for members in an encrypted cluster. */
+export const KEY_HOLDERS = "members with a key";
 
 const REACH_TEXTS = {
   /** A socket in the file system. */

@@ -56,9 +56,10 @@ export async function openFiles(
   cleanup: AsyncDisposableStack,
   parts: OpenParts,
 ): Promise<AgentFiles> {
-  const { bind, keyringFile, snapshotPath } = settings;
+  const { bind, keyringFile } = settings;
   const warn = (text: string) => log.log("WARN", `agent: ${text}`);
   const configured = await openTags(settings, log);
+  // The agent opens the keyring itself, because parts and the node need it from their start.
   const keyring = await openKeyring(settings, log);
   const context = { log, metrics, bind, keyring };
   await parts.open("access", context, settings, cleanup);
@@ -67,7 +68,9 @@ export async function openFiles(
   const sockets = await takePorts(settings, locks, cleanup);
   await locks.takeAll();
   await parts.open("files", context, settings, cleanup);
-  const exchange = parts.service("pushedFiles");
+  // The node starts from the snapshot, and with the tag that announces the port of the exchange.
+  const exchange = parts.services.pushedFiles;
+  const snapshot = parts.services.snapshot;
   const fixed = fixedTags(settings, exchange);
   const keyRecord = keyringFile === ""
     ? undefined
@@ -81,7 +84,7 @@ export async function openFiles(
     new Map([...configured, ...fixed]),
   );
   const drain = await OwnDrain.open(
-    { ...settings, snapshotPath, tagsFile },
+    { ...settings, tagsFile },
     log,
   );
   cleanup.defer(() => drain.close());
@@ -106,7 +109,7 @@ export async function openFiles(
     keyring,
     keyRecord,
     metrics,
-    snapshot: parts.service("snapshot"),
+    snapshot,
     tags,
   };
 }

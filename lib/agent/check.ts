@@ -40,12 +40,11 @@ import {
 } from "./config/table.ts";
 import { checkFilesApart } from "./config/shared_files.ts";
 import { checkControlPort } from "../control/control_port.ts";
-import { mistakesIn, partsOf } from "./config/parts.ts";
+import { isOfPartThatIsOff, mistakesIn, partsOf } from "./config/parts.ts";
 import { openKeyring } from "../access/keyring.ts";
 import { checkRoomForDrain } from "./tags/own_drain.ts";
 import { openTags } from "./tags/own_tags.ts";
 import type { AgentLog } from "../log/log.ts";
-import { type SecuritySummary, summarizeSecurity } from "./security.ts";
 import {
   AgentStartError,
   bindText,
@@ -64,9 +63,8 @@ export interface CheckReport {
   readonly problems: readonly string[];
   /** The messages that a start would print, the warnings, and notes on ignored settings. */
   readonly notes: readonly string[];
-  /** `merged` and `security` are absent if a file could not be read. */
+  /** Absent if a file could not be read. */
   readonly merged?: MergedSettings;
-  readonly security?: SecuritySummary;
   readonly layers: readonly SettingsLayer[];
 }
 
@@ -124,7 +122,6 @@ export async function checkConfiguration(
       layers,
     };
   }
-  const settings = { merged, layers };
   notes.push(
     ...warn([...logged, ...await missingFolders(merged)]),
     ...warn(await allWarnings(merged, layers)),
@@ -137,14 +134,13 @@ export async function checkConfiguration(
       }
     }
   }
-  const security = await summarizeSecurity(settings);
-  return { problems, notes, merged, security, layers };
+  return { problems, notes, merged, layers };
 }
 
 /**
  * Whether a mistake remains, whatever the unreadable file contains. That is so if another source
- * gives the wrong value. An mDNS interface without `discover` is not certain, because the
- * unreadable file may set `discover`.
+ * gives the wrong value. A mistake in the settings of a part that is off is not certain, because
+ * the unreadable file may turn the part on.
  */
 function isCertain(
   { setting: name }: ConfigError,
@@ -155,7 +151,7 @@ function isCertain(
   if (setting === undefined || originsOf(setting.name, layers).length === 0) {
     return false;
   }
-  return name !== "mdnsInterface" || merged.discover !== "";
+  return !isOfPartThatIsOff(setting.name, merged);
 }
 
 /**
@@ -244,20 +240,17 @@ function keyOf({ encryptKey }: MergedSettings): Uint8Array | undefined {
 
 /** Warns of missing folders that a service manager usually creates just before the start. */
 async function missingFolders(merged: MergedSettings): Promise<string[]> {
-  const sockets = SETTINGS.filter((each) => isSocket(each, merged[each.name]));
-  const files: Readonly<Record<string, string>> = {
-    snapshot_path: merged.snapshotPath,
-    tags_file: merged.tagsFile,
-    ...Object.fromEntries(
-      sockets.map(({ name, label }) => [label, merged[name]]),
-    ),
-  };
+  const files = [
+    ...SETTINGS.filter(({ lock }) => lock?.kind === "file"),
+    ...SETTINGS.filter(({ name }) => name === "tagsFile"),
+    ...SETTINGS.filter((each) => isSocket(each, merged[each.name])),
+  ];
   const needed = new Map<string, string[]>();
-  for (const [key, value] of Object.entries(files)) {
-    const path = value.replace(UNIX_SCHEME, "");
+  for (const { name, label } of files) {
+    const path = String(merged[name]).replace(UNIX_SCHEME, "");
     const folder = folderOf(path);
     if (!isMadeByService(path) || !await isMissing(folder)) continue;
-    needed.set(folder, [...needed.get(folder) ?? [], key]);
+    needed.set(folder, [...needed.get(folder) ?? [], label]);
   }
   return [...needed].map(([folder, keys]) =>
     `The directory ${folder} of '${keys.join("' and '")}' does not exist; ` +

@@ -124,7 +124,8 @@ function ignoreErrors(write: () => void): void {
 }
 
 /**
- * The rows of the start-up table, in the order of HashiCorp's agent.
+ * The rows of the start-up table, in the order of HashiCorp's agent. That table has rows for
+ * the keys, the snapshot and mDNS in fixed places, so their parts do not add them.
  *
  * @param ports the rows for the additional ports that parts have opened
  */

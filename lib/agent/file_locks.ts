@@ -1,8 +1,9 @@
 /**
- * Makes an agent the only writer of the files and folders that it keeps.
+ * Makes an agent the only writer of the files and folders that it keeps. The row of each such
+ * setting has a `lock`.
  *
- *     exclusive: snapshot, event log, `bodies_dir`   a second agent does not start
- *     shared: tags file, keyring file                a second agent only reads the file
+ *     exclusive, such as the snapshot or the event log   a second agent does not start
+ *     shared, such as the tags file or the keyring file  a second agent only reads the file
  *
  * Exclusive files are written all the time. Shared files are written only after a command, and
  * several agents may start from the same one. The lock of a file also covers the files that are
@@ -14,6 +15,7 @@
  */
 
 import { quoteText } from "../kit/quote.ts";
+import type { PathLock } from "../kit/setting.ts";
 import { monotonicMs, pause } from "../net/clock.ts";
 import {
   type FileClaims,
@@ -27,7 +29,8 @@ import {
 } from "../net/disk/file_lock.ts";
 import { AgentStartError, setupText } from "../net/start_error.ts";
 import { reportError } from "../platform/mod.ts";
-import type { AgentSettings } from "./config/agent_settings.ts";
+import type { PlainSettings } from "./config/agent_settings.ts";
+import { type SettingName, SETTINGS } from "./config/table.ts";
 
 /** How long a start waits for an agent that has freed its ports and is about to end, ms. */
 const RELEASE_WAIT_MS = 2_000;
@@ -36,29 +39,9 @@ const POLL_INTERVAL_MS = 50;
 const RENEW_EVERY_MS = 1_000;
 const FOLDER_MODE = 0o700;
 
-/** The settings whose paths only one agent can use. `folderUse` names the lock within a folder. */
-const EXCLUSIVE = [
-  { setting: "snapshotPath", folderUse: undefined },
-  { setting: "eventLog", folderUse: "event-log" },
-  { setting: "bodiesDir", folderUse: "bodies" },
-] as const;
-
-/** The settings whose files several agents can read, with the consequence for the second agent. */
-const SHARED = [
-  { setting: "tagsFile", effect: "'serf tags' and 'serf drain' fail here" },
-  {
-    setting: "keyringFile",
-    effect: "its keys are saved only if that agent has the same",
-  },
-] as const;
-
-type LockSettings = Pick<
-  AgentSettings,
-  "nodeName" | (typeof EXCLUSIVE | typeof SHARED)[number]["setting"]
->;
-
 export class FileLocks implements FileClaims, AsyncDisposable {
-  readonly #settings: LockSettings;
+  readonly #nodeName: string;
+  readonly #paths: readonly LockedPath[];
   readonly #warn: (text: string) => void;
   /**
    * The locks that we hold. The key of an exclusive lock is its path at the start. That of a shared
@@ -71,15 +54,15 @@ export class FileLocks implements FileClaims, AsyncDisposable {
   #renewing: Promise<void> | undefined;
 
   /** The constructor takes no lock; `takeAll` does. */
-  constructor(settings: LockSettings, warn: (text: string) => void) {
-    this.#settings = settings;
+  constructor(settings: PlainSettings, warn: (text: string) => void) {
+    this.#nodeName = settings.nodeName;
+    this.#paths = lockedPathsOf(settings);
     this.#warn = warn;
   }
 
   /** Whether the agent keeps anything on disk. */
   get areNeeded(): boolean {
-    return [...EXCLUSIVE, ...SHARED]
-      .some(({ setting }) => this.#settings[setting] !== "");
+    return this.#paths.length > 0;
   }
 
   /**
@@ -110,12 +93,12 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     if (targets.length > 0) {
       this.#renewing = this.#renew(targets).catch(reportError);
     }
-    for (const { setting, effect } of SHARED) {
-      const path = this.#settings[setting];
-      const refusal = path === "" ? undefined : await this.claim(path);
+    for (const { path, lock } of this.#paths) {
+      if (lock.kind !== "shared") continue;
+      const refusal = await this.claim(path);
       if (refusal === undefined) continue;
       this.#warn(
-        `${refusal}. This agent only reads it, so ${effect}. Give each agent its own file`,
+        `${refusal}. This agent only reads it, so ${lock.effect}. Give each agent its own file`,
       );
     }
   }
@@ -160,7 +143,7 @@ export class FileLocks implements FileClaims, AsyncDisposable {
     lockPath: string,
     waitMs: number,
   ): Promise<LockResult> {
-    const name = quoteText(this.#settings.nodeName);
+    const name = quoteText(this.#nodeName);
     const holder = `the agent ${name} (process ${Deno.pid})`;
     const result = await takeLock(lockPath, { holder, waitMs });
     if (result.is !== "ours") return result;
@@ -205,16 +188,33 @@ export class FileLocks implements FileClaims, AsyncDisposable {
 
   /** The files and folders of this agent that only one agent can use. */
   #exclusivePaths(): Promise<readonly ExclusivePath[]> {
-    const used = EXCLUSIVE.filter(({ setting }) => this.#settings[setting]);
-    return Promise.all(used.map(async ({ setting, folderUse }) => {
-      const path = this.#settings[setting];
-      const isFolder = folderUse !== undefined;
+    const exclusive = this.#paths.filter(({ lock }) => lock.kind !== "shared");
+    return Promise.all(exclusive.map(async ({ setting, path, lock }) => {
+      const isFolder = lock.kind === "folder";
       const lockPath = isFolder
-        ? lockPathInFolder(path, folderUse)
+        ? lockPathInFolder(path, lock.name)
         : await lockPathOfFile(path);
       return { setting, path, lockPath, isFolder };
     }));
   }
+}
+
+interface LockedPath {
+  readonly setting: SettingName;
+  readonly path: string;
+  readonly lock: PathLock;
+}
+
+/** The files and folders that these settings name, and that have a lock. */
+function lockedPathsOf(settings: PlainSettings): LockedPath[] {
+  const values: Partial<Record<SettingName, unknown>> = settings;
+  return SETTINGS.flatMap(({ name, lock }) => {
+    const path = values[name];
+    if (lock === undefined || typeof path !== "string" || path === "") {
+      return [];
+    }
+    return { setting: name, path, lock };
+  });
 }
 
 interface ExclusivePath {

@@ -9,12 +9,12 @@ import { addressMistake, addressWarning } from "../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../net/seed_scheme.ts";
 import { hasUsableSeed } from "./config/settings.ts";
 import { systemErrorText } from "../net/system_error.ts";
-import { utf8Bytes } from "../kit/bytes.ts";
 import { serviceTagWarnings } from "../kit/service_tags.ts";
 import { type MergedSettings, settingOf, SETTINGS } from "./config/table.ts";
-import { PART_PROBLEMS } from "../parts/list.ts";
+import { DECLARATIONS } from "./config/parts.ts";
+import type { WarningTopic } from "../parts/part.ts";
 
-/** The settings whose files a command writes, each with that command. */
+/** The files that the agent itself writes after a command, each with that command. */
 const CHANGED_FILES = { keyringFile: "serf keys", tagsFile: "serf tags" };
 
 /** A wildcard address. A socket can listen on it, but no member can connect to it. */
@@ -30,19 +30,23 @@ const RANGES = [
   ["viewFlapWaitMinMs", "viewFlapWaitMaxMs"],
 ] as const;
 const PERCENTS = ["viewShrinkPercent", "viewAlonePercent"] as const;
-/** Source: RFC 1035, section 2.3.4. */
-const DNS_LABEL_BYTES_MAX = 63;
 
 /** Returns the warnings, each a sentence without its period. */
 export async function likelyProblems(
   settings: MergedSettings,
 ): Promise<readonly string[]> {
-  // Two of these have their own position among the warnings.
-  const { eventHandlers, plugins, ...others } = PART_PROBLEMS;
+  const ofParts = async (topic: WarningTopic): Promise<string[]> => {
+    const found: string[] = [];
+    for (const { likelyProblems } of DECLARATIONS) {
+      found.push(...await likelyProblems?.[topic]?.(settings) ?? []);
+    }
+    return found;
+  };
   const warnings = [
     ...valueWarnings(settings),
+    ...await ofParts("values"),
     ...seedWarnings(settings),
-    ...await eventHandlers(settings),
+    ...await ofParts("scripts"),
   ];
   for (const [name, command] of Object.entries(CHANGED_FILES)) {
     const path = settings[name as keyof typeof CHANGED_FILES];
@@ -54,7 +58,7 @@ export async function likelyProblems(
   }
   warnings.push(
     ...serviceTagWarnings(settings.tags),
-    ...await plugins(settings),
+    ...await ofParts("files"),
   );
   if (EVERYWHERE.test(settings.advertise)) {
     warnings.push(
@@ -62,9 +66,7 @@ export async function likelyProblems(
         "'advertise' tells them",
     );
   }
-  for (const find of Object.values(others)) {
-    warnings.push(...await find(settings));
-  }
+  warnings.push(...await ofParts("addresses"));
   return warnings;
 }
 
@@ -111,10 +113,6 @@ function valueWarnings(settings: MergedSettings): string[] {
       }' has the same effect with any value below 100: ` +
         "an agent that hears no other member changes no list",
     );
-  }
-  const labels = `_serf_${settings.discover}`.split(".");
-  if (labels.some((text) => utf8Bytes(text).length > DNS_LABEL_BYTES_MAX)) {
-    warnings.push("'discover' is too long for DNS, so no agent finds another");
   }
   return warnings;
 }

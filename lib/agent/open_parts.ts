@@ -16,7 +16,7 @@
 import type { Asker } from "../control/port/answers.ts";
 import { defined } from "../kit/assert.ts";
 import { pause } from "../net/clock.ts";
-import type { PartServices, StageContexts } from "../parts/context.ts";
+import type { OpenServices, StageContexts } from "../parts/context.ts";
 import type { PartAnswers, PartName } from "../parts/list.ts";
 import type { Answerer, OpenPart, Stage, StartUpRow } from "../parts/part.ts";
 import { reportError } from "../platform/mod.ts";
@@ -70,6 +70,14 @@ interface Slot {
 }
 
 export class OpenParts {
+  /** The service of each part. A part that always opens must not be asked before its stage. */
+  readonly services: OpenServices = Object.defineProperties(
+    {} as OpenServices,
+    Object.fromEntries(
+      PART_NAMES.map((name) => [name, { get: () => this.#serviceOf(name) }]),
+    ),
+  );
+
   readonly #slots = new Map<PartName, Slot>();
   /** The end of the queue in which requests and reloads open parts. It never rejects. */
   #queue: Promise<unknown> = Promise.resolve();
@@ -126,18 +134,17 @@ export class OpenParts {
 
   // --- Using the parts ------------------------------------------------------
 
-  /** The service of a part; `undefined` if the part has not been opened. */
-  service<Name extends keyof PartServices>(
-    name: Name,
-  ): PartServices[Name] | undefined {
-    const part = this.#slots.get(name)?.part;
-    return part?.service as PartServices[Name] | undefined;
-  }
-
   /** The rows that parts add to the table which the agent prints when it is up. */
   get startUpRows(): readonly StartUpRow[] {
     return [...this.#slots.values()].flatMap(({ part }) =>
       part?.startUpRow ?? []
+    );
+  }
+
+  /** What the parts add to this agent's answer to `serf why`; see `OpenPart.whyNotes`. */
+  whyNotes(subject: string): readonly unknown[] {
+    return [...this.#slots.values()].flatMap(({ part }) =>
+      part?.whyNotes?.(subject) ?? []
     );
   }
 
@@ -159,18 +166,30 @@ export class OpenParts {
     return this.#slotOfQuery(query)?.part?.prove?.(payload, ltime) ?? payload;
   }
 
-  /** A function for each request that a part answers. It opens the part if necessary. */
+  /** A function for each request that a part answers. It opens a part on demand if necessary. */
   get answers(): PartAnswers {
     return Object.fromEntries(PART_NAMES.flatMap((name) => {
       const { requests = {} } = declarationOf(name);
       return Object.keys(requests).map((request) => [
         request,
-        async (args: unknown, asker: Asker) => {
-          const { answers } = await this.#need(name);
-          return await defined(answers?.[request], request)(args, asker);
+        (args: unknown, asker: Asker) => {
+          const answer = ({ answers }: OpenPart<PlainSettings>) =>
+            defined(answers?.[request], request)(args, asker);
+          if (isOnDemand(name)) return this.#need(name).then(answer);
+          const part = this.#slots.get(name)?.part;
+          if (part !== undefined) return answer(part);
+          const { refusal } = declarationOf(name);
+          throw new Error(defined(refusal, `the refusal of ${name}`)(request));
         },
       ]);
     })) as PartAnswers;
+  }
+
+  #serviceOf(name: PartName): unknown {
+    const service = this.#slots.get(name)?.part?.service;
+    return declarationOf(name).opens === "always"
+      ? defined(service, `the service of ${name}`)
+      : service;
   }
 
   #slotOfQuery(query: string): Slot | undefined {

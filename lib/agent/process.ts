@@ -11,9 +11,7 @@
  * Source: serf `command.go` (Run).
  */
 
-import { defined } from "../kit/assert.ts";
 import { errorDetails } from "../kit/error_details.ts";
-import { expectChildren } from "../platform/children.ts";
 import { raiseOpenFilesLimit } from "../platform/open_files.ts";
 import { pause, wallMs } from "../net/clock.ts";
 import { CONNECTIONS } from "../net/connection_budget.ts";
@@ -154,7 +152,8 @@ async function run(
     cleanup,
     parts,
   );
-  const telemetry = defined(parts.service("telemetry"), "the telemetry");
+  // Like HashiCorp's agent, the process prints the recent metrics on a signal.
+  const telemetry = parts.services.telemetry;
   cleanup.use(onUncaught((error) => {
     log.open();
     log.log(
@@ -250,7 +249,6 @@ async function run(
   signals.add(["interrupt", "terminated"]);
   console.announceLog();
   log.open();
-  if (settings.eventHandlers.length > 0) cleanup.use(expectChildren());
   service?.ready(() => agent.overdueMs);
   let hasLostName = false;
   agent.down.then((reason) => hasLostName = reason === "nameLost").catch(

@@ -19,6 +19,7 @@ import type { RpcReloadReport } from "../control/protocol.ts";
 import { ConfigError } from "../net/start_error.ts";
 import {
   changedSettings,
+  hasGuard,
   type MergedSettings,
   needsRestart,
   type Setting,
@@ -201,7 +202,7 @@ export class Reloader {
     const before = this.#current;
     const open = this.#parts.closeChanged(
       next,
-      hasToken(before) && !hasToken(next),
+      hasGuard(before, "tokens") && !hasGuard(next, "tokens"),
     );
     const changedFiles = applies.flatMap((apply) => apply());
     this.#current = next;
@@ -258,8 +259,4 @@ function accessUnchangedText(settings: readonly Setting[]): string {
   return settings.some(({ name }) => name === "keyringFile")
     ? `${text}. In a cluster without encryption, run \`serf keys -encrypt\` instead`
     : text;
-}
-
-function hasToken({ rpcAuth, tokensFile }: MergedSettings): boolean {
-  return rpcAuth !== "" || tokensFile !== "";
 }

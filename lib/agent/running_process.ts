@@ -29,6 +29,7 @@ const BASIC_PORTS = 2;
 interface RunningProcessOptions {
   readonly sources: SettingsSources;
   readonly log: AgentLog;
+  /** Has the recent metrics, for the request `metrics`. */
   readonly telemetry: PartServices["telemetry"];
   /** `undefined` unless systemd wants notifications. */
   readonly service: ServiceNotifier | undefined;

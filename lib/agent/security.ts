@@ -1,11 +1,10 @@
 /**
- * Summarizes who can do what to an agent, and warns of settings that are
- * probably too open.
+ * Lists the ports of an agent and who may use them, and warns of settings that
+ * are probably too open.
  *
  * None of this keeps an agent from starting.
  */
 
-import { formatEndpoint } from "../kit/address.ts";
 import type { JsonRead } from "../kit/json_reader.ts";
 import { type JsonValue, renderJson } from "../kit/json_writer.ts";
 import { SECRET_NAME } from "../kit/secret_text.ts";
@@ -13,95 +12,32 @@ import { modeOf } from "../net/disk/path_info.ts";
 import { resolveBindAddress } from "../net/resolve.ts";
 import {
   controlPort,
+  type GossipPort,
   isBeyond,
+  KEY_HOLDERS,
   type OpenPort,
-  portRows,
   type Reach,
   reachOfHost,
 } from "../access/open_ports.ts";
 import { DEFAULT_BIND_PORT } from "./config/settings.ts";
 import { originsOf } from "./config/layers.ts";
 import {
+  hasGuard,
   type MergedSettings,
   type Setting,
   type SettingName,
   SETTINGS,
   type SettingsLayer,
+  settingsOfGuard,
 } from "./config/table.ts";
 import { partsOf } from "./config/parts.ts";
-import { readKeyringFile } from "../access/keyring_file.ts";
 
-export interface SecuritySummary {
-  /** The summary for people, as lines with two columns. */
-  readonly text: readonly string[];
-  /** The same summary as JSON. */
-  readonly document: JsonValue;
-}
-
-const COMMAND_LINE = "command line";
+export const COMMAND_LINE = "command line";
 
 /** The merged settings, and the files and flags that they come from. */
 export interface SettingsWithSources {
   readonly merged: MergedSettings;
   readonly layers: readonly SettingsLayer[];
-}
-
-export async function summarizeSecurity(
-  { merged, layers }: SettingsWithSources,
-): Promise<SecuritySummary> {
-  const { advertise, discover, statsdAddr, statsiteAddr, tokensFile } = merged;
-  const encryption = await encryptionOf(merged, layers);
-  const ports = await openPortsOf({ merged, layers });
-  const reachOf = (name: string) =>
-    ports.find((port) => port.name === name)?.reach ?? "unknown";
-  const handlers = merged.eventHandlers.length;
-  const metricsTo = [statsdAddr, statsiteAddr].filter((at) => at !== "");
-  const logLevel = merged.logLevel.toUpperCase();
-  const syslog = merged.enableSyslog ? merged.syslogFacility : "";
-  const validatesNames = merged.validateNodeNames;
-  const rows = [
-    ["encryption", encryptionText(encryption)],
-    ...portRows(ports, advertise),
-    [
-      "handlers",
-      handlers === 0 ? "none" : `${handlers}, with the rights of the agent`,
-    ],
-    ["discovery", discover || "off"],
-    ["metrics", metricsTo.join(", ") || "not sent"],
-    ["log", logLevel + (syslog && `, copied to syslog ${syslog}`)],
-    ["node names", validatesNames ? "validated" : "any"],
-  ] as const;
-  const width = Math.max(...rows.map(([name]) => name.length));
-  return {
-    text: rows.map(([name, value]) => `${name.padEnd(width)}  ${value}`),
-    document: {
-      encryption: { ...encryption },
-      rpc: {
-        address: merged.rpcAddr,
-        reach: reachOf("rpc"),
-        token: merged.rpcAuth !== "",
-        token_from: originOf("rpcAuth", layers) ?? null,
-        tokens_file: tokensFile || null,
-      },
-      gossip: {
-        bind: merged.bind,
-        reach: reachOf("gossip"),
-        advertise: advertise || null,
-      },
-      ports: ports.map(({ name, address, reach, users }) => ({
-        name,
-        address,
-        reach,
-        users,
-      })),
-      handlers,
-      discover: discover || null,
-      metrics_to: metricsTo,
-      log_level: logLevel,
-      syslog: syslog || null,
-      validates_names: validatesNames,
-    },
-  };
 }
 
 /** Warns of ports and files that are too open. Each warning is a sentence without its period. */
@@ -165,94 +101,50 @@ function secretsOf(
 export async function openPortsOf(
   { merged, layers }: SettingsWithSources,
 ): Promise<readonly OpenPort[]> {
-  const { rpcAddr, rpcAuth, tokensFile } = merged;
-  const tokens = [
-    ...(rpcAuth === "" ? [] : [`token from ${originOf("rpcAuth", layers)}`]),
-    ...(tokensFile === "" ? [] : [`tokens of ${tokensFile}`]),
-  ].join(", ");
-  const ports = [await controlPort("rpc", "control port", rpcAddr, tokens)];
-  for (const { port } of await partsOf(merged)) {
-    if (port !== undefined) ports.push(await port(merged, tokens));
+  const tokens = tokensText({ merged, layers });
+  const gossip = await gossipPortOf(merged);
+  const forClients = [
+    await controlPort("rpc", "control port", merged.rpcAddr, tokens),
+  ];
+  const forMembers: OpenPort[] = [];
+  for (const { port, memberPort } of await partsOf(merged)) {
+    if (port !== undefined) forClients.push(await port(merged, tokens));
+    if (memberPort !== undefined) forMembers.push(memberPort(merged, gossip));
   }
-  return [...ports, ...await memberPorts(merged)];
-}
-
-/** Describes the ports for other members: the port for large payloads, if it is on, and gossip. */
-async function memberPorts(
-  merged: MergedSettings,
-): Promise<readonly OpenPort[]> {
-  const { bind, bodiesDir, bodiesPort } = merged;
-  const hasKey = merged.encryptKey !== "" || merged.keyringFile !== "";
-  const users = "members with a key";
-  let reach: Reach = "unknown";
-  let bodiesAddress = bind;
-  try {
-    const { host, port } = await resolveBindAddress(bind, DEFAULT_BIND_PORT);
-    reach = reachOfHost(host);
-    // By default, the port for large payloads is the gossip port plus one.
-    bodiesAddress = formatEndpoint(host, bodiesPort || port + 1);
-  } catch {
-    // `resolveSettings` reports an invalid address.
-  }
-  if (merged.interfaceName !== "") reach = "one address";
-  const gossip = {
+  return [...forClients, ...forMembers, {
     name: "gossip",
     title: "gossip",
-    address: bind,
-    reach,
-    users: hasKey ? users : "no key: anyone may join",
-  };
-  if (bodiesDir === "") return [gossip];
-  return [{
-    name: "bodies",
-    title: "file port",
-    address: bodiesAddress,
-    reach,
-    users: hasKey ? users : "no key: anyone may send files",
-    ...(!hasKey && {
-      danger: `Anyone who can reach ${bind} can send files to this agent: ` +
-        "'bodies_dir' is set, but there is no encryption key",
-    }),
-  }, gossip];
+    address: gossip.bind,
+    reach: gossip.reach,
+    users: gossip.hasKey ? KEY_HOLDERS : "no key: anyone may join",
+  }];
 }
 
-interface Encryption {
-  readonly on: boolean;
-  /** Where the keys come from: the path of a file, or `command line`. */
-  readonly keys_from: string | null;
-  /** Number of keys; `null` if the file cannot be read. */
-  readonly keys: number | null;
-  /** Mode of that file, such as `0600`. */
-  readonly mode: string | null;
+/** Says where the tokens of clients come from; empty if clients need none. */
+function tokensText({ merged, layers }: SettingsWithSources): string {
+  return settingsOfGuard("tokens")
+    .filter(({ name }) => merged[name] !== "")
+    .map(({ name, isSecret }) =>
+      isSecret
+        ? `token from ${originOf(name, layers)}`
+        : `tokens of ${merged[name]}`
+    )
+    .join(", ");
 }
 
-function encryptionText({ on, keys_from, keys, mode }: Encryption): string {
-  if (!on) return "off: anyone who can reach the gossip port can take part";
-  const count = keys === null ? "keys" : keys === 1 ? "1 key" : `${keys} keys`;
-  return `on, ${count} from ${keys_from}` + (mode ? `, mode ${mode}` : "");
-}
-
-async function encryptionOf(
-  { encryptKey, keyringFile }: MergedSettings,
-  layers: readonly SettingsLayer[],
-): Promise<Encryption> {
-  if (keyringFile === "" && encryptKey === "") {
-    return { on: false, keys_from: null, keys: null, mode: null };
-  }
-  const from = keyringFile || (originOf("encryptKey", layers) ?? COMMAND_LINE);
-  const mode = from === COMMAND_LINE ? undefined : await modeOf(from);
-  return {
-    on: true,
-    keys_from: from,
-    // `check.ts` reports what is wrong with the file.
-    keys: keyringFile === "" ? 1 : await readKeyringFile(keyringFile)
-      .then(({ length }) => length, () => null),
-    mode: mode?.toString(8).padStart(4, "0") ?? null,
-  };
+async function gossipPortOf(merged: MergedSettings): Promise<GossipPort> {
+  const { bind, interfaceName } = merged;
+  // `resolveSettings` reports an invalid address.
+  const at = await resolveBindAddress(bind, DEFAULT_BIND_PORT).catch(() =>
+    undefined
+  );
+  let reach: Reach = at === undefined ? "unknown" : reachOfHost(at.host);
+  if (interfaceName !== "") reach = "one address";
+  return { bind, at, reach, hasKey: hasGuard(merged, "keys") };
 }
 
 /** Names the source whose value of a setting is in force; `undefined` for a default. */
-function originOf(
+export function originOf(
   setting: SettingName,
   layers: readonly SettingsLayer[],
 ): string | undefined {

@@ -1,8 +1,8 @@
 /**
- * Declares the requests that every agent answers. Optional parts bring their
- * own (`lib/parts/part.ts`). This file must export no other values, because the
- * agent answers each export with the function of the same name
- * (`lib/agent/answers.ts`).
+ * Declares the requests that every agent answers. Parts that open on demand
+ * bring their own (`lib/parts/part.ts`). This file must export no other values,
+ * because each export is answered by the function of the same name, in
+ * `lib/agent/answers.ts` or in the part that lists it in its `requests`.
  *
  * Fields are in the order of Go's declaration. In answers, text that users
  * wrote is decoded with U+FFFD for invalid UTF-8, so that one bad

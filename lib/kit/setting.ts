@@ -35,6 +35,8 @@ export type SettingRow<Values = PlainValues> =
   & {
     /** Its key in files, or `OUTER.INNER`; absent if it is only a flag. */
     readonly key?: string;
+    /** The keys that people write for it by mistake, such as Consul's. An error then suggests `key`. */
+    readonly foreignKeys?: readonly string[];
     /** Its flag as the help shows it. Without `=`, the default follows. */
     readonly flag?: string;
     /** What a value must be, as the end of a sentence; that of its kind unless given. */
@@ -43,6 +45,8 @@ export type SettingRow<Values = PlainValues> =
     readonly item?: string;
     /** The fields of an item that is an object, and their types, if the file's reader checks them. */
     readonly fields?: ReadonlyMap<string, "string" | "int">;
+    /** The one of `fields` that must not be missing or empty. */
+    readonly requiredField?: string;
     /** What it does, for documentation and help; without the last period. */
     readonly effect: string;
     /** The same for the help, where the flag needs other words. */
@@ -75,8 +79,31 @@ export type SettingRow<Values = PlainValues> =
      * as failed, because the operator may have meant to withdraw access.
      */
     readonly limitsAccess?: true;
+    /**
+     * The protection that it gives. An agent does not start if the setting stands in text that is not read, unless
+     * another one with the same `guard` is set. A port that stays closed without it needs none.
+     */
+    readonly guard?: Guard;
+    /** How other agents are kept from writing the file or folder that it names. */
+    readonly lock?: PathLock;
     readonly isIgnored?: true;
   };
+
+/** A protection that an agent would silently run without, if its settings were lost. */
+export type Guard =
+  | "keys"
+  | "tokens"
+  | "tlsKey"
+  | "gossipAddress"
+  | "rpcAddress";
+
+export type PathLock =
+  /** A second agent with this file does not start. */
+  | { readonly kind: "file" }
+  /** The same for a folder, which the agent creates. `name` names the lock file in it. */
+  | { readonly kind: "folder"; readonly name: string }
+  /** A second agent only reads this file. `effect` is the consequence there, as a clause. */
+  | { readonly kind: "shared"; readonly effect: string };
 
 /** The value of `takes` for a setting that names a file. */
 export const PATH = "a path";

@@ -241,3 +241,6 @@ export function isWithin(bytes: Uint8Array, cidr: string): boolean {
   return network.length === bytes.length &&
     prefixOf(network) === prefixOf(bytes);
 }
+
+/** What Go says of a network interface that does not exist. */
+export const NO_INTERFACE = "route ip+net: no such network interface";

@@ -1,5 +1,5 @@
 /**
- * All that an agent offers to its parts, and all that it uses of them.
+ * All that an agent offers to its parts, and the services of parts.
  *
  * No part imports this file. Each declares the few members that it needs, so that a test can
  * fake them, and `lib/agent/config/parts.ts` has the compiler compare the two.
@@ -19,7 +19,7 @@ import type { Member } from "../serf/member/member.ts";
 import type { AgentViews } from "../views/agent_views.ts";
 import type { EventHandlers } from "./handlers/event_handlers.ts";
 import type { Journal } from "./journal/journal.ts";
-import type { PartAnswers } from "./list.ts";
+import type { PartAnswers, PARTS } from "./list.ts";
 import type {
   FilesContext,
   PartAgent,
@@ -53,6 +53,13 @@ export interface PartServices {
   readonly checks: ServiceHealth;
 }
 
+/** The services in a running agent. That of a part which is not open is `undefined`. */
+export type OpenServices = {
+  readonly [Name in keyof PartServices]:
+    | PartServices[Name]
+    | ((typeof PARTS)[Name]["opens"] extends "always" ? never : undefined);
+};
+
 /**
  * The agent, as its parts see it.
  *
@@ -67,8 +74,6 @@ export interface AgentContext extends PartAgent, RpcTarget {
   readonly access: AgentAccess;
   /** The locks on the files that the agent writes. */
   readonly locks: FileLocks;
-  /** A folder that survives a restart; `undefined` if the agent keeps nothing on disk. */
-  readonly stateFolder: string | undefined;
   readonly process: AgentProcess;
   /** A function for each request of clients, whether the agent or a part answers it. */
   readonly answers: Answers & PartAnswers;
@@ -106,13 +111,12 @@ export interface AgentContext extends PartAgent, RpcTarget {
 
   // The services of other parts.
 
+  readonly services: OpenServices;
+
+  // The agent passes each event to these three, so it has names for them.
+
   readonly journal: Journal;
   readonly handlers: EventHandlers;
-  readonly plugins: AgentPlugins;
   /** Transfers payloads that are too large for gossip; `undefined` without `bodies_dir`. */
   readonly exchange: FileExchange | undefined;
-  /** The files that were pushed to all members; `undefined` without `bodies_dir`. */
-  readonly pushedFiles: FileExchange["pushedFiles"] | undefined;
-  /** `undefined` until the part with the health checks has opened. */
-  readonly health: ServiceHealth | undefined;
 }

@@ -60,7 +60,7 @@ type AllOf<Union> =
 
 /** Joins one table of each part into a single table. */
 function joined<
-  Field extends "likelyProblems" | "outerKeys" | "requests" | "settings",
+  Field extends "outerKeys" | "requests" | "settings",
 >(field: Field): AllOf<FieldOf<Field>> {
   const tables = Object.values<Part>(PARTS).map((part) => part[field]);
   return Object.assign({}, ...tables);
@@ -69,7 +69,6 @@ function joined<
 /** The settings that parts declare. */
 export const PART_ROWS = joined("settings");
 export const PART_OUTER_KEYS = joined("outerKeys");
-export const PART_PROBLEMS = joined("likelyProblems");
 /** The requests of clients that parts answer. */
 export const PART_REQUESTS = joined("requests");
 

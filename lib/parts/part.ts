@@ -40,7 +40,7 @@ import type { AgentQueryName } from "../serf/query/member_queries.ts";
 import type { AnswersTo } from "../control/port/answers.ts";
 import type { AnyRequest } from "../control/request.ts";
 import type { TagChanges } from "../control/requests.ts";
-import type { OpenPort } from "../access/open_ports.ts";
+import type { GossipPort, OpenPort } from "../access/open_ports.ts";
 import type { ViewSource } from "../views/published.ts";
 import type { Keyring } from "../wire/keyring.ts";
 import type { HandlerEntry } from "./handlers/spec.ts";
@@ -78,8 +78,9 @@ export interface KindValues extends PlainValues {
  * What every agent knows of a part without loading it (step 1).
  *
  * @typeParam Settings what its functions get: the settings as files and flags give them
+ * @typeParam Parsed the same after `parse`
  */
-export interface Part<Settings = never> {
+export interface Part<Settings = never, Parsed = never> {
   readonly stage: Stage;
   /**
    * - `always`: in every agent.
@@ -94,6 +95,11 @@ export interface Part<Settings = never> {
    */
   readonly mainSetting?: string;
   readonly settings?: Readonly<Record<string, SettingRow<KindValues>>>;
+  /**
+   * The name of the setting that its settings follow in the table of `serf agent -check`. By
+   * default they follow the settings of the log.
+   */
+  readonly listedAfter?: string;
   /** The keys that hold an object of settings in files, each with an example. */
   readonly outerKeys?: Readonly<Record<string, string>>;
   /**
@@ -105,25 +111,66 @@ export interface Part<Settings = never> {
     settings: Settings,
     report: (mistake: SettingError) => void,
   ) => object;
+  /** Checks the rules between its settings when the files are merged, even if the part is off. */
+  readonly checkRules?: (settings: Settings, machine: Machine) => BrokenRules;
   /**
    * Parses settings before a start or a reload. The part gets the returned values in their place.
    *
    * @throws {ConfigError} for the first mistake
    */
   readonly parse?: (settings: Settings) => object | Promise<object>;
-  /** For some of its settings, a function like `LoadedPart.warnings` that needs no `mainSetting`. */
-  readonly likelyProblems?: Readonly<
-    Record<string, (settings: Settings) => Promise<readonly string[]>>
-  >;
+  /** Functions like `LoadedPart.warnings` that need no `mainSetting`, by the topic of each. */
+  readonly likelyProblems?: {
+    readonly [Topic in WarningTopic]?: (
+      settings: Settings,
+    ) => readonly string[] | Promise<readonly string[]>;
+  };
+  /** The files that the items of its lists write. The agent keeps them apart from its own. */
+  readonly writtenFiles?: (settings: Parsed) => readonly WrittenFile[];
+  /** Whether it finds other members while it is on, so that the agent needs no valid seed. */
+  readonly findsMembers?: boolean;
   /** The queries of other members that it answers. */
   readonly queries?: readonly AgentQueryName[];
-  /** The requests of clients that it answers. Such a part opens on demand. */
+  /** The requests of clients that it answers. */
   readonly requests?: Requests;
+  /** The error for one of its requests while it is off. Only a part that opens `ifSet` needs it. */
+  readonly refusal?: (request: string) => string;
   /** Loads what it adds to the HTTP port: a `PartEndpoints` of `http/api.ts`. */
   endpoints?(): Promise<object>;
   /** Whether its readers run while the configuration is read, before any part opens. */
   readonly isReadFirst?: boolean;
   load(): Promise<{ readonly part: object }>;
+}
+
+/** What `Part.checkRules` may ask about the machine. */
+export interface Machine {
+  hasInterface(name: string): boolean;
+}
+
+export interface BrokenRules {
+  /** These keep the agent from starting. */
+  readonly mistakes?: readonly SettingError[];
+  /** These are printed before the start. Each is a sentence without its period. */
+  readonly warnings?: readonly string[];
+}
+
+/** Warnings are sorted by topic, in this order. */
+export type WarningTopic = "values" | "scripts" | "files" | "addresses";
+
+/** A file that an item of a list writes. */
+export interface WrittenFile {
+  readonly path: string;
+  /** The item, for messages: "the plug-in web". */
+  readonly owner: string;
+  /** The name of the list, and the position of the item in it. */
+  readonly setting: string;
+  readonly index: number;
+  /**
+   * Whether the item may write a file that the agent only reads.
+   *
+   * @param reader the setting that names that file; `undefined` for a configuration file
+   */
+  mayProvide(reader: string | undefined): boolean;
 }
 
 /** The code of a part (steps 2 to 4). */
@@ -143,6 +190,8 @@ export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
    * @param tokens says in words which tokens clients need; empty if they need none
    */
   port?(settings: Settings, tokens: string): Promise<OpenPort>;
+  /** The same for a port for other members, which listens on the address of gossip. */
+  memberPort?(settings: Settings, gossip: GossipPort): OpenPort;
   /** Finds problems that do not stop a start. Each is a sentence without its period. */
   warnings?(settings: Settings): Promise<readonly string[]>;
   /**
@@ -160,7 +209,7 @@ export interface LoadedPart<Settings, Context = PartAgent, Service = unknown> {
 /** A part that is open (steps 5 to 7). */
 export interface OpenPart<Settings = unknown, Service = unknown> {
   /** Begins work that should wait until the agent has joined its cluster. */
-  start?(): Promise<void>;
+  start?(): void | Promise<void>;
   /**
    * Reads and checks new settings, without applying them yet.
    *
@@ -175,6 +224,12 @@ export interface OpenPart<Settings = unknown, Service = unknown> {
   readonly service?: Service;
   /** Its row in the table that the agent prints when it is up. */
   readonly startUpRow?: StartUpRow;
+  /**
+   * What it adds to this agent's answer when another member runs `serf why` or `serf doctor`.
+   *
+   * @param subject the member in question; empty for this agent itself
+   */
+  whyNotes?(subject: string): readonly unknown[];
   /** A function for each of its `requests`. */
   readonly answers?: AnswersTo<Requests>;
   /** Prepares to answer all of its `queries` that wait, such as by reading files. Never throws. */

@@ -241,6 +241,7 @@ export const SERF_SETTINGS = {
     kind: "integer",
     default: SERF_PROTOCOL_MAX,
     key: "protocol",
+    foreignKeys: ["protocol_version"],
     flag: "protocol",
     takes: "a whole number from 2 to 5",
     effect: "Version of the Serf protocol to speak, 2 to 5",

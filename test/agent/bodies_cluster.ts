@@ -117,5 +117,5 @@ export async function syncConfig(
   const entries = options.map((each) =>
     rawEntry({ use: "config-sync", config: "app", ...each })
   );
-  await agent.plugins.replace(await checkEntries(entries));
+  await agent.services.plugins.replace(await checkEntries(entries));
 }

@@ -46,7 +46,7 @@ Deno.test("a push that no other member takes fails, and the next one does not", 
   const file = `${cluster.folder}/app.conf`;
   await Deno.writeTextFile(file, "one\n");
   const push = () => run(cluster.at(0), configCommand, ["push"], "app", file);
-  const keeper = cluster.at(0).agent.pushedFiles as PushedFileKeeper;
+  const keeper = cluster.at(0).agent.exchange?.pushedFiles as PushedFileKeeper;
   // As if the clock of the first agent was two days ahead.
   keeper.pushTime = () => Date.now() + 2 * 86_400_000;
   const refused = await push();

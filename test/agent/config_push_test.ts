@@ -244,23 +244,26 @@ Deno.test("a push waits for all plug-ins, displaces only what it may, and names 
   assert.ok(await hasContent(fleet.fileOf("b"), "one\n"));
 
   // Only b knows that the table is full, as if a had just joined.
-  const [version] = b.pushedFiles?.versionsOf("app") ?? [];
+  const [version] = b.exchange?.pushedFiles.versionsOf("app") ?? [];
   assert.ok(version);
   for (let n = 1; n < PUSHED_FILES_MAX; n++) {
     const pushedMs = version.pushedMs + n;
-    await b.pushedFiles?.learn({ ...version, name: `c${n}`, pushedMs }, []);
+    await b.exchange?.pushedFiles.learn(
+      { ...version, name: `c${n}`, pushedMs },
+      [],
+    );
   }
   const more = ["more", fleet.fileOf("b")];
   const full = await fleet.config("push", ...more);
   assert.equal(full.code, 1);
   assert.match(full.stdout, /no room for 'more': .* add -displace=app\n$/);
-  assert.ok(b.pushedFiles?.digests().has("app"));
+  assert.ok(b.exchange?.pushedFiles.digests().has("app"));
   const forced = await fleet.config("push", "-displace=app", ...more);
   assert.equal(forced.code, 0, forced.stdout);
   await until(
     "the plug-ins to miss their config",
     () =>
-      b.plugins.report().every(({ in_step, error }) =>
+      b.services.plugins.report().every(({ in_step, error }) =>
         !in_step && error?.text.includes("forgotten to make room for 'more'")
       ),
   );

@@ -212,9 +212,9 @@ Deno.test("a reload and a question at the same time open a part once", async () 
   const apply = await parts.prepareReload(forParts(next));
   const open = parts.closeChanged(next, false);
   apply();
-  const opened = open().then(() => parts.service("checks"));
+  const opened = open().then(() => parts.services.checks);
   await parts.answers.checks(undefined, OPERATOR);
-  assert.ok(await opened === parts.service("checks"));
+  assert.ok(await opened === parts.services.checks);
   assert.equal((await parts.answers.checks(undefined, OPERATOR)).length, 1);
 });
 
@@ -238,11 +238,17 @@ Deno.test("the list has the settings and requests of every part", () => {
   );
 });
 
+Deno.test("the table has the settings of every part", () => {
+  // Parts that are listed after each other's settings would be missing.
+  for (const name of Object.keys(PART_ROWS)) assert.ok(settingOf(name), name);
+});
+
 Deno.test("each part declares a way of opening that the agent supports", () => {
   for (const name of PART_NAMES) {
-    const { mainSetting, opens, requests, settings = {}, stage } =
+    const { mainSetting, opens, refusal, requests, settings = {}, stage } =
       declarationOf(name);
-    if (requests !== undefined) assert.equal(opens, "onDemand", name);
+    const mayBeOff = requests !== undefined && opens === "ifSet";
+    assert.equal(refusal !== undefined, mayBeOff, name);
     if (opens === "onDemand") assert.equal(stage, "agent", name);
     if (opens === "ifSet") assert.ok(mainSetting !== undefined, name);
     const isReopened = Object.values(settings).some(({ appliedBy }) =>

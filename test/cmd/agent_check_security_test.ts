@@ -2,7 +2,7 @@
 
 import assert from "node:assert/strict";
 import { DEFAULT_SETTINGS } from "../../lib/agent/config/table.ts";
-import { summarizeSecurity } from "../../lib/agent/security.ts";
+import { summarizeSecurity } from "../../cmd/agent_security.ts";
 import type { Outcome } from "../tools/run.ts";
 import { check, KEY, messages } from "./agent_check.ts";
 

@@ -141,7 +141,9 @@ Deno.test("serf rollout -drain deploys a member when a slow load balancer has it
   }
   const script = `read -r members; sleep 1; echo "$members" > ${got}`;
   const entry = { use: "exec", command: ["/bin/sh", "-c", script] };
-  await balancer.agent.plugins.replace(await checkEntries([rawEntry(entry)]));
+  await balancer.agent.services.plugins.replace(
+    await checkEntries([rawEntry(entry)]),
+  );
   const flags = ["-drain", "-drain-wait=0s"];
   const { code, stdout } = await fleet.rollout(0, "deploy", ...flags);
   assert.equal(code, 0, stdout);
@@ -215,7 +217,9 @@ Deno.test("serf rollout keeps a server in the list of a plug-in, and names who i
   for (const agent of [n1, n2]) await serf(["tags", "-set=dc=east"], { agent });
   const file = fleet.folder.at("servers");
   const entry = { use: "servers-file", file, where: { "tag.dc": "east" } };
-  await n1.agent.plugins.replace(await checkEntries([rawEntry(entry)]));
+  await n1.agent.services.plugins.replace(
+    await checkEntries([rawEntry(entry)]),
+  );
   await n4.agent.leaveCluster();
   await until(
     "n1 knows all that",

@@ -24,8 +24,10 @@ import {
 import { forceLeaveAll } from "../../lib/agent/forced_leaves.ts";
 import { EMPTY_BYTES } from "../../lib/kit/bytes.ts";
 import type { RpcAccess, RpcTarget } from "../../lib/control/port/answers.ts";
-import { type AnyRequest, decodeBody } from "../../lib/control/request.ts";
-import { PART_REQUESTS, type PartAnswers } from "../../lib/parts/list.ts";
+import { decodeBody } from "../../lib/control/request.ts";
+import { type PartAnswers, PARTS } from "../../lib/parts/list.ts";
+import type { Part } from "../../lib/parts/part.ts";
+import { answersOf as pluginAnswersOf } from "../../lib/parts/plugins/open.ts";
 import type { RpcLimits } from "../../lib/control/limits.ts";
 import { TokenTurns } from "../../lib/control/port/token_turns.ts";
 import type { QueryListener } from "../../lib/net/driver.ts";
@@ -147,11 +149,24 @@ export class OpenAccess implements AccessControl, RpcAccess {
   }
 }
 
+/** Parts that can be off refuse their requests, and the others give empty answers. */
+function idlePartAnswers(): PartAnswers {
+  const answers: Record<string, () => unknown> = {};
+  for (const { requests = {}, refusal } of Object.values<Part>(PARTS)) {
+    for (const [name, { answer }] of Object.entries(requests)) {
+      answers[name] = () => {
+        if (refusal !== undefined) throw new Error(refusal(name));
+        return answer && decodeBody(answer);
+      };
+    }
+  }
+  return answers as unknown as PartAnswers;
+}
+
 /** The answers of an agent, without a cluster. */
 function fakeAnswers(agent: FakeTarget): AgentAnswers {
   const own = {
     tags: { change: (changes: TagChanges) => agent.changeTags(changes) },
-    plugins: { report: () => agent.pluginsReport().plugins },
     process: {
       get configPaths() {
         return agent.pluginsReport().configPaths;
@@ -161,24 +176,20 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
       reload: () => agent.reload(),
     },
   };
+  const plugins = {
+    report: () => agent.pluginsReport().plugins,
+    release: (name: string) => agent.releasePlugin(name),
+  };
   const whole = Object.defineProperties(
     Object.create(agent),
     Object.getOwnPropertyDescriptors(own),
   );
-  const emptyAnswers = Object.fromEntries(
-    Object.entries<AnyRequest>(PART_REQUESTS).map(([name, { answer }]) =>
-      [name, () => answer && decodeBody(answer)] as const
-    ),
-  ) as unknown as PartAnswers;
   return {
-    ...emptyAnswers,
+    ...idlePartAnswers(),
     ...answersOf(whole as AnsweringAgent),
+    ...pluginAnswersOf(plugins, own),
     why: ({ node, all }) => agent.why(node, all),
-    roles: () =>
-      rolesOf({
-        views: agent.views,
-        plugins: { report: () => agent.pluginsReport().plugins },
-      }),
+    roles: () => rolesOf({ views: agent.views, services: { plugins } }),
     doctor: ({ all }) => agent.doctor(all),
     forceLeave: ({ node, prune }) => agent.forceLeave(node, prune),
     forceLeaveAll: (request) =>
@@ -209,7 +220,6 @@ function fakeAnswers(agent: FakeTarget): AgentAnswers {
     keyRings: () => agent.changeKeys({ kind: "list" }),
     keyHabits: ({ record }) => agent.changeKeys({ kind: "habits", record }),
     leave: () => agent.leave(),
-    releasePlugin: ({ name }) => agent.releasePlugin(name),
   };
 }
 

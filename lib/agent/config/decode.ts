@@ -233,7 +233,7 @@ class Decoder {
           value,
           (name, item) =>
             isMap(item)
-              ? this.#handler(setting, name, item)
+              ? this.#fields(setting, name, item)
               : readText(name, item),
         );
       case "objects":
@@ -322,9 +322,9 @@ class Decoder {
     );
   }
 
-  /** Checks names and types of fields; the part checks their values. */
-  #handler(
-    { fields: types = new Map() }: FileSetting,
+  /** Checks the names and types of an item's fields; the part checks their values. */
+  #fields(
+    { fields: types = new Map(), requiredField }: FileSetting,
     name: string,
     fields: ReadonlyMap<string, JsonRead>,
   ): object | undefined {
@@ -352,10 +352,11 @@ class Decoder {
           `${name}.${field}`,
         ),
     );
-    if (!fields.get("script")) {
-      return this.#report.refuse(`'${name}' needs a 'script'`, name);
+    if (requiredField === undefined) return read;
+    if (!fields.get(requiredField)) {
+      return this.#report.refuse(`'${name}' needs a '${requiredField}'`, name);
     }
-    return read.script === undefined ? undefined : read;
+    return read[requiredField] === undefined ? undefined : read;
   }
 }
 

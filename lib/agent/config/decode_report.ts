@@ -22,7 +22,7 @@ import {
 import { compareText } from "../../kit/json_writer.ts";
 import { isKnown, settingsIn } from "./ignored.ts";
 import { guardsIn } from "./lost_guards.ts";
-import { FILE_SETTINGS, type UnreadSettings } from "./table.ts";
+import { FILE_SETTINGS, isJobList, type UnreadSettings } from "./table.ts";
 import { settingMeantBy } from "./unknown_keys.ts";
 
 export const HINT_INDENT = "    ";
@@ -93,7 +93,7 @@ export class DecodeReport {
       `line ${end.line}: they end with the } in column ${end.column}; ${remedy}`;
     if (
       [...written].some(([key, value]) =>
-        isJobList(key) && value.startsWith("[")
+        isKeyOfJobList(key) && value.startsWith("[")
       )
     ) {
       this.#addProblem(text, hint);
@@ -123,7 +123,7 @@ export class DecodeReport {
       const hint =
         `line ${last.line}: ${first}, would be ignored; put both into one, or remove one`;
       const guards = key === outer ? guardsIn(new Map([[key, "set"]])) : [];
-      if (key === outer && isJobList(key)) this.#addProblem(text, hint);
+      if (key === outer && isKeyOfJobList(key)) this.#addProblem(text, hint);
       else if (i < KEYS_SHOWN || guards.length > 0) {
         this.unread.push({
           guards,
@@ -279,7 +279,6 @@ function remedyForTrailing(rest: string): string {
  * Whether the key lists handlers, plug-ins or checks. Such lists are appended,
  * so another file cannot make up for entries that are ignored.
  */
-function isJobList(writtenKey: string): boolean {
-  const kind = FILE_SETTINGS.get(writtenKey.toLowerCase())?.kind;
-  return kind === "handlers" || kind === "objects";
+function isKeyOfJobList(writtenKey: string): boolean {
+  return isJobList(FILE_SETTINGS.get(writtenKey.toLowerCase()));
 }

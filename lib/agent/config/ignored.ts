@@ -9,51 +9,6 @@
 
 import { FILE_SETTINGS, OUTER_KEYS } from "./table.ts";
 
-/** The keys of HashiCorp's agent. */
-export const ORIGINAL_KEYS: ReadonlySet<string> = new Set([
-  "node_name",
-  "role",
-  "tags",
-  "tags_file",
-  "bind",
-  "advertise",
-  "interface",
-  "encrypt_key",
-  "keyring_file",
-  "log_level",
-  "rpc_addr",
-  "rpc_auth",
-  "protocol",
-  "replay_on_join",
-  "query_response_size_limit",
-  "query_size_limit",
-  "user_event_size_limit",
-  "start_join",
-  "event_handlers",
-  "profile",
-  "snapshot_path",
-  "leave_on_terminate",
-  "skip_leave_on_interrupt",
-  "discover",
-  "mdns",
-  "reconnect_interval",
-  "reconnect_timeout",
-  "tombstone_timeout",
-  "disable_name_resolution",
-  "enable_syslog",
-  "syslog_facility",
-  "retry_join",
-  "retry_max_attempts",
-  "retry_interval",
-  "rejoin_after_leave",
-  "enable_compression",
-  "statsite_addr",
-  "statsd_addr",
-  "broadcast_timeout",
-  "disable_coordinates",
-  "validate_node_names",
-]);
-
 /**
  * Whether a top-level key, in any case, is a setting or a group of settings.
  */

@@ -14,41 +14,28 @@ import type { WrittenSettings } from "./ignored.ts";
 import { originsOf } from "./layers.ts";
 import {
   FILE_SETTINGS,
+  isJobList,
   type SettingName,
+  settingOf,
   type SettingsLayer,
+  settingsOfGuard,
   type UnreadSettings,
 } from "./table.ts";
 
 /**
- * The settings that restrict access. Settings in the same group can substitute
- * for each other.
+ * Further guards, besides the settings with a `guard` and the lists of jobs.
+ * Like those lists, they count only in text that was clearly meant to be read.
  */
-const ACCESS_CONTROLS: readonly (readonly SettingName[])[] = [
-  ["encryptKey", "keyringFile"],
-  ["rpcAuth", "tokensFile"],
-  ["tlsKeyFile"],
-  ["bind", "interfaceName"],
-  ["rpcAddr"],
-];
-/**
- * Further guards. They count only in text that was clearly meant to be read.
- */
-const OTHER_GUARDS: readonly SettingName[] = [
-  "label",
-  "clusterName",
-  "eventHandlers",
-  "plugins",
-  "checks",
-];
+const OTHER_GUARDS: readonly SettingName[] = ["label", "clusterName"];
 /** Matches a bind address that listens on all interfaces. */
 const EVERYWHERE = /^(0\.0\.0\.0|\[?::\]?|)(:\d*)?$/;
 
 /**
- * Whether a setting restricts access. The other ports are not listed, because
+ * Whether a setting restricts access. The other ports have no `guard`, because
  * they stay closed when their settings are lost.
  */
 export function isAccessControl(name: SettingName): boolean {
-  return ACCESS_CONTROLS.some((group) => group.includes(name));
+  return settingOf(name)?.guard !== undefined;
 }
 
 /**
@@ -57,9 +44,11 @@ export function isAccessControl(name: SettingName): boolean {
  */
 export function guardsIn(written: WrittenSettings): SettingName[] {
   return [...written].flatMap(([key, value]) => {
-    const name = FILE_SETTINGS.get(key.toLowerCase())?.name;
-    if (name === undefined || value === "") return [];
-    if (!isAccessControl(name) && !OTHER_GUARDS.includes(name)) return [];
+    const setting = FILE_SETTINGS.get(key.toLowerCase());
+    if (setting === undefined || value === "") return [];
+    const { name } = setting;
+    const isOtherGuard = isJobList(setting) || OTHER_GUARDS.includes(name);
+    if (!isAccessControl(name) && !isOtherGuard) return [];
     if (name === "bind" && EVERYWHERE.test(value)) return [];
     return name === "rpcAddr" && !value.startsWith("unix:") ? [] : [name];
   });
@@ -92,8 +81,14 @@ function isLost(
   { guards }: UnreadSettings,
   layers: readonly SettingsLayer[],
 ): boolean {
-  return guards.some((guard) =>
-    (ACCESS_CONTROLS.find((group) => group.includes(guard)) ?? [guard])
-      .every((name) => originsOf(name, layers).length === 0)
+  return guards.some((name) =>
+    withSubstitutes(name).every((each) => originsOf(each, layers).length === 0)
   );
+}
+
+/** Returns a setting and all others that give the same protection. */
+function withSubstitutes(name: SettingName): SettingName[] {
+  const guard = settingOf(name)?.guard;
+  if (guard === undefined) return [name];
+  return settingsOfGuard(guard).map((setting) => setting.name);
 }

@@ -40,25 +40,44 @@ type Contract<Name extends PartName> = LoadedPart<
   Name extends keyof PartServices ? PartServices[Name] : unknown
 >;
 
+interface Declaration extends Part<MergedSettings, PartSettings> {
+  readonly mainSetting?: SettingName;
+  readonly listedAfter?: SettingName;
+}
+
 /** This does not compile if a part needs a setting or a context that its stage does not offer. */
 const CHECKED_PARTS: {
-  readonly [Name in PartName]: Part<MergedSettings> & {
-    readonly mainSetting?: SettingName;
+  readonly [Name in PartName]: Declaration & {
     load(): Promise<{ readonly part: Contract<Name> }>;
   };
 } = PARTS;
 
 /** What a part declares about itself. */
-export function declarationOf(
-  name: PartName,
-): Part<MergedSettings> & { readonly mainSetting?: SettingName } {
+export function declarationOf(name: PartName): Declaration {
   return CHECKED_PARTS[name];
 }
+
+/** What all parts declare, in the order in which they open. */
+export const DECLARATIONS: readonly Declaration[] = PART_NAMES.map(
+  declarationOf,
+);
 
 /** Whether the main setting of a part is set. It is false for a part that has none. */
 export function isOn(name: PartName, settings: PlainSettings): boolean {
   const value = mainValueOf(name, settings);
   return Array.isArray(value) ? value.length > 0 : Boolean(value);
+}
+
+/** Whether a setting belongs to a part that has a main setting, and that one is not set. */
+export function isOfPartThatIsOff(
+  setting: SettingName,
+  settings: PlainSettings,
+): boolean {
+  return PART_NAMES.some((name) => {
+    const { mainSetting, settings: rows = {} } = declarationOf(name);
+    return setting in rows && mainSetting !== undefined &&
+      !isOn(name, settings);
+  });
 }
 
 function mainValueOf(name: PartName, settings: PlainSettings): unknown {
@@ -89,8 +108,8 @@ export function withoutInvalidItems(
   report: (mistake: SettingError) => void,
 ): MergedSettings {
   const valid = { ...settings };
-  for (const name of PART_NAMES) {
-    Object.assign(valid, declarationOf(name).dropInvalid?.(settings, report));
+  for (const { dropInvalid } of DECLARATIONS) {
+    Object.assign(valid, dropInvalid?.(settings, report));
   }
   return valid;
 }
@@ -104,8 +123,8 @@ export async function parseForParts(
   settings: MergedSettings,
 ): Promise<ParsedSettings> {
   const parsed = {};
-  for (const name of PART_NAMES) {
-    Object.assign(parsed, await declarationOf(name).parse?.(settings));
+  for (const { parse } of DECLARATIONS) {
+    Object.assign(parsed, await parse?.(settings));
   }
   return parsed as ParsedSettings;
 }

@@ -1,14 +1,13 @@
 /**
- * Declares the settings of an agent, one row each, in the order in which the
- * documentation lists them. The engine's rows are in `lib/serf/config.ts` and
- * `lib/swim/config.ts`, and those of a part are in its `part.ts`.
+ * Declares the agent's own settings, one row each, in the order in which `serf agent -check` lists
+ * them. The engine's rows are in `lib/serf/config.ts` and `lib/swim/config.ts`, and those of a part
+ * are in its `part.ts`.
  *
  * Source: serf `config.go` (Config, DefaultConfig), and `docs/agent/options`.
  */
 
 import { PATH, type SettingRow } from "../../kit/setting.ts";
 import { VIEW_SETTINGS } from "../../views/settings.ts";
-import { PART_ROWS } from "../../parts/list.ts";
 import type { KindValues } from "../../parts/part.ts";
 import { SERF_SETTINGS } from "../../serf/config.ts";
 import { SWIM_SETTINGS } from "../../swim/config.ts";
@@ -43,27 +42,11 @@ const {
   ...otherEngineSettings
 } = { ...SWIM_SETTINGS, ...SERF_SETTINGS };
 
-/** The same for the rows of parts. A new row needs no mention here. */
-const {
-  encryptKey,
-  keyringFile,
-  enableSyslog,
-  syslogFacility,
-  snapshotPath,
-  rejoinAfterLeave,
-  eventLog,
-  eventLogMib,
-  eventHandlers,
-  plugins,
-  statsdAddr,
-  statsiteAddr,
-  ...otherPartSettings
-} = PART_ROWS;
-
-export const ROWS = {
+export const AGENT_ROWS = {
   nodeName: {
     kind: "text",
     key: "node_name",
+    foreignKeys: ["hostname", "name"],
     flag: "node=HOSTNAME",
     takes: 'a text, such as "web-1"',
     effect: "Name of this member, unique in the cluster",
@@ -72,6 +55,7 @@ export const ROWS = {
   tags: {
     kind: "map",
     key: "tags",
+    foreignKeys: ["node_meta"],
     flag: "tag KEY=VALUE",
     takes: 'an object of texts, such as {"role": "web"}',
     effect: "Tags of this member, which filters and handlers see",
@@ -85,6 +69,7 @@ export const ROWS = {
     takes: PATH,
     effect: "File that stores the tags across restarts",
     needs: ["read", "write"],
+    lock: { kind: "shared", effect: "'serf tags' and 'serf drain' fail here" },
     appliedBy: "restart",
   },
   role: {
@@ -100,11 +85,13 @@ export const ROWS = {
     kind: "text",
     default: "0.0.0.0",
     key: "bind",
+    foreignKeys: ["bind_addr", "bind_address"],
     flag: "bind=0.0.0.0:7946",
     takes: ADDRESS,
     effect:
       "Address for gossip, over UDP and TCP. Write IPv6 addresses in brackets: [::1] or [::1]:7946; [::] listens on IPv6 and IPv4. Port 0 lets the system choose",
     limitsAccess: true,
+    guard: "gossipAddress",
     appliedBy: "restart",
   },
   interfaceName: {
@@ -115,11 +102,13 @@ export const ROWS = {
     effect:
       "Network interface to bind to, by its first address; if -bind names an address, the interface must have it",
     limitsAccess: true,
+    guard: "gossipAddress",
     appliedBy: "restart",
   },
   advertise: {
     kind: "text",
     key: "advertise",
+    foreignKeys: ["advertise_addr", "advertise_address"],
     flag: "advertise=ADDRESS",
     takes: ADDRESS,
     effect:
@@ -136,8 +125,6 @@ export const ROWS = {
     appliedBy: "restart",
   },
   protocolVersion,
-  encryptKey,
-  keyringFile,
   rpcAddr: {
     kind: "text",
     default: "127.0.0.1:7373",
@@ -148,6 +135,7 @@ export const ROWS = {
     effect:
       "Address of the control port (RPC): HOST:PORT, or unix:///PATH for a socket that only its owner may use",
     limitsAccess: true,
+    guard: "rpcAddress",
     appliedBy: "restart",
   },
   rpcAuth: {
@@ -158,6 +146,7 @@ export const ROWS = {
     help:
       "Token that commands must present. Other users of this machine can see flags in the process list, so prefer a configuration file",
     isSecret: true,
+    guard: "tokens",
     appliedBy: "reload",
   },
   tlsCertFile: {
@@ -176,6 +165,7 @@ export const ROWS = {
     flag: "tls-key-file=FILE",
     takes: PATH,
     effect: "Private key of the TLS certificate, in PEM",
+    guard: "tlsKey",
     appliedBy: "reload",
     holds: "the private key",
   },
@@ -196,13 +186,6 @@ export const ROWS = {
       "Writes all standard output as JSON, one object per line, with the same keys as Consul's logs",
     appliedBy: "reload",
   },
-  enableSyslog,
-  syslogFacility,
-  snapshotPath,
-  rejoinAfterLeave,
-  eventLog,
-  eventLogMib,
-  ...otherPartSettings,
   startJoin: {
     kind: "list",
     key: "start_join",
@@ -249,8 +232,6 @@ export const ROWS = {
     effect: "Delivers user events from before a join",
     appliedBy: "reload",
   },
-  eventHandlers,
-  plugins,
   leaveOnTerminate: {
     kind: "boolean",
     key: "leave_on_terminate",
@@ -267,8 +248,6 @@ export const ROWS = {
   reconnectIntervalMs,
   reconnectTimeoutMs,
   tombstoneTimeoutMs,
-  statsdAddr,
-  statsiteAddr,
   queryBytesMax,
   queryResponseBytesMax,
   userEventBytesMax,

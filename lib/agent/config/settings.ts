@@ -20,7 +20,11 @@
 import type { HostPort } from "../../kit/address.ts";
 import { decodeBase64 } from "../../kit/base64.ts";
 import { LOG_LEVELS, type LogLevel, parseLogLevel } from "../../kit/log.ts";
-import { interfaceAddresses, isWildcard } from "../../net/interfaces.ts";
+import {
+  interfaceAddresses,
+  isWildcard,
+  NO_INTERFACE,
+} from "../../net/interfaces.ts";
 import { type Lookup, resolveBindAddress } from "../../net/resolve.ts";
 import { addressMistake } from "../../net/seed_address.ts";
 import { schemeOf, shownSeed } from "../../net/seed_scheme.ts";
@@ -29,8 +33,12 @@ import { ConfigError, SettingError } from "../../net/start_error.ts";
 import { readConfigPaths, type ReadOptions } from "./files.ts";
 import { addressOnInterface } from "./interface_address.ts";
 import {
+  declarationOf,
+  DECLARATIONS,
+  isOn,
   mistakesIn,
   parseForParts,
+  PART_NAMES,
   partsOf,
   withoutInvalidItems,
 } from "./parts.ts";
@@ -51,7 +59,6 @@ export const DEFAULT_BIND_PORT = 7946;
  * without brackets.
  */
 const PORT_ALONE = /^(\[\])?:[^:]*$/;
-const NO_INTERFACE = "route ip+net: no such network interface";
 /** The minimum for the retry interval and for the broadcast timeout. */
 const WAIT_MS_MIN = 1_000;
 
@@ -207,12 +214,18 @@ export function mergeSettings(
 ): MergedSettings {
   const merged = withoutInvalidItems(mergeLayers(layers), report);
   const { interfaceName, role } = merged;
-  if (interfaceName !== "" && addressesOf(interfaceName, world) === undefined) {
+  const hasInterface = (name: string) => addressesOf(name, world) !== undefined;
+  if (interfaceName !== "" && !hasInterface(interfaceName)) {
     report(
       mistakeIn("interfaceName", `Invalid network interface: ${NO_INTERFACE}`),
     );
   }
-  checkDiscovery(merged, world, report);
+  const partWarnings: string[] = [];
+  for (const { checkRules } of DECLARATIONS) {
+    const broken = checkRules?.(merged, { hasInterface });
+    for (const mistake of broken?.mistakes ?? []) report(mistake);
+    partWarnings.push(...broken?.warnings ?? []);
+  }
   const say = (message: string) => world.say?.(message);
   if (role !== "") {
     say("Deprecation warning: 'Role' has been replaced with 'Tags'");
@@ -235,9 +248,7 @@ export function mergeSettings(
       merged.broadcastTimeoutMs,
     ),
   };
-  if (merged.rejoinAfterLeave && merged.snapshotPath === "") {
-    say("Warning: 'RejoinAfterLeave' enabled without snapshot file");
-  }
+  for (const warning of partWarnings) say(`Warning: ${warning}`);
   return result;
 }
 
@@ -277,6 +288,7 @@ export async function resolveSettings(
       ? undefined
       : readAddress("advertise", merged.advertise, world)
   );
+  // The key is decoded here, because the agent opens its keyring before any part.
   const encryptKey = await attempt(() =>
     merged.encryptKey === "" ? undefined : asSettingError(
       "Invalid encryption key",
@@ -342,35 +354,13 @@ export function readLogLevel(text: string): LogLevel {
   );
 }
 
-function checkDiscovery(
-  merged: MergedSettings,
-  world: ConfigWorld,
-  report: ReportMistake,
-): void {
-  const { discover, mdnsInterface, mdnsDisableIpv4, mdnsDisableIpv6 } = merged;
-  if (mdnsInterface !== "" && discover === "") {
-    const text = "mDNS interface specified without enabling mDNS discovery";
-    report(mistakeIn("mdnsInterface", text));
-  }
-  if (
-    mdnsInterface !== "" && addressesOf(mdnsInterface, world) === undefined
-  ) {
-    const text = `Invalid mDNS network interface: ${NO_INTERFACE}`;
-    report(mistakeIn("mdnsInterface", text));
-  }
-  // HashiCorp's agent checks this only if an interface is named.
-  if (discover !== "" && mdnsDisableIpv4 && mdnsDisableIpv6) {
-    const text = "Invalid mDNS configuration: both IPv4 and IPv6 are disabled";
-    report(mistakeIn("mdnsDisableIpv4", text));
-  }
-}
-
 /** Whether an agent has a way to find its cluster. */
-export function hasUsableSeed(
-  { startJoin, retryJoin, discover }: MergedSettings,
-): boolean {
-  return discover !== "" ||
-    [...startJoin, ...retryJoin].some((seed) =>
+export function hasUsableSeed(merged: MergedSettings): boolean {
+  const hasFinder = PART_NAMES.some((name) =>
+    declarationOf(name).findsMembers && isOn(name, merged)
+  );
+  return hasFinder ||
+    [...merged.startJoin, ...merged.retryJoin].some((seed) =>
       schemeOf(seed) !== undefined || addressMistake(seed) === undefined
     );
 }

@@ -4,9 +4,8 @@
  * configuration directory.
  *
  * Two settings may name the same file if the agent only reads it, such as a
- * certificate with its key. Plug-ins whose content the operator chooses may
- * write files that the agent only reads; this is how certificates, tokens and
- * settings are distributed.
+ * certificate with its key. A part may allow its items to write files that
+ * the agent only reads (`WrittenFile.mayProvide`).
  */
 
 import { fileNameOf, folderOf } from "../../net/disk/paths.ts";
@@ -14,6 +13,7 @@ import { pathWithoutLinks } from "../../net/disk/path_info.ts";
 import { ConfigError } from "../../net/start_error.ts";
 import { PATH } from "../../kit/setting.ts";
 import type { AgentSettings } from "./agent_settings.ts";
+import { DECLARATIONS } from "./parts.ts";
 import { type SettingName, SETTINGS, type SettingsLayer } from "./table.ts";
 
 /** A file or directory that a setting uses. */
@@ -24,8 +24,10 @@ interface UsedPath {
   readonly jsonIn: readonly string[];
   /** Its user, for messages: "'keyring_file'". */
   readonly owner: string;
-  /** The setting that writes there, or `undefined` if the path is only read. */
-  readonly setting?: SettingName | undefined;
+  /** The setting that only reads it; absent for a configuration file. */
+  readonly reader?: SettingName;
+  /** The setting that writes there; absent if the path is only read. */
+  readonly writer?: SettingName;
 }
 
 const CONFIGURATION = "the configuration";
@@ -48,18 +50,18 @@ export async function checkFilesApart(
   const add = async (
     path: string,
     owner: string,
-    setting: SettingName | undefined,
+    use: Pick<UsedPath, "reader" | "writer">,
     others: readonly UsedPath[] = usedPaths,
   ) => {
-    const next = { ...await usedPathOf(path, owner), setting };
+    const next = { ...await usedPathOf(path, owner), ...use };
     const other = others.find((each) =>
-      (each.setting ?? setting) !== undefined && isConflict(each, next)
+      (each.writer ?? use.writer) !== undefined && isConflict(each, next)
     );
     if (other !== undefined) {
       throw new ConfigError(
         `${path} belongs to ${other.owner}, so ${owner} cannot use it`,
         {
-          setting: (setting ?? other.setting) as SettingName,
+          setting: (use.writer ?? other.writer) as SettingName,
           remedy: "needs another file",
         },
       );
@@ -70,26 +72,34 @@ export async function checkFilesApart(
   for (const { name, key, takes, needs = [] } of SETTINGS) {
     const path = values[name];
     if (takes !== PATH || typeof path !== "string" || path === "") continue;
-    await add(path, `'${key}'`, needs.includes("write") ? name : undefined);
+    const use = needs.includes("write") ? { writer: name } : { reader: name };
+    await add(path, `'${key}'`, use);
   }
-  const origins = layers.flatMap(({ plugins = [], origin }) =>
-    plugins.map(() => origin)
+  const written = DECLARATIONS.flatMap(({ writtenFiles }) =>
+    writtenFiles?.(settings) ?? []
   );
-  for (const [i, { name, kind, plugin }] of settings.plugins.entries()) {
-    // Several plug-ins may write blocks of one file; `checkEntries` compares
-    // those.
-    if (plugin.file === undefined || plugin.part !== undefined) continue;
-    const origin = origins[i];
-    // A plug-in that replaces the file that declares it would remove itself.
-    const declaring = origin === undefined
-      ? []
-      : [await usedPathOf(origin, CONFIGURATION)];
-    const others = usedPaths.filter((used) => !mayWrite(kind.name, used));
-    await add(plugin.file, `the plug-in ${name}`, "plugins", [
-      ...others,
-      ...declaring,
-    ]);
+  for (const { path, owner, setting, index, mayProvide } of written) {
+    const writer = setting as SettingName;
+    const others = usedPaths.filter((used) =>
+      used.writer !== undefined || !mayProvide(used.reader)
+    );
+    // An item that replaces the file that declares it would remove itself.
+    const origin = originsOfItems(writer, layers)[index];
+    if (origin !== undefined) {
+      others.push(await usedPathOf(origin, CONFIGURATION));
+    }
+    await add(path, owner, { writer }, others);
   }
+}
+
+/** The file that declares each item of a list; `undefined` for the command line. */
+function originsOfItems(
+  list: SettingName,
+  layers: readonly SettingsLayer[],
+): (string | undefined)[] {
+  return layers.flatMap(({ origin, [list]: items }) =>
+    Array.isArray(items) ? items.map(() => origin) : []
+  );
 }
 
 async function usedPathOf(typed: string, owner: string): Promise<UsedPath> {
@@ -104,21 +114,11 @@ async function usedPathOf(typed: string, owner: string): Promise<UsedPath> {
 }
 
 /**
- * Whether this kind of plug-in may write a file that the agent reads, because
- * it can produce the expected content.
- */
-function mayWrite(kind: string, { owner, setting }: UsedPath): boolean {
-  if (setting !== undefined) return false;
-  return kind === "config-sync" ||
-    kind === "template" && owner !== "'tls_key_file'";
-}
-
-/**
  * Whether two paths conflict. A written `*.json` file also conflicts with the
  * configuration directory that contains it.
  */
 function isConflict(a: UsedPath, b: UsedPath): boolean {
   return a.path === b.path ||
-    a.owner === CONFIGURATION && b.setting !== undefined &&
+    a.owner === CONFIGURATION && b.writer !== undefined &&
       b.jsonIn.includes(a.path);
 }

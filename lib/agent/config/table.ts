@@ -7,10 +7,10 @@
  * uses it.
  */
 
-import type { ValuesOf } from "../../kit/setting.ts";
-import { PART_OUTER_KEYS } from "../../parts/list.ts";
-import type { KindValues } from "../../parts/part.ts";
-import { type Row, ROWS } from "./rows.ts";
+import type { Guard, ValuesOf } from "../../kit/setting.ts";
+import { PART_OUTER_KEYS, type PART_ROWS, PARTS } from "../../parts/list.ts";
+import type { KindValues, Part } from "../../parts/part.ts";
+import { AGENT_ROWS, type Row } from "./rows.ts";
 
 export type SettingKind = keyof KindValues;
 
@@ -40,10 +40,12 @@ export const OUTER_KEYS: Readonly<Record<string, string>> = {
   views: '{"hold": "10m"}',
 };
 
-export type SettingName = keyof typeof ROWS;
+type Rows = typeof AGENT_ROWS & typeof PART_ROWS;
+
+export type SettingName = keyof Rows;
 
 /** A value for every setting, as files and flags give it. */
-export type MergedSettings = ValuesOf<typeof ROWS, KindValues>;
+export type MergedSettings = ValuesOf<Rows, KindValues>;
 
 /**
  * The settings from one source. An absent setting keeps the value of earlier
@@ -86,7 +88,23 @@ export type Setting = Row & {
   readonly label: string;
 };
 
-export const SETTINGS: readonly Setting[] = Object.entries<Row>(ROWS).map(
+/** The default of `Part.listedAfter`. */
+const PARTS_LISTED_AFTER: SettingName = "logJson";
+
+/** Lists these rows, each followed by the rows of the parts that are listed after it. */
+function withRowsOfParts(rows: Readonly<Record<string, Row>>): [string, Row][] {
+  const parts = Object.values<Part>(PARTS);
+  const listed: [string, Row][] = [];
+  for (const [name, row] of Object.entries(rows)) {
+    listed.push([name, row]);
+    for (const { listedAfter = PARTS_LISTED_AFTER, settings = {} } of parts) {
+      if (listedAfter === name) listed.push(...withRowsOfParts(settings));
+    }
+  }
+  return listed;
+}
+
+export const SETTINGS: readonly Setting[] = withRowsOfParts(AGENT_ROWS).map(
   ([name, row]) => {
     const flagName = row.flag?.replace(/[= ].*/, "");
     return {
@@ -118,11 +136,27 @@ export const FILE_SETTINGS: ReadonlyMap<string, FileSetting> = new Map(
 /**
  * Whether a setting concerns encryption or access, or lists commands to run.
  */
-export function isGuard(
-  { holds, isSecret, kind, limitsAccess }: Setting,
+export function isGuard(setting: Setting): boolean {
+  return isSecretOrFile(setting) || setting.limitsAccess === true ||
+    isJobList(setting);
+}
+
+/** Whether a setting lists jobs to run: handlers, plug-ins or checks. */
+export function isJobList(setting: Setting | undefined): boolean {
+  return setting?.kind === "handlers" || setting?.kind === "objects";
+}
+
+/** The settings that give this protection. Each can substitute for the others. */
+export function settingsOfGuard(guard: Guard): Setting[] {
+  return SETTINGS.filter((setting) => setting.guard === guard);
+}
+
+/** Whether any setting gives the agent keys, or tokens. */
+export function hasGuard(
+  settings: MergedSettings,
+  guard: "keys" | "tokens",
 ): boolean {
-  return isSecret === true || limitsAccess === true || holds !== undefined ||
-    kind === "handlers" || kind === "objects";
+  return settingsOfGuard(guard).some(({ name }) => settings[name] !== "");
 }
 
 /**

@@ -3,19 +3,6 @@
 import { nearest } from "../../kit/nearest.ts";
 import { FILE_SETTINGS, SETTINGS } from "./table.ts";
 
-/** Maps keys of Consul and similar programs to ours. */
-const FOREIGN_KEYS: ReadonlyMap<string, string> = new Map([
-  ["bind_addr", "bind"],
-  ["bind_address", "bind"],
-  ["advertise_addr", "advertise"],
-  ["advertise_address", "advertise"],
-  ["handlers", "event_handlers"],
-  ["hostname", "node_name"],
-  ["keyring", "keyring_file"],
-  ["name", "node_name"],
-  ["node_meta", "tags"],
-  ["protocol_version", "protocol"],
-]);
 /**
  * Matches Consul's settings for clouds and other data centers, which have no
  * equivalent here.
@@ -33,8 +20,9 @@ export function settingMeantBy(
   const flag = name.replaceAll("_", "-");
   const namesake = SETTINGS.find(({ flagName }) => flagName === flag);
   if (namesake !== undefined && namesake.key === undefined) return { flag };
-  const meant = namesake?.key ?? FOREIGN_KEYS.get(name);
-  if (meant !== undefined) return { key: meant };
+  const meant = namesake ??
+    SETTINGS.find(({ foreignKeys }) => foreignKeys?.includes(name));
+  if (meant !== undefined) return { key: meant.key };
   if (FOREIGN_ENDING.test(name)) return {};
   return { key: nearest(name, [...FILE_SETTINGS.keys()]) };
 }

@@ -73,6 +73,7 @@ export class OwnDrain {
     >,
     log: Pick<AgentLog, "log">,
   ): Promise<OwnDrain> {
+    // HashiCorp's settings name no folder for state, so the file lies beside one that they do name.
     const neighbour = snapshotPath || tagsFile;
     if (neighbour === "") return new OwnDrain();
     const { DrainFile } = await import("./drain_file.ts");

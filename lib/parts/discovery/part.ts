@@ -1,7 +1,13 @@
 /** Finds agents on the local network by multicast DNS. */
 
+import { utf8Bytes } from "../../kit/bytes.ts";
 import type { ValuesOf } from "../../kit/setting.ts";
-import type { Part } from "../part.ts";
+import { NO_INTERFACE } from "../../net/interfaces.ts";
+import { ConfigError } from "../../net/start_error.ts";
+import type { BrokenRules, Machine, Part } from "../part.ts";
+
+/** Source: RFC 1035, section 2.3.4. */
+const DNS_LABEL_BYTES_MAX = 63;
 
 const SETTINGS = {
   discover: {
@@ -46,5 +52,40 @@ export const discovery = {
   mainSetting: "discover",
   settings: SETTINGS,
   outerKeys: { mdns: '{"interface": "eth0"}' },
+  checkRules,
+  likelyProblems: { values: nameWarnings },
+  findsMembers: true,
   load: () => import("./discovery.ts"),
 } as const satisfies Part;
+
+/** Source: serf `command.go` (readConfig). */
+function checkRules(
+  settings: DiscoverySettings,
+  machine: Machine,
+): BrokenRules {
+  const { discover, mdnsInterface, mdnsDisableIpv4, mdnsDisableIpv6 } =
+    settings;
+  const mistakes: ConfigError[] = [];
+  if (mdnsInterface !== "" && discover === "") {
+    const text = "mDNS interface specified without enabling mDNS discovery";
+    mistakes.push(new ConfigError(text, { setting: "mdnsInterface" }));
+  }
+  if (mdnsInterface !== "" && !machine.hasInterface(mdnsInterface)) {
+    const text = `Invalid mDNS network interface: ${NO_INTERFACE}`;
+    mistakes.push(new ConfigError(text, { setting: "mdnsInterface" }));
+  }
+  // HashiCorp's agent checks this only if an interface is named.
+  if (discover !== "" && mdnsDisableIpv4 && mdnsDisableIpv6) {
+    const text = "Invalid mDNS configuration: both IPv4 and IPv6 are disabled";
+    mistakes.push(new ConfigError(text, { setting: "mdnsDisableIpv4" }));
+  }
+  return { mistakes };
+}
+
+/** Warns of a name for the cluster that does not fit into a DNS name. */
+function nameWarnings({ discover }: DiscoverySettings): string[] {
+  const labels = `_serf_${discover}`.split(".");
+  return labels.some((text) => utf8Bytes(text).length > DNS_LABEL_BYTES_MAX)
+    ? ["'discover' is too long for DNS, so no agent finds another"]
+    : [];
+}

@@ -1,5 +1,6 @@
 /** Connects the event handlers to an agent. */
 
+import { expectChildren } from "../../platform/children.ts";
 import type { QueryEvent } from "../../serf/event.ts";
 import type { Journal } from "../journal/journal.ts";
 import type { LoadedPart, PartAgent } from "../part.ts";
@@ -43,14 +44,21 @@ export const part: LoadedPart<Settings, HandlingAgent, EventHandlers> = {
         inputOf: (event, isLogged) => exchange.inputOf(event, isLogged),
       }),
     });
+    let warmUp: Disposable | undefined;
     return {
       service: handlers,
+      start() {
+        if (eventHandlers.length > 0) warmUp = expectChildren();
+      },
       reload: (next) => () => {
         // This takes effect with the next event. Running scripts continue.
         handlers.replace(next.eventHandlers);
         return [];
       },
-      close: () => handlers.stop(),
+      close() {
+        warmUp?.[Symbol.dispose]();
+        return handlers.stop();
+      },
     };
   },
 };

@@ -1,5 +1,6 @@
 /** Opens the journal of an agent. The code for the disk is loaded only with `event_log`. */
 
+import type { Answers } from "../../control/port/answers.ts";
 import type { AgentLog } from "../../log/log.ts";
 import { wallMs } from "../../net/clock.ts";
 import {
@@ -31,11 +32,25 @@ export const part: LoadedPart<EventLogSettings, ProcessContext, Journal> = {
     const journal = await openJournal(settings, log);
     return {
       service: journal,
+      answers: answersOf(journal),
       reload: nothingToReload,
       close: () => journal.close(),
     };
   },
 };
+
+function answersOf(journal: Journal): Pick<Answers, "readEvents"> {
+  return {
+    async readEvents(query) {
+      if (query.bytesMax !== undefined) {
+        const bytesMax = Math.min(query.bytesMax, journal.pageBytesMax);
+        return await journal.read({ ...query, bytesMax });
+      }
+      const { wholePage } = await import("../../control/port/whole_page.ts");
+      return await wholePage(query, (query) => journal.read(query));
+    },
+  };
+}
 
 /**
  * Opens the journal, and records that the agent has started.

@@ -1,5 +1,6 @@
 /** Keeps what the agent has seen on disk. */
 
+import { readEvents } from "../../control/requests.ts";
 import type { ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
 
@@ -12,6 +13,7 @@ const SETTINGS = {
     effect:
       "Folder that stores the events that this member sees, for `serf events` and `serf timeline`",
     needs: ["read", "write"],
+    lock: { kind: "folder", name: "event-log" },
     appliedBy: "restart",
   },
   eventLogMib: {
@@ -33,5 +35,7 @@ export const journal = {
   opens: "always",
   mainSetting: "eventLog",
   settings: SETTINGS,
+  listedAfter: "rejoinAfterLeave",
+  requests: { readEvents },
   load: () => import("./open.ts"),
 } as const satisfies Part;

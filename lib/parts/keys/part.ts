@@ -17,17 +17,24 @@ const SETTINGS = {
       "Key that encrypts all gossip: 16, 24 or 32 bytes in base64, as `serf keygen` prints it. All members of a cluster need the same one",
     isSecret: true,
     limitsAccess: true,
+    guard: "keys",
     appliedBy: "restart",
   },
   keyringFile: {
     kind: "text",
     key: "keyring_file",
+    foreignKeys: ["keyring"],
     flag: "keyring-file=FILE",
     takes: PATH,
     effect: "File that stores the encryption keys across restarts",
     limitsAccess: true,
     needs: ["read", "write"],
     holds: "the encryption keys",
+    guard: "keys",
+    lock: {
+      kind: "shared",
+      effect: "its keys are saved only if that agent has the same",
+    },
     appliedBy: "restart",
   },
 } satisfies Part["settings"];
@@ -36,6 +43,7 @@ export const keys = {
   stage: "agent",
   opens: "onDemand",
   settings: SETTINGS,
+  listedAfter: "protocolVersion",
   queries: ["serf-encrypt"],
   load: () => import("./encryption.ts"),
 } as const satisfies Part;

@@ -4,6 +4,7 @@
  */
 
 import { ConfigError } from "../../net/start_error.ts";
+import type { WrittenFile } from "../part.ts";
 import type { CheckedEntry, RawEntry } from "./entry.ts";
 
 interface Settings {
@@ -29,6 +30,26 @@ export async function parsePlugins(
       remedy: "has this plug-in",
     });
   }
+}
+
+/**
+ * Lists the files that plug-ins replace. Those whose content the operator chooses may write files
+ * that the agent reads; this is how certificates, tokens and settings are distributed.
+ */
+export function writtenFiles({ plugins }: ParsedPlugins): WrittenFile[] {
+  return plugins.flatMap(({ name, kind, plugin }, index): WrittenFile | [] => {
+    // Several plug-ins may write blocks of one file; `checkEntries` compares those.
+    if (plugin.file === undefined || plugin.part !== undefined) return [];
+    return {
+      path: plugin.file,
+      owner: `the plug-in ${name}`,
+      setting: "plugins",
+      index,
+      mayProvide: (reader) =>
+        kind.name === "config-sync" ||
+        kind.name === "template" && reader !== "tlsKeyFile",
+    };
+  });
 }
 
 /** Collects the warnings of the plug-ins, and checks that they can write their files. */

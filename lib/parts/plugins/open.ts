@@ -1,19 +1,41 @@
 /** Connects the plug-ins to an agent. */
 
+import type { Answers } from "../../control/port/answers.ts";
 import { errorDetails } from "../../kit/error_details.ts";
-import type { LoadedPart } from "../part.ts";
+import { folderOf } from "../../net/disk/paths.ts";
+import type { LoadedPart, PortAgent } from "../part.ts";
 import { AgentPlugins, type AgentPluginsOptions } from "./agent_plugins.ts";
 import type { ParsedPlugins } from "./configured.ts";
 
+/** The settings of other parts that name a place on disk. */
+interface StatePaths {
+  readonly bodiesDir: string;
+  readonly eventLog: string;
+  readonly snapshotPath: string;
+}
+
+interface HostingAgent extends Pick<PortAgent, "log" | "metrics" | "views"> {
+  readonly exchange: Pick<AgentPluginsOptions, "pushedFiles"> | undefined;
+  readonly process: { readonly configPaths: readonly string[] };
+}
+
 export const part: LoadedPart<
-  ParsedPlugins,
-  AgentPluginsOptions,
+  ParsedPlugins & StatePaths,
+  HostingAgent,
   AgentPlugins
 > = {
   open(agent, settings) {
-    const plugins = new AgentPlugins(agent);
+    const plugins = new AgentPlugins({
+      views: agent.views,
+      metrics: agent.metrics,
+      pushedFiles: agent.exchange?.pushedFiles,
+      stateFolder: stateFolderOf(settings),
+      log: (level, text) => agent.log(level, text),
+    });
     return {
       service: plugins,
+      answers: answersOf(plugins, agent),
+      whyNotes: (subject) => plugins.findings(subject),
       // Before the join, the list of members would have only this one.
       start: () => plugins.replace(settings.plugins),
       reload: (next) => () => {
@@ -30,3 +52,30 @@ export const part: LoadedPart<
     };
   },
 };
+
+/** A function for each request about plug-ins. */
+export function answersOf(
+  plugins: Pick<AgentPlugins, "release" | "report">,
+  { process }: Pick<HostingAgent, "process">,
+): Pick<Answers, "plugins" | "releasePlugin"> {
+  return {
+    plugins() {
+      const report = {
+        configPaths: process.configPaths,
+        plugins: plugins.report(),
+      };
+      const [uid, gid] = [Deno.uid(), Deno.gid()];
+      return uid === null || gid === null ? report : { ...report, uid, gid };
+    },
+    releasePlugin: ({ name }) => plugins.release(name),
+  };
+}
+
+/** A folder of the agent that survives a restart; `undefined` if it has none. */
+function stateFolderOf(
+  { bodiesDir, eventLog, snapshotPath }: StatePaths,
+): string | undefined {
+  if (bodiesDir !== "") return bodiesDir;
+  if (eventLog !== "") return eventLog;
+  return snapshotPath === "" ? undefined : folderOf(snapshotPath);
+}

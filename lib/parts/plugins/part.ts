@@ -1,7 +1,8 @@
 /** Keeps other programs in step with the cluster. */
 
+import * as requests from "../../control/requests.ts";
 import type { Part } from "../part.ts";
-import { parsePlugins, pluginWarnings } from "./configured.ts";
+import { parsePlugins, pluginWarnings, writtenFiles } from "./configured.ts";
 
 const SETTINGS = {
   plugins: {
@@ -20,7 +21,13 @@ export const plugins = {
   stage: "agent",
   opens: "always",
   settings: SETTINGS,
+  listedAfter: "eventHandlers",
   parse: parsePlugins,
-  likelyProblems: { plugins: pluginWarnings },
+  likelyProblems: { files: pluginWarnings },
+  writtenFiles,
+  requests: {
+    plugins: requests.plugins,
+    releasePlugin: requests.releasePlugin,
+  },
   load: () => import("./open.ts"),
 } as const satisfies Part;

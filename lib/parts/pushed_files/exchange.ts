@@ -41,7 +41,6 @@ import { FilePort } from "./port.ts";
 import { FileStore } from "./store.ts";
 import { pause, wallMs } from "../../net/clock.ts";
 import { nonceSource, seededRandom } from "../../net/entropy.ts";
-import { checkUsable } from "../../net/disk/usable.ts";
 import { listenErrorText } from "../../net/system_error.ts";
 import { RateLimitedLog } from "../../net/rate_limited_log.ts";
 import { reportError } from "../../platform/mod.ts";
@@ -55,12 +54,7 @@ import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
 import { encodePushedStatus, FILES_TAG } from "./pushed_status.ts";
-import {
-  type Answerer,
-  type FilesContext,
-  type LoadedPart,
-  nothingToReload,
-} from "../part.ts";
+import type { Answerer } from "../part.ts";
 import type { FileSettings } from "./part.ts";
 import { PushedFileKeeper } from "./pushed_files.ts";
 import type { EventHandlers } from "../handlers/event_handlers.ts";
@@ -68,35 +62,8 @@ import { handlerInput, type ScriptEvent } from "../handlers/input.ts";
 import { AgentStartError } from "../../net/start_error.ts";
 import { Uploads } from "./uploads.ts";
 
-const LISTENING = "Error starting listener for bodies: ";
-const PORT_MAX = 65_535;
-
-export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
-  failure: "Error opening folder of bodies: ",
-  readers: {
-    bodiesDir: ({ bodiesDir }) =>
-      checkUsable(bodiesDir, () => Array.fromAsync(Deno.readDir(bodiesDir))),
-    bodiesPort({ bodiesPort }) {
-      if (bodiesPort <= PORT_MAX) return;
-      throw new AgentStartError(`${LISTENING}invalid port ${bodiesPort}`);
-    },
-  },
-
-  async open({ bind, keyring, log, metrics }, settings) {
-    const exchange = await FileExchange.open({
-      settings: { ...settings, bind },
-      keyring,
-      metrics,
-      warn: (text) => log.log("WARN", `agent: ${text}`),
-    });
-    return {
-      service: exchange,
-      answerer: () => exchange.answerer(),
-      reload: nothingToReload,
-      close: () => exchange[Symbol.asyncDispose](),
-    };
-  },
-};
+/** The beginning of the message if the file port cannot be opened. */
+export const LISTENING = "Error starting listener for bodies: ";
 
 /** The longest backoff while we poll whether a push was accepted, ms. All waits add up to 5 s. */
 const TAKEN_PAUSE_MS_MAX = 2_560;

@@ -3,6 +3,12 @@
  * call them bodies.
  */
 
+import {
+  configContent,
+  configVersions,
+  eventPart,
+  keepConfig,
+} from "../../control/requests.ts";
 import { PATH, type ValuesOf } from "../../kit/setting.ts";
 import type { Part } from "../part.ts";
 
@@ -17,6 +23,7 @@ const SETTINGS = {
     limitsAccess: true,
     isClosedByEmptyText: true,
     needs: ["read", "write"],
+    lock: { kind: "folder", name: "bodies" },
     appliedBy: "restart",
   },
   bodiesPort: {
@@ -40,5 +47,10 @@ export const pushedFiles = {
   mainSetting: "bodiesDir",
   settings: SETTINGS,
   queries: ["serf-config"],
-  load: () => import("./exchange.ts"),
+  requests: { eventPart, keepConfig, configVersions, configContent },
+  refusal: (request: string): string =>
+    request === "eventPart"
+      ? "This agent takes no large payloads; see bodies_dir"
+      : "This agent takes no configs; see bodies_dir",
+  load: () => import("./open.ts"),
 } as const satisfies Part;

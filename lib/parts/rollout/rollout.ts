@@ -94,14 +94,16 @@ const DOWN_BYTES_MAX = 400;
 
 interface DeployingAgent extends PartAgent {
   readonly handlers: EventHandlers;
-  readonly plugins: Pick<
-    AgentPlugins,
-    "areLoaded" | "drainLagText" | "downMembers" | "lists"
-  >;
-  /** `undefined` while the member has no checks. */
-  readonly health: ServiceHealth | undefined;
+  readonly services: {
+    readonly plugins: Pick<
+      AgentPlugins,
+      "areLoaded" | "drainLagText" | "downMembers" | "lists"
+    >;
+    /** `undefined` while the member has no checks. */
+    readonly checks: ServiceHealth | undefined;
+  };
   /** `undefined` if the agent does not accept files from `serf config push`. */
-  readonly pushedFiles: PushedFileKeeper | undefined;
+  readonly exchange: { readonly pushedFiles: PushedFileKeeper } | undefined;
   readonly tags:
     & PartAgent["tags"]
     & DrainableTags;
@@ -135,11 +137,11 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     | undefined;
 
   constructor(agent: DeployingAgent, settings: RolloutSettings) {
-    const { handlers, pushedFiles } = agent;
+    const { handlers, exchange } = agent;
     this.#agent = agent;
     this.#settings = settings;
     const bringsConfig = (plan: RolloutPlan) =>
-      pushedFiles !== undefined && trialIn(plan) !== undefined;
+      exchange !== undefined && trialIn(plan) !== undefined;
     this.#ledger = new RolloutLedger({
       bringsConfig,
       inability: (plan) => {
@@ -216,7 +218,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const { node } = this.#agent;
     const isDrained = isDraining(node.engine.localMember().tags);
     if (request === "recall") {
-      return { isDrained, isHealthy: !this.#agent.health?.failing().length };
+      return {
+        isDrained,
+        isHealthy: !this.#agent.services.checks?.failing().length,
+      };
     }
     const waitsFor = this.#running?.rollout.waitsFor;
     return { isDrained, ...(waitsFor !== undefined && { waitsFor }) };
@@ -267,7 +272,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     query: QueryEvent,
     { nodes, isDraining, asks }: Extract<RolloutRequest, { do: "check" }>,
   ): Promise<void> {
-    const { plugins } = this.#agent;
+    const { plugins } = this.#agent.services;
     const late = await plugins.drainLagText(new Set(nodes), isDraining);
     // An answer has space for only one list of names.
     const [down] = asks === "away"
@@ -302,7 +307,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     nodes: ReadonlySet<string>,
     areDrained: boolean,
   ): Pick<RolloutAnswer, "needed"> {
-    const { plugins } = this.#agent;
+    const { plugins } = this.#agent.services;
     const down = new Set(plugins.downMembers());
     for (const [plugin, list] of plugins.lists()) {
       if (list.filter(({ status }) => status !== "left").length < 2) continue;
@@ -411,7 +416,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     // Store that the deploy has begun before the handlers run. They may stop the agent, and the
     // member must then stay drained after the restart.
     if (drains) await tags.stepRollout("deploy", name);
-    const failingBefore = this.#agent.health?.failing() ?? [];
+    const failingBefore = this.#agent.services.checks?.failing() ?? [];
     const event = { ...query, name, payload: utf8Bytes(payload) };
     const result = await handlers.perform(event, stopSignal);
     let { failure } = result;
@@ -423,7 +428,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const getsTrafficBack = endsDrain && !isByOperator;
     const isVerified = endsDrain || !isByOperator && !isForced;
     if (failure === undefined && isVerified) {
-      failure = await this.#agent.health?.verify({
+      failure = await this.#agent.services.checks?.verify({
         ignored: getsTrafficBack ? [] : failingBefore,
         awaitsReports: getsTrafficBack,
         stopSignal,
@@ -441,7 +446,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   async #run(rollout: MemberRollout, order: RunOrder): Promise<void> {
     const { stopSignal } = order;
     const { id, plan } = rollout;
-    const { pushedFiles } = this.#agent;
+    const pushedFiles = this.#agent.exchange?.pushedFiles;
     const startMs = monotonicMs();
     let result: HandlerResult;
     try {

@@ -1,7 +1,7 @@
 /** The file by which an agent finds its cluster again after a restart. */
 
 import { PATH, type ValuesOf } from "../../kit/setting.ts";
-import type { Part } from "../part.ts";
+import type { BrokenRules, Part } from "../part.ts";
 
 const SETTINGS = {
   snapshotPath: {
@@ -12,6 +12,7 @@ const SETTINGS = {
     effect:
       "File that stores members and clocks, so that the agent rejoins after a restart",
     needs: ["read", "write"],
+    lock: { kind: "file" },
     appliedBy: "restart",
   },
   rejoinAfterLeave: {
@@ -31,5 +32,14 @@ export const snapshot = {
   opens: "ifSet",
   mainSetting: "snapshotPath",
   settings: SETTINGS,
+  listedAfter: "syslogFacility",
+  checkRules,
   load: () => import("./snapshot_file.ts"),
 } as const satisfies Part;
+
+function checkRules(
+  { rejoinAfterLeave, snapshotPath }: SnapshotSettings,
+): BrokenRules {
+  if (!rejoinAfterLeave || snapshotPath !== "") return {};
+  return { warnings: ["'RejoinAfterLeave' enabled without snapshot file"] };
+}

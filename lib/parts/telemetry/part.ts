@@ -29,27 +29,25 @@ export const telemetry = {
   stage: "process",
   opens: "always",
   settings: SETTINGS,
-  likelyProblems: {
-    statsdAddr: addressCheck("statsdAddr"),
-    statsiteAddr: addressCheck("statsiteAddr"),
-  },
+  listedAfter: "tombstoneTimeoutMs",
+  likelyProblems: { addresses: addressWarnings },
   load: () => import("./open.ts"),
 } as const satisfies Part;
 
 /** Warns of an address that has the wrong form. Its name may be unknown now and known later. */
-function addressCheck(
-  name: keyof Settings,
-): (settings: Settings) => Promise<string[]> {
-  return async ({ [name]: address }) => {
-    if (address === "") return [];
+async function addressWarnings(settings: Settings): Promise<string[]> {
+  const warnings: string[] = [];
+  for (const name of ["statsdAddr", "statsiteAddr"] as const) {
+    const address = settings[name];
+    if (address === "") continue;
     try {
       await resolveDialAddress(address, () => Promise.resolve(["127.0.0.1"]));
-      return [];
     } catch {
       const { key } = SETTINGS[name];
-      return [
+      warnings.push(
         `No metrics are sent to '${address}', because '${key}' takes ${ADDRESS}`,
-      ];
+      );
     }
-  };
+  }
+  return warnings;
 }

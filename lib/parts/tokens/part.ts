@@ -11,6 +11,7 @@ const SETTINGS = {
     takes: PATH,
     effect:
       "File of additional tokens, each with its own rights, written by `serf token`. A reload reads it again",
+    guard: "tokens",
     appliedBy: "reload",
     needs: ["read"],
     holds: "the hashes of the tokens",

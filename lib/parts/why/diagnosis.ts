@@ -56,10 +56,12 @@ export interface ExaminedAgent extends PartAgent {
   };
   readonly handlers: Pick<EventHandlers, "blockedLanes">;
   readonly journal: Pick<Journal, "recent">;
-  readonly plugins: Pick<
-    AgentPlugins,
-    "trafficStatusOf" | "findings" | "lists" | "report"
-  >;
+  readonly services: {
+    readonly plugins: Pick<
+      AgentPlugins,
+      "trafficStatusOf" | "findings" | "lists" | "report"
+    >;
+  };
   readonly views: ViewSource & Pick<AgentViews, "trafficStatusOf">;
   recentProblems(level: "ERR" | "WARN"): readonly LoggedProblem[];
 }
@@ -124,7 +126,7 @@ export async function whyOf(
       : " that this agent knows. With -all, the other members are asked too";
     throw new RangeError(`There is no member '${node}'${hint}`);
   }
-  const here = agent.plugins.findings(node, {
+  const here = agent.services.plugins.findings(node, {
     isLocal: true,
     isSelf: node === self,
   }).map((each) => ({
@@ -137,9 +139,9 @@ export async function whyOf(
 
 /** The present state of the agent's roles and plug-ins. */
 export async function rolesOf(
-  { views, plugins }: {
+  { views, services: { plugins } }: {
     readonly views: ViewSource;
-    readonly plugins: Pick<AgentPlugins, "report">;
+    readonly services: { readonly plugins: Pick<AgentPlugins, "report"> };
   },
 ): Promise<RolesReport> {
   const view = await views.open({});
@@ -155,7 +157,7 @@ export async function rolesOf(
  * @returns `undefined` if the agent does not know the member
  */
 export async function trafficStatusOf(
-  { plugins, views, journal, node: { engine } }: ExaminedAgent,
+  { services: { plugins }, views, journal, node: { engine } }: ExaminedAgent,
   node: string,
 ): Promise<ListedTraffic | undefined> {
   const all = plugins.trafficStatusOf(node);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { AGENT_FLAGS, command } from "../../../cmd/agent.ts";
-import { GROUP_KEYS, settingGroups } from "../../../lib/agent/config/groups.ts";
+import { GROUP_KEYS, settingGroups } from "../../../cmd/setting_groups.ts";
 import { renderHelp } from "../../../cmd/help_text.ts";
 import {
   OUTER_KEYS,

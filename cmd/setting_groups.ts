@@ -1,6 +1,6 @@
 /** Sorts the settings by subject, for `serf help agent` and `docs/reference/configuration.md`. */
 
-import { type Setting, SETTINGS } from "./table.ts";
+import { type Setting, SETTINGS } from "../lib/agent/config/table.ts";
 
 /**
  * The keys of each group, in the order in which they are shown. `dns` stands for all keys

@@ -1,0 +1,73 @@
+/** Connects the exchange of files to an agent. */
+
+import {
+  type GossipPort,
+  KEY_HOLDERS,
+  type OpenPort,
+} from "../../access/open_ports.ts";
+import type { AnswersTo } from "../../control/port/answers.ts";
+import { formatEndpoint } from "../../kit/address.ts";
+import { checkUsable } from "../../net/disk/usable.ts";
+import { AgentStartError } from "../../net/start_error.ts";
+import {
+  type FilesContext,
+  type LoadedPart,
+  nothingToReload,
+} from "../part.ts";
+import { FileExchange, LISTENING } from "./exchange.ts";
+import type { FileSettings, pushedFiles } from "./part.ts";
+
+const PORT_MAX = 65_535;
+
+export const part: LoadedPart<FileSettings, FilesContext, FileExchange> = {
+  failure: "Error opening folder of bodies: ",
+  readers: {
+    bodiesDir: ({ bodiesDir }) =>
+      checkUsable(bodiesDir, () => Array.fromAsync(Deno.readDir(bodiesDir))),
+    bodiesPort({ bodiesPort }) {
+      if (bodiesPort <= PORT_MAX) return;
+      throw new AgentStartError(`${LISTENING}invalid port ${bodiesPort}`);
+    },
+  },
+
+  memberPort: filePort,
+
+  async open({ bind, keyring, log, metrics }, settings) {
+    const exchange = await FileExchange.open({
+      settings: { ...settings, bind },
+      keyring,
+      metrics,
+      warn: (text) => log.log("WARN", `agent: ${text}`),
+    });
+    return {
+      service: exchange,
+      answers: {
+        eventPart: (part) => exchange.push(part),
+        keepConfig: (part) => exchange.keep(part),
+        configVersions: ({ name }) => exchange.pushedFiles.versionsOf(name),
+        configContent: (wanted) => exchange.contentOf(wanted),
+      } satisfies AnswersTo<typeof pushedFiles.requests>,
+      answerer: () => exchange.answerer(),
+      reload: nothingToReload,
+      close: () => exchange[Symbol.asyncDispose](),
+    };
+  },
+};
+
+function filePort(
+  { bodiesPort }: FileSettings,
+  { bind, at, reach, hasKey }: GossipPort,
+): OpenPort {
+  // By default, the port is the gossip port plus one.
+  const address = at === undefined
+    ? bind
+    : formatEndpoint(at.host, bodiesPort || at.port + 1);
+  const port = { name: "bodies", title: "file port", address, reach };
+  if (hasKey) return { ...port, users: KEY_HOLDERS };
+  return {
+    ...port,
+    users: "no key: anyone may send files",
+    danger: `Anyone who can reach ${bind} can send files to this agent: ` +
+      "'bodies_dir' is set, but there is no encryption key",
+  };
+}
