@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { PART_ROWS, PARTS } from "../../lib/parts/list.ts";
 import { filesBelow, read } from "../packaging/tools.ts";
 
-/** What each file of `lib/agent` names. The reason is also at that place in the file. */
+/** What each file of `lib/agent` names, and why. */
 const EXCEPTIONS: Readonly<Record<string, readonly string[]>> = {
   // The order of rows, and the names of sections, are those of HashiCorp's agent.
   "console.ts": ["discover", "encryptKey", "keyringFile", "snapshotPath"],
