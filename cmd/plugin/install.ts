@@ -61,6 +61,7 @@ export async function install(call: PluginCall, use: string): Promise<number> {
         ? [
           `With '${ANY_CONTENT}', whoever changes the file can do what the other ` +
           "program may, often as root.",
+          "Leave that line out if the agent can write the file and run the check itself.",
         ]
         : []),
     ]),

@@ -14,8 +14,7 @@ import manifest from "../../package.json" with { type: "json" };
 import { writeLibrary } from "../../build/library.ts";
 import { SerfNode } from "../../lib/mod.ts";
 import { blocksOf } from "../e2e/pages/page.ts";
-import { TestAgent } from "../agent/test_agent.ts";
-import { serf } from "../tools/command.ts";
+import { Cluster } from "../tools/e2e/harness.ts";
 import { Process } from "../tools/process.ts";
 import { freeAddress } from "../tools/e2e/ports.ts";
 import { lacksRegistry } from "../tools/fetched.ts";
@@ -28,7 +27,7 @@ import {
 } from "../platform/run_times.ts";
 import { ROOT, run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
-import { read } from "./tools.ts";
+import { read, serf } from "./tools.ts";
 
 const DENO = [Deno.execPath(), "run", "-A", "--unstable-net", "--cached-only"];
 /** Reads the packed file. */
@@ -236,13 +235,18 @@ const STORIES: Readonly<Record<string, Story>> = {
 
   async "follow.mjs"(command, folder) {
     const { text: httpAddr } = freeAddress();
-    const tags = new Map([["role", "web"], ["port", "8080"]]);
-    await using a = await TestAgent.start("a", { httpAddr, tags });
+    await using cluster = new Cluster();
+    const agent = await cluster.start({
+      kind: "ours",
+      name: "web1",
+      extraArgs: [`-http-addr=${httpAddr}`, "-tag=role=web", "-tag=port=8080"],
+    });
     await using follower = new Process([...command, `http://${httpAddr}`], {
       cwd: folder,
     });
     await follower.says("127.0.0.1:8080\n");
-    assert.equal((await serf(["drain"], { agent: a })).code, 0);
+    const drained = await serf("drain", `-rpc-addr=${agent.rpc.text}`);
+    assert.equal(drained.code, 0, drained.stdout);
     await follower.says("127.0.0.1:8080\n\n");
   },
 

@@ -63,7 +63,7 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     ) + on(
       "web2",
       `systemctl stop web && curl -fs --fail-early 'http://lb/health?[1-4]' &&
-       until serf why web2 | grep 'check web'; do serf check run; done`,
+       until serf why web2 | grep 'check web'; do sleep 0.2; done`,
     ),
   },
   "docs/guides/nginx.md": {
