@@ -164,3 +164,16 @@ Deno.test("a drain that the balancer has not got is not the first thing said", (
   });
   assert.deepEqual([cause, also?.[0]?.cause], ["notInStep", "drained"]);
 });
+
+Deno.test("a finding that stands alone begins a sentence", () => {
+  const { work } = reportWith({
+    testimonies: new Map([["lb", { ...ALIVE, state: "dead" }]]),
+    trials: new Map([["x", {
+      shortMs: undefined,
+      longMs: undefined,
+      stream: "refused",
+    }]]),
+    balancers: [{ ...DOWN, level: "warn", text: "the list is not in step" }],
+  });
+  assert.equal(work?.text, "The list is not in step (plug-in web at lb)");
+});

@@ -159,7 +159,8 @@ function correctedTraffic(
   const text = [
     says("noPort") || says("unreachable") ? "" : report.text,
     isUnselected ? `No plug-in at ${asker} selects it` : "",
-    findingsText(balancers.filter((each) => !isInVerdict(each))),
+    findingsText(balancers.filter((each) => !isInVerdict(each)))
+      .replace(/^the /, "The "),
   ].filter((each) => each !== "").join(". ");
   return { ...report, text };
 }
