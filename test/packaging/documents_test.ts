@@ -10,6 +10,7 @@ import {
   withTable,
 } from "../../build/docs.ts";
 import { FILE_SETTINGS, needsRestart } from "../../lib/agent/config/table.ts";
+import { WORDS } from "../../lib/parts/why/words.ts";
 import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
 import { tempFolder } from "../tools/folder.ts";
@@ -49,6 +50,13 @@ Deno.test("docs/reference/json.md describes the document of each command that pr
     const place = name === "agent" ? "`serf agent -check" : `\n- \`${name}\`: `;
     assert.ok(page.includes(place), name);
   }
+});
+
+Deno.test("docs/reference/json.md names the causes of serf why", () => {
+  const [, list = ""] =
+    /`why` is one of([^.]*)\./.exec(read("docs/reference/json.md")) ?? [];
+  const named = [...list.matchAll(/`(\w+)`/g)].map(([, cause]) => cause);
+  assert.deepEqual(named.toSorted(), Object.keys(WORDS).toSorted());
 });
 
 Deno.test("no code span of a page breaks across lines", () => {
