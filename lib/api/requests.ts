@@ -25,7 +25,7 @@ export interface TagChanges {
   /**
    * New values by name.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly set?: TextMap;
   /**
@@ -54,7 +54,7 @@ export interface QueryOptions {
    * Only members with these tags are asked. Each value is an RE2 expression that must match
    * somewhere in the member's tag; a missing tag counts as empty.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly tags?: TextMap;
   /**
@@ -100,7 +100,7 @@ export interface QueryResultsOptions
   /**
    * As for `query`, but an empty expression is refused, because it would match every member.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly tags?: TextMap;
   /**

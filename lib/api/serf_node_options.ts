@@ -43,7 +43,11 @@ const DEFAULT_PORT = 7_946;
  * ```
  */
 export type NodeSettings = Partial<
-  & Omit<SerfConfig, "snapshot" | "swim" | "tags">
+  & Omit<SerfConfig, "savesKeyring" | "snapshot" | "swim" | "tags">
+  & {
+    /** @deprecated It has no effect, because a `SerfNode` never saves its keyring. */
+    readonly savesKeyring: boolean;
+  }
   & Pick<
     SwimConfig,
     | "compression"
@@ -117,7 +121,7 @@ export interface SerfNodeOptions {
   /**
    * Our tags, at most 512 bytes encoded.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly tags?: TextMap;
   /**
@@ -137,7 +141,7 @@ export interface SerfNodeOptions {
   /**
    * Further settings of the protocol.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly settings?: NodeSettings;
   /**

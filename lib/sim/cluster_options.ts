@@ -35,7 +35,7 @@ export interface ClusterOptions {
   /**
    * Changes to the configuration of every node.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly settings?: SimSettings;
   /**

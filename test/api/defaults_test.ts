@@ -13,6 +13,7 @@ import {
   INBOUND_STREAMS_MAX,
   SILENT_STREAMS_MAX,
 } from "../../lib/swim/transport/inbound_streams.ts";
+import { filesBelow, read } from "../packaging/tools.ts";
 import { ROOT } from "../tools/run.ts";
 
 const IDENTITY = {
@@ -23,6 +24,7 @@ const IDENTITY = {
 
 /** The values of the defaults that are not JSON. */
 const EXPRESSIONS: Readonly<Record<string, unknown>> = {
+  "": {},
   "advertisePort": IDENTITY.advertisePort,
   "Deno.hostname()": Deno.hostname(),
   "new Map()": new Map(),
@@ -46,6 +48,17 @@ function documented(path: string, name: string): Record<string, unknown> {
   }
   return defaults;
 }
+
+Deno.test("no default has braces within its braces, where `deno doc` would cut it off", () => {
+  const found = filesBelow("lib").filter((path) =>
+    /@default \{.*\{/.test(read(path))
+  );
+  assert.deepEqual(
+    found,
+    [],
+    `Write "@default {}" for an empty object in ${found}`,
+  );
+});
 
 Deno.test("each setting of Serf shows its default", () => {
   const { swim: _, ...real } = serfConfig({ swim: IDENTITY });

@@ -34,7 +34,7 @@ export interface CurveOptions {
   /**
    * Replaces fields of the profile.
    *
-   * @default {{}}
+   * @default {}
    */
   readonly timing?: Partial<SwimProfile>;
   /**
