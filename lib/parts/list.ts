@@ -1,6 +1,6 @@
 /**
- * All parts of an agent. `part.ts` describes their life cycle. A new part needs only its line in
- * `PARTS`; the other tables follow from that.
+ * All parts of an agent. `part.ts` describes their life cycle. The other tables of this file
+ * follow from `PARTS`. `lib/README.md` lists the pages and tests that a new part needs.
  */
 
 import type { AnswersTo } from "../control/port/answers.ts";

@@ -84,7 +84,7 @@ export interface Part<Settings = never, Parsed = never> {
   readonly stage: Stage;
   /**
    * - `always`: in every agent.
-   * - `ifSet`: only if `mainSetting` is set.
+   * - `ifSet`: only if `mainSetting` is set, which must be marked `reopening` or `restart`.
    * - `onDemand`: for the first of its requests or queries. If `mainSetting` is set, it opens
    *   after the ports without waiting for one. It then stays open until the agent ends.
    */

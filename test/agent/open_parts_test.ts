@@ -18,6 +18,7 @@ import { Reloader } from "../../lib/agent/reload.ts";
 import { PART_REQUESTS, PART_ROWS } from "../../lib/parts/list.ts";
 import { nothingToReload } from "../../lib/parts/part.ts";
 import { type FreeAddress, freeAddress } from "../tools/e2e/ports.ts";
+import { filesBelow, read } from "../packaging/tools.ts";
 import { OPERATOR, TestAgent } from "./test_agent.ts";
 
 /** The settings as a reload gives them to parts, without handlers and plug-ins. */
@@ -176,9 +177,33 @@ Deno.test("a part cannot ignore a setting that is marked for a reload", () => {
   const idle = { reload: nothingToReload };
   assert.throws(
     () => assertReloads(declarationOf("http"), idle),
-    /httpAllowHosts/,
+    /httpAllowHosts.*reopening/,
   );
   assertReloads(declarationOf("dns"), idle);
+});
+
+Deno.test("no part with a setting marked for a reload has nothing to reload", () => {
+  // The agent notices this only when it opens the part, which `serf agent -check` does not do.
+  for (const name of PART_NAMES) {
+    const folder = name.replace(/[A-Z]/g, (capital) => `_${capital}`)
+      .toLowerCase();
+    const isIdle = filesBelow(`lib/parts/${folder}`)
+      .some((path) => /\breload: nothingToReload\b/.test(read(path)));
+    if (isIdle) assertReloads(declarationOf(name), { reload: nothingToReload });
+  }
+});
+
+Deno.test("a reload can turn each part on and off, or says that it needs a restart", () => {
+  for (const name of PART_NAMES) {
+    const { mainSetting = "", opens } = declarationOf(name);
+    if (opens !== "ifSet") continue;
+    const { appliedBy } = settingOf(mainSetting) ?? {};
+    assert.ok(
+      appliedBy === "reopening" || appliedBy === "restart",
+      `A reload would never open or close the part ${name}: ` +
+        `mark its main setting ${mainSetting} appliedBy "reopening" or "restart"`,
+    );
+  }
 });
 
 Deno.test("a part that a question opens during a reload gets the new settings", async (t) => {

@@ -194,6 +194,10 @@ export function assertReloads(
 ): void {
   if (reload !== nothingToReload) return;
   for (const [name, { appliedBy }] of Object.entries(settings)) {
-    assert(appliedBy !== "reload", `the part of ${name} has nothing to reload`);
+    assert(
+      appliedBy !== "reload",
+      `the part of ${name} has nothing to reload: write its reload, ` +
+        'or mark the setting appliedBy "reopening" or "restart"',
+    );
   }
 }
