@@ -1,8 +1,9 @@
 /**
  * The documents that follow from the code: `deno task docs` writes them.
  *
- * These are the tables of settings, of rights and of queries between members, which a test
- * keeps up to date, and manual pages and completions in `dist/`, which are not committed.
+ * These are the tables of settings, of rights and of queries between members, and the keys that
+ * need a restart, which a test keeps up to date. The manual pages and completions in `dist/` are
+ * not committed.
  */
 
 import { dirname, join } from "node:path";
@@ -16,7 +17,11 @@ import { queryScopes } from "../lib/access/query_rights.ts";
 import type { Scope } from "../lib/access/rights.ts";
 import { COMMANDS } from "../lib/agent/answers.ts";
 import { settingGroups } from "../cmd/setting_groups.ts";
-import { DEFAULT_SETTINGS, type Setting } from "../lib/agent/config/table.ts";
+import {
+  DEFAULT_SETTINGS,
+  needsRestart,
+  type Setting,
+} from "../lib/agent/config/table.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import { decodeBody, scopesOf } from "../lib/control/request.ts";
 import { SWIM_LIMITS } from "../lib/swim/limits.ts";
@@ -73,6 +78,21 @@ function defaultText({ name, kind }: Setting): string {
     ? formatDuration(value as number).replace(/(?<=[hm])(0m)?0s$/, "")
     : value;
   return `\`${JSON.stringify(written)}\``;
+}
+
+/** Matches the paragraph that lists the keys which need a restart. */
+const RESTART_KEYS = /^Only these keys need a restart:.*\n(?:.+\n)*/m;
+
+/** Replaces that paragraph in docs/reference/configuration.md, in the layout of `deno fmt`. */
+export function withRestartKeys(page: string): string {
+  if (!RESTART_KEYS.test(page)) {
+    throw new Error("There is no list of the keys that need a restart");
+  }
+  const keys = [...settingGroups().values()].flat()
+    .filter((each) => each.key && needsRestart(each) && !each.isIgnored)
+    .map(({ key }) => `\`${key}\``);
+  const text = `Only these keys need a restart: ${keys.join(", ")}.`;
+  return page.replace(RESTART_KEYS, text.replace(/(.{1,80})(?: |$)/g, "$1\n"));
 }
 
 /** What each right allows, and the commands that need it only sometimes. */
@@ -188,6 +208,11 @@ if (import.meta.main) {
     const next = withTable(page, heading, table);
     if (next !== page) Deno.writeTextFileSync(path, next);
   }
+  const configuration = join(ROOT, "docs/reference/configuration.md");
+  Deno.writeTextFileSync(
+    configuration,
+    withRestartKeys(Deno.readTextFileSync(configuration)),
+  );
   for (const [path, text] of await documents()) {
     const target = join(ROOT, "dist", path);
     Deno.mkdirSync(dirname(target), { recursive: true });

@@ -1,15 +1,17 @@
 import assert from "node:assert/strict";
 import { allHelp, manPages } from "../../build/man.ts";
-import { cellsOf, parseMarkdown } from "../../build/markdown.ts";
+import { cellsOf, parseMarkdown, tablesOf } from "../../build/markdown.ts";
 import { inline, literal, plain, renderBlocks } from "../../build/roff.ts";
 import {
   documents,
   memberQueriesTable,
   rightsTable,
   settingsTable,
+  withRestartKeys,
   withTable,
 } from "../../build/docs.ts";
-import { FILE_SETTINGS, needsRestart } from "../../lib/agent/config/table.ts";
+import { FILE_SETTINGS } from "../../lib/agent/config/table.ts";
+import { PARTS } from "../../lib/parts/list.ts";
 import { WORDS } from "../../lib/parts/why/words.ts";
 import { lacks } from "../tools/programs.ts";
 import { run } from "../tools/run.ts";
@@ -34,13 +36,35 @@ Deno.test("the tables of settings, rights and queries match the code", () => {
 });
 
 Deno.test("docs/reference/configuration.md names the keys that need a restart", () => {
-  const [, list = ""] = /need a restart:([^.]*)\./.exec(
-    read("docs/reference/configuration.md"),
-  ) ?? [];
-  const named = [...list.matchAll(/`(\w+)`/g)].map(([, key]) => key);
-  const late = [...FILE_SETTINGS.values()]
-    .filter((setting) => needsRestart(setting) && !setting.isIgnored);
-  assert.deepEqual(named.toSorted(), late.map(({ key }) => key).toSorted());
+  const page = read("docs/reference/configuration.md");
+  assert.equal(
+    withRestartKeys(page),
+    page,
+    "the list is out of date: deno task docs",
+  );
+});
+
+Deno.test("docs/internals/architecture.md has each part, with its stage and when it opens", () => {
+  const [, ...rows] = tablesOf(read("docs/internals/architecture.md"))
+    .find(([header]) => header?.[1] === "Part") ?? [];
+  const wordsOf = (name: string) =>
+    name.replace(/[A-Z]/g, (capital) => `_${capital}`).toLowerCase().split("_");
+  const real = Object.entries(PARTS).map(([name, { stage, opens }]) =>
+    `\`${stage}\` \`${wordsOf(name).join("_")}\` ${wordsOf(opens).join(" ")}`
+  );
+  let stage = "";
+  const listed = rows.flatMap(([first = "", names = "", , opens]) => {
+    stage = first || stage;
+    return names.split(" ").map((name) => `${stage} ${name} ${opens}`);
+  });
+  const wrong = [...new Set(real).symmetricDifference(new Set(listed))];
+  assert.deepEqual(
+    wrong,
+    [],
+    `Correct the table of parts in docs/internals/architecture.md: ${
+      wrong.join(", ")
+    }`,
+  );
 });
 
 Deno.test("docs/reference/json.md describes the document of each command that prints JSON", async () => {

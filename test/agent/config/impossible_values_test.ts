@@ -321,13 +321,28 @@ async function silentOf(
   return silent;
 }
 
+/** Fails unless a table of this file has a row for each key, and for no other. */
+function assertHasRows(rows: object, keys: Iterable<string>): void {
+  const wrong = [
+    ...new Set(keys).symmetricDifference(new Set(Object.keys(rows))),
+  ];
+  assert.deepEqual(
+    wrong,
+    [],
+    `Add or remove the row for ${
+      wrong.join(", ")
+    } in this file. It lists the values ` +
+      "that can never be true, beyond those of its kind, and may be empty",
+  );
+}
+
 /** An entry of a list with each value that is wrong for one of its options. */
 function spoiled(
   entry: object,
   options: Readonly<Record<string, OptionSpec>>,
   rows: Readonly<Record<string, Values>>,
 ): object[] {
-  assert.deepEqual(Object.keys(rows).sort(), Object.keys(options).sort());
+  assertHasRows(rows, Object.keys(options));
   return Object.entries(options).flatMap(([key, { type }]) =>
     [...TYPES[type], ...rows[key] as Values]
       .map((value) => ({ ...entry, [key]: value }))
@@ -335,10 +350,7 @@ function spoiled(
 }
 
 Deno.test("each setting refuses what can never be true, or warns", async () => {
-  assert.deepEqual(
-    [...FILE_SETTINGS.keys()].sort(),
-    Object.keys(SETTINGS).sort(),
-  );
+  assertHasRows(SETTINGS, FILE_SETTINGS.keys());
   const configs = [...FILE_SETTINGS].flatMap(([key, { kind }]) =>
     [...KINDS[kind], ...SETTINGS[key] as Values].map((value) => {
       const [outer = "", inner] = key.split(".");

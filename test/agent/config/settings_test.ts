@@ -63,6 +63,14 @@ Deno.test("readSettings() fills in the defaults of Serf's agent", async () => {
       : Boolean(value);
   const settings = Object.entries(await read({}))
     .filter(([, value]) => isSet(value));
+  const unlisted = settings.map(([name]) => name).filter((name) =>
+    !(name in DEFAULTS)
+  );
+  assert.deepEqual(
+    unlisted,
+    [],
+    `Add the default of ${unlisted.join(", ")} to DEFAULTS in this file`,
+  );
   assert.deepEqual(Object.fromEntries(settings), DEFAULTS);
 });
 
