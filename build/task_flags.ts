@@ -8,18 +8,23 @@ import {
   parseFlags,
 } from "../cmd/flags.ts";
 
+/** @param check throws if the values make no sense */
 export function taskFlags<Table extends FlagTable>(
   name: string,
   description: string,
   flags: Table,
+  check?: (values: FlagValues<Table>) => unknown,
 ): FlagValues<Table> {
   try {
     const { values, positionals: [unknown] } = parseFlags(flags, Deno.args);
-    if (unknown === undefined) return values;
-    throw new FlagError(`Unexpected argument: ${unknown}`);
+    if (unknown !== undefined) {
+      throw new FlagError(`Unexpected argument: ${unknown}`);
+    }
+    check?.(values);
+    return values;
   } catch (error) {
-    if (!(error instanceof FlagError)) throw error;
-    if (error.message !== "") console.error(error.message);
+    const { message } = error as Error;
+    if (message !== "") console.error(message);
     const help = renderHelp({
       help: `${name} [options]\n${description}`,
       flags,

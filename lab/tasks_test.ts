@@ -1,9 +1,13 @@
-/** Each task that runs a program of `lab/` is in the table of `README.md`, with its short form. */
+/**
+ * Each task that runs a program of `lab/` is in the table of `README.md`, with its short form. It
+ * answers `--help`, and refuses wrong arguments.
+ */
 
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { tablesOf } from "../build/markdown.ts";
-import { ROOT } from "../test/tools/run.ts";
+import { ROOT, runTask } from "../test/tools/run.ts";
+import { PATIENCE_MS } from "../test/tools/until.ts";
 
 function read(path: string): string {
   return Deno.readTextFileSync(join(ROOT, path));
@@ -34,5 +38,48 @@ Deno.test("each task of lab/ has a short form in the suite", () => {
       assert.match(file, /_test\.ts$/);
       assert.match(read(`lab/${file}`), /\bassert\b/, file);
     }
+  }
+});
+
+/** Wrong arguments for each task. With most of them, a careless task would run nothing and pass. */
+const WRONG: Readonly<Record<string, readonly string[]>> = {
+  "bench": ["--nonsense"],
+  "bench:cluster": ["-rounds=0"],
+  "bench:crowd": ["-rounds=ten"],
+  "bench:executable": ["a b"],
+  "bench:overhead": ["--nonsense"],
+  "bench:plugins": ["1"],
+  "sim": ["--seeds 0", "--story additions --only nonsense"],
+  "sim:queries": ["--seeds 1", "0"],
+  "sim:traffic": ["--runs ten"],
+  "campaign": ["--runs 0"],
+  "fuzz": ["1 ten", "1 1 nonsense"],
+  "fuzz:work": ["1 0"],
+  "faults": ["--nonsense"],
+  "faults:compare": ["--far --seconds ten"],
+  "faults:troubles": ["nonsense"],
+  "floods": ["--only nonsense", "--rounds 0"],
+  "soak": ["--minute=1"],
+  "operation": ["--seeds 0"],
+  "planted": ["-only=nonsense"],
+  "record": ["-only=nonsense"],
+  "screenshots": ["--nonsense"],
+};
+
+Deno.test("each task of lab/ answers --help, and refuses wrong arguments with its usage", async (t) => {
+  for (const task of ROWS.flatMap(([task = ""]) => codeIn(task))) {
+    await t.step(task, async () => {
+      const wrong = WRONG[task];
+      assert.ok(wrong, `Add wrong arguments for ${task} to WRONG`);
+      await Promise.all(["--help", ...wrong].map(async (line) => {
+        const { code, stdout, stderr } = await runTask(task, line.split(" "), {
+          env: { NO_COLOR: "1" },
+          signal: AbortSignal.timeout(PATIENCE_MS),
+        });
+        const said = `deno task ${task} ${line}: ${stdout}${stderr}`;
+        assert.ok((stdout + stderr).includes(`Usage: deno task ${task}`), said);
+        if (line !== "--help") assert.notEqual(code, 0, said);
+      }));
+    });
   }
 });

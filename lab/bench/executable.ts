@@ -25,6 +25,7 @@ import {
   print,
   timeInTurn,
 } from "./footprint.ts";
+import { positionals, readArguments } from "../arguments.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
 
@@ -165,13 +166,21 @@ async function measureStarts(
 }
 
 if (import.meta.main) {
-  const { values, positionals: [path = join(ROOT, "dist/serf")] } = parseArgs({
-    args: Deno.args,
-    options: { "no-memory": { type: "boolean" }, "quick": { type: "boolean" } },
-    allowPositionals: true,
+  const usage =
+    "Usage: deno task bench:executable [--no-memory] [--quick] [EXECUTABLE]";
+  const { values, executable } = readArguments(usage, (args) => {
+    const parsed = parseArgs({
+      args,
+      options: {
+        "no-memory": { type: "boolean" },
+        "quick": { type: "boolean" },
+      },
+      allowPositionals: true,
+    });
+    const [path = join(ROOT, "dist/serf")] = positionals(parsed.positionals, 1);
+    return { values: parsed.values, executable: Deno.realPathSync(path) };
   });
   const effort = values.quick ? QUICK : FULL;
-  const executable = Deno.realPathSync(path);
   const sides: Side[] = [
     { name: "executable", program: [executable] },
     { name: "from source", program: FROM_SOURCE },

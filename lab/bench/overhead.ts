@@ -27,6 +27,7 @@ import { freeAddress } from "../../test/tools/e2e/ports.ts";
 import { Process, READY } from "../../test/tools/process.ts";
 import { pause } from "../../test/tools/until.ts";
 import { median, memoryOf, print, timeInTurn } from "./footprint.ts";
+import { positionals, readArguments } from "../arguments.ts";
 
 const ROOT = join(import.meta.dirname ?? "", "../..");
 
@@ -225,13 +226,18 @@ function cellsOf({ title, value, reference, unit }: Comparison): string[] {
 }
 
 if (import.meta.main) {
-  const { values, positionals: [path = join(ROOT, "dist/serf")] } = parseArgs({
-    args: Deno.args,
-    options: { events: { type: "boolean" }, quick: { type: "boolean" } },
-    allowPositionals: true,
+  const usage =
+    "Usage: deno task bench:overhead [--events] [--quick] [EXECUTABLE]";
+  const { values, ours } = readArguments(usage, (args) => {
+    const parsed = parseArgs({
+      args,
+      options: { events: { type: "boolean" }, quick: { type: "boolean" } },
+      allowPositionals: true,
+    });
+    const [path = join(ROOT, "dist/serf")] = positionals(parsed.positionals, 1);
+    return { values: parsed.values, ours: Deno.realPathSync(path) };
   });
   const effort = values.quick ? QUICK : FULL;
-  const ours = Deno.realPathSync(path);
   const scratch = Deno.makeTempDirSync();
   try {
     const setup = { ...effort, ours, empty: await buildEmpty(scratch) };

@@ -20,6 +20,7 @@ import { pause, until } from "../../test/tools/until.ts";
 import { type EntryJson, rawEntry } from "../../test/tools/plugins/harness.ts";
 import { RULES } from "../../test/tools/view/cluster.ts";
 import { cpuSecondsOf, memoryOf } from "./footprint.ts";
+import { positionals, readArguments } from "../arguments.ts";
 
 const MEMBERS = 1_000;
 const CHANGES_PER_SECOND = 50;
@@ -135,6 +136,10 @@ function member(
 }
 
 if (import.meta.main) {
+  readArguments(
+    "Usage: deno task bench:plugins",
+    (args) => positionals(args, 0),
+  );
   const folder = Deno.makeTempDirSync();
   Deno.writeTextFileSync(
     `${folder}/in`,

@@ -3,16 +3,6 @@
  * and of HashiCorp's, and prints a table of their mistakes in Markdown. It fails if ours is
  * worse in any cell, or breaks a promise that the situation names.
  *
- *     deno task faults:compare                       all situations
- *     deno task faults:compare --list                their names
- *     deno task faults:compare --only seed,reject    those with one of these words in the name
- *     deno task faults:compare --quick               those that the suite plays
- *     deno task faults:compare --at-once 2           fewer side by side, for a small machine
- *     deno task faults:compare --logs FOLDER         keeps the logs of all agents there
- *     deno task faults:compare --links               other tables: see `compare/links.ts`
- *     deno task faults:compare --far                 links with delay: see `compare/far.ts`
- *     deno task faults:compare --swaps               swaps of the binary: see `compare/swaps.ts`
- *
  * `compare/ledger.ts` says what is counted, `compare/verdict.ts` how chance is dealt with, and
  * `compare/site.ts` has the vocabulary for a new situation. Each mistake is also described on
  * standard error. The logs are kept if the comparison fails. SERF_UNDER_TEST names another
@@ -33,6 +23,20 @@ import type { Situation } from "./compare/situation.ts";
 import { SITUATIONS } from "./compare/situations.ts";
 import { compareSwaps } from "./compare/swaps.ts";
 import { detailsOf, problemsOf, type Row, tableOf } from "./compare/verdict.ts";
+import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
+
+const USAGE = `Usage: deno task faults:compare [options]
+
+  --list             the names of the situations
+  --only WORD,WORD   only those with one of these words in the name
+  --quick            only those that the suite plays
+  --at-once N        situations side by side (4)
+  --logs FOLDER      keeps the logs of all agents there
+  --links            other tables: see compare/links.ts
+  --far              links with delay: see compare/far.ts
+  --seconds N        with --links (30) or --far (90): the length of a fault
+  --swaps            swaps of the binary: see compare/swaps.ts
+  --earlier PROGRAM  with --swaps: an earlier release`;
 
 const OPTIONS = {
   "list": { type: "boolean", default: false },
@@ -108,24 +112,37 @@ async function withLogs(
   return isRight ? 0 : 1;
 }
 
-/** @returns the exit code */
-async function main(args: string[]): Promise<number> {
+/** @throws {Error} when an option makes no sense */
+function readOptions(args: string[]) {
   const { values } = parseArgs({ args, options: OPTIONS });
-  if (values.links) {
-    using _executable = await prepare();
-    await compareLinks(Number(values.seconds ?? 30), values.only);
-    return 0;
-  }
-  if (values.seconds !== undefined && !values.far) {
+  const { links, far, swaps, only, quick } = values;
+  if (values.seconds !== undefined && !links && !far) {
     throw new RangeError("--seconds needs --links or --far");
   }
-  const atOnce = Number(values["at-once"]);
-  if (!Number.isInteger(atOnce) || atOnce < 1) {
-    throw new RangeError("--at-once takes a positive whole number");
+  if (values.earlier !== undefined && !swaps) {
+    throw new RangeError("--earlier needs --swaps");
   }
-  const { only, earlier, logs } = values;
+  return {
+    ...values,
+    seconds: positiveNumber(
+      "--seconds",
+      values.seconds ?? (links ? "30" : "90"),
+    ),
+    atOnce: wholeNumber("--at-once", values["at-once"]),
+    situations: links || far || swaps ? [] : selected(only, quick),
+  };
+}
+
+/** @returns the exit code */
+async function main(): Promise<number> {
+  const values = readArguments(USAGE, readOptions);
+  const { only, earlier, logs, seconds, atOnce, situations } = values;
+  if (values.links) {
+    using _executable = await prepare();
+    await compareLinks(seconds, only);
+    return 0;
+  }
   if (values.far) {
-    const seconds = Number(values.seconds ?? 90);
     return await withLogs(
       logs,
       (folder) => compareFar({ only, seconds, atOnce, folder }),
@@ -137,8 +154,6 @@ async function main(args: string[]): Promise<number> {
       (folder) => compareSwaps({ only, earlier, atOnce, folder }),
     );
   }
-  if (earlier !== undefined) throw new RangeError("--earlier needs --swaps");
-  const situations = selected(only, values.quick);
   if (values.list) {
     console.log(
       tableText([
@@ -160,4 +175,4 @@ async function main(args: string[]): Promise<number> {
   });
 }
 
-if (import.meta.main) Deno.exit(await main(Deno.args));
+if (import.meta.main) Deno.exit(await main());

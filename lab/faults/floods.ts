@@ -24,6 +24,12 @@ import {
   Siege,
   together,
 } from "./siege.ts";
+import {
+  positiveNumber,
+  readArguments,
+  wholeNumber,
+  withWord,
+} from "../arguments.ts";
 
 /** Until the victim is itself again; one of the original may need its time. */
 const RECOVERY_MS = 120_000;
@@ -105,22 +111,26 @@ function print(rows: readonly Row[]): void {
 }
 
 if (import.meta.main) {
-  const { values } = parseArgs({
-    args: Deno.args,
-    options: {
-      seconds: { type: "string", default: "5" },
-      rounds: { type: "string", default: "1" },
-      only: { type: "string", default: "" },
-    },
+  const usage =
+    "Usage: deno task floods [--seconds N] [--rounds N] [--only WORD]";
+  const { floods, ...options } = readArguments(usage, (args) => {
+    const { values } = parseArgs({
+      args,
+      options: {
+        seconds: { type: "string", default: "5" },
+        rounds: { type: "string", default: "1" },
+        only: { type: "string", default: "" },
+      },
+    });
+    return {
+      floods: withWord(FLOODS, values.only),
+      seconds: positiveNumber("--seconds", values.seconds),
+      rounds: wholeNumber("--rounds", values.rounds),
+    };
   });
   await requireHashicorp();
-  const options = {
-    seconds: Number(values.seconds),
-    rounds: Number(values.rounds),
-  };
   const rows: Row[] = [];
-  for (const flood of FLOODS) {
-    if (!flood.name.includes(values.only)) continue;
+  for (const flood of floods) {
     for (const kind of KINDS) {
       const row = await endure(flood, kind, options);
       rows.push(row);

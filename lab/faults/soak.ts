@@ -24,6 +24,7 @@
  * work then.
  */
 
+import { parseArgs } from "node:util";
 import { tableText } from "../../build/markdown.ts";
 import {
   type Agent,
@@ -31,10 +32,11 @@ import {
   randomKey,
 } from "../../test/tools/e2e/harness.ts";
 import { RpcClient } from "../../lib/api/rpc_client.ts";
-import { eventually, pause } from "../../test/tools/until.ts";
+import { comesTrue, pause } from "../../test/tools/until.ts";
 import { childrenOf, markOf } from "./soak_children.ts";
 import { Features } from "./soak_features.ts";
 import { Troubles } from "./soak_troubles.ts";
+import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
 
 const EVENT_EVERY_MS = 500;
 const QUERY_EVERY_MS = 1_000;
@@ -219,7 +221,7 @@ class Soak {
     if (way === 1) await agent.command("ours", "leave");
     if (way === 2) agent.signal("SIGTERM");
     if (way > 0) {
-      await eventually(() => agent.process.isOver, { withinMs: 10_000 });
+      await comesTrue(() => agent.process.isOver, { withinMs: 10_000 });
     }
     this.#churning[i] = await this.#cluster.restart(agent);
     this.counts.restarts++;
@@ -335,7 +337,7 @@ async function inTime(what: string, work: Promise<unknown>): Promise<void> {
 }
 
 function seesAll(agent: Agent, count: number): Promise<boolean> {
-  return eventually(async () => {
+  return comesTrue(async () => {
     const members = await agent.members().catch(() => undefined);
     const alive = [...members?.values() ?? []].filter(({ Status }) =>
       Status === "alive"
@@ -382,16 +384,21 @@ function printRow({ minutes, values }: Sample): void {
   );
 }
 
-function argument(name: string, standard: number): number {
-  const text = Deno.args.find((arg) => arg.startsWith(`--${name}=`));
-  const value = Number(text?.slice(name.length + 3) ?? standard);
-  if (value > 0) return value;
-  throw new RangeError(`--${name} takes a positive number`);
-}
-
 if (import.meta.main) {
-  const agents = argument("agents", 20);
-  const minutes = argument("minutes", 120);
+  const usage = "Usage: deno task soak [--agents=20] [--minutes=120]";
+  const { agents, minutes } = readArguments(usage, (args) => {
+    const { values } = parseArgs({
+      args,
+      options: {
+        agents: { type: "string", default: "20" },
+        minutes: { type: "string", default: "120" },
+      },
+    });
+    return {
+      agents: wholeNumber("--agents", values.agents),
+      minutes: positiveNumber("--minutes", values.minutes),
+    };
+  });
   await using troubles = new Troubles();
   await using cluster = new Cluster();
   await using soak = new Soak(cluster);

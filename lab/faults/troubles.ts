@@ -13,6 +13,7 @@
  * `haproxy`, `prometheus`, `chromium`, `ip`, `nft` and `unshare`.
  */
 
+import { parseArgs } from "node:util";
 import { pause } from "../../lib/net/clock.ts";
 import { openBrowser } from "../../test/tools/browser.ts";
 import { type Agent, Cluster } from "../../test/tools/e2e/harness.ts";
@@ -22,6 +23,7 @@ import {
   WebSite,
 } from "../../test/tools/e2e/web_site.ts";
 import { PATIENCE_MS } from "../../test/tools/until.ts";
+import { readArguments } from "../arguments.ts";
 
 const INSIDE = "SERF_TROUBLES_INSIDE";
 /** How long a calm situation is watched after its action, and a trouble after its first alert. */
@@ -209,6 +211,21 @@ async function play(
   return cells;
 }
 
+const all = [...Object.keys(CALM), ...Object.keys(TROUBLES)];
+const USAGE = `Usage: deno task faults:troubles [--shots=FOLDER] [NAME...]
+
+The situations are ${all.join(", ")}.`;
+const { named, shots } = readArguments(USAGE, (args) => {
+  const { values: { shots }, positionals: named } = parseArgs({
+    args,
+    options: { shots: { type: "string" } },
+    allowPositionals: true,
+  });
+  const unknown = named.find((name) => !all.includes(name));
+  if (unknown !== undefined) throw new RangeError(`No situation "${unknown}"`);
+  return { named, shots };
+});
+
 if (Deno.env.get(INSIDE) === undefined) {
   const { code } = await new Deno.Command("unshare", {
     args: [
@@ -226,16 +243,6 @@ if (Deno.env.get(INSIDE) === undefined) {
   Deno.exit(code);
 }
 
-const all = [...Object.keys(CALM), ...Object.keys(TROUBLES)];
-const named = Deno.args.filter((each) => !each.startsWith("--shots="));
-const shots = Deno.args.find((each) => !named.includes(each))?.replace(
-  "--shots=",
-  "",
-);
-if (!named.every((name) => all.includes(name))) {
-  console.error(`The situations are ${all.join(", ")}`);
-  Deno.exit(2);
-}
 await using browser = await openBrowser();
 console.log(
   "| Situation | doctor | top | Dashboard | Alerts |\n|---|---|---|---|---|",

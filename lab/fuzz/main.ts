@@ -9,14 +9,13 @@
 import { tableText } from "../../build/markdown.ts";
 import { fuzz } from "./fuzz.ts";
 import { TARGETS } from "./registry.ts";
+import { fuzzArguments } from "./arguments.ts";
 
-const [seedText, inputsText, part = ""] = Deno.args;
-const seed = Number(seedText ?? Date.now() % 1_000_000);
-const inputs = Number(inputsText ?? 100_000);
+const { seed, inputs, targets } = fuzzArguments("fuzz", TARGETS, 100_000);
 
 const totals = { targets: 0, accepted: 0, refused: 0, findings: 0 };
 console.log(`seed ${seed}, ${inputs} inputs per target`);
-for (const target of TARGETS.filter(({ name }) => name.includes(part))) {
+for (const target of targets) {
   const { accepted, refused, finding } = fuzz(target, seed, inputs);
   console.log(`${target.name}: ${accepted} accepted, ${refused} refused`);
   totals.targets++;

@@ -10,7 +10,7 @@ import { SmallDisk } from "../../test/tools/faults/small_disk.ts";
 import type { Namespace } from "../../test/tools/network/namespace.ts";
 import type { Network } from "../../test/tools/network/network.ts";
 import { SerfProcess } from "../../test/tools/process.ts";
-import { eventually, pause } from "../../test/tools/until.ts";
+import { comesTrue, pause } from "../../test/tools/until.ts";
 import { Daemon } from "./daemon.ts";
 import { hostOf, ipOf, isServer, type Name } from "./names.ts";
 import {
@@ -190,7 +190,7 @@ export class Machine {
 
   async #startAgent(): Promise<void> {
     this.#agent.start();
-    await eventually(
+    await comesTrue(
       async () => this.isAgentStopped || await this.members() !== undefined,
       { withinMs: START_MS_MAX, everyMs: 200 },
     );

@@ -14,6 +14,7 @@ import { type Violation, violationsIn, violationText } from "./promises.ts";
 import { measureInSandbox, playInSandbox, whatIsMissing } from "./job.ts";
 import { shrink } from "./shrink.ts";
 import { happenedIn, storyOf } from "./story.ts";
+import { readArguments, wholeNumber } from "../arguments.ts";
 
 const HELP = `Usage: deno task operation [options]
 
@@ -45,7 +46,7 @@ interface Options {
   readonly logs: string;
   readonly replay: Plan | undefined;
   readonly older: readonly string[];
-  readonly mode: "help" | "plans" | "traffic" | "play";
+  readonly mode: "plans" | "traffic" | "play";
 }
 
 /** @throws {Error} when an option makes no sense */
@@ -66,17 +67,10 @@ function readOptions(args: string[]): Options {
       "no-shrink": flag,
       plans: flag,
       traffic: flag,
-      help: flag,
     },
   });
-  const whole = (name: string, given: string, min: number) => {
-    if (/^\d{1,15}$/.test(given) && Number(given) >= min) return Number(given);
-    throw new SyntaxError(
-      `Cannot read --${name} "${given}" as a whole number from ${min}`,
-    );
-  };
   const listed = (values.seed ?? "1").split(",")
-    .map((seed) => whole("seed", seed, 0));
+    .map((seed) => wholeNumber("--seed", seed, 0));
   const { minutes, seeds, replay, older } = values;
   if (listed.length > 1 && (seeds ?? minutes) !== undefined) {
     throw new SyntaxError(
@@ -88,24 +82,23 @@ function readOptions(args: string[]): Options {
   }
   const endMs = minutes === undefined
     ? Infinity
-    : Date.now() + whole("minutes", minutes, 1) * 60_000;
+    : Date.now() + wholeNumber("--minutes", minutes, 1) * 60_000;
   const count = seeds === undefined
     ? (minutes === undefined ? 1 : Infinity)
-    : whole("seeds", seeds, 1);
+    : wholeNumber("--seeds", seeds, 1);
   return {
     seeds: listed.length > 1
       ? listed.values()
       : seedsFrom(listed[0] as number, count, endMs),
-    parallel: whole("parallel", values.parallel ?? "1", 1),
+    parallel: wholeNumber("--parallel", values.parallel ?? "1", 1),
     replays: values["no-shrink"]
       ? 0
-      : whole("replays", values.replays ?? "10", 0),
+      : wholeNumber("--replays", values.replays ?? "10", 0),
     logs: resolve(values.logs ?? "dist/operation"),
     replay: replay === undefined ? undefined : parsePlan(replay),
     older: older === undefined ? SERF : commandIn(older),
-    mode:
-      (["help", "plans", "traffic"] as const).find((mode) => values[mode]) ??
-        "play",
+    mode: (["plans", "traffic"] as const).find((mode) => values[mode]) ??
+      "play",
   };
 }
 
@@ -237,10 +230,6 @@ async function sweep(options: Options): Promise<number> {
 
 /** @returns the exit code */
 async function main(options: Options): Promise<number> {
-  if (options.mode === "help") {
-    console.log(HELP);
-    return 0;
-  }
   if (options.mode === "plans") {
     for (const seed of options.seeds) {
       console.log(`seed ${seed}: ${planText(planOf(seed))}`);
@@ -274,7 +263,7 @@ async function main(options: Options): Promise<number> {
 
 if (import.meta.main) {
   try {
-    Deno.exit(await main(readOptions(Deno.args)));
+    Deno.exit(await main(readArguments(HELP, readOptions)));
   } catch (error) {
     console.error(`error: ${(error as Error).message}`);
     Deno.exit(2);

@@ -1,6 +1,6 @@
 /** Types the commands of an operator, and looks at the machines for what they have done. */
 
-import { eventually, pause } from "../../test/tools/until.ts";
+import { comesTrue, pause } from "../../test/tools/until.ts";
 import type { Command, Deploy } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
@@ -132,7 +132,7 @@ export class Operator {
   ): Promise<Command> {
     const { site } = this;
     const here = site.machine(order.at);
-    await eventually(
+    await comesTrue(
       async () => !here.isAgentStopped && await here.members() !== undefined,
       { withinMs: LOGIN_MS_MAX, everyMs: 200 },
     );

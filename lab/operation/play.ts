@@ -1,6 +1,6 @@
 /** Plays a plan on a site, and records its history. Only for the inside of `sandbox.ts`. */
 
-import { eventually, pause } from "../../test/tools/until.ts";
+import { comesTrue, pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";
 import { watchStalls } from "./clock.ts";
 import type { History } from "./history.ts";
@@ -39,7 +39,7 @@ export async function play(site: Site, plan: Plan): Promise<History> {
     requests,
     stalls,
   });
-  await eventually(
+  await comesTrue(
     // A drain that is gone does not come back, so there is no need to wait for it.
     async () =>
       checkOutcomes(await historyNow()).every(({ rule }) =>

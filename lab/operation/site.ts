@@ -5,7 +5,7 @@
  */
 
 import { Network } from "../../test/tools/network/network.ts";
-import { eventually, pause } from "../../test/tools/until.ts";
+import { comesTrue, pause } from "../../test/tools/until.ts";
 import { watchList } from "./clients.ts";
 import type { List, Outcome, Trouble } from "./history.ts";
 import { Machine, type Repair } from "./machine.ts";
@@ -92,7 +92,7 @@ export class Site {
     ];
     site.lists.push(...watched);
     if (
-      !await eventually(() => site.isWhole(), {
+      !await comesTrue(() => site.isWhole(), {
         withinMs: START_MS_MAX,
         everyMs: 200,
       })

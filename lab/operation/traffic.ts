@@ -4,7 +4,7 @@
  * settings are the defaults. Only for the inside of `sandbox.ts`.
  */
 
-import { eventually, pause } from "../../test/tools/until.ts";
+import { comesTrue, pause } from "../../test/tools/until.ts";
 import { sendRequests } from "./clients.ts";
 import {
   isWithin,
@@ -125,7 +125,7 @@ export async function measureTraffic(
     await row(stage);
     await pause(REST_MS);
     if (
-      !await eventually(() => site.isWhole(), {
+      !await comesTrue(() => site.isWhole(), {
         withinMs: HEALING_MS_MAX,
         everyMs: 200,
       })

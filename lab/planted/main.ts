@@ -16,8 +16,12 @@ import { run } from "../../test/tools/run.ts";
 import { tempFolder } from "../../test/tools/folder.ts";
 import { planted, type RoomName, ROOMS } from "./rooms.ts";
 import type { Mistake } from "./mistake.ts";
+import { readArguments } from "../arguments.ts";
 
 const MISTAKE_FLAG = "-only=";
+const USAGE = `Usage: deno task planted [ROOM...] [${MISTAKE_FLAG}TEXT]
+
+The rooms are ${Object.keys(ROOMS).join(", ")}.`;
 /** Tests that wait for ever because of a mistake have found it. */
 const LIMIT_MS = 600_000;
 
@@ -56,21 +60,25 @@ async function isFound(folder: string, mistake: Mistake): Promise<boolean> {
   }
 }
 
-const only = Deno.args.find((arg) => arg.startsWith(MISTAKE_FLAG))
-  ?.slice(MISTAKE_FLAG.length) ?? "";
-const named = Deno.args.filter((arg) => !arg.startsWith("-"));
-const rooms = named.length === 0 ? Object.keys(ROOMS) : named;
-const unknown = rooms.find((room) => !Object.hasOwn(ROOMS, room));
-if (unknown !== undefined) {
-  console.error(`No room "${unknown}": ${Object.keys(ROOMS).join(", ")}`);
-  Deno.exit(1);
+/** @throws {RangeError} for an unknown room, and if no mistake is left */
+function choose(args: string[]): { room: string; mistake: Mistake }[] {
+  const only = args.find((arg) => arg.startsWith(MISTAKE_FLAG))
+    ?.slice(MISTAKE_FLAG.length) ?? "";
+  const named = args.filter((arg) => !arg.startsWith(MISTAKE_FLAG));
+  const rooms = named.length === 0 ? Object.keys(ROOMS) : named;
+  const unknown = rooms.find((room) => !Object.hasOwn(ROOMS, room));
+  if (unknown !== undefined) throw new RangeError(`No room "${unknown}"`);
+  const chosen = (rooms as RoomName[]).flatMap((room) =>
+    ROOMS[room].filter(({ effect }) => effect.includes(only))
+      .map((mistake) => ({ room, mistake }))
+  );
+  if (chosen.length > 0) return chosen;
+  throw new RangeError(`No mistake has "${only}" in its effect`);
 }
+
+const chosen = readArguments(USAGE, choose);
 using copy = tempFolder();
 await copyProject(copy.path);
-const chosen = (rooms as RoomName[]).flatMap((room) =>
-  ROOMS[room].filter(({ effect }) => effect.includes(only))
-    .map((mistake) => ({ room, mistake }))
-);
 const tests = [...new Set(chosen.flatMap(({ mistake }) => mistake.tests))];
 if (!await doesPass(copy.path, tests)) {
   console.error(`Some fail without a mistake, too: ${tests.join(" ")}`);

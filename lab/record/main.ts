@@ -107,6 +107,7 @@ async function main(): Promise<number> {
     "record",
     "Measures what docs/benchmarks.md shows, and writes it there.",
     FLAGS,
+    ({ only }) => selected(only),
   );
   const parts = selected(only);
   if (isList) {

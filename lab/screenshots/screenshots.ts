@@ -11,6 +11,7 @@ import { servePort } from "../../test/tools/http_port.ts";
 import { openBrowser } from "../../test/tools/browser.ts";
 import { PATIENCE_MS } from "../../test/tools/until.ts";
 import { exampleCluster } from "./example_cluster.ts";
+import { positionals, readArguments } from "../arguments.ts";
 
 const PICTURES = [
   { name: "dashboard-light", width: 1280, height: 800, colorScheme: "light" },
@@ -18,7 +19,11 @@ const PICTURES = [
   { name: "dashboard-phone", width: 390, height: 780, colorScheme: "light" },
 ] as const;
 
-const [folder = new URL("../../docs", import.meta.url).pathname] = Deno.args;
+const [folder = new URL("../../docs", import.meta.url).pathname] =
+  readArguments(
+    "Usage: deno task screenshots [FOLDER]",
+    (args) => positionals(args, 1),
+  );
 const { target, emitHistory } = exampleCluster();
 await using port = await servePort(target);
 emitHistory();

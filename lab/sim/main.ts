@@ -49,6 +49,7 @@ import {
   nodesOfSeed,
   type StoryReport,
 } from "./stories/stories.ts";
+import { ROWS } from "./stories/additions/table.ts";
 import { SweepTotals } from "./stories/sweep.ts";
 import { runAdditions } from "./additions.ts";
 import { runFar } from "./far.ts";
@@ -77,6 +78,7 @@ import {
   seconds,
   sweepText,
 } from "./printing.ts";
+import { positiveNumber, readArguments, wholeNumber } from "../arguments.ts";
 
 /** Clusters up to this size run with every fault. */
 const SMALL_CLUSTER = 128;
@@ -161,7 +163,7 @@ const STORIES = [
 type StoryName = typeof STORIES[number];
 
 /** @throws {SyntaxError} when an option makes no sense */
-function readArgs(args: string[]): SimArgs | undefined {
+function readArgs(args: string[]): SimArgs {
   const text = { type: "string" } as const;
   const { values } = parseArgs({
     args,
@@ -177,10 +179,11 @@ function readArgs(args: string[]): SimArgs | undefined {
       slow: text,
       only: text,
       memberlist: { type: "boolean" },
-      help: { type: "boolean" },
     },
   });
-  if (values.help === true) return undefined;
+  if (values.seeds !== undefined) wholeNumber("--seeds", values.seeds);
+  if (values.minutes !== undefined) positiveNumber("--minutes", values.minutes);
+  if (values.only !== undefined) checkOnly(values.only, values.story);
   const loss = readNumber("loss", values.loss);
   const seed = readNumber("seed", values.replay ?? values.seed);
   return {
@@ -222,6 +225,14 @@ function readRange(text: string | undefined): NodeRange | undefined {
     throw new SyntaxError(`Cannot read --nodes "${text}" as 2 or more nodes`);
   }
   return { from, to };
+}
+
+function checkOnly(word: string, story: string | undefined): void {
+  if (story !== "additions") {
+    throw new SyntaxError("--only needs --story additions");
+  }
+  if (ROWS.some(({ title }) => title.includes(word))) return;
+  throw new SyntaxError(`No addition has "${word}" in its name`);
 }
 
 function readMask(without: string | undefined): FaultMask {
@@ -484,20 +495,4 @@ function run(args: SimArgs): boolean {
   return replays ? runReplay(args) : runSweep(args);
 }
 
-/** @returns the exit code */
-function main(): number {
-  let args: SimArgs | undefined;
-  try {
-    args = readArgs(Deno.args);
-  } catch (error) {
-    console.error((error as Error).message);
-    return 2;
-  }
-  if (args === undefined) {
-    console.log(HELP);
-    return 0;
-  }
-  return run(args) ? 0 : 1;
-}
-
-if (import.meta.main) Deno.exit(main());
+if (import.meta.main) Deno.exit(run(readArguments(HELP, readArgs)) ? 0 : 1);

@@ -15,37 +15,39 @@ import { operationOf } from "./operations.ts";
 import { play, type Result } from "./play.ts";
 import { SITUATIONS, worldOf } from "./situations.ts";
 import { SERVICE_KINDS } from "./world.ts";
+import { readArguments, wholeNumber } from "../arguments.ts";
 
 const COLUMNS = ["dead", "wrong", "sick", "short", "none", "dials"] as const;
 const WORST_SHOWN = 5;
 
-const text = { type: "string" } as const;
-const { values } = parseArgs({
-  args: Deno.args,
-  options: { runs: text, seed: text, kind: text, against: text },
+const USAGE = `Usage: deno task sim:traffic [options]
+
+  --runs N            operations for each kind of service (2000)
+  --seed N            the first seed (1)
+  --kind KIND         only one of ${SERVICE_KINDS.join(", ")}
+  --against CHECKOUT  compare with the views of another checkout`;
+
+const { runs, firstSeed, kinds, against } = readArguments(USAGE, (args) => {
+  const text = { type: "string" } as const;
+  const { values } = parseArgs({
+    args,
+    options: { runs: text, seed: text, kind: text, against: text },
+  });
+  const kinds = SERVICE_KINDS.filter((kind) => kind === (values.kind ?? kind));
+  if (kinds.length === 0) throw new RangeError(`No kind "${values.kind}"`);
+  return {
+    runs: wholeNumber("--runs", values.runs ?? "2000"),
+    firstSeed: wholeNumber("--seed", values.seed ?? "1", 0),
+    kinds,
+    against: values.against,
+  };
 });
-const [runs, firstSeed] = [
-  Number(values.runs ?? 2_000),
-  Number(values.seed ?? 1),
-];
-const kinds = SERVICE_KINDS.filter((kind) => kind === (values.kind ?? kind));
-if (
-  ![runs, firstSeed].every(Number.isSafeInteger) || runs < 1 ||
-  kinds.length === 0
-) {
-  console.error(
-    `error: --runs and --seed take whole numbers, and --kind one of ${
-      SERVICE_KINDS.join(", ")
-    }`,
-  );
-  Deno.exit(2);
-}
 
 using folder = tempFolder({});
 const serversPath = `${folder.path}/servers`;
 const sides = new Map([["this checkout", await loadViews()]]);
-if (values.against !== undefined) {
-  sides.set("the other", await loadViews(values.against));
+if (against !== undefined) {
+  sides.set("the other", await loadViews(against));
 }
 
 const printRow = (...cells: string[]) =>

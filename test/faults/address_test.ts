@@ -34,7 +34,7 @@ testLan("machines that get another address", PLACES, async (lan, step) => {
   const other = (host: Host) => host.ip.replace(/\d+$/, (last) => `10${last}`);
   /** Whether others list it as alive there. */
   const isKnownAt = (host: Host) =>
-    lan.until(`${host.name} is alive at ${host.ip}`, async () => {
+    lan.untilTrue(`${host.name} is alive at ${host.ip}`, async () => {
       for (const witness of [a1, b1, b2]) {
         const members = await witness.members();
         const member = members.find(({ Name }) => Name === host.name);

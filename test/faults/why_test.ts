@@ -42,7 +42,7 @@ async function problems(lan: Lan, host: Host): Promise<string[]> {
 testLan("serf why names real faults", FOUR, async (lan, step) => {
   const [a1, a2, a3, b1] = lan.hosts as [Host, Host, Host, Host];
   const named = async (cause: string, name = a3.name) => {
-    await lan.until(`${cause} is named`, async () => {
+    await lan.untilTrue(`${cause} is named`, async () => {
       const report = await why(lan, a1, name);
       // The machine of this test may have stopped it for some seconds, too.
       const isWell = cause === "healthy" && report.blamed.length === 0;
@@ -57,7 +57,7 @@ testLan("serf why names real faults", FOUR, async (lan, step) => {
     );
   };
   const found = (check: string) =>
-    lan.until(`doctor finds ${check}`, async () => {
+    lan.untilTrue(`doctor finds ${check}`, async () => {
       const names = await problems(lan, a1);
       return names.includes(check) || names;
     }, DEADLINE_MS);

@@ -1,7 +1,7 @@
 /**
  * Waiting with real sockets and processes: for a condition, never for a duration.
  *
- * `eventually` is the only loop. `until` and `untilTrue` turn its "no" into a failure.
+ * `comesTrue` is the only loop. `until` and `untilTrue` turn its "no" into a failure.
  */
 
 /**
@@ -31,7 +31,7 @@ export interface Patience {
  *
  * @returns the last answer
  */
-export async function eventually(
+export async function comesTrue(
   isSo: () => boolean | Promise<boolean>,
   { withinMs, everyMs = LOOK_INTERVAL_MS, wakeUp }: Patience = {},
 ): Promise<boolean> {
@@ -62,7 +62,7 @@ export async function until(
   isSo: () => boolean | Promise<boolean>,
   patience: Patience = {},
 ): Promise<void> {
-  if (await eventually(isSo, patience)) return;
+  if (await comesTrue(isSo, patience)) return;
   throw new Error(`Never happened: ${what}`);
 }
 
@@ -88,7 +88,7 @@ export async function untilTrue(
     return last === true;
   };
   const startMs = performance.now();
-  if (await eventually(isTrue, { everyMs: ASK_INTERVAL_MS, ...patience })) {
+  if (await comesTrue(isTrue, { everyMs: ASK_INTERVAL_MS, ...patience })) {
     return;
   }
   const seconds = ((performance.now() - startMs) / 1_000).toFixed(1);
@@ -96,7 +96,7 @@ export async function untilTrue(
     ? last.message
     : Deno.inspect(last, { depth: 6 });
   throw new Error(
-    `Not seen within ${seconds} s: ${what}\nLast: ${seen}\n${
+    `Not seen within ${seconds} s: ${what}\nLast answer, instead of true: ${seen}\n${
       explain?.() ?? ""
     }`,
   );

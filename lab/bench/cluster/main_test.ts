@@ -5,7 +5,7 @@
 
 import assert from "node:assert/strict";
 import { lacks, lacksMoreLoopbacks } from "../../../test/tools/programs.ts";
-import { eventually } from "../../../test/tools/until.ts";
+import { comesTrue } from "../../../test/tools/until.ts";
 import { ROWS } from "./results.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname;
@@ -66,14 +66,14 @@ Deno.test({
     const child = benchmark("-measures=idle:600").spawn();
     const ended = child.output();
     let pids: number[] = [];
-    const isReady = await eventually(() => {
+    const isReady = await comesTrue(() => {
       pids = childrenOf(child.pid);
       return pids.length === 3;
     });
     child.kill("SIGINT");
     assert.equal((await ended).code, 130);
     assert.equal(isReady, true);
-    assert.equal(await eventually(() => !pids.some(isRunning)), true);
+    assert.equal(await comesTrue(() => !pids.some(isRunning)), true);
   },
 });
 

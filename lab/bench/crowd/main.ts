@@ -20,6 +20,7 @@ import { type Crowd, JOBS } from "./jobs.ts";
 import type { Pause } from "./pinger.ts";
 import { renderPlot } from "./plot.ts";
 import { renderTable, type Sample } from "./report.ts";
+import { wholeNumber } from "../../arguments.ts";
 
 /** Where the invented members listen. */
 const PORT = 7_946;
@@ -34,6 +35,15 @@ const FLAGS = {
   "jobs": textFlag("Only these, such as consul,polls."),
   "plot": textFlag("File for a picture, in SVG."),
 };
+
+/** @throws {Error} for a value that makes no sense */
+function checkFlags({ members, rounds, jobs }: FlagValues<typeof FLAGS>): void {
+  for (const size of members.split(",")) wholeNumber("-members", size);
+  wholeNumber("-rounds", rounds);
+  for (const id of jobs === "" ? [] : jobs.split(",")) {
+    if (!Object.hasOwn(JOBS, id)) throw new Error(`There is no job ${id}`);
+  }
+}
 
 /** Lets a new agent do the jobs. */
 async function measure(
@@ -117,6 +127,7 @@ if (import.meta.main) {
     "bench:crowd",
     "Measures what a large cluster costs one agent.",
     FLAGS,
+    checkFlags,
   );
   if (OwnNetwork.enter(["127.0.0.1"], PORT) === undefined) {
     console.error(

@@ -17,7 +17,7 @@ import { tableText } from "../../../build/markdown.ts";
 import { Delay, type DelayTimes } from "../../../test/tools/network/delay.ts";
 import { commandIn } from "../../../test/tools/serf.ts";
 import { runInSandbox, serveJob } from "../../../test/tools/network/sandbox.ts";
-import { eventually, pause } from "../../../test/tools/until.ts";
+import { comesTrue, pause } from "../../../test/tools/until.ts";
 import { type Machine } from "./machine.ts";
 import { type Programs, Site } from "./site.ts";
 
@@ -265,7 +265,7 @@ async function timeSilence(
     );
   site.cut(victim);
   const startMs = performance.now();
-  await eventually(isRemoved, { withinMs: 60_000, everyMs: 10 });
+  await comesTrue(isRemoved, { withinMs: 60_000, everyMs: 10 });
   const tookMs = performance.now() - startMs;
   site.heal();
   await site.agree();

@@ -12,7 +12,7 @@ import type { Namespace } from "../../../test/tools/network/namespace.ts";
 import type { Network } from "../../../test/tools/network/network.ts";
 import type { SerfProcess } from "../../../test/tools/process.ts";
 import type { Outcome } from "../../../test/tools/run.ts";
-import { eventually } from "../../../test/tools/until.ts";
+import { comesTrue } from "../../../test/tools/until.ts";
 
 /** Until an agent answers, on a machine that is busy with something else. */
 const START_MS_MAX = 60_000;
@@ -177,7 +177,7 @@ export class Machine {
   async untilUp(): Promise<void> {
     const isDone = async () =>
       !this.isRunning || (await this.members()).length > 0;
-    await eventually(isDone, { withinMs: START_MS_MAX, everyMs: 200 });
+    await comesTrue(isDone, { withinMs: START_MS_MAX, everyMs: 200 });
     this.#upSinceMs = performance.now();
   }
 

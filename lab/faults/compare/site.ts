@@ -9,7 +9,7 @@
 import assert from "node:assert/strict";
 import { Network } from "../../../test/tools/network/network.ts";
 import { mustRun } from "../../../test/tools/run.ts";
-import { eventually, pause } from "../../../test/tools/until.ts";
+import { comesTrue, pause } from "../../../test/tools/until.ts";
 import { type Mistake, mistakesInRuns, type Sent } from "./ledger.ts";
 import { type Command, ipOf, type Listed, Machine, SUBNET } from "./machine.ts";
 
@@ -95,7 +95,7 @@ export class Site {
    * @throws {AssertionError} if they never do: the situation cannot be played
    */
   async agree(): Promise<void> {
-    if (await eventually(() => this.#isWhole(), AGREEMENT)) return;
+    if (await comesTrue(() => this.#isWhole(), AGREEMENT)) return;
     const lost = await this.#mistakesInLists();
     assert.fail(
       `The members never agree: ${lost.map(({ text }) => text).join(", ")}`,
@@ -108,7 +108,7 @@ export class Site {
     { node }: Machine,
     status: string,
   ): Promise<void> {
-    const isSo = await eventually(
+    const isSo = await comesTrue(
       async () =>
         (await observer.members()).some((each) =>
           each.name === node && each.status === status
@@ -244,7 +244,7 @@ export class Site {
    * @param patienceSeconds after this time, a missing member is lost and an event missed
    */
   async finish(patienceSeconds: number): Promise<Mistake[]> {
-    await eventually(
+    await comesTrue(
       async () =>
         !this.#mistakesInRuns().some(({ measure }) => measure === "missed") &&
         await this.#isWhole(),

@@ -18,7 +18,7 @@
 import { tableText } from "../../../build/markdown.ts";
 import { commandIn } from "../../../test/tools/serf.ts";
 import { runInSandbox, serveJob } from "../../../test/tools/network/sandbox.ts";
-import { eventually, pause } from "../../../test/tools/until.ts";
+import { comesTrue, pause } from "../../../test/tools/until.ts";
 import type { Command, Machine } from "./machine.ts";
 import { Site } from "./site.ts";
 
@@ -206,12 +206,12 @@ async function examine(
   };
   // Tags that HashiCorp's agent changes before it has joined are another matter.
   const hasJoined = async () => (await member.members()).length === all.length;
-  await eventually(hasJoined, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 });
+  await comesTrue(hasJoined, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 });
   const startMs = performance.now();
   await member.serf("tags", `-set=swap=${value}`);
   const isKnown = async () => (await unaware()).length === 0;
   if (
-    !await eventually(isKnown, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 })
+    !await comesTrue(isKnown, { withinMs: 1_000 * NEWS_SECONDS, everyMs: 200 })
   ) {
     const mistakes = [`the tag has not reached ${await unaware()}`];
     return { tagMs: undefined, mistakes };

@@ -12,10 +12,13 @@ import { tableText } from "../../../build/markdown.ts";
 import { messageMs } from "./calibration.ts";
 import { WORK_TARGETS } from "./registry.ts";
 import { fuzzWork, type WorkFinding } from "./work.ts";
+import { fuzzArguments } from "../arguments.ts";
 
-const [seedText, inputsText, part = ""] = Deno.args;
-const seed = Number(seedText ?? Date.now() % 1_000_000);
-const inputs = Number(inputsText ?? 1_000);
+const { seed, inputs, targets } = fuzzArguments(
+  "fuzz:work",
+  WORK_TARGETS,
+  1_000,
+);
 
 function print(finding: WorkFinding): boolean {
   const { quantity, amount, allowed, detail, words } = finding;
@@ -30,7 +33,7 @@ function print(finding: WorkFinding): boolean {
 
 const table = [["attacks by", "findings", "closest to its bound"]];
 console.log(`seed ${seed}, ${inputs} attacks per target`);
-for (const target of WORK_TARGETS.filter(({ name }) => name.includes(part))) {
+for (const target of targets) {
   const startMs = performance.now();
   const { findings, shares } = fuzzWork(target, {
     seed,

@@ -30,6 +30,7 @@ import {
 } from "./journal.ts";
 import { circumstancesOf, describe, optionsOf, play } from "./runs.ts";
 import { partOf } from "./shrink.ts";
+import { readArguments } from "../../arguments.ts";
 
 const HELP = `Usage: deno task campaign [options]
 
@@ -52,7 +53,7 @@ interface CampaignArgs {
 }
 
 /** @throws {Error} when an option makes no sense */
-function readArgs(args: string[]): CampaignArgs | undefined {
+function readArgs(args: string[]): CampaignArgs {
   const text = { type: "string" } as const;
   const flag = { type: "boolean" } as const;
   const { values } = parseArgs({
@@ -64,10 +65,8 @@ function readArgs(args: string[]): CampaignArgs | undefined {
       journal: text,
       replay: text,
       report: flag,
-      help: flag,
     },
   });
-  if (values.help) return undefined;
   const number = (
     name: "hours" | "runs" | "cores" | "replay",
     isWhole: boolean,
@@ -220,12 +219,8 @@ function replay(run: number, entries: readonly Entry[]): boolean {
 
 /** @returns the exit code */
 async function main(): Promise<number> {
+  const args = readArguments(HELP, readArgs);
   try {
-    const args = readArgs(Deno.args);
-    if (args === undefined) {
-      console.log(HELP);
-      return 0;
-    }
     const entries = entriesIn(args.journal);
     if (args.replay !== undefined) return replay(args.replay, entries) ? 0 : 1;
     if (!args.isReport) await campaign(args, entries);

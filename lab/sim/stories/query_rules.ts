@@ -31,6 +31,7 @@ import type { OperationResult, QueryReply } from "../../../lib/serf/output.ts";
 import type { Lifecycle } from "../../../lib/sim/cluster_options.ts";
 import { Cluster } from "../../../lib/sim/mod.ts";
 import type { SimNode } from "../../../lib/sim/node.ts";
+import { positionals, readArguments, wholeNumber } from "../../arguments.ts";
 
 const SIZE = 6;
 const STEPS = 60;
@@ -407,7 +408,16 @@ export function queryRules(seeds: number, firstSeed = 1): RulesReport {
 }
 
 if (import.meta.main) {
-  const [seeds = 200, firstSeed] = Deno.args.map(Number);
+  const usage = "Usage: deno task sim:queries [SEEDS [FIRST_SEED]]";
+  const { seeds, firstSeed } = readArguments(usage, (args) => {
+    const [seeds = "200", first] = positionals(args, 2);
+    return {
+      seeds: wholeNumber("SEEDS", seeds),
+      firstSeed: first === undefined
+        ? undefined
+        : wholeNumber("FIRST_SEED", first, 0),
+    };
+  });
   const { violations, counts } = queryRules(seeds, firstSeed);
   console.log([...counts].sort().map((pair) => pair.join(" ")).join(", "));
   for (const [rule, broken] of Map.groupBy(violations, ({ rule }) => rule)) {

@@ -13,7 +13,7 @@ import { filesBelow, read } from "../../packaging/tools.ts";
 import { DebianCluster } from "../../tools/debian_cluster.ts";
 import { lacksBootedMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
-import { eventually } from "../../tools/until.ts";
+import { comesTrue } from "../../tools/until.ts";
 import { type Block, blocksOf, isShown, type Typed } from "./page.ts";
 import type { Note, Page } from "./notes.ts";
 import { GUIDES, SET_UP } from "./guides.ts";
@@ -222,7 +222,7 @@ class Reader {
     };
     const patience = { withinMs: DEADLINE_MS, everyMs: POLL_MS };
     const isRight = ONLY_READS.test(command)
-      ? await eventually(isAsOnPage, patience)
+      ? await comesTrue(isAsOnPage, patience)
       : await isAsOnPage();
     assert.ok(
       isRight,

@@ -20,7 +20,7 @@ import { resolve } from "node:path";
 import { lacks, lacksAbility } from "../../tools/programs.ts";
 import { DebianMachine } from "../../tools/debian_machine.ts";
 import { SERF_FILE } from "../../tools/serf.ts";
-import { eventually } from "../../tools/until.ts";
+import { comesTrue } from "../../tools/until.ts";
 
 const ROOT = new URL("../../..", import.meta.url).pathname.replace(/\/$/, "");
 /** What an agent prints when it runs, and has joined what `-join` names. */
@@ -242,7 +242,7 @@ export class Sandbox implements AsyncDisposable {
       output = text;
       return text.match(says) !== null || code !== 0;
     };
-    await eventually(hasSaidOrEnded, {
+    await comesTrue(hasSaidOrEnded, {
       withinMs: DEADLINE_MS,
       everyMs: POLL_MS,
     });

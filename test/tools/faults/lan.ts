@@ -99,12 +99,20 @@ export class Host {
     return this.#process?.status;
   }
 
+  /** Whether it has ended by itself, and all its output has been read. */
+  get isOver(): boolean {
+    return this.#process?.isOver ?? false;
+  }
+
   /** Its output in all its lives. */
   get output(): string {
     return this.machine.output;
   }
 
+  /** @throws {AssertionError} if it runs already */
   launch(args: readonly string[]): void {
+    const isRunning = this.#process !== undefined && this.ended === undefined;
+    assert.ok(!isRunning, `${this.name} already runs; await its kill() first`);
     const bind = this.place.isBound ? [`-bind=${this.ip}`] : [];
     this.#process = this.machine.start([
       "agent",
@@ -214,7 +222,8 @@ export class Lan implements AsyncDisposable {
 
   host(name: string): Host {
     const host = this.hosts.find((host) => host.name === name);
-    assert.ok(host, name);
+    const names = this.hosts.map(({ name }) => name).join(", ");
+    assert.ok(host, `No host "${name}", only ${names}`);
     return host;
   }
 
@@ -273,19 +282,30 @@ export class Lan implements AsyncDisposable {
   }
 
   /**
-   * Waits until a condition holds.
+   * Waits until a condition holds. An exception counts as "not yet".
    *
-   * @throws {Error} with what it gave last and what all agents printed
+   * @throws {Error} with what it gave last and what all agents printed; at once if an agent ends
    */
   until(
     what: string,
-    condition: () => unknown | Promise<unknown>,
+    condition: () => boolean | Promise<boolean>,
     deadlineMs: number,
   ): Promise<void> {
-    return untilTrue(what, () => {
-      this.checkProcesses();
-      return condition();
-    }, { withinMs: deadlineMs, explain: this.#network.explain });
+    return this.untilTrue(what, condition, deadlineMs);
+  }
+
+  /** The same, but waits for exactly `true`. A failure shows the last other answer. */
+  async untilTrue(
+    what: string,
+    ask: () => unknown,
+    deadlineMs: number,
+  ): Promise<void> {
+    await untilTrue(
+      what,
+      () => this.hosts.some(({ isOver }) => isOver) || ask(),
+      { withinMs: deadlineMs, explain: this.#network.explain },
+    );
+    this.checkProcesses();
   }
 
   /** Waits until these agents, or all, list all members as alive. */
@@ -296,7 +316,7 @@ export class Lan implements AsyncDisposable {
     const startMs = performance.now();
     for (const host of hosts) {
       const restMs = Math.max(0, deadlineMs - (performance.now() - startMs));
-      await this.until(`${host.name} sees all alive`, async () => {
+      await this.untilTrue(`${host.name} sees all alive`, async () => {
         const seen = await host.statuses();
         const isAll = this.hosts.every(({ name }) =>
           seen.get(name) === "alive"
@@ -316,7 +336,7 @@ export class Lan implements AsyncDisposable {
     const startMs = performance.now();
     for (const host of hosts) {
       const restMs = Math.max(0, deadlineMs - (performance.now() - startMs));
-      await this.until(
+      await this.untilTrue(
         `${host.name} sees ${member.name} ${status}`,
         async () => {
           const seen = await host.statuses();
@@ -327,10 +347,15 @@ export class Lan implements AsyncDisposable {
     }
   }
 
-  /** Nobody has ended but by the test's hand. */
+  /** Fails if an agent has ended that the test has not killed. */
   checkProcesses(): void {
     for (const { name, ended } of this.hosts) {
-      assert.equal(ended, undefined, `${name} still runs`);
+      if (ended === undefined) continue;
+      assert.fail(
+        `${name} ended with ${
+          ended.signal ?? ended.code
+        }\n${this.#network.explain()}`,
+      );
     }
   }
 

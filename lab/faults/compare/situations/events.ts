@@ -1,6 +1,6 @@
 /** User events around starts, restarts, leaves and losses. */
 
-import { eventually, pause } from "../../../../test/tools/until.ts";
+import { comesTrue, pause } from "../../../../test/tools/until.ts";
 import type { Machine } from "../machine.ts";
 import type { Situation } from "../situation.ts";
 
@@ -10,7 +10,7 @@ function withSnapshot({ name }: Machine): string[] {
 
 /** Waits until a handler has run so many times on the machine, or should have. */
 function untilRun(machine: Machine, times: number): Promise<boolean> {
-  return eventually(() => machine.runs.length >= times, {
+  return comesTrue(() => machine.runs.length >= times, {
     withinMs: 10_000,
     everyMs: 100,
   });

@@ -1,7 +1,7 @@
 /** Agents that are slow, restart, leave, or have odd names and files. */
 
 import { randomBytes } from "node:crypto";
-import { eventually, pause } from "../../../../test/tools/until.ts";
+import { comesTrue, pause } from "../../../../test/tools/until.ts";
 import type { Command, Machine } from "../machine.ts";
 import type { Site } from "../site.ts";
 import type { Situation } from "../situation.ts";
@@ -102,7 +102,7 @@ export const MEMBERS: readonly Situation[] = [
       await a2.startAgain();
       await site.agree();
       await a2.serf("tags", "-set", "state=ready");
-      const hasRun = await eventually(
+      const hasRun = await comesTrue(
         () => Deno.readTextFileSync(joins).includes(a2.node),
         { withinMs: 8_000, everyMs: 500 },
       );
