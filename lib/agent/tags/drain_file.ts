@@ -25,6 +25,7 @@ import {
   text,
 } from "../../kit/schema.ts";
 import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
+import { LOCK_SUFFIX } from "../../net/disk/file_lock.ts";
 import { folderOf } from "../../net/disk/paths.ts";
 import {
   FORMAT_FIELDS,
@@ -108,7 +109,11 @@ export class DrainFile {
     const target = await targetOf(neighbour).catch(() => neighbour);
     const file = new DrainFile(target + SUFFIX, node, log);
     await file.#read();
-    if (await isMountedAlone(target) && !await isMountedAlone(file.#path)) {
+    const lock = target + LOCK_SUFFIX;
+    if (
+      await isMountedAlone(target, lock) &&
+      !await isMountedAlone(file.#path, lock)
+    ) {
       file.#volatileReason =
         `${target} is mounted as a single file, so the drain is ` +
         "lost when its container is replaced; mount the folder instead";
@@ -306,14 +311,19 @@ async function writeOrRemove(path: string, contents: string): Promise<void> {
 /**
  * Whether a file is on a different file system than its directory, as with a
  * single file mounted into a container.
+ *
+ * @param sibling a file that the agent has created in that directory. On an overlay of several
+ *   file systems, any file may have another device than its directory (Linux,
+ *   `filesystems/overlayfs.rst`, "Overlay objects").
  */
-async function isMountedAlone(path: string): Promise<boolean> {
-  try {
-    const [file, folder] = await Promise.all(
-      [path, folderOf(path)].map((each) => Deno.stat(each)),
-    );
-    return file?.dev !== folder?.dev;
-  } catch {
-    return false;
-  }
+async function isMountedAlone(path: string, sibling: string): Promise<boolean> {
+  const [device, ...others] = await Promise.all(
+    [path, folderOf(path), sibling].map(deviceOf),
+  );
+  return device !== undefined && !others.includes(device);
+}
+
+/** Returns `undefined` if the file cannot be examined. */
+function deviceOf(path: string): Promise<number | undefined> {
+  return Deno.stat(path).then(({ dev }) => dev, () => undefined);
 }
