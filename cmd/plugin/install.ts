@@ -10,6 +10,7 @@ import { pause } from "../../lib/net/clock.ts";
 import {
   ANY_CONTENT,
   ENABLE_ROOT_SOCKET,
+  missingRootSteps,
   ROOT_COMMANDS,
   rootLine,
 } from "../../lib/parts/plugins/as_root.ts";
@@ -53,18 +54,7 @@ export async function install(call: PluginCall, use: string): Promise<number> {
     .flatMap((command) => rootLine(command) ?? []);
   const notes = [
     ...findings.map(findingText),
-    ...(rootLines.length === 0 ? [] : [
-      `Unless the agent is root, run '${ENABLE_ROOT_SOCKET}' once,`,
-      `and add to ${ROOT_COMMANDS}:`,
-      ...rootLines.map((line) => `  ${line}`),
-      ...(rootLines.some((line) => line.startsWith(ANY_CONTENT))
-        ? [
-          `With '${ANY_CONTENT}', whoever changes the file can do what the other ` +
-          "program may, often as root.",
-          "Leave that line out if the agent can write the file and run the check itself.",
-        ]
-        : []),
-    ]),
+    ...await rootAdvice(rootLines),
     "In the other program, unless it has this already:",
     ...instructions.split("\n").map((line) => line && `  ${line}`),
     "",
@@ -101,6 +91,27 @@ export async function install(call: PluginCall, use: string): Promise<number> {
       json: { ...json, file: path, status: status as unknown as JsonValue },
     });
   }, WRITING);
+}
+
+/** Says how root comes to run these lines of its list; nothing if it does already. */
+async function rootAdvice(lines: readonly string[]): Promise<string[]> {
+  const missing = await Promise.all(
+    lines.map((line) => missingRootSteps(line)),
+  );
+  if (missing.every((steps) => steps === undefined)) return [];
+  const advice = [
+    `Unless the agent is root, run '${ENABLE_ROOT_SOCKET}' once,`,
+    `and add to ${ROOT_COMMANDS}:`,
+    ...lines.map((line) => `  ${line}`),
+  ];
+  if (lines.some((line) => line.startsWith(ANY_CONTENT))) {
+    advice.push(
+      `With '${ANY_CONTENT}', whoever changes the file can do what the other ` +
+        "program may, often as root.",
+      "Leave that line out if the agent can write the file and run the check itself.",
+    );
+  }
+  return advice;
 }
 
 /**

@@ -119,7 +119,7 @@ class RolloutRecord implements MemberRollout {
     public state: MemberState,
   ) {
     this.text = state === "unknown"
-      ? "joined or restarted since the rollout began"
+      ? "was away when the rollout began, or has restarted since"
       : "";
   }
 

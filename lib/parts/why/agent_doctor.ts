@@ -319,7 +319,7 @@ function keysOf(seen: Observations): Check {
       counts.some((count) => count !== nodes - silent),
       "fail",
       "The members do not have the same keys",
-      "`serf keys -list` shows them; install the missing one again.",
+      "`serf keys -status` shows who has which, and how to end an unfinished rotation.",
     ],
     [
       silent > 0,

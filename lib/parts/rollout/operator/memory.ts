@@ -74,7 +74,7 @@ export async function readRollout(
   const reportOf = (node: string): MemberReport => {
     const answer = answers.get(node);
     if (answer === undefined) return notedReport(notes.get(node) ?? "waiting");
-    const text = "joined or restarted since the rollout began";
+    const text = "was away when the rollout began, or has restarted since";
     return answer.id === id ? answer : { state: "unknown", text };
   };
   const members = new Map(selected.map((node) => [node, reportOf(node)]));
