@@ -70,7 +70,12 @@ export const GUIDES: Readonly<Record<string, Page>> = {
     ...CONTINUES,
     needs: ["curl", "nginx", "python3"],
     before: WEB_SERVICE + on("lb", "systemctl start nginx"),
-    after: on("lb", "! serf reload 2>&1 | grep 'permission denied'"),
+    // No advice that the reader has followed is repeated.
+    after: on(
+      "lb",
+      `! serf reload 2>&1 | grep 'permission denied' &&
+      ! serf plugin install nginx -dry-run | grep root-commands`,
+    ),
   },
   "docs/guides/dns.md": {
     ...CONTINUES,
@@ -121,6 +126,21 @@ export const GUIDES: Readonly<Record<string, Page>> = {
   "docs/guides/monitoring.md": {
     ...CONTINUES,
     needs: ["prometheus", "promtool"],
+    notes: { "authorization:": { file: "authorization" } },
+    // With tokens, and the page's line in both places. Old samples would hide a refusal.
+    after: on(
+      "lb",
+      `line=$(sed "s/TOKEN/$(serf token create prometheus -allow read)/" authorization)
+      chmod 644 /etc/serf/tokens
+      echo '{ "tokens_file": "/etc/serf/tokens" }' > /etc/serf/tokens.json
+      serf reload
+      sed -i -e "/job_name: serf/a\\    $line" -e "/- url:/a\\        $line" \\
+        -e s/10s/1s/ /etc/prometheus/prometheus.yml
+      systemctl stop prometheus; rm -r /var/lib/prometheus/metrics2/*; systemctl start prometheus
+      until promtool query instant http://127.0.0.1:9090 \\
+        'count(up{job="web"}) + count(serf_role_healthy{role="web"})' | grep '=> 3 '
+      do sleep 0.3; done`,
+    ),
   },
   "docs/guides/keys-and-tokens.md": {
     ...CONTINUES,
