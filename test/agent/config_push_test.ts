@@ -110,6 +110,34 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   assert.ok(await hasContent(fleet.fileOf("b"), "two\n"));
 });
 
+Deno.test("a config that breaks a health check stops at the canary, which goes back", async () => {
+  await using fleet = await Fleet.start("a", "b");
+  const check = (name: string, exec: string) =>
+    new Map([["name", name], ["exec", exec]]);
+  const { agent } = fleet.cluster.at(1);
+  await fleet.cluster.at(1).reload({
+    checks: [
+      check("web", `! grep -s fatal ${fleet.fileOf("b")} || exit 2`),
+      // It has failed before, so it says nothing about the file.
+      check("disk", "exit 2"),
+    ],
+  });
+  await until(
+    "disk fails",
+    () => agent.services.checks?.failing().length === 1,
+  );
+  assert.equal((await fleet.push("one\n")).code, 0);
+  assert.equal((await fleet.push("two\n", "-canary=b")).code, 0);
+  const { code, stdout } = await fleet.push("fatal\n", "-canary=b");
+  assert.equal(code, 1, stdout);
+  assert.match(
+    stdout,
+    /b failed after \S+: .*check web.*\n[^]*Nothing was pushed/,
+  );
+  await until("b is back", () => fleet.loads("b").endsWith("fatal\ntwo\n"));
+  assert.equal(fleet.loads("a"), "one\ntwo\n");
+});
+
 Deno.test("of two pushes in waves, the second is refused; a push to all ends the first", async () => {
   await using fleet = await Fleet.start("a", "b");
   await fleet.push("one\n");

@@ -44,12 +44,14 @@ export function trialIn({ name, payload }: RolloutPlan): Trial | undefined {
  * successful trial goes on in the background until the command ends.
  *
  * @param stopSignal ends the wait for the plug-ins
+ * @param verify runs the health checks when a plug-in uses the version, and returns their failure
  */
 export async function tryConfig(
   files: PushedFileKeeper,
   rollout: MemberRollout,
   { version, holders }: Trial,
   stopSignal: AbortSignal,
+  verify: () => Promise<string | undefined>,
 ): Promise<HandlerResult> {
   /** Restores the previous version when the lease ends, unless the new version was pushed. */
   const followCommand = async () => {
@@ -60,9 +62,13 @@ export async function tryConfig(
       rollout.explain("went back, because it was not pushed");
     }
   };
-  const failure = await files.tryOut(version, holders, stopSignal);
-  if (failure === undefined) followCommand().catch(reportError);
-  else files.endTrial(version);
-  const text = files.hasPlugin(version.name) ? "in use" : "has it";
+  const isUsed = files.hasPlugin(version.name);
+  let failure = await files.tryOut(version, holders, stopSignal);
+  if (failure === undefined) {
+    followCommand().catch(reportError);
+    if (isUsed) failure = await verify();
+  }
+  if (failure !== undefined) files.endTrial(version);
+  const text = isUsed ? "in use" : "has it";
   return { output: utf8Bytes(text), ...(failure && { failure }) };
 }

@@ -20,7 +20,7 @@
  *
  * A rollout of `config:NAME` (`serf config push -canary`) tries a file instead of running handlers:
  *
- *     run ──▶ fetch the file ──▶ plug-ins use it ──▶ ok or failed
+ *     run ──▶ fetch the file ──▶ plug-ins use it ──▶ checks ──▶ ok or failed
  *                                   │
  *        pushed to all: it stays ◀──┴──▶ the command ends: go back
  *
@@ -442,6 +442,24 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return { ...result, ...(failure !== undefined && { failure }) };
   }
 
+  /** Returns the test that follows the trial of a config: the checks that pass now must pass again. */
+  #checksAfterTrial(
+    rollout: MemberRollout,
+    stopSignal: AbortSignal,
+  ): () => Promise<string | undefined> {
+    const { services: { checks }, tags } = this.#agent;
+    const ignored = checks?.failing() ?? [];
+    return async () => {
+      if (drainReportOf(tags.drainReport).isByOperator) return undefined;
+      return await checks?.verify({
+        ignored,
+        awaitsReports: false,
+        stopSignal,
+        onWait: (text) => rollout.waitForCheck(cutText(text, TEXT_MAX)),
+      });
+    };
+  }
+
   /** Waits for `drainMs` if the plan has a drain, deploys the member, and records the result. */
   async #run(rollout: MemberRollout, order: RunOrder): Promise<void> {
     const { stopSignal } = order;
@@ -456,7 +474,13 @@ class RolloutMember implements OpenPart<RolloutSettings> {
       rollout.started();
       const trial = pushedFiles && trialIn(plan);
       result = trial
-        ? await tryConfig(pushedFiles, rollout, trial, stopSignal)
+        ? await tryConfig(
+          pushedFiles,
+          rollout,
+          trial,
+          stopSignal,
+          this.#checksAfterTrial(rollout, stopSignal),
+        )
         : await this.#deploy(rollout, order);
     } catch (error) {
       result = { output: utf8Bytes(""), failure: (error as Error).message };
