@@ -207,7 +207,7 @@ Deno.test({
     });
     assert.equal(code, 0, stdout);
     assert.match(stdout, new RegExp(`${WINDOWS}/serf\\.exe +OK`));
-    assert.match(stdout, new RegExp(`${WINDOWS}/docs/service\\.md +OK`));
+    assert.match(stdout, new RegExp(`${WINDOWS}/docs/start\\.md +OK`));
 
     // One that extracts itself.
     Deno.removeSync(folder.at(`${WINDOWS}.zip`));

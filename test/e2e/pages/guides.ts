@@ -26,7 +26,7 @@ function on(machine: string, commands: string): string {
 
 const START_NOTES: Readonly<Record<string, Note>> = {
   "npx ": { skipped: "test/packaging/release_test.ts builds the package" },
-  "serf keygen": { copied: "keyring.json" },
+  "serf keygen": { copied: ["keyring.json"] },
 };
 
 /** The steps of `docs/start.md` that the guides rest on. `dpkg` is faster than `apt`. */
@@ -126,24 +126,27 @@ export const GUIDES: Readonly<Record<string, Page>> = {
   "docs/guides/monitoring.md": {
     ...CONTINUES,
     needs: ["prometheus", "promtool"],
-    notes: { "authorization:": { file: "authorization" } },
-    // With tokens, and the page's line in both places. Old samples would hide a refusal.
-    after: on(
+    notes: { "scrape_configs:": { file: "jobs.yml" } },
+    // The job for all agents, which require a token.
+    after: `
+      echo '{ "rpc_auth": "secret", "http_addr": "0.0.0.0:7380" }' > /etc/serf/z.json
+      serf reload` + on(
       "lb",
-      `line=$(sed "s/TOKEN/$(serf token create prometheus -allow read)/" authorization)
-      chmod 644 /etc/serf/tokens
-      echo '{ "tokens_file": "/etc/serf/tokens" }' > /etc/serf/tokens.json
-      serf reload
-      sed -i -e "/job_name: serf/a\\    $line" -e "/- url:/a\\        $line" \\
-        -e s/10s/1s/ /etc/prometheus/prometheus.yml
-      systemctl stop prometheus; rm -r /var/lib/prometheus/metrics2/*; systemctl start prometheus
-      until promtool query instant http://127.0.0.1:9090 \\
-        'count(up{job="web"}) + count(serf_role_healthy{role="web"})' | grep '=> 3 '
-      do sleep 0.3; done`,
+      `{ echo 'global: { scrape_interval: 1s }'; sed s/TOKEN/secret/ jobs.yml; } \\
+         > /etc/prometheus/prometheus.yml && systemctl restart prometheus`,
+    ) + on(
+      "web2",
+      `until promtool query instant http://lb:9090 'sum(up{instance=~"10.0.0.*:7380"})' |
+         grep '=> 3 '; do sleep 0.3; done`,
     ),
   },
   "docs/guides/keys-and-tokens.md": {
     ...CONTINUES,
+    notes: {
+      "serf token create root": {
+        copied: ["/root/serf-token", "/etc/serf/tokens"],
+      },
+    },
     after: `! SERF_RPC_AUTH= serf members && serf members` +
       on("lb", "! SERF_RPC_AUTH=$(cat ci-token) serf members"),
   },

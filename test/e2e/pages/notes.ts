@@ -34,8 +34,8 @@ export interface Page {
 export interface Note {
   /** Why it does not run. */
   readonly skipped?: string;
-  /** A file that the reader then copies to the page's other machines. */
-  readonly copied?: string;
+  /** Files that the reader then copies to the page's other machines. */
+  readonly copied?: readonly string[];
   /** What is done directly before. */
   readonly first?: string;
   /** Flags of the agent that the page names in prose, or in its settings. */

@@ -151,10 +151,10 @@ async function follow(
     if (note.skipped !== undefined) continue;
     const names = block.machines ?? all;
     await doOn(names, (reader) => reader.follow(block, note));
-    const { copied } = note;
-    if (copied === undefined) continue;
-    const text = await readers.get(names[0] ?? "")?.read(copied) ?? "";
-    await doOn(all, (reader) => reader.write(copied, text));
+    for (const path of note.copied ?? []) {
+      const text = await readers.get(names[0] ?? "")?.read(path) ?? "";
+      await doOn(all, (reader) => reader.write(path, text));
+    }
   }
   await doOn(all, (reader) => reader.succeed(page.after));
 }
