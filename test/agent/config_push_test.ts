@@ -126,6 +126,8 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
     "disk fails",
     () => agent.services.checks?.failing().length === 1,
   );
+  // The reload has removed its plug-in.
+  await fleet.sync(1, "b");
   assert.equal((await fleet.push("one\n")).code, 0);
   assert.equal((await fleet.push("two\n", "-canary=b")).code, 0);
   const { code, stdout } = await fleet.push("fatal\n", "-canary=b");
