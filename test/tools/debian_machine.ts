@@ -11,6 +11,7 @@ import assert from "node:assert/strict";
 import { linuxPackages } from "../../build/linux_packages.ts";
 import { commonFiles } from "../../build/package.ts";
 import { VERSION } from "../../lib/kit/version.ts";
+import "./interrupts.ts";
 import { lacks, lacksAbility, lacksOwnMounts } from "./programs.ts";
 import { type Outcome, run } from "./run.ts";
 import { SERF_FILE } from "./serf.ts";
@@ -90,10 +91,19 @@ echo 0 > "$1/\${1##*/}/cgroup.procs"
 umount "$1"
 exec unshare -C sh -ec "$2" sh "$1"`;
 
-/** Removes that group. It fails while processes of the machine are left. */
+/** Removes that group, which is possible when the processes of the machine have ended. */
 const REMOVE_GROUP = `
 mount -t cgroup2 none "$1"
-[ ! -d "$1/\${1##*/}" ] || find "$1/\${1##*/}" -depth -type d -exec rmdir {} +`;
+while [ -d "$1/\${1##*/}" ]; do
+  find "$1/\${1##*/}" -depth -type d -exec rmdir {} + || sleep 0.05
+done`;
+
+/** The machines that an interrupt must remove. */
+const booted = new Set<DebianMachine>();
+
+globalThis.addEventListener("unload", () => {
+  for (const machine of booted) machine.remove();
+});
 
 let builtPackage: Promise<Uint8Array> | undefined;
 
@@ -137,6 +147,7 @@ export class DebianMachine implements AsyncDisposable {
       stdout: "piped",
     }).spawn();
     this.#output = this.#child.stdout.getReader();
+    booted.add(this);
   }
 
   static async boot(
@@ -221,21 +232,27 @@ export class DebianMachine implements AsyncDisposable {
     return stdout;
   }
 
-  async [Symbol.asyncDispose](): Promise<void> {
+  /** Ends its processes, and removes its control group and its folder. */
+  remove(): void {
+    if (!booted.delete(this)) return;
     try {
       this.#child.kill("SIGKILL");
     } catch {
       // It has failed to boot, or was powered off.
     }
-    await Promise.all([this.#child.status, this.#output.cancel()]);
     if (this.#hasSystemd) {
       const script = ["sh", "-ec", REMOVE_GROUP, "sh", this.#folder];
-      await until(
-        "the processes of the machine have ended",
-        async () => (await run(["unshare", "-m", "-C", ...script])).code === 0,
-      );
+      const { success } = new Deno.Command("timeout", {
+        args: ["120", "unshare", "-m", "-C", ...script],
+      }).outputSync();
+      assert.ok(success, "the processes of the machine have not ended");
     }
     Deno.removeSync(this.#folder, { recursive: true });
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    this.remove();
+    await Promise.all([this.#child.status, this.#output.cancel()]);
   }
 }
 

@@ -30,12 +30,11 @@ if (SERF_FILE.length > 1 || !SERF_FILE[0].startsWith("/")) {
 if (lacksBootedMachine()) {
   fail("This needs root on Debian, with systemd, iproute2 and Debian's serf");
 }
-const ended = Promise.withResolvers<void>();
-for (const signal of ["SIGINT", "SIGTERM", "SIGHUP"] as const) {
-  Deno.addSignalListener(signal, ended.resolve);
-}
-using folder = tempFolder();
-await using cluster = await DebianCluster.boot(Deno.args);
+
+// An interrupt ends the program, and the machines then remove themselves.
+const folder = tempFolder();
+globalThis.addEventListener("unload", () => folder[Symbol.dispose]());
+const cluster = await DebianCluster.boot(Deno.args);
 for (const [i, name] of Deno.args.entries()) {
   const enter = [...cluster.at(name).enter, "LANG=C.UTF-8"].join(" ");
   Deno.writeTextFileSync(
@@ -46,4 +45,3 @@ for (const [i, name] of Deno.args.entries()) {
   console.info(`${addressOf(i)}  ${folder.at(name)} ['COMMAND']`);
 }
 console.info(`Ready. Ctrl-C or "kill ${Deno.pid}" removes the machines`);
-await ended.promise;
