@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { command } from "../../cmd/config.ts";
+import { command as drain } from "../../cmd/drain.ts";
 import { command as leave } from "../../cmd/leave.ts";
 import { command as rollout } from "../../cmd/rollout.ts";
 import { PUSHED_FILES_MAX } from "../../lib/parts/pushed_files/limits.ts";
@@ -138,6 +139,13 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
   );
   await until("b is back", () => fleet.loads("b").endsWith("fatal\ntwo\n"));
   assert.equal(fleet.loads("a"), "one\ntwo\n");
+  // An operator who means to stop the service drains the member first.
+  await until(
+    "web passes",
+    () => agent.services.checks?.failing().length === 1,
+  );
+  assert.equal((await run(fleet.cluster.at(1), drain, [])).code, 0);
+  assert.equal((await fleet.push("fatal\n", "-canary=b")).code, 0);
 });
 
 Deno.test("of two pushes in waves, the second is refused; a push to all ends the first", async () => {

@@ -19,9 +19,9 @@ const WEB_SERVICE = `
     until curl -fs http://127.0.0.1:8080/health; do sleep 0.1; done
   fi`;
 
-/** Commands for one machine, in a script that runs on all. */
+/** Commands for one machine, in a script that runs on all. An earlier failure remains one. */
 function on(machine: string, commands: string): string {
-  return `\nif [ $(hostname) = ${machine} ]; then ${commands}; fi`;
+  return `\n[ $? = 0 ] && if [ $(hostname) = ${machine} ]; then ${commands}; fi`;
 }
 
 const START_NOTES: Readonly<Record<string, Note>> = {
