@@ -25,7 +25,7 @@ import {
   text,
 } from "../../kit/schema.ts";
 import { replaceFile, targetOf } from "../../net/disk/atomic_file.ts";
-import { LOCK_SUFFIX } from "../../net/disk/file_lock.ts";
+import { lockPathOfFile } from "../../net/disk/file_lock.ts";
 import { folderOf } from "../../net/disk/paths.ts";
 import {
   FORMAT_FIELDS,
@@ -109,7 +109,7 @@ export class DrainFile {
     const target = await targetOf(neighbour).catch(() => neighbour);
     const file = new DrainFile(target + SUFFIX, node, log);
     await file.#read();
-    const lock = target + LOCK_SUFFIX;
+    const lock = await lockPathOfFile(target);
     if (
       await isMountedAlone(target, lock) &&
       !await isMountedAlone(file.#path, lock)

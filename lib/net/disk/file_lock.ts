@@ -28,7 +28,7 @@ import { pathIn } from "./paths.ts";
  * The suffix is not `.lock`, because scripts may use that name with flock(1) around our
  * commands.
  */
-export const LOCK_SUFFIX = ".serf-lock";
+const SUFFIX = ".serf-lock";
 /** All users may read a lock file, so that they can see whether it is held, as after `sudo`. */
 const MODE = 0o644;
 const HOLDER_BYTES_MAX = 512;
@@ -73,7 +73,7 @@ export interface FileClaims {
  * share its lock.
  */
 export async function lockPathOfFile(path: string): Promise<string> {
-  return await pathWithoutLinks(path) + LOCK_SUFFIX;
+  return await pathWithoutLinks(path) + SUFFIX;
 }
 
 /**
@@ -82,7 +82,7 @@ export async function lockPathOfFile(path: string): Promise<string> {
  * @param use what the folder is locked for, since one folder may serve several purposes
  */
 export function lockPathInFolder(folder: string, use: string): string {
-  return pathIn(folder, `.${use}${LOCK_SUFFIX}`);
+  return pathIn(folder, `.${use}${SUFFIX}`);
 }
 
 /** Takes a lock. Disposing of it removes its file. Never throws. */
