@@ -384,7 +384,12 @@ Deno.test("the packed library works on each run-time", async (test) => {
       types.pathname,
       outsider.at("node_modules/@types/node"),
     ]);
-    await checkPrograms(outsider.path, ["ea336f8", "276e419", "ade7060"]);
+    await checkPrograms(outsider.path, [
+      "ea336f8",
+      "276e419",
+      "ade7060",
+      "10dfaf4",
+    ]);
   });
   await test.step("the programs do what the page says", async () => {
     const names = HAS_RUN_TIMES ? RUN_TIMES : [];

@@ -29,6 +29,7 @@ const PROGRAMS = {
   ea336f8: ["http", "control"],
   "276e419": ["http", "control"],
   ade7060: ["http", "control"],
+  "10dfaf4": ["http", "control"],
 };
 const CHECKS = `{"checks": [{"name": "web", "ttl": "1h"}]}`;
 

@@ -27,7 +27,7 @@ import { DrainFile } from "../../lib/agent/tags/drain_file.ts";
 import { ServersMemory } from "../../lib/views/servers_memory.ts";
 import { until } from "../tools/until.ts";
 
-const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060"];
+const RELEASES = ["4d971d7", "ea336f8", "276e419", "ade7060", "10dfaf4"];
 /** The releases that store a drain and the servers of lists beside the snapshot. */
 const SINCE_0_2_1 = RELEASES.slice(RELEASES.indexOf("ade7060"));
 const SPELLINGS = ["absolute", "relative", "linked"] as const;
