@@ -89,8 +89,8 @@ const FLAGS = {
   ),
   "settle": durationFlag(
     `settle=10s
-    Pause between two waves. A member that is gone after it
-    counts as failed.`,
+    Pause after each wave, at most 10s after the last one.
+    Then its members must be alive and pass their checks.`,
     10_000,
   ),
   "timeout": durationFlag(

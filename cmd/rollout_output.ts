@@ -114,8 +114,9 @@ class LiveScreen implements RolloutScreen {
     this.#showStatus();
   }
 
-  settling(ms: number): void {
-    this.#print(`  next wave in ${formatDuration(ms)}`);
+  settling(ms: number, isLast: boolean): void {
+    const next = isLast ? "last check" : "next wave";
+    this.#print(`  ${next} in ${formatDuration(ms)}`);
   }
 
   remark(node: string, text: string): void {

@@ -15,7 +15,8 @@ export const PUSH_FLAGS = {
     fraction such as 1/3. By default all at once.`),
   "settle": durationFlag(
     `settle=10s
-    Pause between two waves.`,
+    Pause after each wave, at most 10s after the last one.
+    Then its members must pass their checks again.`,
     10_000,
   ),
   "timeout": durationFlag(

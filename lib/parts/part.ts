@@ -310,6 +310,9 @@ export type TagChoice = (fits: (tags: Tags) => boolean) => Tags;
 /** Answers one query. The next query of the same name waits until it is done. */
 export type Answerer = (query: QueryEvent) => void | Promise<void>;
 
+/** The result of `ServiceHealth.verify` if it was stopped, or if the checks were closed. */
+export const VERIFICATION_ABORTED = "aborted before its checks had passed";
+
 /** What a rollout learns from the health checks of its member. */
 export interface ServiceHealth {
   /** The names of the checks whose last result was critical. */

@@ -145,7 +145,7 @@ Deno.test("a config that breaks a health check stops at the canary, which goes b
     () => agent.services.checks?.failing().length === 1,
   );
   assert.equal((await run(fleet.cluster.at(1), drain, [])).code, 0);
-  assert.equal((await fleet.push("fatal\n", "-canary=b")).code, 0);
+  assert.equal((await fleet.push("fatal\n", "-batch=1")).code, 0);
 });
 
 Deno.test("of two pushes in waves, the second is refused; a push to all ends the first", async () => {

@@ -301,3 +301,31 @@ Deno.test("serf rollout -abort kills handlers that hang", async () => {
     "No rollout of deploy is under way\n",
   );
 });
+
+Deno.test("a drained canary whose release fails late stops the rollout, and remembers that", async () => {
+  await using fleet = await Fleet.start("n1", "n2");
+  const [n1] = fleet.agents as [TestAgent];
+  // After the deploy of the release `late`, the check passes only once.
+  const script =
+    `cd ${fleet.folder.path}; tail -n 1 log | grep -q late || exit 0; ` +
+    "mkdir passed 2> /dev/null || exit 2";
+  await n1.reload({
+    eventHandlers: [`query:deploy=cat >> ${fleet.folder.at("log")}`],
+    checks: [new Map([["name", "web"], ["exec", script], ["interval", "1h"]])],
+  });
+  await serf(["check", "run", "web"], { agent: n1 });
+  await serf(["drain"], { agent: n1 });
+  const { code, stdout } = await fleet.rollout(
+    1,
+    "deploy",
+    "late",
+    "-canary=n1",
+  );
+  assert.equal(code, 1, stdout);
+  assert.match(stdout, /n1 ok after [^]*\nStopped, because the canary failed/);
+  assert.match(
+    (await fleet.rollout(1, "-status")).stdout,
+    /\nn1 +failed +was healthy at first, but its check web fails/,
+  );
+  assert.deepEqual(fleet.log, ["late"]);
+});

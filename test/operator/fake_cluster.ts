@@ -117,6 +117,8 @@ interface FakeMember {
   isDraining: boolean;
   /** When the last news of it has reached all, ms. */
   heardMs: number;
+  /** When its last deploy ended, ms. */
+  deployedMs?: number;
   /** Ends its present work. */
   stop?: () => void;
 }
@@ -136,6 +138,10 @@ export class FakeCluster {
   /** Members that only the snapshot of the asked agent knows. */
   readonly unlisted: string[] = [];
   readonly broken = new Set<string>();
+  /** For members with health checks, how long the release works after its deploy, ms. */
+  readonly worksMs = new Map<string, number>();
+  /** The members that have repeated their checks, in order. */
+  readonly rechecked: string[] = [];
   /** Members whose handlers never end. */
   readonly hung = new Set<string>();
   /** Most members at work at the same time. */
@@ -265,6 +271,7 @@ export class FakeCluster {
     if (task?.do === "endDrain" || task?.do === "kill") member?.stop?.();
     if (task?.do === "endDrain") this.#setDrain(name, false);
     if (task?.do === "run") this.#deploy(name, ledger, task);
+    if (task?.do === "recheck") this.#recheck(name, task.rollout);
     if (request.do === "run" || request.do === "recall") {
       const isDrained = member?.isDraining || member?.tags?.drain === "yes";
       return { ...answer, isDrained };
@@ -345,7 +352,20 @@ export class FakeCluster {
     if (isStopped) return;
     const isOk = !this.broken.has(name);
     if (isOk && member.ledger === ledger) this.#setDrain(name, false);
+    member.deployedMs = this.clock.nowMs;
+    if (this.worksMs.has(name)) {
+      rollout.passedChecks(member.tags?.check === undefined ? "all" : "some");
+    }
     rollout.ended(isOk, "", 1);
+  }
+
+  async #recheck(name: string, rollout: MemberRollout) {
+    this.rechecked.push(name);
+    const { deployedMs = 0 } = this.members.get(name) as FakeMember;
+    const worksMs = this.worksMs.get(name) ?? Infinity;
+    const isHealthy = this.clock.nowMs < deployedMs + worksMs;
+    await this.clock.pause(isHealthy ? 10 : 20_000);
+    rollout.rechecked(isHealthy ? undefined : "its check web fails");
   }
 }
 

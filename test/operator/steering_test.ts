@@ -179,6 +179,99 @@ Deno.test("a resumed rollout keeps the pause after the last wave", async () => {
   assert.ok(cluster.clock.nowMs - nowMs > 500_000);
 });
 
+/** A cluster whose members have health checks, and whose release works for so long. */
+function checkedCluster(size: number, worksMs: number): FakeCluster {
+  const cluster = new FakeCluster(1, size, 0);
+  for (const name of cluster.members.keys()) cluster.worksMs.set(name, worksMs);
+  return cluster;
+}
+
+const STRICT: RolloutPlan = {
+  ...PLAN,
+  batch: "1",
+  maxFailed: 0,
+  settleMs: 10_000,
+};
+
+Deno.test("a release that fails within the settle time reaches only the first wave", async () => {
+  for (const plan of [STRICT, { ...STRICT, drainMs: 1_000 }]) {
+    for (const size of [1, 3]) {
+      const cluster = checkedCluster(size, 8_000);
+      for (const task of [begin(plan), RESUME]) {
+        const { error } = await finish(cluster, task);
+        assert.equal(error, "Stopped, because 1 failed");
+        assert.deepEqual(runsOf(cluster), [1, 0, 0].slice(0, size));
+      }
+      // The member has recorded its failure, so a retry deploys it again.
+      cluster.worksMs.clear();
+      assert.equal((await finish(cluster, RETRY)).error, "");
+      assert.deepEqual(runsOf(cluster), [2, 1, 1].slice(0, size));
+    }
+  }
+});
+
+Deno.test("a release that fails slowly is found at the oldest live server", async () => {
+  const cluster = checkedCluster(9, 40_000);
+  // The first was unhealthy before, and the second is terminated after its wave.
+  cluster.set("n0", { tags: { check: "critical:disk" } });
+  cluster.clock.pause(35_000).then(() => cluster.set("n1", { status: "left" }));
+  const { error, steering } = await finish(cluster, begin(STRICT));
+  assert.equal(error, "Stopped, because 1 failed");
+  assert.deepEqual(steering.rollout?.members.get("n2")?.state, "failed");
+  assert.equal(runsOf(cluster).at(-1), 0);
+});
+
+Deno.test("each wave adds only one member to those that repeat their checks", async () => {
+  const cluster = checkedCluster(30, Infinity);
+  cluster.loss = 0.05;
+  assert.equal((await finish(cluster, begin(STRICT))).error, "");
+  assert.equal(cluster.rechecked.length, 2 * 30 - 1);
+  // A resume has all of them do it once.
+  cluster.loss = 0;
+  cluster.worksMs.set("n17", 0);
+  assert.equal(
+    (await finish(cluster, RESUME)).error,
+    "Stopped, because 1 failed",
+  );
+  assert.equal(cluster.rechecked.length, 3 * 30 - 1);
+});
+
+Deno.test("the last wave settles for ten seconds at most, and only if it has checks", async () => {
+  const plan = { ...STRICT, batch: "1/1", settleMs: 500_000 };
+  const [plain, checked] = [
+    new FakeCluster(1, 2, 0),
+    checkedCluster(2, Infinity),
+  ];
+  for (const cluster of [plain, checked]) {
+    assert.equal((await finish(cluster, begin(plan))).error, "");
+  }
+  assert.ok(plain.clock.nowMs < 8_000);
+  assert.ok(checked.clock.nowMs > 10_000 && checked.clock.nowMs < 19_000);
+});
+
+Deno.test("a member may shut down or restart its agent after the last wave", async () => {
+  const cluster = checkedCluster(2, Infinity);
+  cluster.clock.pause(9_000).then(() => {
+    cluster.set("n0", { status: "left" });
+    cluster.restart("n1");
+  });
+  const { error } = await finish(cluster, begin({ ...STRICT, batch: "1/1" }));
+  assert.equal(error, "");
+});
+
+Deno.test("checks that still fail at the timeout are no success", async () => {
+  const plan = { ...STRICT, timeoutMs: 9_000 };
+  const { error } = await finish(checkedCluster(1, 0), begin(plan));
+  assert.equal(error, "Stopped, because 1 failed");
+});
+
+Deno.test("a rollout ends when the load balancers use its last wave again", async () => {
+  const cluster = new FakeCluster(1, 1, 0);
+  const balancer = cluster.addBalancer("b1", 20_000);
+  assert.equal((await finish(cluster, begin(DRAINING))).error, "");
+  assert.deepEqual([...balancer.drained], []);
+});
+
 /**
  * Runs `serf rollout -abort`.
  *

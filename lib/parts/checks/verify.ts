@@ -8,7 +8,7 @@
  */
 
 import { monotonicMs, pause } from "../../net/clock.ts";
-import type { Verification } from "../part.ts";
+import { type Verification, VERIFICATION_ABORTED } from "../part.ts";
 import type { Check, CheckResult } from "./check.ts";
 
 /** How long a service may take to start, unless its check has a longer `start`, ms. */
@@ -59,7 +59,7 @@ export async function verifyChecks(
   while (true) {
     const problems = (await Promise.all(unverified.map(problemOf)))
       .filter((problem) => problem !== undefined);
-    if (stopSignal.aborted) return "aborted before its checks had passed";
+    if (stopSignal.aborted) return VERIFICATION_ABORTED;
     const first = problems.find(({ isOver }) => isOver) ?? problems[0];
     if (first === undefined || first.isOver) return first?.text;
     onWait(first.text);

@@ -58,7 +58,7 @@ export async function tryConfig(
     while (rollout.hasLease(monotonicMs())) {
       if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
-    if (files.endTrial(version)) {
+    if (files.endTrial(version) && rollout.state !== "failed") {
       rollout.explain("went back, because it was not pushed");
     }
   };

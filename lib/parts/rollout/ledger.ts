@@ -13,6 +13,8 @@
  *        ▲                  │
  *        └──end, silence────┘
  *
+ * A member that is `ok` repeats its checks whenever the command asks, and has `failed` if they fail.
+ *
  * A member runs its handlers only once after `waiting`, so repeated requests and a second command
  * cannot deploy it twice. A drained member waits until the command releases it with `run`, because
  * only the command knows when all load balancers have seen the drain. If the command ends before
@@ -34,6 +36,7 @@
 
 import { formatDuration } from "../../kit/duration.ts";
 import { forgetOldest } from "../../kit/newest.ts";
+import { cutText } from "../../kit/short_text.ts";
 import {
   type MemberState,
   type PrintedText,
@@ -59,6 +62,8 @@ const DRAIN_GAP_MS = 5_000;
 export const RECORDS_MAX = 16;
 /** The most notes in one rollout. Notes about further members are ignored. */
 export const NOTES_MAX = 4_096;
+/** The longest text in an answer, such as the output of a handler, characters. */
+export const TEXT_MAX = 200;
 
 /** What the ledger needs to know about its agent. */
 interface Abilities {
@@ -88,6 +93,10 @@ export interface MemberRollout {
   started(): void;
   /** Records that the handlers have succeeded, but a check does not pass yet. */
   waitForCheck(text: string): void;
+  /** Records that the checks have passed: all of them, or those that passed before. */
+  passedChecks(which: "all" | "some"): void;
+  /** Records the result of the task `recheck`: why the checks fail, if they do. */
+  rechecked(failure: string | undefined): void;
   /** Records the result of the handlers and checks, and how long they took. */
   ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void;
   /** Replaces the text of the result, and keeps the state. */
@@ -105,6 +114,12 @@ class RolloutRecord implements MemberRollout {
   /** In the state `draining`, whether `run` has arrived. The member then goes on by itself. */
   isReleased = false;
   waitsFor: string | undefined;
+  /** Which checks the member has passed after its deploy. Undefined if it has run none. */
+  verified: RolloutAnswer["verified"];
+  /** The id of the latest request to repeat the checks. */
+  recheckId: string | undefined;
+  /** Whether the member is repeating its checks now. */
+  isChecking = false;
   /** The last line of the handlers' output, or why they failed. */
   text: string;
   /** What the handlers have printed, if the deploy has failed. */
@@ -138,6 +153,16 @@ class RolloutRecord implements MemberRollout {
     };
   }
 
+  /** The answer for the command that holds the lease. Other answers need the space for a plan. */
+  get leasedAnswer(): RolloutAnswer {
+    const { state, verified, isChecking } = this;
+    return {
+      ...this.answer,
+      ...(state === "ok" && verified !== undefined && { verified }),
+      ...(isChecking && { isChecking }),
+    };
+  }
+
   hasLease(nowMs: number): boolean {
     return (this.lease?.untilMs ?? -Infinity) > nowMs;
   }
@@ -159,7 +184,19 @@ class RolloutRecord implements MemberRollout {
   }
 
   waitForCheck(text: string): void {
-    this.waitsFor = text;
+    this.waitsFor = cutText(text, TEXT_MAX);
+  }
+
+  passedChecks(which: "all" | "some"): void {
+    this.verified = which;
+  }
+
+  rechecked(failure: string | undefined): void {
+    this.isChecking = false;
+    this.waitsFor = undefined;
+    if (failure === undefined) return;
+    this.state = "failed";
+    this.text = cutText(`was healthy at first, but ${failure}`, TEXT_MAX);
   }
 
   explain(text: string): void {
@@ -177,10 +214,11 @@ class RolloutRecord implements MemberRollout {
 
 /**
  * What the member must do now. After a drain, `run` first waits `drainMs` for open requests to
- * finish, and `endDrain` cancels that wait. `kill` stops handlers that are running.
+ * finish, and `endDrain` cancels that wait. `kill` stops handlers that are running. `recheck`
+ * repeats the checks of a successful deploy.
  */
 export interface MemberTask {
-  readonly do: "drain" | "endDrain" | "run" | "kill";
+  readonly do: "drain" | "endDrain" | "run" | "recheck" | "kill";
   readonly rollout: MemberRollout;
 }
 
@@ -302,7 +340,7 @@ export class RolloutLedger {
     forgetOldest(this.#rollouts, RECORDS_MAX);
     const inability = this.#inability(rollout);
     return {
-      ...rollout.answer,
+      ...rollout.leasedAnswer,
       ...(inability !== undefined && { inability }),
       ...(rollout.notes.size > 0 && { hasNotes: true }),
     };
@@ -389,7 +427,7 @@ export class RolloutLedger {
       }
     }
     const task = this.#taskFor(request, rollout, nowMs);
-    const answer = this.#answerOf(id);
+    const answer = this.#rollouts.get(id)?.leasedAnswer ?? this.#answerOf(id);
     return { answer, ...(task && { task: { do: task, rollout } }) };
   }
 
@@ -400,6 +438,13 @@ export class RolloutLedger {
     nowMs: number,
   ): MemberTask["do"] | undefined {
     const { plan, state, isReleased } = rollout;
+    if (request.do === "run" && request.recheck !== undefined) {
+      const isRepeated = request.recheck === rollout.recheckId;
+      rollout.recheckId = request.recheck;
+      if (isRepeated || rollout.isChecking) return undefined;
+      rollout.isChecking = state === "ok" && rollout.verified !== undefined;
+      return rollout.isChecking ? "recheck" : undefined;
+    }
     const awaitsRelease = state === "draining" && !isReleased;
     const givesBack = request.do === "end" &&
       (awaitsRelease || state === "draining" && request.givesBack === true);
@@ -423,6 +468,7 @@ export class RolloutLedger {
     }
     rollout.state = first === "run" ? "running" : "draining";
     rollout.isReleased = false;
+    rollout.verified = undefined;
     return first;
   }
 }

@@ -103,12 +103,16 @@ const REQUESTS = {
   hold: { ...SENDER, results: RESULTS },
   /** Drains the member. Its handlers wait for `run`. */
   drain: SENDER,
-  /** Runs the handlers, at most once. If the plan has a drain, `drain` must come first. */
+  /**
+   * Runs the handlers, at most once. If the plan has a drain, `drain` must come first. With
+   * `recheck`, it only repeats the checks of a member that says `verified`, once for each value.
+   */
   run: {
     ...SENDER,
     isForced: optional(
       flag("Without a drain: whether checks may fail after it"),
     ),
+    recheck: optional(text("Identifies one repetition of the checks")),
   },
   /** Asks whether an agent's plug-ins have seen that members are drained, or get traffic again. */
   check: {
@@ -189,6 +193,11 @@ const ANSWER = openObject({
   })),
   away: optional(list(text("Name"), "To `check`: those that have left lately")),
   waitsFor: optional(text("To `run`: a check that fails after the handlers")),
+  verified: optional(oneOf(
+    ["all", "some"],
+    "Which of its checks the member has passed, and can repeat",
+  )),
+  isChecking: optional(flag("Whether it is repeating its checks now")),
   isDrained: optional(
     flag("To `run` and `recall`: whether it has the tag now"),
   ),

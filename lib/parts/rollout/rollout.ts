@@ -8,6 +8,9 @@
  *     drain ──▶ run ──▶ wait `drainMs` ───▶ handlers, checks ──pass──▶ end the drain ──▶ ok
  *       └──command ends──▶ end the drain         └──otherwise──▶ stay drained ──▶ failed
  *
+ * After the settle time, the command may ask a member that is `ok` to repeat its checks
+ * (`verifier.ts`).
+ *
  * The wait lets the drained service finish the requests of its clients. It is a fixed time: the
  * agent does not see those requests.
  *
@@ -42,6 +45,7 @@ import {
   type MemberRollout,
   type MemberTask,
   RolloutLedger,
+  TEXT_MAX,
 } from "./ledger.ts";
 import {
   decodeRequest,
@@ -77,6 +81,7 @@ import {
 } from "./drain.ts";
 import { trialIn, tryConfig } from "./config_trial.ts";
 import { neededServer } from "./servers.ts";
+import { DeployVerifier } from "./verifier.ts";
 import { isDraining } from "../../views/member.ts";
 import type { PushedFileKeeper } from "../pushed_files/pushed_files.ts";
 import {
@@ -85,8 +90,6 @@ import {
   lastLineOf,
 } from "../handlers/event_handlers.ts";
 
-/** The longest text in an answer, such as the output of a handler, characters. */
-const TEXT_MAX = 200;
 /** The most that is kept of each output of a failed deploy, bytes of JSON. */
 const OUTPUT_JSON_BYTES_MAX = 16_384;
 /** The space in an answer for the names of members that a load balancer has marked down, bytes. */
@@ -125,6 +128,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   readonly #agent: DeployingAgent;
   #settings: RolloutSettings;
   readonly #ledger: RolloutLedger;
+  readonly #verifier = new DeployVerifier({
+    checks: () => this.#agent.services.checks,
+    isDrainedByOperator: () => this.#isDrainedByOperator,
+  });
   /** Fires when this member is drained and the command has been silent for too long. */
   #drainTimer: ReturnType<typeof setTimeout> | undefined;
   /** The latest deploy, which may be waiting for `drainMs` to pass, running, or finished. */
@@ -172,6 +179,10 @@ class RolloutMember implements OpenPart<RolloutSettings> {
    * keep the process alive.
    */
   close(): void {}
+
+  get #isDrainedByOperator(): boolean {
+    return drainReportOf(this.#agent.tags.drainReport).isByOperator;
+  }
 
   #answer(query: QueryEvent): void | Promise<void> {
     if (query.name === DRAIN.name) return this.#answerDrain(query);
@@ -232,7 +243,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     query: QueryEvent,
     request: RolloutRequest,
   ): void {
-    clearTimeout(this.#drainTimer);
+    if (what !== "recheck") clearTimeout(this.#drainTimer);
     const from = quoteText(query.sourceNode);
     const name = `rollout ${rollout.id} of ${rollout.plan.name}`;
     const log = (text: string) =>
@@ -258,6 +269,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
         this.#running = { rollout, stop, end: this.#run(rollout, order) };
         break;
       }
+      case "recheck":
+        this.#recheck(rollout).catch(reportError);
+        break;
       default:
         unreachable(what);
     }
@@ -408,32 +422,31 @@ class RolloutMember implements OpenPart<RolloutSettings> {
   /** Runs the handlers and then the checks. A drained member stays drained unless all succeed. */
   async #deploy(
     rollout: MemberRollout,
-    { query, isForced, stopSignal }: RunOrder,
+    order: RunOrder,
   ): Promise<HandlerResult> {
+    const { query, stopSignal } = order;
     const { name, payload, drainMs } = rollout.plan;
     const { handlers, tags } = this.#agent;
     const drains = drainMs !== undefined;
     // Store that the deploy has begun before the handlers run. They may stop the agent, and the
     // member must then stay drained after the restart.
     if (drains) await tags.stepRollout("deploy", name);
-    const failingBefore = this.#agent.services.checks?.failing() ?? [];
+    const attempt = this.#verifier.begin(rollout);
     const event = { ...query, name, payload: utf8Bytes(payload) };
     const result = await handlers.perform(event, stopSignal);
     let { failure } = result;
     const { failedRollout, isByOperator } = drainReportOf(tags.drainReport);
     // A successful rollout of the same name also ends the drain that a failed one has left.
     const endsDrain = drains || failedRollout === name;
-    // A member that gets traffic back must pass all checks. Any other member must pass those that
-    // it passed before, unless the operator has drained it or has used `-force`.
-    const getsTrafficBack = endsDrain && !isByOperator;
-    const isVerified = endsDrain || !isByOperator && !isForced;
-    if (failure === undefined && isVerified) {
-      failure = await this.#agent.services.checks?.verify({
-        ignored: getsTrafficBack ? [] : failingBefore,
-        awaitsReports: getsTrafficBack,
+    if (
+      failure === undefined && (endsDrain || !this.#isExempt(rollout, order))
+    ) {
+      const getsTrafficBack = endsDrain && !isByOperator;
+      failure = await this.#verifier.verify(
+        attempt,
+        getsTrafficBack,
         stopSignal,
-        onWait: (text) => rollout.waitForCheck(cutText(text, TEXT_MAX)),
-      });
+      );
     }
     if (endsDrain) {
       if (failure === undefined) this.#ledger.drainEnded(monotonicMs());
@@ -442,22 +455,34 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     return { ...result, ...(failure !== undefined && { failure }) };
   }
 
+  /**
+   * Whether a deploy may stop the service: the operator has used `-force`, or has drained the
+   * member. A drained canary is still checked, because the other members depend on its result.
+   */
+  #isExempt({ plan }: MemberRollout, { isForced }: RunOrder): boolean {
+    const { name } = this.#agent.node.engine.localMember();
+    return isForced || this.#isDrainedByOperator && plan.canary !== name;
+  }
+
   /** Returns the test that follows the trial of a config: the checks that pass now must pass again. */
   #checksAfterTrial(
     rollout: MemberRollout,
-    stopSignal: AbortSignal,
+    order: RunOrder,
   ): () => Promise<string | undefined> {
-    const { services: { checks }, tags } = this.#agent;
-    const ignored = checks?.failing() ?? [];
-    return async () => {
-      if (drainReportOf(tags.drainReport).isByOperator) return undefined;
-      return await checks?.verify({
-        ignored,
-        awaitsReports: false,
-        stopSignal,
-        onWait: (text) => rollout.waitForCheck(cutText(text, TEXT_MAX)),
-      });
-    };
+    const attempt = this.#verifier.begin(rollout);
+    return async () =>
+      this.#isExempt(rollout, order)
+        ? undefined
+        : await this.#verifier.verify(attempt, false, order.stopSignal);
+  }
+
+  async #recheck(rollout: MemberRollout): Promise<void> {
+    const failure = await this.#verifier.recheck(rollout);
+    rollout.rechecked(failure);
+    if (failure === undefined) return;
+    const what = `Rollout ${rollout.id} of ${rollout.plan.name}`;
+    const text = cutText(failure, TEXT_MAX);
+    this.#agent.log("ERR", `agent: ${what} failed here later: ${text}`);
   }
 
   /** Waits for `drainMs` if the plan has a drain, deploys the member, and records the result. */
@@ -479,7 +504,7 @@ class RolloutMember implements OpenPart<RolloutSettings> {
           rollout,
           trial,
           stopSignal,
-          this.#checksAfterTrial(rollout, stopSignal),
+          this.#checksAfterTrial(rollout, order),
         )
         : await this.#deploy(rollout, order);
     } catch (error) {

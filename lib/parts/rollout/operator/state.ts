@@ -5,7 +5,7 @@ import type { MemberState, RolloutAnswer, RolloutPlan } from "../messages.ts";
 
 export type MemberReport = Pick<
   RolloutAnswer,
-  "state" | "text" | "ms" | "isDrained" | "hasOutput"
+  "state" | "text" | "ms" | "isDrained" | "hasOutput" | "verified"
 >;
 
 export interface Rollout {

@@ -4,15 +4,15 @@
  *     begin at all members ──refused──▶ end
  *        │
  *        ▼
- *     next wave ──▶ run ... run ──all have ended──▶ settle ──▶ next wave, or done
+ *     next wave ──▶ run ... run ──all have ended──▶ settle ──▶ recheck ──▶ next wave, or done
  *                                      └──too many have failed──▶ stop
  *
  * With a drain, a wave has three steps, so that no request fails:
  *
- *     drain ──load balancers confirm──▶ run ──▶ settle ──they confirm its end──▶ next wave
+ *     drain ──load balancers confirm──▶ run ──▶ settle, recheck ──they confirm its end──▶ ...
  *
  * Before each wave, and until its handlers start, `traffic.ts` checks that a server is
- * left.
+ * left. `rechecks.ts` has deployed members repeat their health checks.
  *
  * The members do the work and remember their states (`lib/parts/rollout/ledger.ts`). The command
  * only polls them with idempotent requests. So it may be killed at any time, and lost packets do no
@@ -44,6 +44,7 @@ import {
   recallStates,
 } from "./memory.ts";
 import { outcomeOf, RolloutNews } from "./news.ts";
+import { Rechecks } from "./rechecks.ts";
 import {
   failedCount,
   hasEnded,
@@ -56,12 +57,15 @@ import {
 } from "./state.ts";
 import { RolloutTraffic } from "./traffic.ts";
 
+/** The longest settle time after the last wave, ms. No further wave depends on it. */
+const LAST_SETTLE_MS = 10_000;
+
 /** Shows the progress of a rollout to the user. */
 export interface RolloutScreen {
   begun(rollout: Rollout): void;
   waveBegun(nodes: readonly string[]): void;
   changed(node: string, report: MemberReport): void;
-  settling(ms: number): void;
+  settling(ms: number, isLast: boolean): void;
   /** Shows a remark about a member that does not change its state. */
   remark(node: string, text: string): void;
 }
@@ -304,12 +308,29 @@ export class Steering {
 
   async #runWaves(rollout: Rollout, traffic: RolloutTraffic): Promise<void> {
     const { members } = rollout;
+    const rechecks = new Rechecks(
+      this.cluster,
+      rollout,
+      this.#by,
+      (node, text) =>
+        this.screen?.remark(node, `is no longer healthy: ${text}`),
+    );
+    const runWave = async (wave: readonly string[]) => {
+      await this.#deployWave(rollout, traffic, wave);
+      rechecks.add(wave);
+      await this.#endWave(rollout, traffic, rechecks, wave);
+    };
     await traffic.begin();
     // First finish the members that were being deployed when the last command was killed.
     const busy = namesIn(members, "draining", "running");
-    if (busy.length > 0) await this.#runWave(rollout, traffic, busy);
+    if (busy.length > 0) await runWave(busy);
     // Otherwise repeat the settle time, which the kill may have cut short.
-    else await this.#endWave(rollout, traffic, namesIn(members, "ok"));
+    else {await this.#endWave(
+        rollout,
+        traffic,
+        rechecks,
+        namesIn(members, "ok"),
+      );}
     while (true) {
       const reason = stopReason(rollout);
       if (reason !== undefined) {
@@ -317,14 +338,14 @@ export class Steering {
       }
       const waiting = namesIn(members, "waiting");
       if (waiting.length === 0) break;
-      await this.#runWave(rollout, traffic, await traffic.nextWave(waiting));
+      await runWave(await traffic.nextWave(waiting));
     }
     const failed = failedCount(rollout);
     if (failed > 0) throw new RolloutError(`${failed} failed`);
   }
 
-  async #runWave(
-    rollout: Rollout,
+  async #deployWave(
+    { plan }: Rollout,
     traffic: RolloutTraffic,
     wave: readonly string[],
   ): Promise<void> {
@@ -334,43 +355,49 @@ export class Steering {
       (node) => this.#recorders.includes(node) ? "ours" : "hashicorp",
     );
     await Promise.all([
-      this.#runOurs(rollout.plan, traffic, ours),
-      this.#runHashiCorp(rollout.plan, hashicorp),
+      this.#runOurs(plan, traffic, ours),
+      this.#runHashiCorp(plan, hashicorp),
     ]);
-    await this.#endWave(rollout, traffic, wave);
   }
 
   /**
-   * Waits for the settle time, and marks members as failed if they have since disappeared or, with
-   * a drain, become unhealthy. Then it waits until the load balancers use the others again.
+   * Waits for the settle time, and marks members as failed if they have become unhealthy or have
+   * disappeared. With a drain, it then waits until the load balancers use the others again.
    */
   async #endWave(
     rollout: Rollout,
     traffic: RolloutTraffic,
+    rechecks: Rechecks,
     wave: readonly string[],
   ): Promise<void> {
-    const { plan: { settleMs, drainMs }, members } = rollout;
-    const isLast = () =>
-      namesIn(members, "waiting").length === 0 ||
-      stopReason(rollout) !== undefined;
-    if (wave.length === 0) return;
-    if (!isLast()) await this.#announce();
-    const successful = () =>
-      wave.filter((node) => members.get(node)?.state === "ok");
-    if (settleMs > 0 && !isLast()) {
-      this.screen?.settling(settleMs);
+    const { plan, members } = rollout;
+    const isStopped = () => stopReason(rollout) !== undefined;
+    if (wave.length === 0 || isStopped()) return;
+    const isLast = namesIn(members, "waiting").length === 0;
+    const lastSettleMs = rechecks.isPossible ? LAST_SETTLE_MS : 0;
+    const settleMs = Math.min(plan.settleMs, isLast ? lastSettleMs : Infinity);
+    if (!isLast || settleMs > 0) await this.#announce();
+    if (settleMs > 0) {
+      this.screen?.settling(settleMs, isLast);
       await this.cluster.pause(settleMs);
+    }
+    const rechecked = await rechecks.run();
+    for (const [node, report] of rechecked) this.#change(node, report);
+    const successful = () => this.#inState(wave, "ok");
+    // The last wave may be gone, because a handler can shut its machine down on purpose.
+    if (settleMs > 0 && !isLast) {
       const alive = new Set(await this.cluster.alive());
       const text = "the member is gone since its deploy";
       for (const node of successful()) {
         if (!alive.has(node)) this.#change(node, { state: "failed", text });
       }
     }
-    if (drainMs === undefined) return;
-    for (const [node, text] of await traffic.unhealthy(successful())) {
+    if (plan.drainMs === undefined) return;
+    const unchecked = successful().filter((node) => !rechecked.has(node));
+    for (const [node, text] of await traffic.unhealthy(unchecked)) {
       this.#change(node, { state: "failed", text });
     }
-    if (!isLast()) await traffic.awaitReturn(successful());
+    if (!isStopped()) await traffic.awaitReturn(successful());
   }
 
   /**

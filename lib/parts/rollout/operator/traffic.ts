@@ -205,8 +205,8 @@ export class RolloutTraffic {
   }
 
   /**
-   * Finds deployed members whose checks stay critical. A release may break after its first check,
-   * and agents of earlier releases end their drain without any check.
+   * Finds deployed members whose checks stay critical, by their tags. This is for members that
+   * cannot repeat their checks, because their agents have restarted or are of an earlier release.
    *
    * @returns the reason for each such member, by name
    */

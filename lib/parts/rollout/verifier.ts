@@ -1,0 +1,106 @@
+/**
+ * Runs a member's health checks after a deploy, and repeats them when the command asks for that
+ * after a settle time (`operator/rechecks.ts`). The member records the result itself, so `-status`
+ * and `-resume -retry` know about a release that failed late.
+ */
+
+import { forgetOldest } from "../../kit/newest.ts";
+import { type ServiceHealth, VERIFICATION_ABORTED } from "../part.ts";
+import { type MemberRollout, RECORDS_MAX } from "./ledger.ts";
+
+/** What the verifier needs to know about its member. Both answers can change at any time. */
+interface VerifiedMember {
+  /** Returns `undefined` while the member has no checks. */
+  checks(): ServiceHealth | undefined;
+  isDrainedByOperator(): boolean;
+}
+
+/** One run of the handlers, or one trial of a config. */
+export interface Attempt {
+  readonly rollout: MemberRollout;
+  /** The checks that were already failing, so that they say nothing about the release. */
+  readonly failingBefore: readonly string[];
+  /** How the member was verified. It is absent until the checks have passed. */
+  passed?: {
+    readonly ignored: readonly string[];
+    readonly wasDrainedByOperator: boolean;
+  };
+}
+
+export class DeployVerifier {
+  /** The latest attempt for each name of a rollout. */
+  readonly #attempts = new Map<string, Attempt>();
+  #stopRecheck = new AbortController();
+
+  constructor(private readonly member: VerifiedMember) {}
+
+  /**
+   * Notes which checks fail before the handlers run. If the previous attempt has failed, the checks
+   * that it broke must pass again. Otherwise a bad release would succeed at its second attempt.
+   */
+  begin(rollout: MemberRollout): Attempt {
+    this.#stopRecheck.abort();
+    const { name } = rollout.plan;
+    const failing = this.member.checks()?.failing() ?? [];
+    const previous = this.#attempts.get(name);
+    const failingBefore = previous && previous.rollout.state !== "ok"
+      ? failing.filter((check) => previous.failingBefore.includes(check))
+      : failing;
+    const attempt = { rollout, failingBefore };
+    this.#attempts.delete(name);
+    this.#attempts.set(name, attempt);
+    forgetOldest(this.#attempts, RECORDS_MAX);
+    return attempt;
+  }
+
+  /**
+   * Runs the checks until they pass, or the service has had enough time to start.
+   *
+   * @param getsTrafficBack whether a drain ends afterwards, so that all checks must pass
+   * @returns why the member is unhealthy; `undefined` if it is healthy or has no checks
+   */
+  async verify(
+    attempt: Attempt,
+    getsTrafficBack: boolean,
+    stopSignal: AbortSignal,
+  ): Promise<string | undefined> {
+    const checks = this.member.checks();
+    if (checks === undefined) return undefined;
+    const { rollout, failingBefore } = attempt;
+    const ignored = getsTrafficBack ? [] : failingBefore;
+    const failure = await checks.verify({
+      ignored,
+      awaitsReports: getsTrafficBack,
+      stopSignal,
+      onWait: (text) => rollout.waitForCheck(text),
+    });
+    if (failure !== undefined) return failure;
+    const wasDrainedByOperator = this.member.isDrainedByOperator();
+    attempt.passed = { ignored, wasDrainedByOperator };
+    rollout.passedChecks(ignored.length === 0 ? "all" : "some");
+    return undefined;
+  }
+
+  /**
+   * Repeats the verification of a deploy. It is skipped if an operator has drained the member
+   * since, and cut short by another deploy, a change of the checks, or the end of the agent.
+   *
+   * @returns why the member is unhealthy now; `undefined` if it is healthy or was not checked
+   */
+  async recheck(rollout: MemberRollout): Promise<string | undefined> {
+    const attempt = this.#attempts.get(rollout.plan.name);
+    const passed = attempt?.rollout === rollout ? attempt.passed : undefined;
+    if (passed === undefined) return undefined;
+    const isExempt = () =>
+      this.member.isDrainedByOperator() && !passed.wasDrainedByOperator;
+    if (isExempt()) return undefined;
+    this.#stopRecheck = new AbortController();
+    const failure = await this.member.checks()?.verify({
+      ignored: passed.ignored,
+      awaitsReports: false,
+      stopSignal: this.#stopRecheck.signal,
+      onWait: (text) => rollout.waitForCheck(text),
+    });
+    return failure === VERIFICATION_ABORTED || isExempt() ? undefined : failure;
+  }
+}
