@@ -7,9 +7,12 @@
 
 import { utf8Text } from "../../kit/bytes.ts";
 
-/** Matches the refusal with polkit, without it, and without D-Bus, at the end of an output. */
+/**
+ * Matches the refusal with polkit, without it, and without D-Bus, at the end of an output. Newer
+ * versions of systemd explain "Access denied" in two sentences, and name the bus.
+ */
 const REFUSAL =
-  /(?:^|\n)(Failed to (?:(?:start|stop|[a-z-]*restart|reload) [\w@:.\\-]+: (?:Access denied|Interactive authentication required)|connect to bus: [A-Za-z ]+))\.?\n(?:See system logs .*\n)?$/;
+  /(?:^|\n)(Failed to (?:(?:start|stop|[a-z-]*restart|reload) [\w@:.\\-]+: (?:Access denied|Interactive authentication required)|connect to (?:bus|system scope bus via local transport): [A-Za-z ]+))(?: as the requested operation .*|\.)?\n(?:See system logs .*\n)?$/;
 /** Enough for these two lines with a usual name of a unit. */
 const END_BYTES = 512;
 const PAGE = "/usr/share/doc/serf/docs/guides/deploys.md";

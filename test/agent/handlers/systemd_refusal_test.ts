@@ -1,4 +1,4 @@
-/** The texts are those of systemd 252. The test of `docs/guides/deploys.md` runs the real one. */
+/** The texts are those of systemd 252 and of later versions. The test of `docs/guides/deploys.md` runs the real one. */
 
 import assert from "node:assert/strict";
 import { utf8Bytes } from "../../../lib/kit/bytes.ts";
@@ -12,7 +12,14 @@ Deno.test("systemdRefusal() names the refusal, and a page that exists", () => {
   const asked =
     "Failed to reload a@1.service: Interactive authentication required";
   const noBus = "Failed to connect to bus: Connection refused";
+  const noSystemBus =
+    "Failed to connect to system scope bus via local transport: Connection refused";
+  const explained =
+    `${DENIED} as the requested operation requires interactive authentication. ` +
+    "However, interactive authentication has not been enabled by the calling program.";
   const cases = [
+    [`${explained}\n${LOGS}`, DENIED],
+    [`${noSystemBus}\n`, noSystemBus],
     [`${"installed\n".repeat(100)}${DENIED}\n${LOGS}`, DENIED],
     [`${asked}.\n${LOGS}`, asked],
     [`${noBus}\n`, noBus],
