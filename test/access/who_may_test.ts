@@ -78,6 +78,7 @@ PUT    /v1/agent/check/warn/{id}         |                                 | tag
 PUT    /v1/agent/check/fail/{id}         |                                 | tags:check tags:*
 PUT    /v1/agent/check/update/{id}       | {"Status": "passing"}           | tags:check tags:*
 GET    /v1/agent/self                    |                                 | read
+GET    /v1/status/leader                 |                                 | everybody
 GET    /v1/catalog/datacenters           |                                 | read
 GET    /v1/catalog/services              |                                 | read
 GET    /v1/catalog/nodes                 |                                 | read
@@ -155,7 +156,8 @@ interface Row {
 }
 
 /** Consul's clients may also write another beginning. */
-const CONSUL = /(?<=^\w+ +)(?=\/v1\/(agent\/(check|self)|catalog|health|kv))/;
+const CONSUL =
+  /(?<=^\w+ +)(?=\/v1\/(agent\/(check|self)|catalog|health|kv|status))/;
 
 const ROWS: readonly Row[] = TABLE.split("\n").filter((line) => line !== "")
   .flatMap((line) =>

@@ -39,6 +39,12 @@ POST /v1/queries/x-1/response {"payload": "a"} | 404 There is no query x-1, or i
 GET /v1/catalog/nodes?dc=east | 500 No path to datacenter; there is dc1
 GET /v1/catalog/nodes?ns=team | 400 ns can only be default
 GET /v1/catalog/nodes?partition=x | 400 partition can only be default
+GET /v1/catalog/services?filter=x | 400 filter is not supported
+GET /v1/catalog/node/a?filter=x | 400 filter is not supported
+GET /v1/health/service/web?filter=x | 400 filter is not supported
+GET /v1/agent/checks?filter=x | 400 filter is not supported
+GET /v1/health/service/web?peer=east | 400 peer is not supported
+GET /v1/health/service/web?sameness-group=all | 400 sameness-group is not supported
 GET /v1/catalog/services?index=x | 400 index must be the X-Consul-Index of an answer
 `;
 

@@ -21,7 +21,8 @@ import {
 import {
   CLIENT_QUERY,
   consulPaths,
-  requireOurDatacenter,
+  requireSupported,
+  UNSUPPORTED_FILTERS,
 } from "../http/routes/consul.ts";
 
 /** Maps the verbs in Consul's paths to the levels that they report. */
@@ -65,6 +66,7 @@ export function addEndpoints(app: App): void {
         ...CLIENT_QUERY,
         note: optional(text("The reason, as free text")),
       },
+      isQueryLenient: true,
       args: ({ path: { id = "" }, query: { note = "" } }) => ({
         name: nameOf(id),
         state,
@@ -76,6 +78,7 @@ export function addEndpoints(app: App): void {
     about: "Report an application's health, as Consul does",
     forwards: requests.reportCheck,
     query: CLIENT_QUERY,
+    isQueryLenient: true,
     isLenient: true,
     body: object({
       Status: oneOf(LEVELS, "Its health"),
@@ -90,9 +93,10 @@ export function addEndpoints(app: App): void {
   app.add("GET", consulPaths("/agent/checks"), {
     about: "List the checks of this agent, as Consul does",
     forwards: requests.checks,
-    query: CLIENT_QUERY,
+    query: { ...CLIENT_QUERY, filter: UNSUPPORTED_FILTERS.filter },
+    isQueryLenient: true,
   }, async ({ query }, ask) => {
-    requireOurDatacenter(query);
+    requireSupported(query);
     return json(Object.fromEntries(
       (await ask()).map((
         check,
@@ -105,7 +109,7 @@ async function takeReport(
   { query }: { readonly query: FieldValues<typeof CLIENT_QUERY> },
   report: () => Promise<void>,
 ): Promise<HttpAnswer> {
-  requireOurDatacenter(query);
+  requireSupported(query);
   await found(report);
   return { body: "" };
 }

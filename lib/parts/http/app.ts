@@ -172,7 +172,7 @@ export class App {
       request,
       path: partsOf(endpoint, path),
       caller,
-      query: readQuery(querySchema, parameters),
+      query: readQuery(querySchema, parameters, spec),
       body: spec.body && await readBody(request, spec.body.json, spec),
       ask: ({ command }, args, more) =>
         perform(() =>
@@ -418,16 +418,18 @@ function partsOf({ pattern }: Endpoint, path: string): Record<string, string> {
 /**
  * Converts query parameters to the types of their schemas, and validates them.
  *
- * @throws {Problem} 400 if one is unknown, repeated or invalid
+ * @throws {Problem} 400 if one is invalid. Unless `isQueryLenient`, also if it is unknown or repeated
  */
 function readQuery(
   schema: JsonSchema,
   parameters: Iterable<[string, string]>,
+  { isQueryLenient = false }: { readonly isQueryLenient?: boolean },
 ): Record<string, unknown> {
   // The object has no prototype, so that names such as `__proto__` are ordinary keys.
   const values: Record<string, unknown> = Object.create(null);
   const { properties = {} } = schema;
   for (const [name, value] of parameters) {
+    if (isQueryLenient && !Object.hasOwn(properties, name)) continue;
     const [, group = "", key = ""] = /^([^.]*)\.(.*)$/s.exec(name) ?? [];
     if (properties[group]?.type === "object") {
       const entries = values[group] ??= Object.create(null);
@@ -435,6 +437,7 @@ function readQuery(
     } else if (properties[name]?.type === "array") {
       values[name] = [...(values[name] as string[] | undefined) ?? [], value];
     } else if (Object.hasOwn(values, name)) {
+      if (isQueryLenient) continue;
       throw new Problem(400, `The parameter ${name} is repeated`);
     } else values[name] = converted(value, properties[name]);
   }

@@ -111,6 +111,11 @@ export interface EndpointSpec<
    * `tag.role=web` becomes `tag: { role: "web" }`.
    */
   readonly query?: Q;
+  /**
+   * Whether unknown query parameters are ignored, and the first value of a repeated parameter
+   * counts, as in Consul. Otherwise both are errors.
+   */
+  readonly isQueryLenient?: boolean;
   /** The request headers that affect the answer, each with its description. */
   readonly headers?: Readonly<Record<string, string>>;
   readonly body?: Schema<B>;

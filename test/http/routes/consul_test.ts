@@ -210,3 +210,40 @@ Deno.test("an agent that has not met the cluster answers like Consul without a l
   const { status, body } = await test.ask("catalog/services");
   assert.deepEqual([status, body.detail], [500, `No cluster leader: ${text}`]);
 });
+
+Deno.test("the leader is empty until the agent has met the cluster", async () => {
+  await using test = await open([WEB]);
+  const leader = async () => {
+    const { status, body } = await test.ask("status/leader?stale");
+    return [status, body];
+  };
+  assert.deepEqual(await leader(), [200, "127.0.0.1:8300"]);
+  test.views.set([], { by: "cold", sinceMs: 0, untilMs: undefined, text: "" });
+  assert.deepEqual(await leader(), [200, ""]);
+});
+
+Deno.test("parameters that Consul ignores do not change the answer", async () => {
+  await using test = await open([WEB, DRAINING, DB]);
+  const ignored = [
+    // As nginx-upsync sends it.
+    "recurse&index=0",
+    "filter=&peer=&sameness-group=",
+    "max_stale=5s&merge-central-config",
+    "stale&stale",
+    "dc=dc1&dc=east",
+    "constructor=1&__proto__=1&tag.role=db",
+  ].flatMap((query) =>
+    ["catalog/service/web", "health/service/web", "catalog/nodes", "agent/self"]
+      .map((path) => [path, query])
+  );
+  ignored.push(
+    ["catalog/service/web", "passing"],
+    ["catalog/nodes", "tag=release=v1"],
+    ["catalog/datacenters", "filter=x"],
+  );
+  for (const [path = "", query] of ignored) {
+    const plain = await test.ask(path);
+    assert.equal(plain.status, 200);
+    assert.deepEqual(await test.ask(`${path}?${query}`), plain, query);
+  }
+});

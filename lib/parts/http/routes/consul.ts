@@ -4,10 +4,15 @@
  * Every path exists twice, below `/consul/v1/` and below `/v1/`, because many programs let you
  * configure Consul's address, but not a path prefix.
  *
- * Source: Consul's HTTP API, version 1, and the parameters that its Go client sends.
+ * Like Consul, these paths ignore parameters that they do not know. So the filters that Consul has
+ * and we lack must be declared: ignoring them would give a client servers that it has excluded.
+ *
+ * Source: Consul's HTTP API, version 1, its `agent/http.go`, and the parameters that its Go client
+ * sends.
  */
 
 import { VERSION } from "../../../kit/version.ts";
+import type { LiveView } from "../../../views/published.ts";
 import type { App } from "../app.ts";
 import { json } from "../message.ts";
 import { Problem } from "../problem.ts";
@@ -19,6 +24,8 @@ export const DATACENTER = "dc1";
 const DEFAULT = "default";
 /** The value of `near` by which a client means the agent that it is asking. */
 export const ASKED_AGENT = "_agent";
+/** Serf has no leader. Clients only test that the answer is not empty, so a constant will do. */
+const LEADER = "127.0.0.1:8300";
 
 /** Consul's consistency modes have no effect: every answer comes from this agent's own view. */
 const NO_EFFECT = optional(text("Accepted for Consul's clients; no effect"));
@@ -43,8 +50,16 @@ export const CLIENT_QUERY = {
   wait: NO_EFFECT,
   pretty: NO_EFFECT,
 };
+const UNSUPPORTED = optional(text("Not supported; must be empty"));
+/** The parameters by which Consul selects other records, and which we cannot apply. */
+export const UNSUPPORTED_FILTERS = {
+  filter: UNSUPPORTED,
+  peer: UNSUPPORTED,
+  "sameness-group": UNSUPPORTED,
+};
+const NODE_QUERY = { ...QUERY, ...UNSUPPORTED_FILTERS };
 const SERVICES_QUERY = {
-  ...QUERY,
+  ...NODE_QUERY,
   "node-meta": optional(
     list(text("Such as dc:east"), "Only members with all these tags"),
   ),
@@ -85,7 +100,7 @@ export type ConsulQuery = FieldValues<typeof HEALTH_QUERY>;
 const FOLLOWED = {
   "/catalog/datacenters": ["List the only datacenter", QUERY],
   "/catalog/services": ["List the roles as services", SERVICES_QUERY],
-  "/catalog/node/{name}": ["Describe a member", QUERY],
+  "/catalog/node/{name}": ["Describe a member", NODE_QUERY],
   "/catalog/nodes": ["List the members as nodes", MEMBERS_QUERY],
   "/catalog/service/{name}": ["List the members with a role", SERVICE_QUERY],
   "/health/service/{name}": [
@@ -108,11 +123,26 @@ export function addConsul(app: App): void {
     about: "Describe this agent, as Consul does",
     scope: "read",
     query: QUERY,
+    isQueryLenient: true,
     types: ["application/json"],
   }, ({ query }) => {
-    requireOurDatacenter(query);
+    requireSupported(query);
     const self = { Datacenter: DATACENTER, NodeName: app.agent.name };
     return json({ Config: { ...self, Server: false, Version: VERSION } });
+  });
+
+  let view: Promise<LiveView> | undefined;
+  // It needs no token, as in Consul, because health probes send none. It tells less than `/readyz`.
+  app.add("GET", consulPaths("/status/leader"), {
+    about:
+      "Name a leader once this agent has found the cluster, as Consul does",
+    query: CLIENT_QUERY,
+    isQueryLenient: true,
+    types: ["application/json"],
+  }, async ({ query }) => {
+    requireSupported(query);
+    const { published } = await (view ??= app.agent.views.open({}));
+    return json(published.held?.by === "cold" ? "" : LEADER);
   });
 
   // Load the answers on demand: their UUIDs need the Node layer, which costs 5 MB and 30 ms.
@@ -124,9 +154,10 @@ export function addConsul(app: App): void {
       about: `${about}, as Consul does`,
       scope: "read",
       query,
+      isQueryLenient: true,
       types: ["application/json"],
     }, async (call) => {
-      requireOurDatacenter(call.query);
+      requireSupported(call.query);
       answers ??= load();
       return await (await answers).answer(path as ConsulPath, call);
     });
@@ -141,19 +172,24 @@ export function consulPaths<const P extends string>(
 }
 
 /**
- * Checks that a request is for the only datacenter, namespace and partition that we have.
+ * Checks that a request is for the only datacenter, namespace and partition that we have, and has
+ * no filter that we cannot apply.
  *
  * @throws {Problem} 500 for another datacenter, as in Consul, and otherwise 400
  */
-export function requireOurDatacenter(
-  { dc = "", ns = "", partition = "" }: FieldValues<typeof QUERY>,
-): void {
+export function requireSupported(query: FieldValues<typeof NODE_QUERY>): void {
+  const { dc = "", ns = "", partition = "" } = query;
   if (dc !== "" && dc !== DATACENTER) {
     throw new Problem(500, `No path to datacenter; there is ${DATACENTER}`);
   }
   for (const [name, value] of Object.entries({ ns, partition })) {
     if (value !== "" && value !== DEFAULT) {
       throw new Problem(400, `${name} can only be ${DEFAULT}`);
+    }
+  }
+  for (const [name, value] of Object.entries(query)) {
+    if (value !== "" && Object.hasOwn(UNSUPPORTED_FILTERS, name)) {
+      throw new Problem(400, `${name} is not supported`);
     }
   }
 }
