@@ -203,9 +203,10 @@ export class ServerSession {
    */
   handleEnd(reason?: string): void {
     const { kind } = this.#reading;
-    if (
-      kind === "header" && (reason !== undefined || this.#cutter.heldBytes > 0)
-    ) {
+    // A client that closes before it has read the last replies to a query causes a reset.
+    const isUsual = reason === undefined ||
+      reason === "connection reset by peer";
+    if (kind === "header" && (!isUsual || this.#cutter.heldBytes > 0)) {
       this.#logHeaderError(reason ?? "unexpected EOF");
     } else if (kind === "body") {
       this.#logRequestError(`decode failed: ${reason ?? "EOF"}`);

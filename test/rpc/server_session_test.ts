@@ -137,7 +137,9 @@ Deno.test("ServerSession logs a connection that breaks in the middle of a reques
     [
       [new Uint8Array(0), undefined, []],
       [Uint8Array.of(0x82), undefined, ["header: unexpected EOF"]],
-      [new Uint8Array(0), "connection reset by peer", [
+      [new Uint8Array(0), "connection reset by peer", []],
+      [new Uint8Array(0), "i/o timeout", ["header: i/o timeout"]],
+      [Uint8Array.of(0x82), "connection reset by peer", [
         "header: connection reset by peer",
       ]],
       [request("stop", 2), undefined, ["request: decode failed: EOF"]],
