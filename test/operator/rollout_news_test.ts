@@ -22,3 +22,19 @@ Deno.test("RolloutNews has each result once, in groups that fit into a request",
   }
   assert.deepEqual(news.drain(), []);
 });
+
+Deno.test("RolloutNews says why a member has failed, without what it has printed", () => {
+  const reasons = [
+    "exit status 1",
+    "signal: killed",
+    "timed out after 5s, its process group was killed",
+    "its check web fails",
+    "nginx: exit status 2",
+  ];
+  for (const reason of reasons) {
+    const news = new RolloutNews();
+    const text = `${reason}: cannot connect: postgres://app:hunter2@db`;
+    news.add("web1", { state: "failed", text });
+    assert.equal(news.drain()[0]?.[0]?.text, reason);
+  }
+});

@@ -3,6 +3,9 @@
  * members' answers, but every member sees its requests `hold` and `end`. So the results travel in
  * optional fields of these requests, which agents of earlier releases ignore.
  *
+ * Every member logs these requests, and clients with only the right `stream` can read them. So they
+ * never contain the output of a handler, which may have a password.
+ *
  * A rollout does not depend on these fields, and a result that gets lost is not sent again.
  */
 
@@ -27,7 +30,7 @@ export class RolloutNews {
     const result: MemberResult = { node, state, ms };
     const told = state === "ok" || !text
       ? result
-      : { ...result, text: fitted(text) };
+      : { ...result, text: fitted(withoutOutput(text)) };
     const last = this.#groups.at(-1);
     if (last !== undefined && sizeOf([...last, told]) <= RESULTS_BYTES_MAX) {
       last.push(told);
@@ -51,6 +54,17 @@ export function outcomeOf(
     total: members.size + gone,
     ...(error !== undefined && { error: fitted(error.replaceAll("\n", " ")) }),
   };
+}
+
+/**
+ * Shortens the reason for a failure to its status, such as `exit status 1` or `its check web fails`.
+ * The rest is what a program has printed. A plug-in puts the name of its program first.
+ */
+function withoutOutput(reason: string): string {
+  const [first = "", second] = reason.split(": ");
+  return first === "signal" || /^exit status \d+$/.test(second ?? "")
+    ? `${first}: ${second}`
+    : first;
 }
 
 function fitted(text: string): string {
