@@ -8,6 +8,7 @@ import { agentCommand, type Command, failUsage } from "./command.ts";
 import { PUSH_FLAGS } from "./config/push_flags.ts";
 import { showStatus, showVersions, timeText } from "./config/status.ts";
 import { readEarlier } from "../lib/parts/pushed_files/operator/pushed_files.ts";
+import { refuseEmpty } from "./empty_flags.ts";
 import { booleanFlag, integerFlag } from "./flags.ts";
 import { readPayloadFile } from "./large_payload.ts";
 
@@ -26,8 +27,8 @@ const PUSH: Command = agentCommand({
     Pushes a file under a name to all members, including those that join later,
     and waits until they use it. The plug-in config-sync writes it to its path.
     The file '-' is standard input. Exits with 1 if a member refuses the file or
-    does not answer. With -canary or -batch, some members try it first, and if
-    one refuses it, all return to the previous version.
+    does not answer. With -canary or -batch, the members that use it try it in
+    waves, and if one refuses it, all return to the previous version.
     $ serf config push app ./app.conf
     $ serf config push -canary=web1 -batch=1/3 app ./app.conf`,
   flags: {
@@ -39,6 +40,8 @@ const PUSH: Command = agentCommand({
   takesFlagsAnywhere: true,
 
   async run(call) {
+    call.errorFields = { sent: false };
+    refuseEmpty(call, ["canary", "batch"]);
     const [name, path, ...others] = call.positionals;
     if (name === undefined || path === undefined || others.length > 0) {
       return call.failUsage("serf config push takes a name and a file.");
@@ -155,6 +158,8 @@ const ROLLBACK: Command = agentCommand({
   takesFlagsAnywhere: true,
 
   async run(call) {
+    call.errorFields = { sent: false };
+    refuseEmpty(call, ["canary", "batch"]);
     const [name, other] = call.positionals;
     if (name === undefined || other !== undefined) {
       return call.failUsage("serf config rollback takes a name.");

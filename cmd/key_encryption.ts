@@ -5,6 +5,7 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
+import { requireCluster } from "../lib/operator/members.ts";
 import {
   encryptAll,
   type EncryptionStep,
@@ -55,6 +56,7 @@ export async function encryptCluster(call: KeysCall): Promise<number> {
 }
 
 async function encrypt(call: KeysCall, client: RpcClient): Promise<number> {
+  await requireCluster(client);
   const before = await surveyStages(client);
   const problems = obstacles(before);
   if (problems.size > 0) {

@@ -10,6 +10,7 @@ import { decodeBase64 } from "../lib/kit/base64.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import { savedText } from "../lib/kit/saved_text.ts";
 import { shortList } from "../lib/kit/visible.ts";
+import { requireCluster } from "../lib/operator/members.ts";
 import {
   type KeyTask,
   planChange,
@@ -27,6 +28,7 @@ import {
   SETTLE_MS,
 } from "../lib/parts/keys/rotation.ts";
 import type { RotationRecord } from "../lib/serf/query/key_record.ts";
+import { refuseEmpty } from "./empty_flags.ts";
 import { renderColumns } from "./format.ts";
 import type { KeysCall } from "./keys.ts";
 
@@ -54,6 +56,7 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
   if (resume && abort) {
     return call.fail("Only one of -resume and -abort allowed");
   }
+  refuseEmpty(call, ["new"]);
   if (given !== "" && (resume || abort)) {
     return call.fail(
       "-new is only for a new change, without -resume or -abort",
@@ -78,7 +81,10 @@ export async function rotateKeys(call: KeysCall): Promise<number> {
     (client) =>
       call.askMembers(
         client,
-        () => rotate(call, new KeyOperator(client), task),
+        async () => {
+          await requireCluster(client);
+          return await rotate(call, new KeyOperator(client), task);
+        },
         { what: "Changing the key", queries: ROUNDS, pausesMs: SETTLE_MS },
       ),
   );

@@ -8,22 +8,13 @@
 
 import type { RpcClient } from "../lib/api/rpc_client.ts";
 import { pushedNameOf } from "../lib/parts/pushed_files/file_reference.ts";
-import { oneLine } from "../lib/kit/visible.ts";
+import { oneLine, shortList } from "../lib/kit/visible.ts";
 import type { RolloutPlan } from "../lib/parts/rollout/messages.ts";
 import { batchSize } from "../lib/parts/rollout/waves.ts";
 import { type AgentCall, agentCommand, type Command } from "./command.ts";
 import type { PushEnd } from "./config/push.ts";
-import {
-  booleanFlag,
-  durationFlag,
-  FlagError,
-  integerFlag,
-  textFlag,
-} from "./flags.ts";
-import {
-  ClientCluster,
-  type RolloutCluster,
-} from "../lib/parts/rollout/operator/cluster.ts";
+import { booleanFlag, durationFlag, integerFlag, textFlag } from "./flags.ts";
+import { ClientCluster } from "../lib/parts/rollout/operator/cluster.ts";
 import {
   absenceJson,
   absenceText,
@@ -31,6 +22,7 @@ import {
   countsText,
   doneText,
   membersJson,
+  membersText,
   outputsText,
   reportJson,
   statusText,
@@ -42,6 +34,7 @@ import {
 } from "../lib/parts/rollout/operator/away.ts";
 import {
   abortRollouts,
+  findRollout,
   readOutputs,
   readRollout,
 } from "../lib/parts/rollout/operator/memory.ts";
@@ -51,15 +44,14 @@ import {
   statusList,
 } from "../lib/parts/rollout/operator/state.ts";
 import type { Task } from "../lib/parts/rollout/operator/steering.ts";
-import { planConditions } from "../lib/operator/members.ts";
+import { refuseEmpty } from "./empty_flags.ts";
+import { rolloutResults } from "./results_json.ts";
 import {
-  type Conditions,
-  namesIn as namesListedIn,
-  readWhere,
-  selectionOf,
-  tagKey,
-  whereFlag,
-} from "./where.ts";
+  missedNames,
+  readPlanWhere,
+  requireKnownNames,
+} from "./rollout_where.ts";
+import { whereFlag } from "./where.ts";
 
 const FLAGS = {
   "where": whereFlag(),
@@ -101,7 +93,8 @@ const FLAGS = {
   ),
   "resume": booleanFlag(`
     Continue a rollout that has stopped, with its own options.
-    No member is deployed twice.`),
+    No member is deployed twice. A payload or -where, if
+    given, must be those of that rollout.`),
   "retry": booleanFlag(`
     With -resume, also run the members again that failed, or
     whose agents have restarted since.`),
@@ -131,7 +124,8 @@ export const command: Command = agentCommand({
 
   async run(call) {
     const { positionals, terminal, values } = call;
-    const [name = "", payload = ""] = positionals;
+    const [name = "", payload] = positionals;
+    if (!values.status && !values.abort) call.errorFields = { sent: false };
     if (name === "" && !values.status) {
       return call.failUsage("The name of a query must be specified.");
     }
@@ -144,7 +138,9 @@ export const command: Command = agentCommand({
     const [mode] = ["status", "abort", "resume"]
       .filter((flag) => call.given.includes(flag));
     const others = call.flagsOtherThan(["status", "abort", "resume", "retry"])
-      .filter((flag) => flag !== "force" || mode !== "resume");
+      .filter((flag) =>
+        mode !== "resume" || !["force", "where"].includes(flag)
+      );
     if (mode !== undefined && others.length > 0) {
       // This is only a warning, because scripts repeat the original command
       // line with -resume added.
@@ -162,7 +158,7 @@ export const command: Command = agentCommand({
         (client) =>
           call.askMembers(client, async () => {
             try {
-              return await answer(call, new ClientCluster(client, name), name);
+              return await answer(call, client, name);
             } catch (error) {
               if (!(error instanceof RolloutError)) throw error;
               return call.fail(error.message);
@@ -170,61 +166,41 @@ export const command: Command = agentCommand({
           }),
       );
     }
-    let task: Task;
+    if (values.resume) {
+      return await call.withClient("Error in the rollout", async (client) => {
+        const where = await readPlanWhere(values.where, terminal, client);
+        const expected = {
+          ...(payload !== undefined && { payload }),
+          ...(values.where.length > 0 && { where }),
+        };
+        const task = {
+          kind: "resume",
+          name,
+          retries: values.retry,
+          expected,
+        } as const;
+        return await deploy(call, client, name, task);
+      });
+    }
+    refuseEmpty(call, ["canary"]);
+    if (payload === "") terminal.err("Warning: the payload is empty.\n");
+    let plan: RolloutPlan;
     try {
-      task = values.resume
-        ? { kind: "resume", name, retries: values.retry }
-        : { kind: "new", plan: planOf(name, payload, values) };
+      plan = planOf(name, payload ?? "", values);
     } catch (error) {
       if (!(error instanceof SyntaxError)) throw error;
       return call.fail(`Error: ${error.message}`);
     }
-    const conditions = await readWhere(values.where, terminal);
     return await call.withClient("Error in the rollout", async (client) => {
-      if (task.kind !== "new") return await deploy(call, client, name, task);
-      const where = await whereOf(call, conditions, client);
-      const plan = { ...task.plan, where };
-      return await deploy(call, client, name, { kind: "new", plan });
+      const where = await readPlanWhere(values.where, terminal, client);
+      await requireKnownNames(where, client);
+      return await deploy(call, client, name, {
+        kind: "new",
+        plan: { ...plan, where },
+      });
     });
   },
 });
-
-/**
- * Converts `-where` for a plan. `name` and `status` mean tags if members have such tags.
- *
- * @throws {FlagError} if it names a member that does not exist
- */
-async function whereOf(
-  { terminal }: Call,
-  given: Conditions,
-  client: RpcClient,
-): Promise<RolloutPlan["where"]> {
-  const conditions = new Map(given);
-  for (const key of ["name", "status"]) {
-    const expressions = given.get(key);
-    if (expressions === undefined) continue;
-    if (!(await client.members()).some(({ tags }) => tags?.has(key))) continue;
-    terminal.err(
-      `Warning: -where ${key}= means the tag '${key}' here, because members ` +
-        `have it. Write ${tagKey(key)}=, which means that in all commands.\n`,
-    );
-    conditions.delete(key);
-    const others = given.get(tagKey(key)) ?? [];
-    conditions.set(tagKey(key), [...others, ...expressions]);
-  }
-  const names = await namesListedIn(conditions.get("name")?.[0], client) ?? [];
-  const members = names.length > 0 ? await client.members() : [];
-  const unknown = names.filter((name) =>
-    !members.some((each) => each.name === name)
-  );
-  if (unknown.length > 0) {
-    throw new FlagError(
-      `There is no member ${oneLine(unknown.join(", "))}`,
-      "Nothing was deployed.",
-    );
-  }
-  return planConditions(await selectionOf(conditions, client));
-}
 
 /**
  * Builds the plan of a new rollout from the flags, except for `-where`.
@@ -253,6 +229,22 @@ function planOf(
   };
 }
 
+/**
+ * Returns the members that the waves of a staged push consist of, or
+ * `undefined` for a rollout that runs handlers.
+ */
+async function usersOfPush(
+  client: RpcClient,
+  name: string,
+): Promise<ReadonlySet<string> | undefined> {
+  const pushedName = pushedNameOf(name);
+  if (pushedName === undefined) return undefined;
+  const { trialMembers } = await import(
+    "../lib/parts/pushed_files/operator/pushed_files.ts"
+  );
+  return (await trialMembers(client, pushedName)).users;
+}
+
 /** Starts or resumes a rollout, and prints its report. */
 async function deploy(
   call: Call,
@@ -261,18 +253,10 @@ async function deploy(
   task: Task,
 ): Promise<number> {
   let push: PushEnd | undefined;
-  // When a staged push is resumed, members that cannot try a file are left out
-  // of the waves, as in `serf config push`.
-  const pushedName = task.kind === "resume" ? pushedNameOf(name) : undefined;
-  const able = pushedName === undefined
-    ? undefined
-    : await call.askMembers(client, async () => {
-      const { membersWithTrials } = await import(
-        "../lib/parts/pushed_files/operator/pushed_files.ts"
-      );
-      return await membersWithTrials(client, pushedName);
-    });
-  const cluster = new ClientCluster(client, name, able);
+  const users = task.kind === "resume"
+    ? await call.askMembers(client, () => usersOfPush(client, name))
+    : undefined;
+  const cluster = new ClientCluster(client, name, users);
   const { steering, error: reason } = await steer(
     call,
     cluster,
@@ -292,16 +276,30 @@ async function deploy(
     : reason;
   if (rollout === undefined) return call.fail(error ?? "Nothing has begun");
   const advice = error === undefined ? "" : adviceText(rollout, steering);
-  if (push?.isFine === false) error ??= "Not all members use the file";
+  error ??= push?.error;
+  // If the rollout has failed already, its report matters more than this list.
+  const named = await missedNames(rollout, client).catch((cause) => {
+    if (error === undefined) throw cause;
+    return new Map<string, string>();
+  });
+  if (named.size > 0) {
+    error ??= `Not done at ${shortList([...named.keys()])}, which -where names`;
+  }
+  const absences = {
+    missed: new Map([...steering.missed, ...named]),
+    unconfirmed: steering.unconfirmed,
+  };
   const outputs = await readOutputs(cluster, rollout);
   return call.conclude({
     text: outputsText(outputs) + (push?.text ?? "") +
       `${error ?? doneText(steering)}: ${
         countsText(rollout.members, rollout.gone)
-      }\n${absenceText(rollout, steering)}${advice}`,
+      }\n${absenceText(rollout, absences)}${advice}`,
     json: {
       ...reportJson(rollout, error, outputs),
-      ...absenceJson(steering),
+      ...absenceJson(absences),
+      results: push?.results ?? rolloutResults(rollout.members, outputs, named),
+      sent: steering.hasSent || push !== undefined,
       ...(push && { push: push.json }),
     },
   }, error);
@@ -315,13 +313,15 @@ async function deploy(
  */
 async function abort(
   call: Call,
-  cluster: RolloutCluster,
+  client: RpcClient,
   name: string,
 ): Promise<number> {
-  const members = await abortRollouts(cluster, name);
+  const members = await abortRollouts(new ClientCluster(client, name), name);
   const text = members.size === 0
     ? `No rollout of ${oneLine(name)} is under way\n`
-    : statusText(`Aborted ${name}`, members);
+    : `Aborted ${oneLine(name)}: ${countsText(members)}\n${
+      membersText(members)
+    }`;
   call.print({ text, json: { name, members: membersJson(members) } });
   return namesIn(members, "draining", "running").length > 0 ? 1 : 0;
 }
@@ -333,18 +333,32 @@ async function abort(
  */
 async function showStatus(
   call: Call,
-  cluster: RolloutCluster,
+  client: RpcClient,
   name: string,
 ): Promise<number> {
-  const rollout = await readRollout(cluster, name);
-  const { id, plan, members, gone } = rollout;
+  const found = await findRollout(new ClientCluster(client, name), name);
+  // A token may allow the status, but not the question about a pushed file.
+  const users = await usersOfPush(client, found.plan.name).catch(() =>
+    undefined
+  );
+  const cluster = new ClientCluster(client, name, users);
+  const rollout = await readRollout(cluster, found);
+  const { plan, members } = rollout;
   const missed = missedMembers(await takeCensus(cluster, plan.where), members);
   const absences = { missed, unconfirmed: new Map<string, string>() };
   const away = missed.size === 0 ? "" : `Away: ${statusList(missed)}\n`;
   const outputs = await readOutputs(cluster, rollout);
   return call.print({
-    text: statusText(`Rollout ${id} of ${plan.name}`, members, gone) + away +
+    text: statusText(rollout) + away +
       outputsText(outputs),
-    json: { ...reportJson(rollout, null, outputs), ...absenceJson(absences) },
+    json: {
+      ...reportJson(rollout, null, outputs),
+      ...absenceJson(absences),
+      results: rolloutResults(
+        members,
+        outputs,
+        await missedNames(rollout, client),
+      ),
+    },
   });
 }

@@ -2,9 +2,16 @@
  * Prints the progress of a rollout while it runs, and its report at the end.
  */
 
+import { utf8Bytes } from "../lib/kit/bytes.ts";
 import { formatDuration } from "../lib/kit/duration.ts";
 import type { JsonValue } from "../lib/kit/json_writer.ts";
+import { quoteText } from "../lib/kit/quote.ts";
 import { oneLine, shortList } from "../lib/kit/visible.ts";
+import { wallMs } from "../lib/net/clock.ts";
+import {
+  decodeFileReference,
+  pushedNameOf,
+} from "../lib/parts/pushed_files/file_reference.ts";
 import type { RolloutCluster } from "../lib/parts/rollout/operator/cluster.ts";
 import {
   failedCount,
@@ -40,19 +47,20 @@ type Members = Rollout["members"];
 type Outputs = ReadonlyMap<string, PrintedText>;
 
 /**
- * Runs a rollout until it ends or the user interrupts it, and prints its
- * progress.
+ * Runs a rollout until it ends, or until Ctrl-C or SIGTERM, and prints its
+ * progress. It sets `sent` in the call's `errorFields`.
  *
  * @param conclude is called after the last wave; see `Steering.run`
  * @returns the final state, and `error` if the rollout stopped early
  */
 export async function steer(
-  { terminal, values }: AgentCall,
+  call: AgentCall,
   cluster: RolloutCluster,
   task: Task,
   conclude: (plan: RolloutPlan) => Promise<void>,
   isForced = false,
 ): Promise<{ readonly steering: Steering; readonly error?: string }> {
+  const { terminal, values } = call;
   const screen = values.format === "text"
     ? new LiveScreen(terminal)
     : undefined;
@@ -65,6 +73,7 @@ export async function steer(
     const end = await untilInterrupted(
       terminal,
       () => steering.run(task, conclude),
+      { includesTermination: true },
     );
     if (end !== "interrupted") return { steering };
     await steering.end();
@@ -72,6 +81,8 @@ export async function steer(
   } catch (cause) {
     if (!(cause instanceof RolloutError)) throw cause;
     return { steering, error: cause.message };
+  } finally {
+    if (steering.hasSent) call.errorFields = { sent: true };
   }
 }
 
@@ -87,13 +98,14 @@ class LiveScreen implements RolloutScreen {
 
   constructor(private readonly terminal: Terminal) {}
 
-  begun({ id, plan, members }: Rollout): void {
+  begun(rollout: Rollout): void {
+    const { id, plan, members } = rollout;
     this.#members = members;
     const before = countsText(members);
     const isNew = before === `${members.size} waiting`;
     this.#print(
       `Rollout ${id} of ${oneLine(plan.name)} at ${members.size} members` +
-        (isNew ? "" : `: ${before}`),
+        (isNew ? "" : `: ${before}`) + originText(rollout),
     );
     for (const node of namesIn(members, "failed", "unknown")) {
       this.#printResult(node);
@@ -167,27 +179,46 @@ export function countsText(members: Members, gone = 0): string {
 }
 
 /**
- * Renders a title and a table of all members with their states.
- *
- * @param gone as in `countsText`
+ * Describes a rollout that an earlier command has begun, so that the user can
+ * tell whether it is the right one: ` (payload "v42", begun 5m0s ago)`.
  */
-export function statusText(title: string, members: Members, gone = 0): string {
+function originText({ plan: { name, payload }, begunMs }: Rollout): string {
+  if (begunMs === undefined) return "";
+  const file = pushedNameOf(name) && decodeFileReference(utf8Bytes(payload));
+  const what = file
+    ? `file ${file.sha256.slice(0, 12)}`
+    : payload === ""
+    ? "no payload"
+    : `payload ${quoteText(payload)}`;
+  const seconds = Math.max(0, Math.round((wallMs() - begunMs) / 1_000));
+  return ` (${oneLine(what)}, begun ${formatDuration(seconds * 1_000)} ago)`;
+}
+
+/** Renders the state of a rollout and its members, for `-status`. */
+export function statusText(rollout: Rollout): string {
+  const { id, plan, members, gone } = rollout;
+  const title = oneLine(`Rollout ${id} of ${plan.name}`);
+  return `${title}: ${countsText(members, gone)}${originText(rollout)}\n` +
+    membersText(members);
+}
+
+/** Renders a table of the members with their states. */
+export function membersText(members: Members): string {
   const rows = [...members].map(([node, { state, text }]) =>
     text ? [node, state, text] : [node, state]
   );
-  return `${oneLine(title)}: ${countsText(members, gone)}\n${
-    renderColumns(rows)
-  }\n`;
+  return `${renderColumns(rows)}\n`;
 }
 
 /**
  * Returns the commands that continue a stopped rollout, or an empty string if
- * nothing is left to do.
+ * nothing is left to do or somebody has aborted it.
  */
 export function adviceText(
   rollout: Rollout,
-  { late, needsForce }: Pick<Steering, "late" | "needsForce">,
+  { late, needsForce, wasAborted }: Steering,
 ): string {
+  if (wasAborted) return "";
   const name = oneLine(rollout.plan.name);
   const command = (flags: string) => `'serf rollout ${flags} ${name}'`;
   if (late.length > 0) {
@@ -262,12 +293,15 @@ export function absenceJson(
  * @param error why the rollout stopped early, or `null`
  */
 export function reportJson(
-  { id, plan: { name, payload }, members, gone }: Rollout,
+  { id, plan: { name, payload }, members, gone, begunMs }: Rollout,
   error: string | null = null,
   outputs: Outputs = new Map(),
 ): Readonly<Record<string, JsonValue>> {
   const list = membersJson(members, outputs);
-  return { id, name, payload, error, members: list, gone };
+  const begun = begunMs === undefined
+    ? {}
+    : { begun: new Date(begunMs).toISOString() };
+  return { id, name, payload, ...begun, error, members: list, gone };
 }
 
 /** Shows what the handlers of failed members have printed. */

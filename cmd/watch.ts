@@ -20,15 +20,18 @@ export const CLEAR = "\x1b[H\x1b[2J";
 /**
  * Waits for `work`, but returns early when the user presses Ctrl-C. The work is
  * not cancelled; it ends with the connection or the process.
+ *
+ * @param options see `Terminal.onInterrupt`
  */
 export async function untilInterrupted<Result>(
   terminal: Terminal,
   work: () => Promise<Result>,
+  options?: Parameters<Terminal["onInterrupt"]>[1],
 ): Promise<Result | "interrupted"> {
   const interrupted = Promise.withResolvers<"interrupted">();
   const stopListening = terminal.onInterrupt(() => {
     interrupted.resolve("interrupted");
-  });
+  }, options);
   try {
     return await Promise.race([interrupted.promise, work()]);
   } finally {

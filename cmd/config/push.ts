@@ -5,28 +5,31 @@
  *                          └──one refuses──▶ all roll back, nothing is pushed
  *     plain:                                           push ──▶ wait for all
  *
- * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`.
- * Members of older releases cannot try a version, so they get it with the final
- * push.
+ * A staged push (`-canary` or `-batch`) uses the waves of `serf rollout`. They
+ * consist of the members that use the file. The others get it with the final
+ * push, and so do members of older releases, which cannot try a version.
  */
 
+import {
+  RefusedError,
+  UnsupportedCommandError,
+} from "../../lib/api/rpc_caller.ts";
 import type { RpcClient } from "../../lib/api/rpc_client.ts";
 import { utf8Bytes } from "../../lib/kit/bytes.ts";
 import type { JsonValue } from "../../lib/kit/json_writer.ts";
-import { shortList } from "../../lib/kit/visible.ts";
+import { oneLine, shortList } from "../../lib/kit/visible.ts";
 import {
   awaitReturn,
   awaitUse,
   isFine,
-  membersWithTrials,
   planWaves,
   type PushedUse,
   readVersion,
+  trialMembers,
 } from "../../lib/parts/pushed_files/operator/pushed_files.ts";
 import { ClientCluster } from "../../lib/parts/rollout/operator/cluster.ts";
 import {
   type MemberReport,
-  namesIn,
   RolloutError,
 } from "../../lib/parts/rollout/operator/state.ts";
 import { RpcErrorText } from "../../lib/control/protocol.ts";
@@ -34,13 +37,15 @@ import {
   decodeFileReference,
   pushedNameOf,
 } from "../../lib/parts/pushed_files/file_reference.ts";
+import { NOT_TAKEN } from "../../lib/parts/pushed_files/pushed_status.ts";
 import type { RolloutPlan } from "../../lib/parts/rollout/messages.ts";
 import { batchSize } from "../../lib/parts/rollout/waves.ts";
 import type { AgentCall } from "../command.ts";
 import { copiesText, SENDING } from "../large_payload.ts";
+import { type ResultJson, rolloutResults } from "../results_json.ts";
 import { countsText, steer } from "../rollout_output.ts";
 import type { PushCall } from "./push_flags.ts";
-import { awayText, nodesJson, nodesText } from "./status.ts";
+import { awayText, nodesJson, nodesText, pushResults } from "./status.ts";
 
 /**
  * The longest time that members need to notice a stopped push and roll back.
@@ -52,11 +57,10 @@ export interface PushEnd {
   /** The text that remains to be printed after the line "Config pushed". */
   readonly text: string;
   readonly json: Readonly<Record<string, JsonValue>>;
-  /**
-   * Whether all members use the file. Also true if we did not wait or may not
-   * ask.
-   */
-  readonly isFine: boolean;
+  /** The result of each member that takes configs; empty if we did not wait. */
+  readonly results: readonly ResultJson[];
+  /** Why the push is not a success. The text already says so. */
+  readonly error?: string;
 }
 
 /**
@@ -78,12 +82,21 @@ export async function pushFile(
   }
   const push = async () => {
     const timeoutMs = wait ? timeout : undefined;
-    const end = await pushToAll(call, client, name, content, {
-      timeoutMs,
-      displace: displaceOf(call),
-    });
-    const code = call.print(end);
-    return end.isFine ? code : 1;
+    const { text, json, results, error } = await pushToAll(
+      call,
+      client,
+      name,
+      content,
+      {
+        timeoutMs,
+        displace: displaceOf(call),
+      },
+    );
+    const failure = error === undefined ? {} : { error };
+    return call.conclude({
+      text,
+      json: { ...json, ...failure, results, sent: true },
+    }, error);
   };
   return canary === "" && batch === ""
     ? await push()
@@ -145,13 +158,20 @@ async function pushToAll(
   content: Uint8Array,
   { timeoutMs, displace }: PushOptions,
 ): Promise<PushEnd> {
+  const beforePush = call.errorFields;
+  call.errorFields = { sent: true };
   const copies = await call.countDown(
     SENDING,
     () => client.pushConfig(name, content, { displace }),
-  );
+  ).catch((error) => {
+    const isRefused = error instanceof UnsupportedCommandError ||
+      error instanceof RefusedError && !error.message.startsWith(NOT_TAKEN);
+    if (isRefused) call.errorFields = beforePush;
+    throw error;
+  });
   call.progress(`Config '${name}' pushed. ${copiesText(copies)}\n`);
   const json = { name, size: content.length, copies };
-  if (timeoutMs === undefined) return { text: "", json, isFine: true };
+  if (timeoutMs === undefined) return { text: "", json, results: [] };
   let use: PushedUse;
   try {
     use = await call.countDown(
@@ -161,9 +181,9 @@ async function pushToAll(
   } catch (error) {
     const { message } = error as Error;
     if (!message.startsWith(RpcErrorText.notAllowed)) throw error;
-    const text = `What the members do with it is unknown: ${message}`;
-    call.terminal.err(`${text}\n`);
-    return { text: "", json, isFine: true };
+    const text = `What the members do with it is unknown: ${message}. ` +
+      "To push without waiting for them, add -wait=false";
+    return { text: `${text}\n`, json, results: [], error: text };
   }
   const { nodes, away, successor } = use;
   return {
@@ -177,7 +197,9 @@ async function pushToAll(
       away,
       ...(successor !== undefined && { successor }),
     },
-    isFine: successor === undefined && nodes.every(isFine),
+    results: pushResults(nodes),
+    ...((successor !== undefined || !nodes.every(isFine)) &&
+      { error: "Not all members use the file" }),
   };
 }
 
@@ -198,33 +220,53 @@ async function pushInWaves(
   push: () => Promise<number>,
 ): Promise<number> {
   const { canary, batch, settle: settleMs, timeout: timeoutMs } = call.values;
-  const able = await call.askMembers(
+  const { able, users } = await call.askMembers(
     client,
-    () => membersWithTrials(client, name),
+    () => trialMembers(client, name),
   );
   if (canary !== "" && !able.has(canary)) {
     return call.fail(
       `${canary} cannot try it: no live member of this name takes configs, or it has an earlier release`,
     );
   }
+  const warn = (text: string) =>
+    call.terminal.err(`Warning: ${oneLine(text)}.\n`);
+  if (users.size === 0) {
+    warn(
+      `no live member has a plug-in for '${name}', so it is pushed without waves`,
+    );
+    return await push();
+  }
+  if (canary !== "" && !users.has(canary)) {
+    warn(
+      `the canary ${canary} has no plug-in for '${name}', so it tests nothing`,
+    );
+  }
+  const selected = canary === "" ? users : new Set(users).add(canary);
   const waves = { batch: batch || "1/1", canary, settleMs, timeoutMs };
   const plan = await call.countDown(
     SENDING,
     () => planWaves(client, name, content, waves, displaceOf(call)),
   );
   let code = 1;
-  const { steering: { rollout }, error } = await steer(
+  let isPushing = false;
+  const { steering: { rollout, hasSent }, error } = await steer(
     call,
-    new ClientCluster(client, plan.name, able),
+    new ClientCluster(client, plan.name, selected),
     { kind: "new", plan },
     async () => {
+      isPushing = true;
       code = await push();
     },
   );
   if (error === undefined) return code;
+  if (isPushing) {
+    return call.fail(
+      `${error} during the push to all members. 'serf config status ${name}' shows who has it`,
+    );
+  }
   const members = rollout?.members ?? new Map<string, MemberReport>();
-  const hasBegun = namesIn(members, "waiting").length < members.size;
-  const late = hasBegun
+  const late = hasSent
     ? await call.countDown(
       { what: "Waiting for the members to go back", limitMs: RETURN_MS },
       () => awaitReturn(client, name, [...members.keys()], RETURN_MS),
@@ -238,6 +280,12 @@ async function pushInWaves(
     .map(([node, { state, text = "" }]) => ({ node, state, text }));
   return call.conclude({
     text: `${error}${counts}\n${result}\n`,
-    json: { name, error: `${error}. ${result}`, nodes },
+    json: {
+      name,
+      error: `${error}. ${result}`,
+      nodes,
+      results: rolloutResults(members),
+      sent: hasSent,
+    },
   }, `${error}. ${result}`);
 }

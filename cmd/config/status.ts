@@ -20,6 +20,7 @@ import {
 import { configVersions } from "../../lib/control/requests.ts";
 import type { AgentCall } from "../command.ts";
 import { cellText, renderColumns } from "../format.ts";
+import { type ResultJson, resultOf, sortedResults } from "../results_json.ts";
 
 export async function showStatus(
   call: AgentCall,
@@ -142,6 +143,22 @@ export function nodesJson(nodes: readonly NodeStatus[]): JsonValue {
       ...(isTrial && { trial: true }),
     };
   });
+}
+
+/** Converts the members that take configs to the results of a push. */
+export function pushResults(nodes: readonly NodeStatus[]): ResultJson[] {
+  const receivers = nodes.filter(({ state }) => state !== "unable");
+  return sortedResults(receivers.map((each) => {
+    const { node, state, problem } = each;
+    const text = nodeText(each);
+    if (isFine(each)) return resultOf(node, "ok", { output: text });
+    const failure = state === "silent"
+      ? "no-answer"
+      : problem === undefined
+      ? "unknown"
+      : "failed";
+    return resultOf(node, failure, { error: text });
+  }));
 }
 
 export function timeText(ms = 0): string {

@@ -3,7 +3,12 @@
 import type { RpcClient } from "../api/rpc_client.ts";
 import type { Selection } from "../kit/selection.ts";
 import type { Member } from "../serf/member/member.ts";
-import { MISSING_SECTION, REMEMBERED_SECTION } from "../parts/away.ts";
+import {
+  ALONE_SECTION,
+  MET_NOBODY,
+  MISSING_SECTION,
+  REMEMBERED_SECTION,
+} from "../parts/away.ts";
 import { type ViewMember, viewMember } from "../views/member.ts";
 
 /**
@@ -24,6 +29,30 @@ export function planConditions(
   };
 }
 
+/** Converts the conditions in the plan of a rollout back to a selection. */
+export function planSelection(where: Readonly<Record<string, string>>): {
+  readonly name: string | undefined;
+  readonly status: string | undefined;
+  readonly tags: Readonly<Record<string, string>>;
+} {
+  const { [NAME_KEY]: name, [STATUS_KEY]: status, ...tags } = where;
+  return { name, status, tags };
+}
+
+/** Returns the conditions of a plan with the keys that a user would write after `-where`. */
+export function conditionTexts(
+  where: Readonly<Record<string, string>>,
+): (readonly [key: string, expression: string])[] {
+  const keys = new Map([
+    [NAME_KEY, "name"],
+    [STATUS_KEY, "status"],
+    ["name", "tag.name"],
+    ["status", "tag.status"],
+  ]);
+  return Object.entries(where)
+    .map(([key, expression]) => [keys.get(key) ?? key, expression]);
+}
+
 /**
  * Lists the members in any status. Their addresses and times are left empty.
  *
@@ -33,7 +62,7 @@ export async function listMembers(
   client: Pick<RpcClient, "members">,
   where: Readonly<Record<string, string>> = {},
 ): Promise<readonly ViewMember[]> {
-  const { [NAME_KEY]: name = "", [STATUS_KEY]: status = "", ...tags } = where;
+  const { name = "", status = "", tags } = planSelection(where);
   return (await client.members({ name, status, tags })).map((member) =>
     viewMember({
       ...member,
@@ -42,6 +71,18 @@ export async function listMembers(
       status: member.status as Member["status"],
     }, 0)
   );
+}
+
+/**
+ * Refuses work for the whole cluster at an agent that has not found its cluster.
+ *
+ * @throws {Error} if the agent has seeds, but has not met another member
+ */
+export async function requireCluster(
+  client: Pick<RpcClient, "stats">,
+): Promise<void> {
+  if (!(await client.stats()).has(ALONE_SECTION)) return;
+  throw new Error(`${MET_NOBODY}. Nothing was changed`);
 }
 
 /** Returns the names of the members that only the agent's snapshot knows; see `missingSection`. */

@@ -1,4 +1,4 @@
-/** The section of `serf info` that names the members which only the snapshot knows. */
+/** The sections of `serf info` about members that the agent expects, but does not list. */
 
 import type { SerfView } from "../serf/engine.ts";
 import { unmetMembers } from "../serf/query/meant_members.ts";
@@ -10,6 +10,10 @@ const MISSING_MAX = 256;
 export const MISSING_SECTION = "missing";
 /** The section with the servers that only the views know, each with its status. */
 export const REMEMBERED_SECTION = "remembered";
+/** The section that an agent has while `MET_NOBODY` is true. */
+export const ALONE_SECTION = "alone";
+export const MET_NOBODY =
+  "This node has seeds, but has not met another member yet";
 
 /**
  * Builds that section: the members that the agent knew before it restarted, and has not met since.

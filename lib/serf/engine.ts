@@ -59,6 +59,7 @@ export type SerfView = Pick<
   | "facts"
   | "goneForMs"
   | "isPruned"
+  | "hasMetNobody"
   | "hasOthers"
   | "localMember"
   | "member"
@@ -533,6 +534,11 @@ export class SerfEngine implements Engine<Output> {
   ): void {
     this.#core.swim.provideKeyring(keyring);
     this.#node.queries.setSavesKeyring(isSaved);
+  }
+
+  /** Whether this node has seeds, but has not met another member since its start. */
+  get hasMetNobody(): boolean {
+    return this.#node.queries.hasMetNobody;
   }
 
   /** The known reasons why this node may have failed to find its cluster. */

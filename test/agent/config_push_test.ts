@@ -4,11 +4,13 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { command } from "../../cmd/config.ts";
 import { command as drain } from "../../cmd/drain.ts";
+import { command as keys } from "../../cmd/keys.ts";
 import { command as leave } from "../../cmd/leave.ts";
 import { command as rollout } from "../../cmd/rollout.ts";
 import { PUSHED_FILES_MAX } from "../../lib/parts/pushed_files/limits.ts";
 import { SmallDisk } from "../tools/faults/small_disk.ts";
 import { tempFolder } from "../tools/folder.ts";
+import { freeAddress } from "../tools/e2e/ports.ts";
 import { SerfProcess } from "../tools/process.ts";
 import { until } from "../tools/until.ts";
 import { lacksAbility } from "../tools/programs.ts";
@@ -111,6 +113,52 @@ Deno.test("a config that a member refuses reaches no other one in waves, and is 
   assert.ok(await hasContent(fleet.fileOf("b"), "two\n"));
 });
 
+Deno.test("the waves of a push consist of the members that use the file", async () => {
+  await using fleet = await Fleet.start("w1", "w2");
+  for (const name of ["db1", "db2"]) await fleet.cluster.add(name);
+  const first = await fleet.push("one\n", "-batch=1/2");
+  assert.equal(first.code, 0, first.stdout);
+  assert.deepEqual(first.stdout.match(/^Wave.*/gm), [
+    "Wave 1: w1",
+    "Wave 2: w2",
+  ]);
+  const idle = await fleet.push("two\n", "-canary=db2");
+  assert.deepEqual(idle.stdout.match(/^Wave.*/gm), [
+    "Wave 1: db2",
+    "Wave 2: w1, w2",
+  ]);
+  // Without any user, there are no waves.
+  const plain = await fleet.config(
+    "push",
+    "-batch=1",
+    "other",
+    fleet.fileOf("w1"),
+  );
+  assert.equal(plain.code, 0);
+  assert.match(plain.stdout, /^Config 'other' pushed/);
+
+  const read = async (...flags: string[]) => {
+    const { code, stdout } = await fleet.push(
+      "not w1\n",
+      "-format=json",
+      ...flags,
+    );
+    const { sent, results = [] } = JSON.parse(stdout);
+    const states = results.map(({ node, state }: Record<string, string>) =>
+      `${node} ${state}`
+    );
+    return [code, sent, states.join(", ")];
+  };
+  assert.deepEqual(await read("-canary="), [1, false, ""]);
+  assert.deepEqual(await read("-batch="), [1, false, ""]);
+  assert.deepEqual(await read("-batch=1"), [
+    1,
+    true,
+    "w1 failed, w2 not-started",
+  ]);
+  assert.deepEqual(await read(), [1, true, "db1 ok, db2 ok, w1 failed, w2 ok"]);
+});
+
 Deno.test("a config that breaks a health check stops at the canary, which goes back", async () => {
   await using fleet = await Fleet.start("a", "b");
   const check = (name: string, exec: string) =>
@@ -187,6 +235,8 @@ async function killedPush(fleet: Fleet, text: string): Promise<void> {
 
 Deno.test("a push whose command was killed is finished by another one", async () => {
   await using fleet = await Fleet.start("a", "b", "c");
+  // This member has no plug-in, so no wave brings it the file.
+  await fleet.cluster.add("c2");
   await fleet.push("one\n");
   await killedPush(fleet, "two\n");
   // Its lease runs out first, so the canary goes back.
@@ -194,9 +244,10 @@ Deno.test("a push whose command was killed is finished by another one", async ()
     "the canary to go back",
     () => fleet.loads("b").endsWith("one\n"),
   );
-  const last = fleet.cluster.at(2);
+  const last = fleet.cluster.at(3);
   const status = await run(last, rollout, ["-status"], "config:app");
   assert.match(status.stdout, /^b +ok +went back, because it was not pushed$/m);
+  assert.doesNotMatch(status.stdout, /c2/);
   // An agent that takes no configs cannot read it.
   const other = await fleet.cluster.add("d", { bodiesDir: "" });
   const refused = await run(other, rollout, ["-resume"], "config:app");
@@ -209,7 +260,7 @@ Deno.test("a push whose command was killed is finished by another one", async ()
   assert.equal(code, 0, stdout);
   assert.match(
     stdout,
-    /Config 'app' pushed\..*\n {2}a {2}in use\n {2}b {2}in use\n {2}c {2}in use\n {2}d {2}takes no configs\nDone: 3 ok\n$/,
+    /Config 'app' pushed\..*\n +a +in use\n +b +in use\n +c +in use\n +c2 +has it\n +d +takes no configs\nDone: 3 ok\n$/,
   );
   for (const name of ["a", "b", "c"]) {
     assert.ok(await hasContent(fleet.fileOf(name), "two\n"), name);
@@ -362,7 +413,7 @@ Deno.test("serf config rollback returns to the version before, also after a rest
   assert.match(none.stdout, /there is no version 9 of 'app'; 'serf config ver/);
 });
 
-Deno.test("a token that may only push does so, and is told that the rest is unknown", async () => {
+Deno.test("a token that may only push succeeds only with -wait=false", async () => {
   const sha256 = createHash("sha256").update("secret").digest("hex");
   const entry = { name: "ci", sha256, allow: ["event:config:app"] };
   using folder = tempFolder({ tokens: JSON.stringify([entry]) });
@@ -378,8 +429,55 @@ Deno.test("a token that may only push does so, and is told that the rest is unkn
   );
   assert.equal(other.code, 1);
   assert.match(other.stdout, /event:config:db/);
-  assert.deepEqual(await run(cluster.at(0), command, ["push"], ...args), {
-    code: 0,
-    stdout: "Config 'app' pushed. No other member has it yet.\n",
-  });
+  const blind = await run(cluster.at(0), command, ["push"], ...args);
+  assert.equal(blind.code, 1);
+  assert.match(
+    blind.stdout,
+    /pushed\..*\n.* is unknown: .* add -wait=false\n$/,
+  );
+  assert.deepEqual(
+    await run(cluster.at(0), command, ["push", "-wait=false"], ...args),
+    {
+      code: 0,
+      stdout: "Config 'app' pushed. No other member has it yet.\n",
+    },
+  );
+});
+
+Deno.test("an agent that has seeds and has met nobody reports no success for pushes and keys", async () => {
+  const [first, second] = [1, 2].map((byte) =>
+    new Uint8Array(32).fill(byte).toBase64()
+  ) as [string, string];
+  await using cluster = await Cluster.start(
+    ["a"],
+    () => ({ encryptKey: first }),
+  );
+  const agent = cluster.at(0);
+  const file = `${cluster.folder}/new`;
+  await Deno.writeTextFile(file, "one\n");
+  const options = { intervalMs: 30_000, ignoreOld: true };
+  agent.agent.setSeeds([{ address: freeAddress().text }], options);
+  const pushed = await run(
+    agent,
+    command,
+    ["push"],
+    "-format=json",
+    "app",
+    file,
+  );
+  const { error, sent } = JSON.parse(pushed.stdout);
+  assert.deepEqual([pushed.code, sent], [1, false]);
+  assert.match(error, /has not met another member yet. Nothing was pushed$/);
+  for (const flag of ["-rotate", "-encrypt", `-install=${second}`]) {
+    const { code, stdout } = await run(agent, keys, [], flag);
+    assert.equal(code, 1, flag);
+    assert.match(stdout, /has not met another member/);
+  }
+  // It has the installed key, which it may need to join.
+  const { stdout } = await run(agent, keys, [], "-list", "-format=json");
+  assert.deepEqual(JSON.parse(stdout).keys, { [first]: 1, [second]: 1 });
+  assert.match(
+    (await run(agent, keys, [], "-rotate", "-new=")).stdout,
+    /-new has no value/,
+  );
 });

@@ -4,6 +4,7 @@
 
 import assert from "node:assert/strict";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
+import { SerfProcess } from "../tools/process.ts";
 import { PidFile } from "../agent/processes.ts";
 import { TestAgent } from "../agent/test_agent.ts";
 import { rawEntry } from "../tools/plugins/harness.ts";
@@ -104,13 +105,49 @@ Deno.test("serf rollout goes in waves, stops, and is resumed elsewhere", async (
     n3: "waiting",
     n4: "ok",
   }]);
+  const { results, sent } = JSON.parse(second.stdout);
+  assert.equal(sent, false);
+  assert.deepEqual(
+    results.map((
+      { node, state, output, stderr, error }: Record<string, string>,
+    ) => [node, state, output, stderr, error]),
+    [
+      ["n1", "failed", "v42 runs\n", "", "exit status 1: v42 runs"],
+      ["n2", "not-started", "", "", "its turn has not come"],
+      ["n3", "not-started", "", "", "its turn has not come"],
+      ["n4", "ok", "v42 runs", "", ""],
+    ],
+  );
   Deno.removeSync(fleet.folder.at("n1"));
-  const third = await fleet.rollout(1, "-resume", "-retry", "deploy");
-  assert.equal(third.code, 0);
+  const retry = (...args: string[]) =>
+    fleet.rollout(1, "-resume", "-retry", "deploy", ...args);
+  for (const other of [["v43"], ["v42", "-where=name=n2"]]) {
+    const { code, stdout } = await retry(...other, "-format=json");
+    const { error, sent } = JSON.parse(stdout);
+    assert.deepEqual([code, sent], [1, false]);
+    assert.match(error, /^The last rollout of deploy, \w+, has .*, not /);
+  }
+  // The deployed canary no longer matches, as when a handler changes a tag.
+  await serf(["tags", "-set=role=done"], {
+    agent: fleet.agents[3] as TestAgent,
+  });
+  await until(
+    "all know the tag",
+    () =>
+      fleet.agents.every(({ agent }) =>
+        agent.members().some(({ tags }) => tags.get("role") === "done")
+      ),
+  );
+  const third = await retry("v42", ...options);
+  assert.equal(third.code, 0, third.stdout);
+  assert.match(
+    third.stdout,
+    /^Rollout .* 1 ok \(payload "v42", begun \w+ ago\)\n/,
+  );
   const text = (await fleet.rollout(3, "-status", "deploy")).stdout;
   assert.match(
     text,
-    /^Rollout [\da-f]{8} of deploy: 4 ok\nn1 {2}ok {2}v42 runs\n/,
+    /^Rollout [\da-f]{8} of deploy: 4 ok \(payload "v42", begun \w+ ago\)\nn1 {2}ok {2}v42 runs\n/,
   );
   assert.deepEqual(fleet.log, [
     "n4 v42",
@@ -126,7 +163,7 @@ Deno.test("a member with a long plan and a long output still answers", async () 
   const { code } = await fleet.rollout(0, "deploy", "ü".repeat(300));
   assert.equal(code, 0);
   const { stdout } = await fleet.rollout(0, "-status");
-  assert.match(stdout, /^Rollout [\da-f]{8} of deploy: 1 ok\nn1 {2}ok/);
+  assert.match(stdout, /^Rollout [\da-f]{8} of deploy: 1 ok .*\nn1 {2}ok/);
 });
 
 Deno.test("serf rollout -drain deploys a member when a slow load balancer has its drain", async () => {
@@ -189,6 +226,7 @@ Deno.test("serf rollout -drain keeps an operator's drain, a server, and a failed
   const { code, stdout, stderr } = await work;
   assert.equal(code, 1);
   assert.match(stdout, /Wave 1: n2\n {2}n2 ok .*\n {2}n2 stays drained\n/);
+  assert.doesNotMatch(stdout, /-resume/);
   assert.match(stderr, /no server of role web gets traffic while n1 is drai/);
   assert.deepEqual([n1, n2].map(drainOf), [
     "rollout deploy did not succeed",
@@ -238,6 +276,26 @@ Deno.test("serf rollout keeps a server in the list of a plug-in, and names who i
   assert.match((await status()).stdout, /\nAway: n4 \(left\)\n$/);
   await serf(["force-leave", "n4"], { agent: n1 });
   assert.doesNotMatch((await status()).stdout, /n4/);
+
+  // A member that is named counts, also in a resume, however long it has been away.
+  const named = ["deploy", "-where=name=n1|n4"];
+  for (const args of [named, ["-resume", "-retry", "deploy"]]) {
+    const { code, stdout } = await fleet.rollout(0, ...args, "-format=json");
+    const { error, results } = JSON.parse(stdout);
+    assert.deepEqual([code, error], [1, "Not done at n4, which -where names"]);
+    assert.deepEqual(results.map(({ state }: { state: string }) => state), [
+      "ok",
+      "no-answer",
+    ]);
+  }
+  assert.equal(
+    (await fleet.rollout(0, ...named, "-where=status=alive")).code,
+    0,
+  );
+
+  await serf(["tags", "-set=status=canary"], { agent: n1 });
+  const tagged = await fleet.rollout(0, "deploy", "-where=status=canary");
+  assert.match(tagged.stdout, /\nWave 1: n1\n.*\nDone: 1 ok\n$/);
 });
 
 Deno.test("serf rollout begins only if all members can take part", async () => {
@@ -253,6 +311,9 @@ Deno.test("serf rollout begins only if all members can take part", async () => {
     ],
     [["deploy", "-where", "role=db"], /^No live member matches\n/],
     [["deploy", "-canary=n9"], /^The canary n9 is not among them\n/],
+    [["deploy", "-canary="], /^Error: -canary has no value/],
+    [["deploy", "-where", "dc="], /^Error: -where dc= has no value/],
+    [["deploy", "-where", "status=new"], /^Error: There is no status 'new'/],
     [["deploy", "-batch=1/0"], /^Error: '1\/0' is neither a number/],
     [["deploy", "-batch=3/2"], /^Error: '3\/2' is neither a number/],
     [["deploy", "-max-failed=-1"], /^Error: -max-failed cannot be negative/],
@@ -328,4 +389,18 @@ Deno.test("a drained canary whose release fails late stops the rollout, and reme
     /\nn1 +failed +was healthy at first, but its check web fails/,
   );
   assert.deepEqual(fleet.log, ["late"]);
+});
+
+Deno.test("serf rollout reports after SIGTERM, and makes way for the next rollout", async () => {
+  await using fleet = await Fleet.start("n1", "n2");
+  await using command = new SerfProcess([
+    ...["rollout", `-rpc-addr=${fleet.agents[0]?.rpcAddress}`],
+    ...["deploy", "v1", "-settle=1h"],
+  ]);
+  await until("the first wave", () => command.stdout.includes("next wave in"));
+  command.signal("SIGTERM");
+  await until("the end of the command", () => command.isOver);
+  assert.equal(command.status?.code, 1);
+  assert.match(command.stdout, /\nInterrupted.*: 1 ok, 1 waiting\n/);
+  assert.equal((await fleet.rollout(1, "deploy", "v2")).code, 0);
 });

@@ -71,6 +71,9 @@ class FakeBalancer {
     this.lateMs = lateMs;
   }
 
+  /** Members that fail the load balancer's own health check. */
+  down: string[] = [];
+
   /** Most members that were drained at the same time. */
   drainedMax = 0;
 
@@ -256,7 +259,8 @@ export class FakeCluster {
       : hasDrain
       ? "ready"
       : "late";
-    return { id: "", state: "unknown", plugins };
+    const down = this.balancers.get(name)?.down ?? [];
+    return { id: "", state: "unknown", plugins, down };
   }
 
   #handle(

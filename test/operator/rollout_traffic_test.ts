@@ -154,10 +154,12 @@ const CASES: Readonly<Record<string, Case>> = {
     waves: "n1, n0",
     warning: /the wave with n0 leaves no server of role web$/,
   },
-  "a config goes as planned": {
+  "a config keeps a server, too": {
     tags: [WEB, WEB, DB],
     plan: { ...PLAIN, name: "config:app", batch: "2" },
-    waves: "n0 n1, n2",
+    waves: "n0 n2, n1",
+    warning:
+      /^if the file breaks the service, the wave with n2 leaves no server of role db$/,
   },
   "a member whose check stays critical is not ok": {
     tags: [WEB, UNHEALTHY],
@@ -192,6 +194,19 @@ Deno.test("a rollout counts the servers anew before each wave, and can be forced
   assert.equal((await roll(cluster, RESUME)).error, lastServer("n1"));
   const forced = await roll(cluster, RESUME, { isForced: true });
   assert.deepEqual([forced.waves, forced.error], ["n1", ""]);
+});
+
+Deno.test("a server that a load balancer has down does not hide the last one", async () => {
+  for (const plan of [PLAIN, DRAINING]) {
+    const cluster = clusterOf(WEB, WEB);
+    const balancer = cluster.addBalancer("b1", 100);
+    const one = { ...plan, where: { name: "n1" } };
+    assert.deepEqual((await roll(cluster, one)).warnings, []);
+    balancer.down = ["n0"];
+    const { error, warnings } = await roll(cluster, one);
+    assert.equal(error, "");
+    assert.match(warnings.join(), /no server of role web/);
+  }
 });
 
 Deno.test("a member that is away for a moment gets the last turn", async () => {

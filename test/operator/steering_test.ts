@@ -272,6 +272,53 @@ Deno.test("a rollout ends when the load balancers use its last wave again", asyn
   assert.deepEqual([...balancer.drained], []);
 });
 
+Deno.test("a resume refuses another payload or selection, and changes nothing", async () => {
+  const cluster = new FakeCluster(1, 3, 0);
+  cluster.broken.add("n0");
+  await finish(cluster, begin({ ...STRICT, where: { name: "(n0|n1)" } }));
+  cluster.broken.clear();
+  const others = [
+    [{ payload: "v43" }, /has the payload "v42", not "v43"\nNothing was/],
+    [{ payload: "" }, /has the payload "v42", not ""\n/],
+    [{ where: { name: "n2" } }, /name=n0\|n1, not -where tag.name=n2\n/],
+  ] as const;
+  for (const [expected, complaint] of others) {
+    assert.match(
+      (await finish(cluster, { ...RETRY, expected })).error,
+      complaint,
+    );
+  }
+  assert.equal(
+    (await finish(cluster, RESUME)).error,
+    "Stopped, because 1 failed",
+  );
+  const expected = { payload: "v42", where: { name: "n1|n0" } };
+  assert.equal((await finish(cluster, { ...RETRY, expected })).error, "");
+  assert.deepEqual(runsOf(cluster), [2, 1, 0]);
+});
+
+Deno.test("a canary that is gone does not prevent a resume", async () => {
+  const cluster = new FakeCluster(1, 3, 0);
+  cluster.broken.add("n1");
+  await finish(cluster, begin({ ...STRICT, canary: "n0" }));
+  cluster.broken.clear();
+  cluster.members.delete("n0");
+  assert.equal((await finish(cluster, RETRY)).error, "");
+  assert.deepEqual(runsOf(cluster), [2, 1]);
+});
+
+Deno.test("no handler begins after an interrupt during the wait of a drain", async () => {
+  const cluster = new FakeCluster(1, 3, 0);
+  const steering = new Steering(cluster.connect());
+  const work = steering.run(begin({ ...STRICT, drainMs: 30_000 }));
+  await cluster.clock.run(work, 20_000);
+  await cluster.clock.run(steering.end());
+  await cluster.clock.run(cluster.clock.pause(100_000));
+  await assert.rejects(work, RolloutError);
+  assert.deepEqual(runsOf(cluster), [0, 0, 0]);
+  assert.ok([...cluster.members.values()].every((each) => !each.isDraining));
+});
+
 /**
  * Runs `serf rollout -abort`.
  *

@@ -53,7 +53,8 @@ import type {
 import type { QueryEvent, SerfEvent, UserEvent } from "../../serf/event.ts";
 import type { Member } from "../../serf/member/member.ts";
 import type { Keyring } from "../../wire/keyring.ts";
-import { encodePushedStatus, FILES_TAG } from "./pushed_status.ts";
+import { MET_NOBODY } from "../away.ts";
+import { encodePushedStatus, FILES_TAG, NOT_TAKEN } from "./pushed_status.ts";
 import type { Answerer } from "../part.ts";
 import type { FileSettings } from "./part.ts";
 import { PushedFileKeeper } from "./pushed_files.ts";
@@ -78,6 +79,7 @@ type ConfigPart = ArgsOf<typeof keepConfig>;
 export interface FileHost {
   readonly name: string;
   readonly handlers: Pick<EventHandlers, "handle">;
+  readonly hasMetNobody: boolean;
   members(): readonly Member[];
   userEvent(name: string, payload: Uint8Array, coalesce: boolean): void;
   answer(query: QueryEvent, payload: Uint8Array): void;
@@ -287,7 +289,8 @@ export class FileExchange implements AsyncDisposable {
     return async (query) => {
       const name = utf8Text(query.payload);
       const status = await this.pushedFiles.statusOnDisk(name);
-      this.#host?.answer(query, encodePushedStatus(status));
+      const isWanted = this.pushedFiles.hasPlugin(name);
+      this.#host?.answer(query, encodePushedStatus({ ...status, isWanted }));
     };
   }
 
@@ -318,7 +321,7 @@ export class FileExchange implements AsyncDisposable {
         this.pushedFiles.withdraw(version);
         const now = new Date(wallMs()).toISOString();
         throw new Error(
-          `No other member takes it. Is the clock of the agent right? It says ${now}`,
+          `${NOT_TAKEN}. Is the clock of the agent right? It says ${now}`,
         );
       }
     } else {
@@ -352,9 +355,10 @@ export class FileExchange implements AsyncDisposable {
     { name, sha256, offset }: ArgsOf<typeof configContent>,
   ): Promise<Uint8Array> {
     const version = this.pushedFiles.readableVersion(name, sha256);
+    const holders = this.pushedFiles.holdersOf(sha256);
     // A client is waiting, so this uses the short timeout of an invited fetch.
     const isStored = version !== undefined &&
-      await this.#ensureStored({ ...version, holders: [], isInvited: true });
+      await this.#ensureStored({ ...version, holders, isInvited: true });
     const content = isStored
       ? await this.#tools.store.readChunk(sha256, offset, CONTENT_CHUNK_BYTES)
       : undefined;
@@ -399,7 +403,8 @@ export class FileExchange implements AsyncDisposable {
   }
 
   /**
-   * Checks the name of a config, and that storing it evicts no other config without permission.
+   * Checks that the agent has found its cluster, the name of a config, and that storing it evicts
+   * no other config without permission.
    *
    * @param theirs the configs that other members have
    * @throws {Error} with a message for the user if the config must not be pushed
@@ -408,6 +413,9 @@ export class FileExchange implements AsyncDisposable {
     { name, sha256, size, displace = [] }: ConfigPart,
     theirs: readonly PushedVersion[] = [],
   ): void {
+    if (this.#host?.hasMetNobody) {
+      throw new Error(`${MET_NOBODY}. Nothing was pushed`);
+    }
     checkName(name);
     // `Uploads` refuses an invalid size with a clearer message.
     if (!isFileSize(size)) return;

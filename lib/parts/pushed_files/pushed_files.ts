@@ -87,6 +87,7 @@ export class PushedFileKeeper implements PushedFiles {
    * if the first command was killed. A cluster tries only one version at a time.
    */
   #lastTrial: PushedVersion | undefined;
+  #trialHolders: readonly string[] = [];
   readonly #subscribers = new Subscribers();
   /** For each evicted config that a plug-in used, the name of the config that displaced it. */
   readonly #displacedBy = new Map<string, string>();
@@ -250,6 +251,17 @@ export class PushedFileKeeper implements PushedFiles {
     // After a trial of this version, the plug-ins would reload their programs for nothing.
     if (trial?.sha256 !== sha256) this.#subscribers.wake(name);
     return "here";
+  }
+
+  /** Notes the version of a staged push, so that `-resume` can read it even if no wave comes here. */
+  expectTrial(version: PushedVersion, holders: readonly string[]): void {
+    this.#lastTrial = version;
+    this.#trialHolders = holders;
+  }
+
+  /** Returns the members that are known to have a file, if it is that of the most recent trial. */
+  holdersOf(sha256: string): readonly string[] {
+    return this.#lastTrial?.sha256 === sha256 ? this.#trialHolders : [];
   }
 
   /**

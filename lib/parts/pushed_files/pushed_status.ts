@@ -13,6 +13,9 @@ import { cutText } from "../../kit/short_text.ts";
 /** The tag of members that exchange files. Its value is the number of their file port. */
 export const FILES_TAG = "bodies";
 
+/** The start of the only error of a push that comes after its event was sent. */
+export const NOT_TAKEN = "No other member takes it";
+
 /** The longest answer, bytes. A query response may have 1 KiB including its header. */
 const ANSWER_BYTES_MAX = 800;
 
@@ -41,17 +44,21 @@ export interface PushedStatus {
   readonly isTrial?: boolean;
   /** In the state `kept`, whether a plug-in will use the version. Earlier releases leave it out. */
   readonly hasPlugin?: boolean;
+  /** Whether the member has a plug-in for the config. Releases up to 0.2.2 leave it out. */
+  readonly isWanted?: boolean;
 }
 
 /** Encodes a status as JSON. It shortens `problem` until the answer fits. */
 export function encodePushedStatus(status: PushedStatus): Uint8Array {
-  const { pushedMs, isTrial, hasPlugin, problem = "", ...fields } = status;
+  const { pushedMs, isTrial, hasPlugin, isWanted, problem = "", ...fields } =
+    status;
   const bytes = utf8Bytes(JSON.stringify({
     ...fields,
     at: pushedMs,
     problem: status.problem,
     trial: isTrial,
     plugin: hasPlugin,
+    wanted: isWanted,
   }));
   if (bytes.length <= ANSWER_BYTES_MAX) return bytes;
   const shorter = cutText(problem, Math.floor(problem.length * 0.8));
@@ -68,7 +75,7 @@ export function decodePushedStatus(
   } catch {
     return undefined;
   }
-  const { sha256, at, problem, trial, plugin } = fields;
+  const { sha256, at, problem, trial, plugin, wanted } = fields;
   const state = STATES.find((each) => each === fields.state);
   if (state === undefined) return undefined;
   return {
@@ -78,5 +85,6 @@ export function decodePushedStatus(
     ...(typeof problem === "string" && { problem }),
     ...(typeof trial === "boolean" && { isTrial: trial }),
     ...(typeof plugin === "boolean" && { hasPlugin: plugin }),
+    ...(typeof wanted === "boolean" && { isWanted: wanted }),
   };
 }

@@ -19,7 +19,7 @@
  * cannot deploy it twice. A drained member waits until the command releases it with `run`, because
  * only the command knows when all load balancers have seen the drain. If the command ends before
  * that, the member gets traffic again and can be deployed later. The same happens to a released
- * member whose handlers have not started, if the command stops because the other servers are gone.
+ * member whose handlers have not started, if the command stops or is interrupted.
  *
  * The ledger is not saved. A member that first hears of a rollout when it is resumed may have been
  * deployed before a restart. So its state is `unknown`, and it does not run.
@@ -64,6 +64,9 @@ export const RECORDS_MAX = 16;
 export const NOTES_MAX = 4_096;
 /** The longest text in an answer, such as the output of a handler, characters. */
 export const TEXT_MAX = 200;
+
+/** The refusal for a command whose rollout somebody has aborted. */
+export const ABORTED_TEXT = "this rollout was aborted";
 
 /** What the ledger needs to know about its agent. */
 interface Abilities {
@@ -409,7 +412,7 @@ export class RolloutLedger {
     if (rollout.lease?.by !== by) {
       // This also refuses a delayed request that arrives after `end`.
       const refused = rollout.abortedBy !== undefined
-        ? "this rollout was aborted"
+        ? ABORTED_TEXT
         : rollout.lease === undefined
         ? "this rollout has stopped"
         : "another command has taken over this rollout";

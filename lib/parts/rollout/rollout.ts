@@ -19,7 +19,7 @@
  *
  * After `run`, the member finishes by itself, even if the command is killed. So no member stays
  * drained by accident, and a member whose new release does not start gets no traffic. Only an abort
- * stops it earlier.
+ * stops it earlier, and so does a command that ends in an orderly way during the wait.
  *
  * A rollout of `config:NAME` (`serf config push -canary`) tries a file instead of running handlers:
  *
@@ -205,6 +205,9 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     const decide = () => this.#ledger.handle(request, monotonicMs(), wallMs());
     const { answer, task } = decide();
     if (task !== undefined) this.#perform(task, query, request);
+    if (request.do === "begin" && answer.refused === undefined) {
+      this.#expectTrial(request.plan);
+    }
     if (task?.do === "kill") {
       this.#running?.end.then(() =>
         this.#agent.answer(query, encodeAnswer(decide().answer))
@@ -221,6 +224,14 @@ class RolloutMember implements OpenPart<RolloutSettings> {
     if (request.do === "hold") return;
     const present = this.#serviceState(request.do);
     this.#agent.answer(query, encodeAnswer({ ...answer, ...present }));
+  }
+
+  /** Lets `-resume` at this member find the file of a staged push, even if no wave comes here. */
+  #expectTrial(plan: RolloutPlan): void {
+    const trial = trialIn(plan);
+    if (trial === undefined) return;
+    const holders = [...trial.holders, ...plan.canary ? [plan.canary] : []];
+    this.#agent.exchange?.pushedFiles.expectTrial(trial.version, holders);
   }
 
   /** Returns the member's drain and health, for the requests whose answers include them. */

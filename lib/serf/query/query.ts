@@ -241,6 +241,11 @@ export class Queries {
     return operation;
   }
 
+  /** See `SerfEngine.hasMetNobody`. */
+  get hasMetNobody(): boolean {
+    return !this.#arrived.hasState && this.#isSearching();
+  }
+
   /** Asks the cluster; see `SerfEngine.query`. */
   ask(params: QueryParams): OperationId {
     if (params.wantsResults) return this.#askForResults(params);
@@ -267,8 +272,9 @@ export class Queries {
       throw new RangeError(`Cannot wait ${timeoutMs} ms for results`);
     }
     const meant = meantMembers(core, given, this.#arrived.compiler);
-    const isAlone = !this.#arrived.hasState && this.#isSearching();
-    if (isAlone && !namesMembers(given)) throw new StateError(NOT_JOINED);
+    if (this.hasMetNobody && !namesMembers(given)) {
+      throw new StateError(NOT_JOINED);
+    }
     const params = {
       ...given,
       requestAck: true,

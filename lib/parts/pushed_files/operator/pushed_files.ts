@@ -77,18 +77,32 @@ export async function versionsAt(
   return (await ask(client, PUSHED, name, options)).answers;
 }
 
-/** Returns the live members whose release can try a version before it is pushed to all. */
-export async function membersWithTrials(
+/** The live members that a staged push can ask to try a version. */
+export interface TrialMembers {
+  /** The members whose release can try a version before it is pushed to all. */
+  readonly able: ReadonlySet<string>;
+  /** Those of them that have a plug-in for the config. The waves consist of these. */
+  readonly users: ReadonlySet<string>;
+}
+
+export async function trialMembers(
   client: RpcClient,
   name: string,
-): Promise<ReadonlySet<string>> {
+): Promise<TrialMembers> {
   const nodes = fileReceivers(await client.members({ status: "alive" }));
   // Ask three times, because a member whose answer is lost would get the file without a trial.
-  const answers = await versionsAt(client, name, nodes, 3);
-  return new Set(
-    [...answers].filter(([, { isTrial }]) => isTrial !== undefined)
-      .map(([node]) => node),
-  );
+  const able = [...await versionsAt(client, name, nodes, 3)]
+    .filter(([, { isTrial }]) => isTrial !== undefined);
+  const users = able.filter(([, status]) => mayUse(status));
+  return {
+    able: new Set(able.map(([node]) => node)),
+    users: new Set(users.map(([node]) => node)),
+  };
+}
+
+/** Releases up to 0.2.2 reveal that they have no plug-in only once they have a version. */
+function mayUse({ isWanted, state, hasPlugin }: PushedStatus): boolean {
+  return isWanted ?? !(state === "kept" && hasPlugin === false);
 }
 
 /**

@@ -8,6 +8,7 @@
  */
 
 import { groupsOf } from "../../../kit/name_groups.ts";
+import type { RolloutAnswer } from "../messages.ts";
 import type { RolloutCluster } from "./cluster.ts";
 
 /** The space for names in the payload of one query, bytes. */
@@ -93,9 +94,8 @@ export class Balancers {
             return false;
           }
           acksOnly.set(agent, -Infinity);
-          const { plugins, hasLists = plugins !== "none" } = answer;
-          this.#hasLists.set(agent, hasLists);
-          this.#down.set(agent, answer.down ?? []);
+          this.#remember(agent, answer);
+          const { plugins } = answer;
           if (plugins === "none") ready.add(agent);
           if (plugins === "late") {
             lateText = `${agent} has not passed the ` +
@@ -134,6 +134,30 @@ export class Balancers {
       }
     }
     return undefined;
+  }
+
+  /**
+   * Updates `down` with one query, and does not insist on answers.
+   *
+   * @param candidates agents that may have plug-ins, besides those that are known to have them
+   */
+  async refreshDown(candidates: readonly string[] = []): Promise<void> {
+    const alive = new Set(await this.cluster.alive());
+    const of = [...new Set([...candidates, ...this.#withLists()])]
+      .filter((agent) => alive.has(agent));
+    this.#down.clear();
+    if (of.length === 0) return;
+    const { answers } = await this.cluster.ask(
+      { do: "check", nodes: [], isDraining: false },
+      { of, toAll: "ifMany" },
+    );
+    for (const [agent, answer] of answers) this.#remember(agent, answer);
+  }
+
+  #remember(agent: string, answer: RolloutAnswer): void {
+    const { plugins, hasLists = plugins !== "none", down = [] } = answer;
+    this.#hasLists.set(agent, hasLists);
+    this.#down.set(agent, down);
   }
 
   #withLists(): string[] {

@@ -34,7 +34,7 @@ export class ClientCluster {
 
   /**
    * @param name the name of the rollout, by which the agent checks our rights; empty for any
-   * @param able the only members that tags may select; all members by default
+   * @param able the only live members that tags may select; all members by default
    */
   constructor(
     private readonly client: RpcClient,
@@ -46,10 +46,8 @@ export class ClientCluster {
   async alive(
     tags?: Readonly<Record<string, string>>,
   ): Promise<readonly string[]> {
-    const names = (await listMembers(this.client, tags))
+    return (await this.members(tags))
       .filter(({ status }) => status === "alive").map(({ name }) => name);
-    const able = tags && this.able;
-    return able ? names.filter((name) => able.has(name)) : names;
   }
 
   /** Returns the members in any status. With `tags`, only those that match are returned. */
@@ -60,7 +58,10 @@ export class ClientCluster {
     for (const { name, status } of members) {
       if (status !== "left") this.#longGone.delete(name);
     }
-    return members;
+    const able = tags && this.able;
+    return members.filter(({ name, status }) =>
+      able === undefined || status !== "alive" || able.has(name)
+    );
   }
 
   /**

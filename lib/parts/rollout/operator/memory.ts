@@ -25,6 +25,16 @@ const NOTED_STATES: readonly MemberState[] = [
   "ok",
 ];
 
+/** A rollout as the members remember it. */
+export interface FoundRollout {
+  readonly id: string;
+  readonly plan: RolloutPlan;
+  /** When it began, ms since 1970. */
+  readonly begunMs: number | undefined;
+  /** The newest rollout that each member remembers, which may be another one. */
+  readonly answers: ReadonlyMap<string, RolloutAnswer>;
+}
+
 /**
  * Finds the newest rollout with a name, or with any name if `name` is empty.
  *
@@ -33,11 +43,7 @@ const NOTED_STATES: readonly MemberState[] = [
 export async function findRollout(
   cluster: RolloutCluster,
   name: string,
-): Promise<{
-  readonly id: string;
-  readonly plan: RolloutPlan;
-  readonly answers: ReadonlyMap<string, RolloutAnswer>;
-}> {
+): Promise<FoundRollout> {
   const request = { do: "look", ...(name !== "" && { name }) } as const;
   const answers = await askEverybody(cluster, request, []);
   const remembered = [...answers.values()]
@@ -51,7 +57,7 @@ export async function findRollout(
     const what = name === "" ? "a rollout" : `a rollout of ${name}`;
     throw new RolloutError(`No member remembers ${what}`);
   }
-  return { id: newest.id, plan: newest.plan, answers };
+  return { id: newest.id, plan: newest.plan, begunMs: newest.begunMs, answers };
 }
 
 function byTime(a: RolloutAnswer, b: RolloutAnswer): number {
@@ -59,16 +65,27 @@ function byTime(a: RolloutAnswer, b: RolloutAnswer): number {
 }
 
 /**
- * Reads how far the newest rollout with a name has got, for `-status`.
- *
- * @throws {RolloutError} if no member remembers one
+ * Returns the live members of a rollout that has begun, sorted. Members that it has deployed belong
+ * to it even if they no longer match, because a handler may change tags.
  */
+export async function currentMembers(
+  cluster: RolloutCluster,
+  { id, plan, answers }: FoundRollout,
+): Promise<readonly string[]> {
+  const reached = (await cluster.alive()).filter((node) => {
+    const answer = answers.get(node);
+    return answer?.id === id && !["waiting", "unknown"].includes(answer.state);
+  });
+  return [...new Set([...await cluster.alive(plan.where), ...reached])].sort();
+}
+
+/** Reads how far a rollout has got, for `-status`. */
 export async function readRollout(
   cluster: RolloutCluster,
-  name: string,
+  found: FoundRollout,
 ): Promise<Rollout> {
-  const { id, plan, answers } = await findRollout(cluster, name);
-  const selected = [...await cluster.alive(plan.where)].sort();
+  const { id, plan, answers, begunMs } = found;
+  const selected = await currentMembers(cluster, found);
   const hashicorp = selected.filter((node) => !answers.has(node));
   const notes = await recallStates(cluster, id, hashicorp, [...answers.keys()]);
   const reportOf = (node: string): MemberReport => {
@@ -78,7 +95,7 @@ export async function readRollout(
     return answer.id === id ? answer : { state: "unknown", text };
   };
   const members = new Map(selected.map((node) => [node, reportOf(node)]));
-  return { id, plan, members, gone: goneCount(plan, selected) };
+  return { id, plan, members, gone: goneCount(plan, selected), begunMs };
 }
 
 /**

@@ -18,8 +18,8 @@ import type { RolloutCluster } from "./cluster.ts";
 import {
   type MemberReport,
   namesIn,
+  refusalError,
   type Rollout,
-  RolloutError,
 } from "./state.ts";
 
 /** How long we keep asking a live member that does not answer, ms. */
@@ -85,9 +85,7 @@ export class Rechecks {
       const { answers } = await cluster.ask(request, { of: pending });
       for (const [node, answer] of answers) {
         const { refused, waitsFor, isChecking, state } = answer;
-        if (refused !== undefined) {
-          throw new RolloutError(`${node}: ${refused}`);
-        }
+        if (refused !== undefined) throw refusalError(node, refused);
         if (waitsFor !== undefined && !latest.get(node)?.waitsFor) {
           this.onWait(node, waitsFor);
         }

@@ -1,6 +1,7 @@
 /** The command's view of a rollout, and the rule for when too many members have failed. */
 
 import { oneLine, shortList } from "../../../kit/visible.ts";
+import { ABORTED_TEXT } from "../ledger.ts";
 import type { MemberState, RolloutAnswer, RolloutPlan } from "../messages.ts";
 
 export type MemberReport = Pick<
@@ -15,6 +16,8 @@ export interface Rollout {
   readonly members: ReadonlyMap<string, MemberReport>;
   /** How many of its original members are no longer alive. They count as failed. */
   readonly gone: number;
+  /** When it began, ms since 1970. It is absent if this command has begun it. */
+  readonly begunMs?: number | undefined;
 }
 
 /**
@@ -32,6 +35,17 @@ export class RolloutError extends Error {
 /** The rollout has stopped, because its next step would leave no server. `-force` overrides it. */
 export class LastServerError extends RolloutError {
   override name = "LastServerError";
+}
+
+/** Somebody has ended the rollout on purpose, with `-abort`. */
+export class AbortedError extends RolloutError {}
+
+/** Converts a member's refusal of a request that needs the lease. */
+export function refusalError(node: string, refused: string): RolloutError {
+  const text = `${node}: ${refused}`;
+  return refused === ABORTED_TEXT
+    ? new AbortedError(text)
+    : new RolloutError(text);
 }
 
 /** Formats statuses as `web3 (failed), web4 (left)`. */

@@ -37,6 +37,7 @@ import { POLL_MS_MAX, pollUntilClear } from "../../../operator/polling.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
   askEverybody,
+  currentMembers,
   findRollout,
   goneCount,
   groupsOfTen,
@@ -45,12 +46,15 @@ import {
 } from "./memory.ts";
 import { outcomeOf, RolloutNews } from "./news.ts";
 import { Rechecks } from "./rechecks.ts";
+import { type ExpectedPlan, requireExpectedPlan } from "./resume.ts";
 import {
+  AbortedError,
   failedCount,
   hasEnded,
   LastServerError,
   type MemberReport,
   namesIn,
+  refusalError,
   type Rollout,
   RolloutError,
   stopReason,
@@ -86,6 +90,7 @@ export type Task =
     readonly name: string;
     /** Whether members that have failed run again. */
     readonly retries: boolean;
+    readonly expected?: ExpectedPlan;
   };
 
 /** Runs one rollout. After `run`, its getters describe the outcome, even if `run` has thrown. */
@@ -107,6 +112,8 @@ export class Steering {
   /** Why the command has not succeeded, for the members' timelines. */
   #error: string | undefined = "Interrupted";
   #needsForce = false;
+  #wasAborted = false;
+  #hasSent = false;
   #missed: ReadonlyMap<string, string> = new Map();
 
   constructor(
@@ -127,6 +134,16 @@ export class Steering {
   /** Whether the rollout has stopped to keep a last server, so that `-force` would go on. */
   get needsForce(): boolean {
     return this.#needsForce;
+  }
+
+  /** Whether somebody has ended the rollout with `-abort`. */
+  get wasAborted(): boolean {
+    return this.#wasAborted;
+  }
+
+  /** Whether this command has begun a wave. If not, it has deployed nothing. */
+  get hasSent(): boolean {
+    return this.#hasSent;
   }
 
   /** The statuses of members that match the tags, but were away. */
@@ -158,11 +175,13 @@ export class Steering {
       this.#renewLease().catch(reportError);
       this.screen?.begun(rollout);
       await this.#runWaves(rollout, traffic);
+      this.#requireRunning();
       await conclude?.(rollout.plan);
       this.#error = undefined;
     } catch (error) {
       this.#error = (error as Error).message;
       this.#needsForce = error instanceof LastServerError;
+      this.#wasAborted = error instanceof AbortedError;
       throw error;
     } finally {
       await this.end();
@@ -172,13 +191,15 @@ export class Steering {
   }
 
   /**
-   * Releases the lease, so that other commands can begin or resume.
+   * Releases the lease, so that other commands can begin or resume. Drained members whose handlers
+   * have not started get traffic again, and `run` begins no further step.
    *
    * @param isCancelled whether the members should forget the rollout, because nothing was deployed
    */
   async end(isCancelled = false): Promise<void> {
-    if (this.#ended.signal.aborted || this.#id === "") return;
+    if (this.#ended.signal.aborted) return;
     this.#ended.abort();
+    if (this.#id === "") return;
     const groups = this.#news.drain();
     // The last results travel with the end, so that no timeline has them after it.
     const news = {
@@ -190,9 +211,9 @@ export class Steering {
       do: "end",
       ...this.#sender,
       ...(isCancelled && { isCancelled }),
-      ...(this.needsForce && { givesBack: true }),
+      givesBack: true,
     } as const;
-    const rounds = this.needsForce ? 3 : 1;
+    const rounds = namesIn(this.#members, "draining").length > 0 ? 3 : 1;
     const { answers } = await this.#askRecorders(
       { ...request, ...news },
       rounds,
@@ -211,10 +232,7 @@ export class Steering {
   async #begin(task: Task): Promise<Rollout> {
     const isResumed = task.kind === "resume";
     const retries = isResumed && task.retries;
-    const { id, plan: given } = isResumed
-      ? await findRollout(this.cluster, task.name)
-      : { id: newRunId(), plan: task.plan };
-    const selected = await this.cluster.alive(given.where);
+    const { id, plan: given, begunMs, selected } = await this.#select(task);
     const plan = isResumed && !retries
       ? given
       : { ...given, total: selected.length };
@@ -222,7 +240,10 @@ export class Steering {
       throw new RolloutError("No live member matches");
     }
     if (plan.canary !== "" && !selected.includes(plan.canary)) {
-      throw new RolloutError(`The canary ${plan.canary} is not among them`);
+      if (!isResumed) {
+        throw new RolloutError(`The canary ${plan.canary} is not among them`);
+      }
+      this.options.warn?.(`the canary ${plan.canary} is gone`);
     }
     this.#id = id;
     const request = {
@@ -236,6 +257,7 @@ export class Steering {
     const refusal = await pollUntilClear(
       isResumed ? LEASE_MS + POLL_MS_MAX : 0,
       async () => {
+        this.#requireRunning();
         answers = await askEverybody(this.cluster, request, selected);
         this.#recorders = [...answers.keys()];
         return [...answers].find(([, { refused }]) => refused);
@@ -254,7 +276,26 @@ export class Steering {
       throw error;
     }
     const gone = goneCount(plan, selected);
-    return { id, plan, members: this.#members, gone };
+    return { id, plan, members: this.#members, gone, begunMs };
+  }
+
+  /** Finds the plan and the live members of a rollout. It changes nothing at the members. */
+  async #select(
+    task: Task,
+  ): Promise<
+    Pick<Rollout, "id" | "plan" | "begunMs"> & { selected: readonly string[] }
+  > {
+    if (task.kind === "new") {
+      const { plan } = task;
+      return {
+        id: newRunId(),
+        plan,
+        selected: await this.cluster.alive(plan.where),
+      };
+    }
+    const found = await findRollout(this.cluster, task.name);
+    requireExpectedPlan(found.id, found.plan, task.expected ?? {});
+    return { ...found, selected: await currentMembers(this.cluster, found) };
   }
 
   /**
@@ -320,7 +361,7 @@ export class Steering {
       rechecks.add(wave);
       await this.#endWave(rollout, traffic, rechecks, wave);
     };
-    await traffic.begin();
+    await traffic.begin(this.#recorders);
     // First finish the members that were being deployed when the last command was killed.
     const busy = namesIn(members, "draining", "running");
     if (busy.length > 0) await runWave(busy);
@@ -349,6 +390,8 @@ export class Steering {
     traffic: RolloutTraffic,
     wave: readonly string[],
   ): Promise<void> {
+    this.#requireRunning();
+    this.#hasSent = true;
     this.screen?.waveBegun(wave);
     const { ours = [], hashicorp = [] } = Object.groupBy(
       wave,
@@ -379,8 +422,9 @@ export class Steering {
     if (!isLast || settleMs > 0) await this.#announce();
     if (settleMs > 0) {
       this.screen?.settling(settleMs, isLast);
-      await this.cluster.pause(settleMs);
+      await this.cluster.pause(settleMs, this.#ended.signal);
     }
+    this.#requireRunning();
     const rechecked = await rechecks.run();
     for (const [node, report] of rechecked) this.#change(node, report);
     const successful = () => this.#inState(wave, "ok");
@@ -471,6 +515,7 @@ export class Steering {
     nodes: readonly string[],
   ): Promise<readonly string[]> {
     if (nodes.length === 0) return nodes;
+    this.#requireRunning();
     const { isForced } = this.options;
     const { answers } = await this.cluster.ask(
       { do: request, ...this.#sender, ...(isForced && { isForced }) },
@@ -478,7 +523,7 @@ export class Steering {
     );
     for (const [node, answer] of answers) {
       if (answer.refused !== undefined) {
-        throw new RolloutError(`${node}: ${answer.refused}`);
+        throw refusalError(node, answer.refused);
       }
       this.#change(node, answer);
       if (answer.waitsFor !== undefined && !this.#waitShown.has(node)) {
@@ -550,6 +595,11 @@ export class Steering {
 
   get #sender(): { readonly id: string; readonly by: string } {
     return { id: this.#id, by: this.#by };
+  }
+
+  /** @throws {RolloutError} if `end` was called while `run` was waiting, as after Ctrl-C */
+  #requireRunning(): void {
+    if (this.#ended.signal.aborted) throw new RolloutError("Interrupted");
   }
 
   #inState(

@@ -7,9 +7,10 @@
  * | drains               | gets smaller; if that does not help, the rollout stops             |
  * | does not drain       | gets smaller, unless all are to go at once; otherwise it warns     |
  * | is forced            | runs as planned, with a warning                                    |
- * | brings a config      | runs as planned: plug-ins check a file, and go back by themselves  |
  *
  * Without a drain, we cannot know whether the handlers stop the service, so no wave is refused.
+ * The same holds for the file of a staged push. A member that a load balancer has marked down does
+ * not count as a server.
  *
  * `waves.ts` has the pure rules for choosing a wave, and `steering.ts` runs the waves.
  */
@@ -76,13 +77,18 @@ export class RolloutTraffic {
     return this.rollout.plan.drainMs !== undefined;
   }
 
-  /** Warns of members that are away, and discovers the load balancers before the first drain. */
-  async begin(): Promise<void> {
+  /**
+   * Warns of members that are away, and discovers the load balancers before the first wave. Only a
+   * rollout that drains makes sure that it has found all of them.
+   *
+   * @param ours the members that are known to run our agent
+   */
+  async begin(ours: readonly string[]): Promise<void> {
     this.#missedAtFirst = await this.missed();
     if (this.missedAtFirst.size > 0) {
       this.warn(`away, and not deployed: ${statusList(this.missedAtFirst)}`);
     }
-    if (!this.#drains) return;
+    if (!this.#drains) return await this.#balancers.refreshDown(ours);
     this.#warnOfAwayBalancers();
     await this.awaitReturn([]);
   }
@@ -121,6 +127,7 @@ export class RolloutTraffic {
     const candidates = waiting.includes(canary) ? [canary] : waiting;
     let nodes: readonly string[] = [];
     const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
+      await this.#balancers.refreshDown();
       const roles = new Roles(await this.#refreshCensus());
       const lists = new Map<string, string>();
       const wave = await this.#choose(roles, candidates, size, all, lists);
@@ -244,7 +251,7 @@ export class RolloutTraffic {
     lists: Map<string, string>,
   ): Promise<Wave> {
     const isAtOnce = !this.#drains && size === total;
-    const mayTakeLast = this.isForced || this.#isConfig || isAtOnce;
+    const mayTakeLast = this.isForced || isAtOnce;
     const { down } = this.#balancers;
     while (true) {
       const kept = new Set(lists.keys());
@@ -255,7 +262,7 @@ export class RolloutTraffic {
         down,
       });
       if (!this.#drains && wave.nodes.length === 0) {
-        return roles.nextWave(candidates, { size, mayTakeLast: true });
+        return roles.nextWave(candidates, { size, mayTakeLast: true, down });
       }
       if (!this.#drains || mayTakeLast) return wave;
       // A plug-in may list only a part of a role, such as the members in one data centre.
@@ -271,11 +278,12 @@ export class RolloutTraffic {
 
   #warnOfLast(roles: Roles, node: string): void {
     const role = roles.roleOf(node);
-    if (this.#isConfig || role === "" && !this.#drains) return;
+    if (role === "" && !this.#drains) return;
+    const risk = this.#isConfig ? "the file breaks" : "the handler stops";
     this.warn(
       this.#drains
         ? `no server${roleText(role)} gets traffic while ${node} is drained`
-        : `if the handler stops the service, the wave with ${node} leaves ` +
+        : `if ${risk} the service, the wave with ${node} leaves ` +
           `no server${roleText(role)}`,
     );
   }

@@ -25,7 +25,7 @@ export interface WaveRules {
   readonly mayTakeLast: boolean;
   /** Servers that must wait in any case, because the list of a plug-in needs them. */
   readonly kept?: ReadonlySet<string>;
-  /** Members that a load balancer has marked down. They go first, like others without traffic. */
+  /** Members that a load balancer has marked down. They go first, and are no servers. */
   readonly down?: ReadonlySet<string>;
 }
 
@@ -81,9 +81,14 @@ export class Roles {
   ): Wave {
     /** For each role, the servers that this wave has not taken yet. */
     const remaining = new Map<readonly ViewMember[], Set<string>>();
+    // A load balancer that has a whole role down may itself be cut off, so it is not believed.
+    const usable = (peers: readonly ViewMember[]) => {
+      const up = peers.filter(({ name }) => !down?.has(name));
+      return serversOf(up).length > 0 ? up : peers;
+    };
     const serversLeft = (node: string) => {
       const peers = this.#peersOf(node);
-      const servers = remaining.get(peers) ?? new Set(serversOf(peers));
+      const servers = remaining.get(peers) ?? new Set(serversOf(usable(peers)));
       remaining.set(peers, servers);
       return servers;
     };
@@ -106,7 +111,7 @@ export class Roles {
       const servers = serversLeft(node);
       // Backups may take over from the last regular server.
       const successors = servers.size === 1 && servers.has(node)
-        ? serversOf(peers, new Set(nodes).add(node))
+        ? serversOf(usable(peers), new Set(nodes).add(node))
         : undefined;
       const isLast = successors?.length === 0;
       if (kept?.has(node) || isLast && !mayTakeLast && !this.isSingle(node)) {
