@@ -1,5 +1,6 @@
 /** A real nginx on loopback, with web servers behind it. */
 
+import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 import { get, PATH, WebServers } from "./web_servers.ts";
 
@@ -48,10 +49,11 @@ ${folders}${more}    upstream web {
     await this.repair("    mistake;\n");
   }
 
-  async run(): Promise<void> {
-    const [program = "", ...args] = this.command;
+  /** @param command starts nginx in the foreground */
+  async run(command = [...this.command, "-g", "daemon off;"]): Promise<void> {
+    const [program = "", ...args] = command;
     this.#process = new Deno.Command(program, {
-      args: [...args, "-g", "daemon off;"],
+      args,
       env: PATH,
       stdout: "null",
       stderr: "null",
@@ -75,6 +77,23 @@ ${folders}${more}    upstream web {
     this.#process?.kill("SIGKILL");
     await this.#process?.status;
     this.#process = undefined;
+  }
+
+  /** A command that reloads nginx, and counts that. */
+  get countedReload(): string[] {
+    const reload = `${this.command.join(" ")} -s reload`;
+    return ["sh", "-c", `echo >> ${this.folder}/reloads; ${reload}`];
+  }
+
+  get reloads(): number {
+    return Deno.readTextFileSync(`${this.folder}/reloads`).length;
+  }
+
+  /** The ids of the master's children, or of those whose title matches a pattern. */
+  async children(title = "."): Promise<number[]> {
+    const master = `${this.#process?.pid}`;
+    const { stdout } = await run(["pgrep", "-P", master, "-f", title]);
+    return stdout.split("\n").filter((line) => line !== "").map(Number);
   }
 
   serve(name: string): string {

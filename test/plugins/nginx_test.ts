@@ -1,9 +1,7 @@
 /** The plug-in for nginx against a real one. */
 
 import assert from "node:assert/strict";
-import { oldestWorkerMs } from "../../lib/parts/plugins/kinds/nginx_workers.ts";
 import { lacks } from "../tools/programs.ts";
-import { run } from "../tools/run.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
@@ -127,18 +125,15 @@ test("an agent that starts again does not reload it", async (nginx) => {
   const web = viewMember("a", { port: nginx.serve("a") }, {
     ip: "127.0.0.1",
   });
-  const reloads = `${nginx.folder}/reloads`;
-  const command = nginx.command.join(" ");
-  const reload = ["sh", "-c", `echo >> ${reloads}; ${command} -s reload`];
   for (const count of [1, 1]) {
     await using plugin = await PluginBench.start(
-      entryFor(nginx, { reload }),
+      entryFor(nginx, { reload: nginx.countedReload }),
       [web],
     );
     await plugin.inStep();
     assert.equal(plugin.status.verified, true);
     assert.equal(await nginx.get(), "a");
-    assert.equal((await Deno.readTextFile(reloads)).length, count);
+    assert.equal(nginx.reloads, count);
   }
 });
 
@@ -223,39 +218,4 @@ test("another file with the same name is not its file", async (nginx) => {
     viewMember("a", { port: "80" }),
   ]);
   assert.match(await plugin.failure(), /^nginx does not read .*other/);
-});
-
-Deno.test("nginx: the oldest of many workers counts", {
-  ignore: lacks("nginx") || Deno.build.os !== "linux",
-}, async () => {
-  await using nginx = await NginxBench.start();
-  await nginx.stop();
-  await Deno.writeTextFile(
-    `${nginx.folder}/nginx.conf`,
-    "worker_processes 24;\n",
-    { append: true },
-  );
-  const beforeMs = Date.now();
-  await nginx.run();
-  const pid = Number(await Deno.readTextFile(`${nginx.folder}/nginx.pid`));
-  const children = async () =>
-    (await run(["pgrep", "-P", `${pid}`])).stdout.trim().split("\n");
-  await until("all workers", async () => (await children()).length === 24);
-  const startedMs = await oldestWorkerMs(pid) ?? 0;
-  assert.ok(startedMs > beforeMs - 100 && startedMs <= Date.now());
-  // The first worker lies at the beginning of what is read, and all others start anew.
-  const [, ...others] = await children();
-  const seenMs = Date.now();
-  await until("a later tick", () => Date.now() > seenMs + 300);
-  for (const each of others) Deno.kill(Number(each), "SIGKILL");
-  await until("new workers", async () => {
-    const now = await children();
-    return now.length === 24 && !now.some((each) => others.includes(each));
-  });
-  assert.ok((await oldestWorkerMs(pid) ?? Infinity) <= seenMs);
-
-  const a = viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" });
-  await using plugin = await PluginBench.start(entryFor(nginx), [a]);
-  await plugin.verified();
-  assert.equal(await nginx.get(), "a");
 });

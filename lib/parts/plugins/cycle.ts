@@ -193,6 +193,10 @@ export class Cycle {
       this.#phase = "changed";
       this.#refused = undefined;
     }
+    // The backup of an earlier agent shows that the other program has not accepted the file yet.
+    if (this.#phase === "unknown" && await this.#backup?.read()) {
+      this.#phase = "changed";
+    }
     try {
       await this.#applyAndVerify(members, outcome);
     } catch (error) {

@@ -53,7 +53,7 @@ import {
 } from "../servers.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
 import { type ConfigFile, NginxConfig, readFile } from "./nginx_config.ts";
-import { oldestWorkerMs } from "./nginx_workers.ts";
+import { ReloadTracker } from "./nginx_workers.ts";
 
 /**
  * nginx refuses an upstream without servers, or with only backups, so such an upstream gets this
@@ -143,6 +143,7 @@ class Nginx implements OwnFilePlugin {
   readonly rootWrite: RootWrite;
   #warnings: readonly string[] = [];
   readonly #options: Options;
+  readonly #reloads: ReloadTracker;
   /** The path of nginx's pid file; `undefined` until its configuration has been read. */
   #pidFile: string | undefined;
   #doubt: string | undefined;
@@ -156,6 +157,7 @@ class Nginx implements OwnFilePlugin {
   constructor(options: Options) {
     this.#options = options;
     this.file = options.file;
+    this.#reloads = new ReloadTracker(this.file);
     this.rootWrite = {
       check: rootCheckOf(undefined, this.file),
       hasOnlyServers: true,
@@ -221,9 +223,12 @@ class Nginx implements OwnFilePlugin {
    */
   async check(candidate: string): Promise<void> {
     const { nginx: [program = "nginx"] } = this.#options;
+    // As root, nginx looks up the user and the group that it was built with, which may not exist.
+    const isRoot = Deno.build.os === "linux" && Deno.uid() === 0;
     await checkWithTempFile(
       candidate,
-      "pid /dev/null;\nerror_log stderr;\nevents {}\n" +
+      (isRoot ? "user root;\n" : "") +
+        "pid /dev/null;\nerror_log stderr;\nevents {}\n" +
         `http { access_log off; upstream check { include "${candidate}"; } }\n`,
       (path) => runCommand([program, "-t", "-q", "-c", path]),
     );
@@ -231,6 +236,7 @@ class Nginx implements OwnFilePlugin {
 
   async apply(): Promise<void> {
     this.#pidFile = await this.#readConfig();
+    await this.#reloads.beforeReload(await this.#pid());
     try {
       await runCommand(reloadCommand(this.#options));
     } catch (cause) {
@@ -249,16 +255,14 @@ class Nginx implements OwnFilePlugin {
 
   async verify(): Promise<Verdict> {
     this.#pidFile ??= await this.#readConfig();
-    const changedMs = (await Deno.stat(this.file)).mtime?.getTime() ?? 0;
     const pid = await this.#pid();
     // This is a difference and not an error, because the user's reload command may start nginx.
     if (pid === undefined) {
       return { is: "different", text: this.#notRunningText() };
     }
-    // The oldest worker counts, because old workers accept requests for a moment after a reload.
-    const startedMs = await oldestWorkerMs(pid);
-    if (startedMs === undefined) return { is: "unknown" };
-    return startedMs >= changedMs
+    const hasRead = await this.#reloads.hasRead(pid);
+    if (hasRead === undefined) return { is: "unknown" };
+    return hasRead
       ? { is: "same" }
       : { is: "different", text: `nginx has not read ${this.file} yet` };
   }

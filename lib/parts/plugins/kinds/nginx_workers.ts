@@ -1,11 +1,17 @@
 /**
- * Finds out from `/proc` when nginx's workers have started, which is when nginx last read its files.
+ * Finds out from `/proc` whether nginx has read a file.
  *
- * Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`.
+ * A worker keeps the configuration with which it started. So when we first see a new version of the
+ * file, we note nginx's processes as old. nginx has read that version when none of them is an active
+ * worker any more. This compares no clocks, which may be set back, or differ from a file server's.
+ *
+ * Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`; nginx's
+ * `ngx_process_cycle.c` and `ngx_setproctitle.c` for the titles.
  */
 
 import { wallMs } from "../../../net/clock.ts";
 import { askCommand } from "../command.ts";
+import { readTarget } from "../target_file.ts";
 
 /**
  * The unit of `starttime`, ms. It is fixed for user programs, whatever the kernel's own tick is.
@@ -15,39 +21,123 @@ const TICK_MS = 10;
 const PRECISION = 2;
 /** The index of `starttime` among the fields that follow the name of the process. */
 const START_FIELD = 19;
-
+/** Matches the title of a worker, unless it goes on with "is shutting down". */
+const ACTIVE_WORKER = /^\S+ worker process(?! i)/;
 /**
- * Returns the wall-clock start time of the oldest worker that is not shutting down. The result may
- * be up to 20 ms too early.
- *
- * @returns `undefined` if there is no worker, or if the system has no `/proc`
+ * nginx writes its titles over its arguments and its environment. After `env -i`, that room may be
+ * too small to tell its processes apart. The master's longer title shows how much room there is.
  */
-export async function oldestWorkerMs(pid: number): Promise<number | undefined> {
-  // The clock is read before `/proc`, so that no worker seems younger than it is.
-  const nowMs = wallMs();
-  const children = `/proc/${pid}/task/${pid}/children`;
-  const first = await contentsOf("/proc/uptime", children);
-  const folders = (first.get(children) ?? "").trim().split(" ")
-    .filter((child) => /^\d+$/.test(child)).map((child) => `/proc/${child}`);
-  const files = await contentsOf(
-    ...folders.flatMap((each) => [`${each}/stat`, `${each}/cmdline`]),
-  );
-  const starts = folders
-    .filter((each) => {
-      // A worker that has just ended has an empty command line.
-      const line = files.get(`${each}/cmdline`) ?? "";
-      return line !== "" && !line.includes("is shutting down");
-    })
-    .flatMap((each) => {
-      const stat = files.get(`${each}/stat`) ?? "";
-      // The name is in brackets and may contain anything.
-      const fields = stat.slice(stat.lastIndexOf(")") + 2).split(" ");
-      return fields[START_FIELD] ?? [];
+const TITLE_LENGTH_MIN = "nginx: worker process i".length;
+
+/** A child of nginx's master: a worker, or a helper such as the cache loader. */
+interface Child {
+  /** The process id with the start time, because the id alone may be used again. */
+  readonly id: string;
+  readonly title: string;
+  /** The start time on today's wall clock. It may be up to 20 ms too early. */
+  readonly startedMs: number;
+}
+
+interface Processes {
+  readonly children: readonly Child[];
+  /** Whether the titles are long enough to tell active workers from other children. */
+  readonly hasTitles: boolean;
+}
+
+/** A version of the file, with the children that started before it. */
+interface Version {
+  readonly text: string | undefined;
+  readonly modifiedMs: number;
+  readonly oldChildren: ReadonlySet<string>;
+}
+
+/** Follows the versions of one file. Calls of its methods must not overlap. */
+export class ReloadTracker {
+  readonly #file: string;
+  #version: Version | undefined;
+
+  constructor(file: string) {
+    this.#file = file;
+  }
+
+  /**
+   * Notes the present processes as old if the file has changed. Call it before each reload.
+   *
+   * @param master the id of nginx's master process; `undefined` if nginx does not run
+   */
+  async beforeReload(master: number | undefined): Promise<void> {
+    await this.#look(master, { trustsTimes: false });
+  }
+
+  /**
+   * Whether nginx has read the present file.
+   *
+   * @returns `undefined` if there is no worker, or if the system has no `/proc`
+   */
+  async hasRead(master: number): Promise<boolean | undefined> {
+    // A new agent has not seen the last change. The times then spare nginx a needless reload.
+    const trustsTimes = this.#version === undefined;
+    const { children, hasTitles, oldChildren } = await this.#look(master, {
+      trustsTimes,
     });
-  if (starts.length === 0) return undefined;
-  const upMs = parseFloat(first.get("/proc/uptime") as string) * 1_000;
-  const startMs = (Math.min(...starts.map(Number)) - PRECISION) * TICK_MS;
-  return nowMs - upMs + startMs;
+    const workers = hasTitles
+      ? children.filter(({ title }) => ACTIVE_WORKER.test(title))
+      : children;
+    if (workers.length === 0) return undefined;
+    const isNew = ({ id }: Child) => !oldChildren.has(id);
+    // Old workers accept requests for a moment after a reload, so we wait for that if we can see it.
+    return hasTitles ? workers.every(isNew) : workers.some(isNew);
+  }
+
+  /** @param trustsTimes whether a child that seems younger than a changed file counts as new */
+  async #look(
+    master: number | undefined,
+    { trustsTimes }: { readonly trustsTimes: boolean },
+  ): Promise<Processes & Version> {
+    const text = await readTarget(this.#file);
+    const modifiedMs = (await Deno.stat(this.#file)).mtime?.getTime() ?? 0;
+    const processes = await processesOf(master);
+    let version = this.#version;
+    if (version?.modifiedMs !== modifiedMs || version.text !== text) {
+      const old = processes.children
+        .filter(({ startedMs }) => !trustsTimes || startedMs < modifiedMs);
+      const oldChildren = new Set(old.map(({ id }) => id));
+      version = this.#version = { text, modifiedMs, oldChildren };
+    }
+    return { ...processes, ...version };
+  }
+}
+
+async function processesOf(master: number | undefined): Promise<Processes> {
+  if (master === undefined) return { children: [], hasTitles: false };
+  // The clock is read before `/proc`, so that no child seems younger than it is.
+  const nowMs = wallMs();
+  const list = `/proc/${master}/task/${master}/children`;
+  const ownTitle = `/proc/${master}/cmdline`;
+  const first = await contentsOf("/proc/uptime", list, ownTitle);
+  const bootMs = nowMs - parseFloat(first.get("/proc/uptime") ?? "") * 1_000;
+  const pids = first.get(list)?.match(/\d+/g) ?? [];
+  const files = await contentsOf(
+    ...pids.flatMap((pid) => [`/proc/${pid}/stat`, `/proc/${pid}/cmdline`]),
+  );
+  const children = pids.flatMap((pid) => {
+    const stat = files.get(`/proc/${pid}/stat`) ?? "";
+    // The name is in brackets and may contain anything.
+    const ticks = stat.slice(stat.lastIndexOf(")") + 2).split(" ")[START_FIELD];
+    if (ticks === undefined) return [];
+    return {
+      id: `${pid} ${ticks}`,
+      title: titleIn(files.get(`/proc/${pid}/cmdline`)),
+      startedMs: bootMs + (Number(ticks) - PRECISION) * TICK_MS,
+    };
+  });
+  const hasTitles = titleIn(first.get(ownTitle)).length >= TITLE_LENGTH_MIN;
+  return { children, hasTitles };
+}
+
+/** nginx pads its titles with zero bytes. */
+function titleIn(commandLine = ""): string {
+  return commandLine.replace(/\0.*/s, "");
 }
 
 /**
