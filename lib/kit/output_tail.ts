@@ -4,7 +4,8 @@ import { concatBytes, EMPTY_BYTES } from "./bytes.ts";
 
 export class OutputTail {
   readonly #bytesMax: number;
-  #kept = EMPTY_BYTES;
+  /** A ring: byte `n` of the output is at `n % bytesMax`. It grows with the output. */
+  #ring = EMPTY_BYTES;
   #bytesTotal = 0;
 
   /** @param bytesMax number of bytes to keep, at least 1 */
@@ -17,18 +18,28 @@ export class OutputTail {
     return this.#bytesTotal;
   }
 
+  /** Copies the chunk. The time that this takes does not depend on how much is kept. */
   push(chunk: Uint8Array): void {
-    this.#bytesTotal += chunk.length;
     const max = this.#bytesMax;
-    const surplus = this.#kept.length + chunk.length - max;
-    this.#kept = concatBytes([
-      this.#kept.subarray(Math.max(0, surplus)),
-      chunk.subarray(-max),
-    ]);
+    this.#bytesTotal += chunk.length;
+    if (this.#ring.length < Math.min(this.#bytesTotal, max)) {
+      const larger = new Uint8Array(Math.min(2 * this.#bytesTotal, max));
+      larger.set(this.#ring);
+      this.#ring = larger;
+    }
+    const kept = chunk.subarray(-max);
+    const at = (this.#bytesTotal - kept.length) % max;
+    this.#ring.set(kept.subarray(0, max - at), at);
+    this.#ring.set(kept.subarray(max - at));
   }
 
-  /** The kept bytes. Later pushes do not change the result. */
+  /** A copy of the kept bytes. */
   toBytes(): Uint8Array {
-    return this.#kept;
+    const ring = this.#ring;
+    if (this.#bytesTotal <= this.#bytesMax) {
+      return ring.slice(0, this.#bytesTotal);
+    }
+    const oldest = this.#bytesTotal % this.#bytesMax;
+    return concatBytes([ring.subarray(oldest), ring.subarray(0, oldest)]);
   }
 }

@@ -56,3 +56,52 @@ include sites/*; }`,
     [["/s", "a"], ["/etc/n+x/sites/web", "b"]],
   );
 });
+
+Deno.test("NginxConfig finds the files of each kind of mask", () => {
+  const paths = ["/a", "/a.conf", "/aa", "/b/a.conf", "/b/1", "/[", "/a*"];
+  const cases = {
+    "/a": ["/a"],
+    "/a*": ["/a", "/a.conf", "/aa", "/a*"],
+    "/a*a": ["/aa"],
+    "*/*.conf": ["/b/a.conf"],
+    "/b/[!a-z]": ["/b/1"],
+    "/?": ["/a", "/["],
+    "/[": ["/["],
+    "/[z-a]": [],
+  };
+  const upstreams = Object.keys(cases)
+    .map((mask) => `upstream { include ${mask}; }`);
+  const config = new NginxConfig(dumpOf({
+    "/nginx.conf": `http { ${upstreams.join(" ")} }`,
+    ...Object.fromEntries(paths.map((path) => [path, "server a;"])),
+  }));
+  assert.deepEqual(
+    config.upstreams().map((each) => each.map(({ file }) => file.path)),
+    Object.values(cases),
+  );
+});
+
+Deno.test("NginxConfig does not try each file against each include", () => {
+  const sites = Array.from({ length: 500 }, (_, i) => i);
+  const dump = dumpOf({
+    "/nginx.conf": "http { include sites/*; }",
+    ...Object.fromEntries(sites.flatMap((i) => [
+      [`/sites/${i}`, `upstream { include ${i}.up; include ${i}.d/*.up; }`],
+      [`/${i}.up`, "server a;"],
+      [`/${i}.d/more.up`, "server b;"],
+    ])),
+  });
+  const { test } = RegExp.prototype;
+  let tries = 0;
+  RegExp.prototype.test = function (text) {
+    tries++;
+    return test.call(this, text);
+  };
+  try {
+    const servers = new NginxConfig(dump).upstreams().flat();
+    assert.equal(servers.length, 2 * sites.length);
+  } finally {
+    RegExp.prototype.test = test;
+  }
+  assert.ok(tries < 50 * sites.length, `${tries}`);
+});

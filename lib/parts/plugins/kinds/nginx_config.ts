@@ -17,6 +17,7 @@
  */
 
 import { isAbsolute } from "../../../net/disk/paths.ts";
+import { MaskSet } from "./nginx_masks.ts";
 
 export interface Directive {
   /** The name and the arguments, without quotes and escapes. */
@@ -46,6 +47,8 @@ export class NginxConfig {
   readonly files: readonly ConfigFile[];
   /** The folder of the main file with its slash, to which includes are relative. */
   readonly #folder: string;
+  /** The files that each `include` names, by its absolute path or mask. */
+  readonly #included = new Map<string, ConfigFile[]>();
 
   /** @param dump the output of `nginx -T`. Messages before the first file are ignored */
   constructor(dump: string) {
@@ -53,29 +56,36 @@ export class NginxConfig {
     this.#folder = (parts[0] ?? "").replace(/[^/\\]*$/, "");
     const files: ConfigFile[] = [];
     const paths = new Set<string>();
-    const includes = new Map<string, RegExp>();
+    const includes = new MaskSet();
+    /** Whether a file before the last one was not understood. */
+    let hasUnclear = false;
     for (let i = 0; i < parts.length; i += 2) {
       const [path = "", text = ""] = parts.slice(i, i + 2);
       // People paste the output of `nginx -T` into their files, with its headings. A real heading
       // names a new file that an `include` asks for, unless we have missed that `include`.
       const isNew = !paths.has(path);
-      const isAsked = isNew &&
-        includes.values().some((each) => each.test(path));
+      const isAsked = isNew && includes.matching(path).length > 0;
       const last = isAsked ? undefined : files.at(-1);
       let file = last && readIfNeeded(last.path, `${last.text}#\n${text}`);
-      const mayHaveMissed = file !== undefined && isNew &&
-        files.some((each) =>
-          each.unclearAt && (each !== last || file?.unclearAt)
-        );
-      if (file === undefined || mayHaveMissed) file = readIfNeeded(path, text);
-      else files.pop();
+      const mayHaveMissed = isNew &&
+        (hasUnclear || last?.unclearAt && file?.unclearAt);
+      if (file === undefined || mayHaveMissed) {
+        hasUnclear ||= files.at(-1)?.unclearAt !== undefined;
+        file = readIfNeeded(path, text);
+      } else files.pop();
       files.push(file);
       paths.add(file.path);
       for (const { words: [name, given = ""] } of allIn(file.directives)) {
-        if (name === "include") includes.set(given, this.#patternOf(given));
+        if (name === "include") includes.add(this.#absolute(given));
       }
     }
     this.files = files;
+    for (const file of files) {
+      for (const mask of includes.matching(file.path)) {
+        if (!this.#included.has(mask)) this.#included.set(mask, []);
+        this.#included.get(mask)?.push(file);
+      }
+    }
   }
 
   /** The directives of the main context. */
@@ -105,29 +115,16 @@ export class NginxConfig {
     return directives.flatMap((directive) => {
       const [name, given = ""] = directive.words;
       if (name !== "include") return [{ ...directive, file }];
-      const pattern = this.#patternOf(given);
-      return this.files
-        .filter((each) => pattern.test(each.path) && !including.includes(each))
+      return (this.#included.get(this.#absolute(given)) ?? [])
+        .filter((each) => !including.includes(each))
         .flatMap((each) =>
           this.#resolve(each.directives, each, [...including, each])
         );
     });
   }
 
-  /** Translates the argument of `include`, which may be a mask as in glob(7). */
-  #patternOf(given: string): RegExp {
-    const path = isAbsolute(given) ? given : this.#folder + given;
-    const source = path.replace(/\[!?[\w.-]+\]|[^\w/]/g, (part) => {
-      if (part === "*") return "[^/]*";
-      if (part === "?") return "[^/]";
-      return part.length > 1 ? part.replace("[!", "[^") : `\\${part}`;
-    });
-    try {
-      return new RegExp(`^${source}$`);
-    } catch {
-      // A range such as [z-a] matches nothing.
-      return /(?!)/;
-    }
+  #absolute(given: string): string {
+    return isAbsolute(given) ? given : this.#folder + given;
   }
 }
 
