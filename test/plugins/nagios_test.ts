@@ -114,6 +114,28 @@ Deno.test(
   },
 );
 
+Deno.test("nagios: its states are read after the clock was set back", {
+  ignore: lacks("nagios4"),
+}, async () => {
+  await using stage = new Stage();
+  const nagios = new Nagios(stage);
+  const { now } = Date;
+  // The agent's clock is an hour ahead until it has sent the states.
+  Date.now = () => now() + 3_600_000;
+  try {
+    await using plugin = await PluginBench.start(entryFor(nagios), [
+      viewMember("a", {}, local),
+    ]);
+    await plugin.failure();
+    nagios.start();
+    await plugin.inStep();
+    Date.now = now;
+    await plugin.verified();
+  } finally {
+    Date.now = now;
+  }
+});
+
 Deno.test("nagios is not restarted while its configuration is wrong", {
   ignore: lacks("nagios4"),
 }, async () => {

@@ -10,6 +10,7 @@ import { until } from "../tools/until.ts";
 
 /** The hash of twemproxy spreads texts that differ at their beginnings. */
 const KEYS = Array.from({ length: 300 }, (_, i) => `${i}-of-the-keys`);
+const IN_AN_HOUR = new Date(Date.now() + 3_600_000);
 
 function entryFor({ file, pidFile, statsPort }: Caches, more = {}) {
   return {
@@ -142,6 +143,20 @@ Deno.test("twemproxy: two pools of one file share its process", {
   assert.equal(files.filter((name) => /\.pid(\.2)?$/.test(name)).length, 1);
 });
 
+Deno.test("twemproxy: the new process is known after the clock was set back", {
+  ignore: lacks("nutcracker"),
+}, async () => {
+  await using stage = new Stage();
+  await using caches = new Caches(stage, "memcached");
+  const entry = entryFor(caches);
+  await using plugin = await PluginBench.start(entry, [cacheAt(1, "a")]);
+  await plugin.verified();
+  Deno.utimeSync(caches.pidFile, IN_AN_HOUR, IN_AN_HOUR);
+  plugin.set([cacheAt(1, "b")]);
+  await plugin.verified();
+  assert.deepEqual(plugin.log.filter((line) => /has not read/.test(line)), []);
+});
+
 Deno.test("twemproxy: it says why it does not start", {
   ignore: lacks("nutcracker"),
 }, async () => {
@@ -197,12 +212,31 @@ exec ${pathOf("nutcracker")} -d -a 127.0.0.1 -s ${caches.statsPort} \\
       await until("its word", () => plugin.status.verified === true);
     }
     // An agent that starts again leaves it alone.
-    await using plugin = await PluginBench.start(entry, [cacheAt(port, "a")]);
-    await plugin.inStep();
-    assert.equal(await restarts(), 1);
-    plugin.set([cacheAt(port, "b")]);
-    await plugin.inStep();
-    assert.equal(await restarts(), 2);
+    {
+      await using plugin = await PluginBench.start(entry, [cacheAt(port, "a")]);
+      await plugin.inStep();
+      assert.equal(await restarts(), 1);
+      plugin.set([cacheAt(port, "b")]);
+      await plugin.inStep();
+      assert.equal(await restarts(), 2);
+    }
+    // After the clock was set back, the file is from the future. That costs one restart.
+    Deno.utimeSync(caches.file, IN_AN_HOUR, IN_AN_HOUR);
+    await using plugin = await PluginBench.start(entry, [cacheAt(port, "b")]);
+    await plugin.verified();
+    assert.equal(await restarts(), 3);
+    // The names in its statistics do not show a new address.
+    const other = await caches.start();
+    plugin.set([cacheAt(other.port, "b")]);
+    await plugin.verified();
+    await until(
+      "twemproxy",
+      () => caches.store(["key"]).then(() => true, () => false),
+    );
+    assert.deepEqual([await restarts(), await caches.keysAt(other.port)], [
+      4,
+      1,
+    ]);
   },
 );
 

@@ -15,7 +15,7 @@
  * Configuration File Options" and "External Commands"; tried with 4.4.6.
  */
 
-import { wallMs } from "../../../net/clock.ts";
+import { monotonicMs, wallMs } from "../../../net/clock.ts";
 import { isSameFile } from "../../../net/disk/path_info.ts";
 import { folderOf, isAbsolute, pathIn } from "../../../net/disk/paths.ts";
 import { fileErrorText, isSystemError } from "../../../net/system_error.ts";
@@ -113,8 +113,8 @@ class Nagios implements OwnFilePlugin {
    */
   #knownStates: ReadonlyMap<string, boolean> = new Map();
   /**
-   * When we last sent states, or noticed a restart, on the wall clock. Older status files are
-   * ignored.
+   * When we last sent states, or noticed a restart, on the monotonic clock. Older status files
+   * are ignored.
    */
   #reportedMs = -Infinity;
   /** When Nagios wrote its cache, which it does at each start. */
@@ -228,7 +228,7 @@ class Nagios implements OwnFilePlugin {
     this.#knownStates = new Map(
       this.#hosts.map(({ name, isDown }) => [name, isDown]),
     );
-    this.#reportedMs = wallMs();
+    this.#reportedMs = monotonicMs();
   }
 
   /** The hosts whose state Nagios does not know yet. */
@@ -249,8 +249,9 @@ class Nagios implements OwnFilePlugin {
     try {
       const text = await readTarget(await this.#setting("status_file")) ?? "";
       const createdMs = Number(/^\tcreated=(\d+)$/m.exec(text)?.[1]) * 1_000;
+      const ageMs = wallMs() - createdMs;
       // The file may not reflect our last commands yet. A later cycle will read it again.
-      if (!(createdMs > this.#reportedMs + COMMAND_DELAY_MS)) {
+      if (!(ageMs + COMMAND_DELAY_MS < monotonicMs() - this.#reportedMs)) {
         return { is: "unknown" };
       }
       this.#knownStates = statesIn(text);
@@ -270,7 +271,7 @@ class Nagios implements OwnFilePlugin {
       // After a start, Nagios has the states that it saved some time ago.
       this.#startedMs = mtime?.getTime();
       this.#knownStates = new Map();
-      this.#reportedMs = wallMs();
+      this.#reportedMs = monotonicMs();
     }
     const cache = await readTarget(path);
     return cache?.includes(`\t${this.#version}\n`) === true;

@@ -6,12 +6,11 @@
  * itself (`twemproxy_supervisor.ts`). Clients notice a restart, so restarts are rate-limited, and
  * the failure of a member does not cause one.
  *
- * With the option `restart`, somebody else runs twemproxy. We then verify it by its statistics,
- * which show the names of its servers and its start time.
+ * With the option `restart`, somebody else runs twemproxy. We then verify it by its statistics
+ * (`twemproxy_statistics.ts`).
  */
 
 import type { ViewMember } from "../../../views/member.ts";
-import { askSocket } from "../ask_socket.ts";
 import { runCommand } from "../command.ts";
 import { pollUntil } from "../poll_until.ts";
 import { programFinding, settingFinding } from "../inspect.ts";
@@ -20,7 +19,6 @@ import {
   durationOption,
   numberOption,
   omittable,
-  type OptionsOf,
   pathOption,
   textOption,
 } from "../../../kit/options.ts";
@@ -34,6 +32,7 @@ import {
 } from "../servers.ts";
 import { type Block, readBlock, writeBlock } from "../block.ts";
 import { checkWithTempFile, readTarget } from "../target_file.ts";
+import { TwemproxyStatistics } from "./twemproxy_statistics.ts";
 import { PROCESS_WAIT, TwemproxySupervisor } from "./twemproxy_supervisor.ts";
 
 const OPTIONS = {
@@ -59,7 +58,6 @@ const OPTIONS = {
   ),
   pid_file: pathOption("Where the process is noted", "/run/serf/twemproxy.pid"),
 };
-type Options = OptionsOf<typeof OPTIONS>;
 
 export const KIND: PluginKind<typeof OPTIONS> = {
   name: "twemproxy",
@@ -94,6 +92,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
       throw new SyntaxError('"pool" must be the name of a pool');
     }
     const own = new TwemproxySupervisor(options);
+    const statistics = new TwemproxyStatistics(options);
     /** Whether the file was written since the last restart. */
     let isNew = false;
     /** The lines of our block in the last `render`. */
@@ -101,7 +100,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     const checkFile = (path: string) =>
       runCommand([...options.nutcracker, "-t", "-c", path]);
     const verify = async (): Promise<Verdict> => {
-      if (restart !== undefined) return await readStatistics(lines, options);
+      if (restart !== undefined) return await statistics.verify(lines);
       return await own.hasRead(await readTarget(file) ?? "")
         ? { is: "same" }
         : { is: "different", text: `twemproxy has not read ${file}` };
@@ -152,6 +151,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
         // A restart breaks connections, so it happens only if something has changed.
         const before = await verify();
         if (!isNew && before.is !== "different") return;
+        await statistics.beforeRestart();
         await runCommand(restart);
         isNew = false;
         // The command may return before the old process has ended.
@@ -254,39 +254,4 @@ function sectionOf(lines: readonly string[], pool: string): string {
   const end = lines.findIndex((line, i) => i >= begin && /^[^\s#]/.test(line));
   const section = lines.slice(begin - 1, end === -1 ? undefined : end);
   return `${section.join("\n")}\n`;
-}
-
-// --- The twemproxy of somebody else -------------------------------------------
-
-/**
- * Verifies by twemproxy's statistics that it has our servers, and started after the last change.
- */
-async function readStatistics(
-  lines: readonly string[],
-  { file, pool, stats_port: port }: Options,
-): Promise<Verdict> {
-  let statistics: {
-    uptime: number;
-    timestamp: number;
-    [pool: string]: unknown;
-  };
-  try {
-    statistics = JSON.parse(await askSocket({ hostname: "127.0.0.1", port }));
-  } catch {
-    const text =
-      `twemproxy has no statistics at 127.0.0.1:${port} (stats_port)`;
-    return { is: "unknown", text };
-  }
-  const servers = Object(statistics[pool]);
-  const missing = lines.map((line) => /^ {2}- \S+ (\S+)$/.exec(line)?.[1])
-    .find((name) => name !== undefined && typeof servers[name] !== "object");
-  if (missing !== undefined) {
-    return { is: "different", text: `twemproxy has no server ${missing}` };
-  }
-  const { mtime } = await Deno.stat(file);
-  // The statistics have whole seconds, so the start time is rounded up.
-  const startedMs = (statistics.timestamp - statistics.uptime + 1) * 1_000;
-  return startedMs >= (mtime?.getTime() ?? 0)
-    ? { is: "same" }
-    : { is: "different", text: `twemproxy has not read ${file} yet` };
 }

@@ -40,8 +40,8 @@ interface Instance {
 
 interface Process extends Instance {
   readonly pid: number;
-  /** The start time on the wall clock. */
-  readonly startedMs: number;
+  /** The time of its pid file. It is 0 once a newer process has been started. */
+  readonly notedMs: number;
 }
 
 /**
@@ -119,6 +119,8 @@ export class TwemproxySupervisor {
     }
     const instance = this.#instances
       .find(({ pidFile }) => pidFile !== old?.pidFile) as Instance;
+    // This keeps the order of the two processes right, even if the clock has been set back.
+    if (old !== undefined) await Deno.utime(old.pidFile, 0, 0).catch(() => {});
     await this.#start(instance, withNextPaths(configuration));
     for (const listener of listeners) {
       const first = isPath(listener) ? listener + NEXT : listener;
@@ -151,12 +153,12 @@ export class TwemproxySupervisor {
         const pid = await readPid(instance.pidFile);
         const { mtime } = await Deno.stat(instance.pidFile);
         if (!isAlive(pid)) continue;
-        found.push({ ...instance, pid, startedMs: mtime?.getTime() ?? 0 });
+        found.push({ ...instance, pid, notedMs: mtime?.getTime() ?? 0 });
       } catch {
         // Nothing runs there, or it has just ended.
       }
     }
-    return found.sort((a, b) => b.startedMs - a.startedMs);
+    return found.sort((a, b) => b.notedMs - a.notedMs);
   }
 }
 

@@ -1,0 +1,97 @@
+/**
+ * Verifies a twemproxy that somebody else runs, by its statistics: it must have the names of our
+ * servers, and must not be the process that ran before the file was last changed.
+ *
+ * The statistics have no process id, so the second in which a process started identifies it. It is
+ * not compared with the file's time, because the clock may have been set back in between.
+ */
+
+import { askSocket } from "../ask_socket.ts";
+import type { Verdict } from "../plugin.ts";
+import { pollUntil } from "../poll_until.ts";
+
+/** How long we wait for a process to become a second old, and how often we poll meanwhile, ms. */
+const AGING = { msMax: 2_000, everyMs: 100 };
+
+interface Options {
+  readonly file: string;
+  readonly pool: string;
+  readonly stats_port: number;
+}
+
+interface Statistics {
+  /** Whole seconds since its start. */
+  readonly uptime: number;
+  /** The present time, in whole seconds since 1970. */
+  readonly timestamp: number;
+  readonly [pool: string]: unknown;
+}
+
+export class TwemproxyStatistics {
+  readonly #options: Options;
+  /** The file's time and the process at the last look. */
+  #seen: { modifiedMs: number; start: number | undefined } | undefined;
+  /** The process that has not read the present file, if we know one. */
+  #oldStart: number | undefined;
+
+  constructor(options: Options) {
+    this.#options = options;
+  }
+
+  /** Notes the present process as the one that must be replaced. */
+  async beforeRestart(): Promise<void> {
+    // A process that starts in the same second as the old one could not be told from it.
+    await pollUntil(async () => (await this.#ask())?.uptime !== 0, AGING);
+    const statistics = await this.#ask();
+    const start = this.#oldStart = statistics && startOf(statistics);
+    this.#seen = { modifiedMs: await this.#modifiedMs(), start };
+  }
+
+  /** @param lines the lines of our block in the pool */
+  async verify(lines: readonly string[]): Promise<Verdict> {
+    const { file, pool, stats_port: port } = this.#options;
+    const statistics = await this.#ask();
+    if (statistics === undefined) {
+      const text =
+        `twemproxy has no statistics at 127.0.0.1:${port} (stats_port)`;
+      return { is: "unknown", text };
+    }
+    const servers = Object(statistics[pool]);
+    const missing = lines.map((line) => /^ {2}- \S+ (\S+)$/.exec(line)?.[1])
+      .find((name) => name !== undefined && typeof servers[name] !== "object");
+    if (missing !== undefined) {
+      return { is: "different", text: `twemproxy has no server ${missing}` };
+    }
+    const modifiedMs = await this.#modifiedMs();
+    const start = startOf(statistics);
+    if (this.#seen === undefined) {
+      // A new agent has not seen the last change. The times then spare clients a needless restart.
+      if ((start + 1) * 1_000 < modifiedMs) this.#oldStart = start;
+    } else if (this.#seen.modifiedMs !== modifiedMs) {
+      // Others change the file too, such as the plug-in of another pool, and may have restarted it.
+      this.#oldStart = this.#seen.start;
+    }
+    this.#seen = { modifiedMs, start };
+    return start === this.#oldStart
+      ? { is: "different", text: `twemproxy has not read ${file} yet` }
+      : { is: "same" };
+  }
+
+  async #ask(): Promise<Statistics | undefined> {
+    const port = this.#options.stats_port;
+    try {
+      return JSON.parse(await askSocket({ hostname: "127.0.0.1", port }));
+    } catch {
+      return undefined;
+    }
+  }
+
+  async #modifiedMs(): Promise<number> {
+    return (await Deno.stat(this.#options.file)).mtime?.getTime() ?? 0;
+  }
+}
+
+/** The second in which the process started. It stays the same when the clock is set. */
+function startOf({ timestamp, uptime }: Statistics): number {
+  return timestamp - uptime;
+}
