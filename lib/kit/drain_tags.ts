@@ -19,3 +19,13 @@ export function checkDrainReason(reason: string): void {
     );
   }
 }
+
+/** The reason of the drain that a failed rollout has left. Other agents parse it. */
+export function failedRolloutReason(name: string): string {
+  return `rollout ${name} did not succeed`;
+}
+
+/** The name of the rollout in a `failedRolloutReason`; `undefined` for any other reason. */
+export function failedRolloutIn(reason = ""): string | undefined {
+  return /^rollout (.+) did not succeed$/s.exec(reason)?.[1];
+}

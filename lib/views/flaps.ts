@@ -10,6 +10,9 @@
  *     lost   lost   lost ── healthy for 1 min ─▶ back   lost ── healthy for 2 min ─▶ back
  *     └── within 10 min ──┘                        └─ within 10 min ─┘
  *
+ * A drain ends the wait, because a deploy or an operator is working on the
+ * member. Its losses still count, so it waits again after one more loss.
+ *
  * Being unreachable counts as a flap only if a failure follows, because three
  * short network cuts must not keep a member out for a minute.
  *
@@ -53,7 +56,10 @@ interface Flaps {
    * out.
    */
   readonly lost: ViewMember;
-  /** Set by a release. The member need not wait, unless it is lost again. */
+  /**
+   * Set by a release or a drain. The member need not wait, unless it is lost
+   * again.
+   */
   readonly isForgiven?: true;
 }
 
@@ -66,7 +72,10 @@ export function recordAfter(
 ): LossRecord {
   if (isLeaving(view)) return { view };
   const loss = lossOf(known, view);
-  const flaps = flapsOf(known, view, loss, rules, nowMs);
+  const counted = flapsOf(known, view, loss, rules, nowMs);
+  const flaps: Flaps | undefined = counted && view.service.isDraining
+    ? { ...counted, isForgiven: true }
+    : counted;
   return { view, ...(loss && { loss }), ...(flaps && { flaps }) };
 }
 

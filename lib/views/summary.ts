@@ -13,9 +13,11 @@
  * | note  | has servers out of service on purpose, or a check that only warns     |
  * | ok    | has nothing of that                                                   |
  *
- * A member that is drained or has left is never broken: an operator meant that.
+ * A member that is drained or has left is not broken, because an operator meant
+ * that. The exception is a drain that a failed deploy has left.
  */
 
+import { DRAIN_REASON_TAG, failedRolloutIn } from "../kit/drain_tags.ts";
 import {
   isLeaving,
   ownHealthOf,
@@ -43,11 +45,14 @@ export interface ServerRemark {
   /**
    * `down` is a healthy member that a load balancer has taken out by its own check.
    * `flapping` is kept out because it failed often, and `recovered` is needed in spite of that.
+   * `damped` has checks that pass again, but still count as critical; only `serf doctor` finds that out.
    */
   readonly state:
     | "failed"
     | "unreachable"
     | "critical"
+    | "deploy-failed"
+    | "damped"
     | "down"
     | "flapping"
     | "no-port"
@@ -93,6 +98,16 @@ const STATES: Readonly<Record<State, readonly [SummaryLevel, string, string]>> =
     "failed": ["warn", "has failed", "have failed"],
     "unreachable": ["warn", "is unreachable", "are unreachable"],
     "critical": ["warn", "fails its check", "fail their check"],
+    "deploy-failed": [
+      "warn",
+      "is drained after a failed deploy",
+      "are drained after a failed deploy",
+    ],
+    "damped": [
+      "warn",
+      "passes its checks again but still counts as failed",
+      "pass their checks again but still count as failed",
+    ],
     "down": ["warn", "is DOWN at the balancer", "are DOWN at the balancer"],
     "flapping": ["warn", "keeps failing", "keep failing"],
     "no-port": [
@@ -131,10 +146,12 @@ interface Server extends Omit<ServerRemark, "state"> {
  * members have all left is included for `views.hold` more.
  *
  * @param down the members that a load balancer of this agent has taken out
+ * @param damped the members whose critical checks all pass again
  */
 export function roleSummaries(
   published: Published,
   down: ReadonlySet<string>,
+  damped: ReadonlySet<string> = new Set(),
 ): RoleSummary[] {
   // A cold view has no list yet, but it knows some members.
   const members = published.held?.by === "cold"
@@ -146,7 +163,11 @@ export function roleSummaries(
     ({ member }) => roleOfMember(member),
   );
   return [...roles].flatMap(([role, traffic]): RoleSummary[] => {
-    const servers = serversOf(traffic, current, down);
+    const servers = serversOf(traffic, current, down).map((each): Server =>
+      each.state === "critical" && damped.has(each.name)
+        ? { ...each, state: "damped", checks: "" }
+        : each
+    );
     const isRetired = traffic.every(({ member }) =>
       isLeaving(member) && !hasJustStopped(member)
     );
@@ -200,6 +221,10 @@ export function summaryText(
 /** A role with its summary in one line. */
 export function roleText(summary: RoleSummary): string {
   return `${summary.role || "(no role)"}: ${summaryText(summary)}`;
+}
+
+export function isBroken({ state }: ServerRemark): boolean {
+  return STATES[state][0] === "warn";
 }
 
 export function worstLevel(levels: readonly SummaryLevel[]): SummaryLevel {
@@ -262,9 +287,12 @@ function stateOf(
   isDown: boolean,
 ): State | undefined {
   if (isLeaving(member)) return "left";
-  if (member.service.isDraining) return "drained";
+  const { isDraining } = member.service;
+  const failedRollout = failedRolloutIn(member.tags.get(DRAIN_REASON_TAG));
+  if (isDraining && failedRollout === undefined) return "drained";
   if (member.status !== "alive") return "failed";
   if (member.isUnreachable) return "unreachable";
+  if (isDraining) return "deploy-failed";
   if (member.service.weight === 0) return "weight-0";
   if (health === "critical") return "critical";
   if (obstacle === "flapping" && state !== "active") return "flapping";

@@ -6,7 +6,7 @@
  * failure, because other agents may then still keep the member.
  */
 
-import { DRAIN_REASON_BYTES_MAX } from "../kit/drain_tags.ts";
+import { DRAIN_REASON_BYTES_MAX, failedRolloutIn } from "../kit/drain_tags.ts";
 import { cutText, shortText } from "../kit/short_text.ts";
 import { oneLine } from "../kit/visible.ts";
 import { quoteText } from "../kit/quote.ts";
@@ -31,6 +31,8 @@ export interface TrafficVerdict {
   readonly cause: WorkCause;
   readonly isCertain: boolean;
   readonly detail: string;
+  /** Replaces the usual advice for the cause. */
+  readonly advice?: string;
 }
 
 /** A health check of a member that does not pass. */
@@ -91,6 +93,10 @@ const UNUSED: Partial<Record<NonNullable<TrafficStatus["obstacle"]>, string>> =
     weight: "it has the weight 0",
     standby: "it is a backup, and others get the traffic",
   };
+const FAILED_DEPLOY_ADVICE =
+  "`serf rollout -status` shows why. Deploy a release that works, which ends the drain. Or repair the service, and then run `serf drain -undo NODE`.";
+const DAMPED_ADVICE =
+  "Nothing to repair now. Find out why the check kept failing; `serf timeline` shows when it did.";
 const MAYBE_HELD =
   "agents that have seen it work may still keep it in their lists";
 
@@ -106,7 +112,13 @@ export function explainTraffic({ check, traffic }: {
     cause: WorkCause,
     detail: string,
     isCertain = true,
-  ): TrafficVerdict => ({ cause, detail, isCertain });
+  ): TrafficVerdict => ({
+    cause,
+    detail,
+    isCertain,
+    ...(cause !== "drained" && check?.heldUntil !== undefined &&
+      { advice: DAMPED_ADVICE }),
+  });
   if (traffic?.obstacle === "drain") {
     const { drainsSince, drainReason } = traffic;
     const text = drainsSince === undefined
@@ -115,7 +127,12 @@ export function explainTraffic({ check, traffic }: {
     const why = drainReason === undefined
       ? ""
       : ` (${oneLine(shortText(drainReason, DRAIN_REASON_BYTES_MAX))})`;
-    return verdict("drained", text + why);
+    if (failedRolloutIn(drainReason) === undefined) {
+      return verdict("drained", text + why);
+    }
+    const also = check?.isCritical ? `; ${checkText(check)}` : "";
+    const detail = `a failed deploy has left it drained${why}${also}`;
+    return { ...verdict("drained", detail), advice: FAILED_DEPLOY_ADVICE };
   }
   const flapping = flappingText(traffic);
   if (check?.isCritical) {

@@ -7,6 +7,7 @@ import {
   senderAt,
 } from "../../lib/parts/why/observations.ts";
 import { TestAgent } from "./test_agent.ts";
+import { rawCheck } from "../checks/timeline.ts";
 import { serf } from "../tools/command.ts";
 import { until } from "../tools/until.ts";
 import { member } from "../tools/fake_agent.ts";
@@ -72,4 +73,50 @@ Deno.test("senderAt() gives a sender one name, whatever port it uses", () => {
   for (const [address, name] of names) {
     assert.equal(senderAt(address, members, "self"), name, address);
   }
+});
+
+Deno.test("doctor tells a damped check from a failing one, and a deploy ends the damping", async () => {
+  await using lb = await TestAgent.start("lb");
+  await using web = await TestAgent.start("web", {
+    tags: new Map([["role", "web"]]),
+    checks: [rawCheck({ name: "app", ttl: "1h" })],
+    eventHandlers: ['query:deploy=eval "$(cat)"'],
+    allowDrain: true,
+  });
+  await web.agent.join([lb.gossipAddress], false);
+  const doctorSays = (pattern: RegExp) =>
+    until(`doctor says ${pattern}`, async () => {
+      const { stdout } = await serf(["doctor"], { agent: lb });
+      return pattern.test(stdout.replaceAll(/\s+/g, " "));
+    });
+  const report = (state: string) =>
+    serf(["check", state, "app"], { agent: web });
+  const deploy = (...args: string[]) =>
+    serf(["rollout", "-where=role=web", "-settle=0s", "deploy", ...args], {
+      agent: lb,
+    });
+
+  // Seven failures make the hold five minutes long.
+  for (let i = 0; i < 7; i++) {
+    await report("fail");
+    await report("pass");
+  }
+  await doctorSays(
+    /web passes its checks again but still counts as failed.* Nothing to repair now/,
+  );
+  await report("fail");
+  await doctorSays(/web fails its check app.* Repair the servers/);
+  await report("pass");
+
+  assert.equal((await deploy("true")).code, 0);
+  await until(
+    "the check counts as passing",
+    () => lb.agent.members().every(({ tags }) => !tags.has("check")),
+  );
+
+  const failed = await deploy("false", "-drain", "-drain-wait=0s", "-force");
+  assert.equal(failed.code, 1);
+  await doctorSays(/FAIL .*web is drained after a failed deploy/);
+  await serf(["drain"], { agent: web });
+  await doctorSays(/NOTE .*web is drained Nothing to do/);
 });

@@ -196,6 +196,29 @@ Deno.test("a service that has recovered from flapping is used again", () => {
   assert.ok(Math.abs(Number(atS) - heldS) < 0.1, `${heldS}`);
 });
 
+Deno.test("a deploy ends the hold of a flapping check, until it fails again", () => {
+  // The deploy succeeds before the check has recovered, or after it.
+  for (const [deployS, wellS] of [[75, 80], [90, 90]] as const) {
+    const time = new Timeline({
+      web: failing([10, 20], [30, 40], [50, 60], [70, 80], [200, 210]),
+    });
+    const lastTold = () => time.told.at(-1) ?? "";
+    time.replace(specOf({ name: "web", interval: "1s", rise: 1, fall: 1 }));
+    time.until(deployS);
+    assert.match(lastTold(), /critical:web$/);
+    time.engine.handleDeploy(time.nowMs);
+    time.until(deployS + 2);
+    assert.equal(/critical/.test(lastTold()), deployS < wellS);
+    time.until(wellS + 2);
+    assert.match(lastTold(), /all well$/);
+    // The fifth alarm is held for 80 s.
+    time.until(288);
+    assert.match(lastTold(), /critical:web$/);
+    time.until(292);
+    assert.match(lastTold(), /all well$/);
+  }
+});
+
 Deno.test("all checks together have a budget for broadcasts", () => {
   const names = Array.from({ length: 20 }, (_, i) => `c${i}`);
   const time = new Timeline(

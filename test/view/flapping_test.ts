@@ -137,3 +137,23 @@ Deno.test("with flap_failures 0, every member returns", () => {
   flap(cluster, "a", 9);
   assert.equal(shown(list), "a b c d e");
 });
+
+Deno.test("a drain ends the wait of a member that flapped, until it fails again", () => {
+  const critical = { check: "critical:http" };
+  // The tag of the check may disappear before the drain ends, or after it.
+  for (const last of [{ drain: "yes" }, critical]) {
+    const cluster = formed("a b c d e");
+    const list = cluster.open();
+    flap(cluster, "a", 3);
+    for (const tags of [critical, { ...critical, drain: "yes" }, last, {}]) {
+      cluster.set("alive", "a", tags);
+      cluster.advance(1_000);
+    }
+    assert.equal(shown(list), "a b c d e");
+    // The deploy has not fixed it.
+    flap(cluster, "a");
+    assert.equal(shown(list), "a:failed b c d e");
+    cluster.advance(40_000);
+    assert.equal(shown(list), "a b c d e");
+  }
+});

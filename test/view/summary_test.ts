@@ -12,6 +12,7 @@ import { FakeCluster } from "../tools/view/cluster.ts";
 const WEB = { role: "web", port: "80" };
 const CRITICAL = { ...WEB, check: "critical:http" };
 const DRAINED = { ...WEB, drain: "yes" };
+const UNDEPLOYED = { ...DRAINED, "drain.reason": "rollout v2 did not succeed" };
 const ALL = "w1 w2 w3";
 
 /** Three web servers beside members of other roles, after a change. */
@@ -55,7 +56,27 @@ const CASES: readonly (readonly [(cluster: FakeCluster) => void, string])[] = [
       }),
     "fail web: none of 3 healthy, but 3 still get traffic; w1, w2 and w3 fail their check db",
   ],
+  [
+    (c) => c.set("alive", "w1", UNDEPLOYED),
+    "warn web: 2 of 3 get traffic; w1 is drained after a failed deploy",
+  ],
+  [
+    (c) => c.set("alive", ALL, UNDEPLOYED),
+    "fail web: 0 of 3 get traffic; w1, w2 and w3 are drained after a failed deploy",
+  ],
+  [
+    (c) => (c.set("alive", "w1", UNDEPLOYED), c.set("failed", "w1")),
+    "warn web: 2 of 3 get traffic; w1 has failed",
+  ],
   // What an operator has meant is no alarm.
+  [
+    (c) => c.set("alive", "w1", { ...DRAINED, "drain.reason": "rollout v2" }),
+    "note web: 2 of 3 get traffic; w1 is drained",
+  ],
+  [
+    (c) => (c.set("alive", "w1", UNDEPLOYED), c.set("left", "w1")),
+    "ok web: 2 of 2 get traffic; w1 has left",
+  ],
   [
     (c) => c.set("alive", "w1", DRAINED),
     "note web: 2 of 3 get traffic; w1 is drained",

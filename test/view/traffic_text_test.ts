@@ -39,11 +39,11 @@ const KEPT =
 const FLAPPING =
   "failed its checks 3 times within 10 min, and stays out until it has been healthy for 1 min";
 
-function verdictOf(
+function whyOf(
   traffic?: DescribedTraffic,
   ...checks: readonly FailingCheck[]
-): string {
-  const { cause, verdict, certain } = reportOf({
+) {
+  return reportOf({
     subject: "x",
     asker: "a",
     testimonies: new Map([["a", ALIVE], ["x", ALIVE]]),
@@ -51,6 +51,10 @@ function verdictOf(
     checks,
     traffic,
   });
+}
+
+function verdictOf(...given: Parameters<typeof whyOf>): string {
+  const { cause, verdict, certain } = whyOf(...given);
   return `${certain ? "" : "maybe "}${cause}: ${verdict}`;
 }
 
@@ -86,6 +90,21 @@ Deno.test("serf why does not say that a check has failed which is healthy again"
     "checkFails: x gets no traffic: its check web, which passes now, " +
       "counts as failed until 09:00 UTC, because it kept failing",
   );
+  assert.match(
+    whyOf(check, { ...WEB, heldUntil: "09:00 UTC" }).advice,
+    /^Nothing to repair now/,
+  );
+});
+
+Deno.test("serf why says that a failed deploy has left a member drained", () => {
+  const drainReason = "rollout deploy did not succeed";
+  const drained = { ...IDLE, obstacle: "drain", drainReason } as const;
+  assert.equal(
+    verdictOf(drained, WEB),
+    `drained: x gets no traffic: a failed deploy has left it drained (${drainReason}); ` +
+      'its check web has failed since 08:46 UTC, with "HTTP 500"',
+  );
+  assert.match(whyOf(drained).advice, /Deploy a release that works/);
 });
 
 Deno.test("serf why tells drains, flapping and warnings apart", () => {

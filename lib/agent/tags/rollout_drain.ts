@@ -13,6 +13,7 @@
  */
 
 import { unreachable } from "../../kit/assert.ts";
+import { failedRolloutReason } from "../../kit/drain_tags.ts";
 
 /** The steps by which a rollout changes its drain. */
 export type DrainStep = "drain" | "deploy" | "giveBack" | "fail" | "succeed";
@@ -63,5 +64,5 @@ export function rolloutReason(
   { current, failed }: RolloutDrain,
 ): string | undefined {
   if (current !== undefined) return `rollout ${current.name}`;
-  return failed === undefined ? undefined : `rollout ${failed} did not succeed`;
+  return failed === undefined ? undefined : failedRolloutReason(failed);
 }

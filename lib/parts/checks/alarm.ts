@@ -22,6 +22,7 @@ export class Alarm {
   /** The number of alarms that followed each other within `FLAP_WINDOW_MS`. */
   #recentAlarms = 0;
   #endMs = -Infinity;
+  #isHoldSkipped = false;
 
   get isOn(): boolean {
     return this.#isOn;
@@ -47,15 +48,24 @@ export class Alarm {
     if (++this.#contraryCount < (isBad ? fall : rise)) return;
     this.#contraryCount = 0;
     this.#isOn = isBad;
-    if (!isBad) this.#endMs = nowMs;
-    else if (nowMs - this.#endMs < FLAP_WINDOW_MS) this.#recentAlarms++;
-    else this.#recentAlarms = 1;
+    if (!isBad) {
+      this.#endMs = nowMs;
+      return;
+    }
+    const isRepeated = nowMs - this.#endMs < FLAP_WINDOW_MS;
+    this.#recentAlarms = isRepeated ? this.#recentAlarms + 1 : 1;
+    this.#isHoldSkipped = false;
+  }
+
+  /** Skips the hold of the present or the last alarm. The next alarm has its full hold. */
+  skipHold(): void {
+    this.#isHoldSkipped = true;
   }
 
   /** Until when the alarm is published to the cluster; `Infinity` while it is on. */
   get publishedUntilMs(): number {
     if (this.#isOn) return Infinity;
-    if (this.#recentAlarms < 2) return this.#endMs;
+    if (this.#recentAlarms < 2 || this.#isHoldSkipped) return this.#endMs;
     const holdMs = HOLD_MS * 2 ** (this.#recentAlarms - 2);
     return this.#endMs + Math.min(holdMs, HOLD_MS_MAX);
   }

@@ -150,6 +150,12 @@ export class Check {
     this.#dueMs = Infinity;
   }
 
+  /** Lets the cluster see the recovery from the present or the last failure without a hold. */
+  skipHold(): void {
+    this.#warning.skipHold();
+    this.#critical.skipHold();
+  }
+
   /** The level that the cluster should see, including the hold of a flapping check. */
   publishedLevel(nowMs: number): Level {
     if (this.#last === undefined) return this.#initialLevel;

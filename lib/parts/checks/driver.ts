@@ -102,13 +102,13 @@ export class CheckDriver implements ServiceHealth {
       .map(({ spec }) => spec.name);
   }
 
-  /** Verifies the services after a deploy; see `verifyChecks`. */
-  verify(options: Verification): Promise<string | undefined> {
+  /** Verifies the services after a deploy; see `verifyChecks`. Success ends the damping of checks. */
+  async verify(options: Verification): Promise<string | undefined> {
     const stopSignal = AbortSignal.any([
       options.stopSignal,
       this.#closing.signal,
     ]);
-    return verifyChecks(this.#engine.checks, async (check) => {
+    const failure = await verifyChecks(this.#engine.checks, async (check) => {
       const { spec } = check;
       // A run that is under way may be about the old release.
       await this.#runs.get(spec)?.end;
@@ -122,6 +122,11 @@ export class CheckDriver implements ServiceHealth {
       }
       return result;
     }, { ...options, stopSignal });
+    if (failure === undefined) {
+      this.#engine.handleDeploy(monotonicMs());
+      this.#perform();
+    }
+    return failure;
   }
 
   /**

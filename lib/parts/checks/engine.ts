@@ -2,7 +2,7 @@
  * The health checks of one member as a state machine without I/O. A driver feeds it results and the
  * time, and performs its outputs.
  *
- *     replace, handleResult, handleReport, handleTimeout
+ *     replace, handleResult, handleReport, handleDeploy, handleTimeout
  *             │
  *             ▼
  *     drain(): run ──────────▶ the driver runs a check once, and calls `handleResult`
@@ -104,6 +104,15 @@ export class CheckEngine implements Engine<CheckOutput> {
       );
     }
     this.#observe(check, result, nowMs);
+  }
+
+  /**
+   * Takes a successful deploy. It may have fixed a flapping check, so each check counts as passing
+   * as soon as it passes. If the check fails again, it is damped as before.
+   */
+  handleDeploy(nowMs: number): void {
+    for (const check of this.#checks) check.skipHold();
+    this.#publish(nowMs);
   }
 
   /**

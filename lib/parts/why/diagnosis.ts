@@ -137,16 +137,39 @@ export async function whyOf(
   return reportOf({ ...known, trials, checks, traffic, balancers });
 }
 
-/** The present state of the agent's roles and plug-ins. */
+/**
+ * The present state of the agent's roles and plug-ins.
+ *
+ * @param damped the result of `dampedMembers`, if the caller may send queries
+ */
 export async function rolesOf(
   { views, services: { plugins } }: {
     readonly views: ViewSource;
     readonly services: { readonly plugins: Pick<AgentPlugins, "report"> };
   },
+  damped: readonly string[] = [],
 ): Promise<RolesReport> {
   const view = await views.open({});
   view.close();
-  return rolesReport(view.published, plugins.report());
+  return rolesReport(view.published, plugins.report(), damped);
+}
+
+/**
+ * The members whose tags report critical checks only because these checks are
+ * damped. Tags do not show that, so the members are asked.
+ */
+export async function dampedMembers(
+  agent: ExaminedAgent,
+  others: FailedChecks,
+): Promise<string[]> {
+  const critical = agent.node.engine.members().filter((member) =>
+    viewMember(member, 0).service.checks.values()
+      .some(({ state }) => state === "critical")
+  ).map(({ name }) => name);
+  return [...await others.of(critical)].filter(([, checks]) =>
+    checks.some(({ held_until }) => held_until !== undefined) &&
+    checks.every(({ state }) => state === "passing" || state === "warning")
+  ).map(([name]) => name);
 }
 
 /**
@@ -246,8 +269,9 @@ async function failingChecks(
   ).sort((a, b) => rankOf(a) - rankOf(b));
 }
 
-function rankOf({ isCritical, service }: FailingCheck): number {
-  return (isCritical ? 0 : 2) + (service === "" ? 0 : 1);
+function rankOf({ isCritical, service, heldUntil }: FailingCheck): number {
+  return (isCritical ? 0 : 4) + (heldUntil === undefined ? 0 : 2) +
+    (service === "" ? 0 : 1);
 }
 
 /** Formats the end of a period, rounded up to a full minute. */

@@ -20,7 +20,12 @@ export const part: LoadedPart<ExaminedSettings, ExaminedAgent> = {
         failedChecks: ({ nodes }) => others.of(nodes),
         async doctor({ all }, asker) {
           const { examineAgent } = await import("./agent_doctor.ts");
-          return await examineAgent(agent, current, { all, asker, surveys });
+          return await examineAgent(agent, current, {
+            all,
+            asker,
+            others,
+            surveys,
+          });
         },
       } satisfies AnswersTo<typeof requests>,
       reload: (next) => () => {

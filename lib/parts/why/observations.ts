@@ -31,6 +31,7 @@ import type { Fact, FactRing } from "../../facts/fact_ring.ts";
 import type { Testimony } from "../../facts/testimony.ts";
 import { pluginState } from "../plugins/findings.ts";
 import { LOSS_COUNTERS } from "./losses.ts";
+import type { FailedChecks } from "./ask_checks.ts";
 import type { MemberSurveys } from "./ask_members.ts";
 import { ReportedFindings } from "./balancers.ts";
 import { NAMES_SHOWN } from "./check.ts";
@@ -41,7 +42,12 @@ import { reportOf } from "./report.ts";
 import { shownCommand } from "../../access/command_line.ts";
 import { encodeTags } from "../../wire/serf_tags.ts";
 import type { Asker } from "../../control/port/answers.ts";
-import { type ExaminedAgent, rolesOf, trafficStatusOf } from "./diagnosis.ts";
+import {
+  dampedMembers,
+  type ExaminedAgent,
+  rolesOf,
+  trafficStatusOf,
+} from "./diagnosis.ts";
 import { tryMembers } from "./trials.ts";
 import type { LoggedProblem } from "../../log/recent_problems.ts";
 
@@ -102,9 +108,10 @@ export async function observe(
 async function observeAll(
   agent: ExaminedAgent,
   settings: ExaminedSettings,
-  { all, asker, surveys }: {
+  { all, asker, others, surveys }: {
     readonly all: boolean;
     readonly asker: Asker;
+    readonly others: FailedChecks;
     readonly surveys: MemberSurveys;
   },
 ) {
@@ -119,22 +126,24 @@ async function observeAll(
     ]);
     return { trials, files };
   });
-  const [{ trials, files }, seeds, keys, delayMs, reported] = await Promise.all(
-    [
-      selfTest,
-      seedsOf(agent, asker),
-      keysOf(surveys, isEncrypted),
-      loopDelay(),
-      askMembers(node, name, all ? surveys : undefined),
-    ],
-  );
+  const [{ trials, files }, seeds, keys, delayMs, reported, damped] =
+    await Promise.all(
+      [
+        selfTest,
+        seedsOf(agent, asker),
+        keysOf(surveys, isEncrypted),
+        loopDelay(),
+        askMembers(node, name, all ? surveys : undefined),
+        dampedMembers(agent, others),
+      ],
+    );
   const services = (await answers.checks?.(undefined, asker) ?? []).flatMap((
     { name, level, output },
   ) => level === undefined ? [] : [{ name, level, output }]);
   const isFailing = services.some(({ level }) => level === "critical");
   const traffic = isFailing ? await trafficStatusOf(agent, name) : undefined;
   const plugins = pluginsOf(await answers.plugins(undefined, asker));
-  const { roles } = await rolesOf(agent);
+  const { roles } = await rolesOf(agent, damped);
   // Everything else is read from the agent's own state, at one moment.
   const { testimonies } = reported;
   const stats = engine.stats();

@@ -7,6 +7,7 @@
 import type { RpcPlugin } from "../../control/protocol.ts";
 import type { Published } from "../../views/published.ts";
 import {
+  isBroken,
   LEVELS,
   roleSummaries,
   type RoleSummary,
@@ -43,13 +44,17 @@ const DOUBTS: Readonly<Record<string, string>> = {
   alone: "This agent hears no other member, and may be cut off",
 };
 
-/** @param published a view of all members */
+/**
+ * @param published a view of all members
+ * @param damped the members whose critical checks all pass again, if they were asked
+ */
 export function rolesReport(
   published: Published,
   statuses: readonly RpcPlugin[],
+  damped: readonly string[] = [],
 ): RolesReport {
   const down = statuses.flatMap(({ servers }) => lastingDown(servers?.down));
-  const roles = rolesIn(published, down.map(({ member }) => member))
+  const roles = rolesIn(published, down.map(({ member }) => member), damped)
     .map((role) => withBalancers(role, statuses))
     .sort((a, b) => LEVELS.indexOf(b.level) - LEVELS.indexOf(a.level));
   const plugins = statuses.map((status) => (
@@ -116,11 +121,15 @@ const summarized = new WeakMap<
 function rolesIn(
   published: Published,
   down: readonly string[],
+  damped: readonly string[],
 ): readonly RoleSummary[] {
-  const key = JSON.stringify(down);
+  const key = JSON.stringify([down, damped]);
   const last = summarized.get(published);
   if (last?.key === key) return last.roles;
-  const roles = roleSummaries(published, new Set(down)).slice(0, ROLES_MAX);
+  const roles = roleSummaries(published, new Set(down), new Set(damped)).slice(
+    0,
+    ROLES_MAX,
+  );
   summarized.set(published, { key, roles });
   return roles;
 }
@@ -135,11 +144,17 @@ export function rolesCheck(roles: readonly RoleSummary[]): Check {
     advice,
   ];
   const why = "`serf why NODE` explains a member.";
+  const broken = unwell.flatMap(({ members }) => members.filter(isBroken));
+  const isOnlyDamped = broken.length > 0 &&
+    broken.every(({ state }) => state === "damped");
+  const wait =
+    "Nothing to repair now. A check that keeps failing counts as failed until it has passed for a while, 5 min at most. ";
+  const repair = "Repair the servers, or what all of them need. ";
   return check(
     "roles",
     listed(roles.map(roleText), "\n"),
-    problem("fail", `Repair the servers, or what all of them need. ${why}`),
-    problem("warn", why),
+    problem("fail", (isOnlyDamped ? wait : repair) + why),
+    problem("warn", (isOnlyDamped ? wait : "") + why),
     problem("note", `Nothing to do, if that is intended. ${why}`),
   );
 }

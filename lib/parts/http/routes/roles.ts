@@ -38,7 +38,7 @@ export const SUMMARY = {
     object({
       name: text("The member"),
       state: text(
-        "failed, unreachable, critical, down (at a balancer), flapping, no-port, warning, recovered, drained, weight-0, left or standby",
+        "failed, unreachable, critical, deploy-failed, down (at a balancer), flapping, no-port, warning, recovered, drained, weight-0, left or standby",
       ),
       gets_traffic: flag("Whether it gets traffic"),
     }),

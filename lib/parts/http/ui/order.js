@@ -10,6 +10,7 @@ export const STATE_ORDER = [
   "failed",
   "unreachable",
   "critical",
+  "deploy-failed",
   "down",
   "flapping",
   "leaving",

@@ -55,7 +55,14 @@ export const Roles = pure((/** @type {Props} */ props) => {
   `;
 });
 
-const BROKEN = ["failed", "unreachable", "critical", "down", "flapping"];
+const BROKEN = [
+  "failed",
+  "unreachable",
+  "critical",
+  "deploy-failed",
+  "down",
+  "flapping",
+];
 
 /**
  * The shares of healthy, broken and idle servers. The text beside it says the same.
