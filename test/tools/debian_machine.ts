@@ -2,7 +2,8 @@
  * A Debian machine to install packages on: this one, as far as its files go, with a layer
  * on top that takes all changes. It has a loopback of its own and no other network, only
  * its own processes, and an init that only buries the dead, or systemd.
- * `debian_cluster.ts` connects several of them.
+ * With systemd it can reboot: its processes, mounts and /run are new, and its files and
+ * its network stay. `debian_cluster.ts` connects several of them.
  *
  * Needs root on Debian, and `unshare`, `nsenter` and `ip`.
  */
@@ -25,9 +26,6 @@ mount -t tmpfs none "$1"
 cd "$1"
 mkdir upper work root
 mount -t overlay overlay -o lowerdir=/,upperdir=upper,workdir=work root
-mount -t proc proc root/proc
-mount -t tmpfs -o mode=755 none root/run
-mount -t tmpfs none root/tmp
 ip link set lo up
 # What this machine may be installing at the moment.
 rm -rf root/var/lib/dpkg/updates
@@ -39,16 +37,24 @@ echo 'Dir::Cache::pkgcache "pkgcache.bin";' > root/etc/apt/apt.conf.d/zz-cache
 rm -f root/usr/sbin/policy-rc.d root/sbin/runlevel
 `;
 
+/** The mounts that each boot makes anew. */
+const VOLATILE = `
+mount -t proc proc root/proc
+mount -t tmpfs -o mode=755 none root/run
+mount -t tmpfs none root/tmp
+`;
+
 /** Says that the layer is ready, and stays. */
-const INIT = `${LAYER}
+const INIT = `${LAYER}${VOLATILE}
 mount --rbind /dev root/dev
 printf '#!/bin/sh\\necho N 2\\n' > root/sbin/runlevel
 chmod 755 root/sbin/runlevel
 echo ready
 exec chroot root sh -c 'while sleep 0.1; do :; done'`;
 
-/** Becomes systemd, which starts no service of this machine. */
-const SYSTEMD = `${LAYER}
+/** Becomes systemd, on the layer in the folder $1. */
+const SYSTEMD = `
+cd "$1"${VOLATILE}
 mount -t tmpfs -o mode=755 none root/dev
 for device in null zero full random urandom tty; do
   touch root/dev/$device
@@ -66,14 +72,9 @@ mount -t sysfs -o ro none root/sys
 mount --bind root/proc/sys root/proc/sys
 mount -o remount,bind,ro root/proc/sys
 mount -t cgroup2 none root/sys/fs/cgroup
-find root/etc/systemd/system -name '*.wants' -exec rm -rf {} +
-for unit in systemd-udevd systemd-logind console-getty getty@tty1 ssh cron docker; do
-  ln -sf /dev/null "root/etc/systemd/system/$unit.service"
-done
-echo 0123456789abcdef0123456789abcdef > root/etc/machine-id
 echo ready
 cd root
-mkdir before
+mkdir -p before
 pivot_root . before
 exec chroot . sh -c 'umount -l /before
   exec env -i container=other PATH=/usr/sbin:/usr/bin:/sbin:/bin \\
@@ -98,6 +99,24 @@ while [ -d "$1/\${1##*/}" ]; do
   find "$1/\${1##*/}" -depth -type d -exec rmdir {} + || sleep 0.05
 done`;
 
+/**
+ * Makes a layer that starts no service of this machine, and boots it until it is powered off.
+ * $2 is `OWN_GROUP`, $3 `SYSTEMD` and $4 `REMOVE_GROUP`. In a PID namespace, the kernel turns a
+ * reboot into a SIGHUP that kills the init; see reboot(2).
+ */
+const BOOTS = `${LAYER}
+find root/etc/systemd/system -name '*.wants' -exec rm -rf {} +
+for unit in systemd-udevd systemd-logind console-getty getty@tty1 ssh cron docker; do
+  ln -sf /dev/null "root/etc/systemd/system/$unit.service"
+done
+echo 0123456789abcdef0123456789abcdef > root/etc/machine-id
+# This shell would report each reboot as "Hangup".
+exec 3>&2 2> /dev/null
+until (exec unshare -m -p -i -f sh -ec "$2" sh "$1" "$3" 2>&3 3>&-); do
+  [ $? = 129 ]
+  unshare -m sh -ec "$4" sh "$1"
+done`;
+
 /** The machines that an interrupt must remove. */
 const booted = new Set<DebianMachine>();
 
@@ -119,6 +138,20 @@ async function buildPackage(): Promise<Uint8Array> {
   return made.bytes;
 }
 
+/** Reads a file below /proc/PID; empty if there is no such process. */
+function processFile(pid: number, name: string): string {
+  try {
+    return Deno.readTextFileSync(`/proc/${pid}/${name}`);
+  } catch {
+    return "";
+  }
+}
+
+/** The first child of a process; 0 if it has none. */
+function childOf(pid: number): number {
+  return Number(processFile(pid, `task/${pid}/children`).split(" ")[0]);
+}
+
 export interface MachineOptions {
   /** Whether systemd is its init. It needs the package `systemd`. */
   readonly hasSystemd?: boolean;
@@ -129,8 +162,6 @@ export class DebianMachine implements AsyncDisposable {
   readonly #hasSystemd: boolean;
   readonly #child: Deno.ChildProcess;
   readonly #output: ReadableStreamDefaultReader<Uint8Array>;
-  /** Of the init, as this machine sees it. */
-  #pid = 0;
 
   private constructor(hasSystemd: boolean) {
     this.#hasSystemd = hasSystemd;
@@ -140,7 +171,16 @@ export class DebianMachine implements AsyncDisposable {
       args: [
         ...[...namespaces, "-f", "--kill-child"],
         ...hasSystemd
-          ? ["sh", "-ec", OWN_GROUP, "sh", this.#folder, SYSTEMD]
+          ? [
+            "sh",
+            "-ec",
+            BOOTS,
+            "sh",
+            this.#folder,
+            OWN_GROUP,
+            SYSTEMD,
+            REMOVE_GROUP,
+          ]
           : ["sh", "-ec", INIT, "sh", this.#folder],
       ],
       stdin: "null",
@@ -166,9 +206,6 @@ export class DebianMachine implements AsyncDisposable {
   async #waitForBoot(): Promise<void> {
     const { value } = await this.#output.read();
     assert.equal(new TextDecoder().decode(value), "ready\n");
-    const { pid } = this.#child;
-    const children = Deno.readTextFileSync(`/proc/${pid}/task/${pid}/children`);
-    this.#pid = Number(children);
     await until("the root is the layer", async () => {
       const { code } = await this.run("test ! -e /upper && test -e /usr");
       return code === 0;
@@ -181,9 +218,15 @@ export class DebianMachine implements AsyncDisposable {
     }
   }
 
-  /** The process id of its init, which also names its namespaces. */
+  /**
+   * The process id of its init, which also names its namespaces. A reboot changes it. It is 0
+   * until systemd runs, so that no command gets the files of this machine instead of the layer.
+   */
   get pid(): number {
-    return this.#pid;
+    const first = childOf(this.#child.pid);
+    if (!this.#hasSystemd) return first;
+    const init = childOf(childOf(first));
+    return processFile(init, "comm") === "systemd\n" ? init : 0;
   }
 
   /** Puts our package there, without installing it. */
@@ -203,7 +246,7 @@ export class DebianMachine implements AsyncDisposable {
 
   /** The path of one of its files, for this machine. */
   path(path: string): string {
-    return `/proc/${this.#pid}/root${path}`;
+    return `/proc/${this.pid}/root${path}`;
   }
 
   /** Runs a script as root. */
@@ -214,8 +257,11 @@ export class DebianMachine implements AsyncDisposable {
   /** Runs the program that follows as root of this machine. */
   get enter(): readonly string[] {
     return [
-      ...["nsenter", `--target=${this.#pid}`, "-m", "-n", "-p", "-u", "-i"],
-      ...["-C", "-r", "-w", "env", "-i", "HOME=/root"],
+      ...["nsenter", `--target=${this.pid}`, "-m", "-n", "-p", "-u", "-i"],
+      // A shutdown stops all processes. `nsenter` would then stop too, and never reap its child,
+      // which blocks the reboot. So `timeout`, without a limit, is the parent that waits.
+      ...["-C", "-r", "-w", "--no-fork", "timeout", "--foreground", "0"],
+      ...["env", "-i", "HOME=/root"],
       "DEBIAN_FRONTEND=noninteractive",
       "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin",
     ];

@@ -36,12 +36,20 @@ const folder = tempFolder();
 globalThis.addEventListener("unload", () => folder[Symbol.dispose]());
 const cluster = await DebianCluster.boot(Deno.args);
 for (const [i, name] of Deno.args.entries()) {
-  const enter = [...cluster.at(name).enter, "LANG=C.UTF-8"].join(" ");
-  Deno.writeTextFileSync(
-    folder.at(name),
-    `#!/bin/sh\nexec ${enter} TERM="$TERM" bash -c "cd; \${*:-exec bash}"\n`,
-    { mode: 0o700 },
-  );
+  let written = "";
+  const writeScript = () => {
+    const enter = [...cluster.at(name).enter, "LANG=C.UTF-8"].join(" ");
+    if (enter === written) return;
+    written = enter;
+    Deno.writeTextFileSync(
+      folder.at(name),
+      `#!/bin/sh\nexec ${enter} TERM="$TERM" bash -c "cd; \${*:-exec bash}"\n`,
+      { mode: 0o700 },
+    );
+  };
+  writeScript();
+  // A reboot gives the machine other namespaces.
+  setInterval(writeScript, 500);
   console.info(`${addressOf(i)}  ${folder.at(name)} ['COMMAND']`);
 }
 console.info(`Ready. Ctrl-C or "kill ${Deno.pid}" removes the machines`);

@@ -24,6 +24,26 @@ function on(machine: string, commands: string): string {
   return `\n[ $? = 0 ] && if [ $(hostname) = ${machine} ]; then ${commands}; fi`;
 }
 
+/** Gives a web server the package `app` 1, and as its only source a folder with `app` 2. */
+const PENDING_UPDATE = `
+  mkdir -p /srv/app/DEBIAN /srv/packages && cd /srv/packages
+  for version in 1 2; do
+    printf '%s\\n' 'Package: app' "Version: $version" 'Architecture: all' 'Maintainer: us' \\
+      'Description: app' > /srv/app/DEBIAN/control
+    dpkg-deb --build /srv/app $version.deb
+  done
+  { cat /srv/app/DEBIAN/control; echo Filename: ./2.deb; echo Size: $(stat -c %s 2.deb)
+    echo SHA256: $(sha256sum < 2.deb | cut -c -64); } > Packages
+  rm -rf /etc/apt/sources.list.d/*
+  echo 'deb [trusted=yes] file:/srv/packages ./' > /etc/apt/sources.list
+  cd && dpkg --install /srv/packages/1.deb`;
+
+/** The service starts at each boot, but later than the agent. /srv/boots counts the reboots. */
+const STARTS_AT_BOOT = `
+  printf '%s\\n' [Unit] After=serf.service [Service] 'ExecStartPre=+sh -c "echo >> /srv/boots"' \\
+    'ExecStartPre=sleep 2' >> /etc/systemd/system/web.service
+  systemctl add-wants multi-user.target web.service`;
+
 const START_NOTES: Readonly<Record<string, Note>> = {
   "npx ": { skipped: "test/packaging/release_test.ts builds the package" },
   "serf keygen": { copied: ["keyring.json"] },
@@ -115,6 +135,37 @@ export const GUIDES: Readonly<Record<string, Page>> = {
         systemctl is-active web &&
         ! setpriv --reuid=nobody --clear-groups --regid=nogroup systemctl restart web`,
     ),
+  },
+  "docs/guides/patching.md": {
+    ...CONTINUES,
+    continuesGuide: "docs/guides/haproxy.md",
+    needs: ["curl", "haproxy", "jq", "pkaction", "python3"],
+    before:
+      `if [ $(hostname) != lb ]; then ${PENDING_UPDATE} && ${STARTS_AT_BOOT}
+      fi` + on(
+        "web2",
+        // The first update fails, as if the mirror were down.
+        `echo 'APT::Update::Pre-Invoke { "! mkdir /srv/failed-once"; };' > /etc/apt/apt.conf.d/fail`,
+      ),
+    notes: {
+      "apt install": { skipped: "the machines have it" },
+      "install -m 755 /dev/stdin /usr/local/bin/patch-role": {
+        first:
+          `until serf plugin status | grep '2 of 2 get traffic$'; do sleep 0.1; done
+          systemd-run sh -c 'while sleep 0.2; do
+            curl -s -o /dev/null -w "%{http_code}\\n" http://lb/health >> /srv/statuses; done'`,
+        // No request here is slow.
+        fill: { "sleep 10": "sleep 0" },
+      },
+    },
+    // Each server is patched, and has rebooted once. No request has failed meanwhile.
+    after: `if [ $(hostname) = lb ]; then
+        sort /srv/statuses | uniq -c && [ "$(sort -u /srv/statuses)" = 200 ] &&
+          serf plugin status | grep '2 of 2 get traffic$'
+      else
+        dpkg-query -W app | grep -w 2 && [ $(wc -l < /srv/boots) = 1 ] &&
+          ! setpriv --reuid=serf --clear-groups --regid=serf systemctl start web
+      fi`,
   },
   "docs/guides/pushed-files.md": {
     ...CONTINUES,

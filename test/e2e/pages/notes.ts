@@ -21,6 +21,8 @@ export interface Page {
   readonly machines?: readonly string[];
   /** Whether those machines are the cluster of `docs/start.md`. */
   readonly continuesStart?: boolean;
+  /** A guide that the reader has followed on them, after `docs/start.md`. */
+  readonly continuesGuide?: string;
   /** Whether those machines have Debian's package of HashiCorp's Serf. */
   readonly hasDebiansSerf?: boolean;
   /** What the reader has done before, as commands; on each of the `machines`. */

@@ -69,7 +69,7 @@ testAtOnce(
         if (page.machines) return await followOnMachines(page, blocks);
         if (page.needsRelease) await (isPacked ??= packRelease(shared.path));
         await using sandbox = await Sandbox.open(shared.path, page);
-        await follow(page, blocks, new Map([["", new Reader(sandbox)]]));
+        await follow(page, blocks, new Map([["", new Reader(() => sandbox)]]));
       },
     }];
   }),
@@ -117,11 +117,23 @@ async function followOnMachines(
   await using terminals = new AsyncDisposableStack();
   const readers = new Map<string, Reader>();
   for (const [name, machine] of cluster.machines) {
-    readers.set(name, new Reader(terminals.use(Sandbox.on(machine))));
+    // A reboot ends the terminal, and the reader opens another.
+    const byBoot = new Map<number, Sandbox>();
+    const terminal = () => {
+      const { pid } = machine;
+      const open = byBoot.get(pid) ?? terminals.use(Sandbox.on(machine));
+      byBoot.set(pid, open);
+      return open;
+    };
+    readers.set(name, new Reader(terminal));
   }
   if (page.continuesStart) {
     const [steps = ""] = read("docs/start.md").split(SET_UP.endsBefore);
     await follow(SET_UP, blocksOf(steps), readers);
+  }
+  if (page.continuesGuide !== undefined) {
+    const { after: _, ...guide } = PAGES[page.continuesGuide] ?? {};
+    await follow(guide, blocksOf(read(page.continuesGuide)), readers);
   }
   await follow(page, blocks, readers);
 }
@@ -161,10 +173,11 @@ async function follow(
 
 /** Sits at one machine. */
 class Reader {
-  readonly #sandbox: Sandbox;
+  /** @param terminal returns the terminal that is open now */
+  constructor(private readonly terminal: () => Sandbox) {}
 
-  constructor(sandbox: Sandbox) {
-    this.#sandbox = sandbox;
+  get #sandbox(): Sandbox {
+    return this.terminal();
   }
 
   async follow(block: Block, note: Note): Promise<void> {

@@ -287,7 +287,11 @@ export class Sandbox implements AsyncDisposable {
 
   async [Symbol.asyncDispose](): Promise<void> {
     // Ends the first process of the machine, and so all others.
-    this.#shell.kill("SIGKILL");
+    try {
+      this.#shell.kill("SIGKILL");
+    } catch {
+      // A reboot has ended it.
+    }
     await this.#output.cancel();
     await this.#input.abort().catch(() => {});
     await this.#shell.status;
