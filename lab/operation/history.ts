@@ -70,6 +70,15 @@ export interface Deploy extends Span {
   readonly requests: number;
 }
 
+/** The time for which a server had a bad release, or a bad pushed file. */
+export interface Install extends Span {
+  readonly server: Name;
+  /** The `value` of the command that brought it. */
+  readonly value: string;
+  /** How long the web service works with it. */
+  readonly worksMs: number;
+}
+
 export type ListKind =
   | "haproxy"
   | "haproxy.cfg"
@@ -116,6 +125,7 @@ export interface History {
   readonly stalls: readonly Span[];
   readonly commands: readonly Command[];
   readonly deploys: readonly Deploy[];
+  readonly badInstalls: readonly Install[];
   readonly lists: readonly List[];
   readonly requests: readonly Request[];
   readonly outcomes: readonly Outcome[];

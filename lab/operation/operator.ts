@@ -1,7 +1,8 @@
 /** Types the commands of an operator, and looks at the machines for what they have done. */
 
 import { comesTrue, pause } from "../../test/tools/until.ts";
-import type { Command, Deploy } from "./history.ts";
+import { withBadRelease } from "./bad_release.ts";
+import type { Command, Deploy, Install } from "./history.ts";
 import type { Machine } from "./machine.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
 import { DEPLOY_LOG, FOLDER } from "./settings.ts";
@@ -10,6 +11,7 @@ import { randomKey, type Site } from "./site.ts";
 /** Requests take 20 ms and a deploy 1 s, so the waits can be short. */
 const ROLLOUT_FLAGS = ["-drain-wait=1s", "-settle=1s", "-timeout=20s"];
 const PUSH_FLAGS = ["-timeout=20s"];
+const STAGED_PUSH_FLAGS = [...PUSH_FLAGS, "-settle=1s"];
 /** How long an operator waits for the agent of a machine before giving up. */
 const LOGIN_MS_MAX = 60_000;
 const RESUMES_MAX = 4;
@@ -18,6 +20,7 @@ const RESUME_AFTER_MS = 10_000;
 export class Operator {
   /** The commands that have ended, in that order. */
   readonly commands: Command[] = [];
+  readonly badInstalls: Install[] = [];
   #versions = 0;
 
   constructor(private readonly site: Site) {}
@@ -35,9 +38,62 @@ export class Operator {
     );
   }
 
-  async rollout(at: Name, flags: readonly string[]): Promise<void> {
+  rollout(at: Name, flags: readonly string[]): Promise<void> {
+    return this.#rollOut(at, [...ROLLOUT_FLAGS, ...flags], this.#nextVersion());
+  }
+
+  push(at: Name, flags: readonly string[]): Promise<void> {
+    const usual = flags.length === 0 ? PUSH_FLAGS : STAGED_PUSH_FLAGS;
+    return this.#push(at, [...usual, ...flags], this.#nextVersion());
+  }
+
+  /** Rolls out a release that fails after `worksMs`, with the default timers, and then a good one. */
+  async badRollout(
+    at: Name,
+    flags: readonly string[],
+    worksMs: number,
+  ): Promise<void> {
     const value = this.#nextVersion();
-    const args = ["rollout", "-where=role=web", ...ROLLOUT_FLAGS, ...flags];
+    const valueAt = (name: Name) =>
+      this.deploys().findLast(({ server, isFinished }) =>
+        server === name && isFinished
+      )?.release;
+    const installs = await withBadRelease(this.site, {
+      value,
+      worksMs,
+      valueAt,
+    }, async () => {
+      await this.#rollOut(at, flags, value);
+      await this.rollout(at, flags);
+    });
+    this.badInstalls.push(...installs);
+  }
+
+  /** The same with a staged push. */
+  async badPush(
+    at: Name,
+    flags: readonly string[],
+    worksMs: number,
+  ): Promise<void> {
+    const value = this.#nextVersion();
+    const valueAt = (name: Name) => this.site.machine(name).read("app.conf");
+    const installs = await withBadRelease(this.site, {
+      value,
+      worksMs,
+      valueAt,
+    }, async () => {
+      await this.#push(at, flags, value);
+      await this.push(at, []);
+    });
+    this.badInstalls.push(...installs);
+  }
+
+  async #rollOut(
+    at: Name,
+    flags: readonly string[],
+    value: string,
+  ): Promise<void> {
+    const args = ["rollout", "-where=role=web", ...flags];
     await this.#type(
       {
         kind: "rollout",
@@ -53,12 +109,14 @@ export class Operator {
     );
   }
 
-  async push(at: Name, flags: readonly string[]): Promise<void> {
-    const value = this.#nextVersion();
+  async #push(
+    at: Name,
+    flags: readonly string[],
+    value: string,
+  ): Promise<void> {
     const file = `${FOLDER}/${value}`;
     Deno.writeTextFileSync(file, value);
-    const waves = flags.length === 0 ? [] : ["-settle=1s", ...flags];
-    const args = ["config", "push", ...PUSH_FLAGS, ...waves, "app", file];
+    const args = ["config", "push", ...flags, "app", file];
     await this.#type(
       { kind: "push", at, args, about: MACHINES, value },
       (machine) => machine.read("app.conf") === value,

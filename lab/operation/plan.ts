@@ -75,8 +75,27 @@ const SCALING_KINDS = [
   "backup",
 ] as const;
 
-export type Kind = FixedKind | typeof SCALING_KINDS[number];
-export const KINDS: readonly Kind[] = [...FIXED_KINDS, ...SCALING_KINDS];
+/** The kinds of steps that deploy something bad, which works only for the time of `for`. */
+const RELEASE_KINDS = [
+  /** `serf rollout` of such a release, and then of a good one. */
+  "badrollout",
+  /** A staged `serf config push` of such a file, and then a push of a good one. */
+  "badpush",
+] as const;
+
+export type Kind =
+  | FixedKind
+  | typeof SCALING_KINDS[number]
+  | typeof RELEASE_KINDS[number];
+export const KINDS: readonly Kind[] = [
+  ...FIXED_KINDS,
+  ...SCALING_KINDS,
+  ...RELEASE_KINDS,
+];
+
+export function hasBadRelease(plan: Plan): boolean {
+  return plan.some(({ kind }) => RELEASE_KINDS.some((each) => each === kind));
+}
 
 /** Whether machines come and go in a plan. */
 export function isScaling(plan: Plan): boolean {
@@ -113,13 +132,48 @@ const LASTING: readonly Kind[] = [
   "retire",
   "bluegreen",
   "backup",
+  ...RELEASE_KINDS,
 ];
 const OF_SERVERS: readonly Kind[] = ["drain", "sick", "bluegreen", "backup"];
 
-/** In the plan of every third seed, machines come and go. */
+/** In the plan of every third seed, machines come and go. Every sixth has a bad release. */
 export function planOf(seed: number): Plan {
   const random = new Random(seed);
+  if (seed % 6 === 2) {
+    return releasePlanOf(random, seed % 12 === 2 ? "badrollout" : "badpush");
+  }
   return seed % 3 === 0 ? scalingPlanOf(random) : fixedPlanOf(random);
+}
+
+/**
+ * One release that fails late. Meanwhile something happens that must not weaken the promise: the
+ * canary is drained, or a member that is not a server has trouble.
+ */
+function releasePlanOf(random: Random, kind: Kind): Plan {
+  const one = <T>(...items: T[]) => items[random.below(items.length)] as T;
+  const canary = one<Name>(...SERVERS);
+  const isDrained = random.chance(0.3);
+  const flags = [
+    ...isDrained || random.chance(0.5) ? [`-canary=${canary}`] : [],
+    `-batch=${one("1", "2", "1/2", "1/1")}`,
+    ...kind === "badrollout" && random.chance(0.5) ? ["-drain"] : [],
+  ];
+  const forS = one(3, 5, 8, 8, 20);
+  const machines = [one<Name>("mon", ...SERVERS)];
+  const drain: Step = { atS: 0, kind: "drain", machines: [canary], forS: 60 };
+  const during = {
+    atS: 4 + random.below(20),
+    machines: [one<Name>("lb", "db")],
+  };
+  return [
+    ...isDrained ? [drain] : [],
+    { atS: 3, kind, machines, forS, flags },
+    one<Step>(
+      { ...during, kind: "restart" },
+      { ...during, kind: "reload" },
+      { ...during, kind: "crash", forS: 10 },
+    ),
+  ];
 }
 
 /**

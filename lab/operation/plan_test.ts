@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import {
   FIXED_KINDS,
+  hasBadRelease,
   isScaling,
   KINDS,
   parsePlan,
@@ -13,6 +14,10 @@ import {
 import { shrink } from "./shrink.ts";
 
 const PLANS = Array.from({ length: 200 }, (_, seed) => planOf(seed));
+
+function isFixed(plan: Plan): boolean {
+  return !isScaling(plan) && !hasBadRelease(plan);
+}
 
 Deno.test("planOf() depends on the seed alone", () => {
   assert.deepEqual(planOf(7), PLANS[7]);
@@ -31,7 +36,7 @@ Deno.test("each kind of step happens during each kind that lasts", () => {
   const pairs = new Set<string>();
   for (let seed = 0; seed < 2_000; seed++) {
     const plan = planOf(seed);
-    if (isScaling(plan)) continue;
+    if (!isFixed(plan)) continue;
     for (const { kind, atS, forS = 0 } of plan) {
       for (const other of plan) {
         if (atS < other.atS && other.atS < atS + forS) {
@@ -41,7 +46,7 @@ Deno.test("each kind of step happens during each kind that lasts", () => {
     }
   }
   const lasting = new Set(
-    PLANS.filter((plan) => !isScaling(plan)).flat().filter(({ forS }) => forS)
+    PLANS.filter(isFixed).flat().filter(({ forS }) => forS)
       .map(({ kind }) => kind),
   );
   assert.equal(pairs.size, lasting.size * FIXED_KINDS.length);

@@ -35,6 +35,7 @@ export async function play(site: Site, plan: Plan): Promise<History> {
     troubles: site.troubles,
     commands: operator.commands,
     deploys: operator.deploys(),
+    badInstalls: operator.badInstalls,
     lists: site.lists,
     requests,
     stalls,
@@ -76,6 +77,14 @@ async function perform(
       return await atEach((name) => operator.rollout(name, flags));
     case "push":
       return await atEach((name) => operator.push(name, flags));
+    case "badrollout":
+      return await atEach((name) =>
+        operator.badRollout(name, flags, (forS ?? 0) * 1_000)
+      );
+    case "badpush":
+      return await atEach((name) =>
+        operator.badPush(name, flags, (forS ?? 0) * 1_000)
+      );
     case "rotate":
       return await atEach((name) => operator.rotate(name));
     case "reload":

@@ -1,5 +1,5 @@
 /**
- * The five promises of `RELIABILITY.md` about a whole operation, checked on the history
+ * The six promises of `RELIABILITY.md` about a whole operation, checked on the history
  * of a run. `truth.ts` has the graces.
  */
 
@@ -16,6 +16,7 @@ import {
   type Trouble,
 } from "./history.ts";
 import { MACHINES, type Name, SERVERS } from "./names.ts";
+import { SETTLE_MS } from "./settings.ts";
 import {
   blindSpans,
   certainDrains,
@@ -44,6 +45,8 @@ export const RULES = {
   "gone server listed": 5,
   "wrong service listed": 5,
   "sick server listed": 5,
+  "success with broken servers": 6,
+  "bad release spread": 6,
 } as const;
 
 export type Rule = keyof typeof RULES;
@@ -63,6 +66,7 @@ export function violationsIn(history: History): Violation[] {
     ...history.lists.flatMap((list) => checkList(history, list)),
     ...checkRequests(history),
     ...history.commands.flatMap((command) => checkCommand(history, command)),
+    ...history.commands.flatMap((command) => checkRelease(history, command)),
     ...checkDeploys(history),
     ...history.lists.flatMap((list) => checkDrains(history, list)),
     ...checkOutcomes(history),
@@ -296,6 +300,39 @@ function checkStale(history: History, list: List): Violation[] {
     }
   }
   return [...found.values()];
+}
+
+/**
+ * Promise 6: after the exit code 0, the servers of a deploy answer. A release that fails within
+ * the settle time reaches only the first wave. The next wave cannot begin before that time is over.
+ */
+function checkRelease(history: History, command: Command): Violation[] {
+  const installs = history.badInstalls
+    .filter(({ value }) => value === command.value)
+    .sort((a, b) => a.fromMs - b.fromMs);
+  const [first] = installs;
+  if (first === undefined) return [];
+  const violations: Violation[] = [];
+  const add = (rule: Rule, atMs: number, what: string) =>
+    violations.push({ rule, atMs, text: `${commandText(command)} ${what}` });
+  const broken = installs.filter(({ fromMs, worksMs }) =>
+    // A command must wait long enough to see a failure within the settle time.
+    worksMs < SETTLE_MS || fromMs + worksMs + GRACE_MS.report <= command.untilMs
+  ).map(({ server }) => server);
+  if (command.code === 0 && broken.length > 0) {
+    const what = `exited with 0, although its release fails at ${broken}`;
+    add("success with broken servers", command.untilMs, what);
+  }
+  const later = installs.filter(({ fromMs }) =>
+    fromMs >= first.fromMs + SETTLE_MS
+  );
+  if (first.worksMs < SETTLE_MS && later[0] !== undefined) {
+    const what = `went on to ${
+      later.map(({ server }) => server)
+    }, after its release had failed at ${first.server}`;
+    add("bad release spread", later[0].fromMs, what);
+  }
+  return violations;
 }
 
 /** Promises 2, 3 and 4 at the end: drains, the pushed file, and one whole cluster. */

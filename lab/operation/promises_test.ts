@@ -13,6 +13,7 @@ function assertBreaks(parts: Partial<History>, ...rules: Rule[]): void {
     stalls: [],
     commands: [],
     deploys: [],
+    badInstalls: [],
     lists: [],
     requests: [],
     outcomes: [],
@@ -266,4 +267,35 @@ Deno.test("a drain ends with the name of its member", () => {
   };
   assertBreaks(parts, "drain ended");
   assertBreaks({ ...parts, troubles: [trouble("renamed", ["w1"], 50, 55)] });
+});
+
+/** A rollout that ends at 60 s, of a release that works for so long and reaches servers at these times. */
+function badRollout(
+  code: number,
+  worksS: number,
+  ...timesS: number[]
+): Partial<History> {
+  return {
+    commands: [command("rollout", SERVERS, 0, { code, untilMs: 60_000 })],
+    badInstalls: timesS.map((atS, i) => ({
+      server: SERVERS[i] as Name,
+      value: "v1",
+      worksMs: worksS * 1_000,
+      fromMs: atS * 1_000,
+      untilMs: 70_000,
+    })),
+  };
+}
+
+Deno.test("promise 6: a deploy does not succeed with a release that has failed", () => {
+  assertBreaks(badRollout(0, 8, 59), "success with broken servers");
+  assertBreaks(badRollout(0, 20, 1, 12, 23), "success with broken servers");
+  assertBreaks(badRollout(1, 20, 1, 12, 23));
+  // It fails only when the command is about to end.
+  assertBreaks(badRollout(0, 20, 38, 49));
+});
+
+Deno.test("promise 6: a release that fails within the settle time reaches only the first wave", () => {
+  assertBreaks(badRollout(1, 8, 1, 3));
+  assertBreaks(badRollout(1, 8, 1, 12), "bad release spread");
 });

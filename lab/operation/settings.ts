@@ -32,6 +32,9 @@ echo "$SERF_SELF_NAME $release $from $(date +%s%3N)" >> ${DEPLOY_LOG}
 echo "$release runs"
 `;
 
+/** The default of `-settle`, which bad releases are deployed with. */
+export const SETTLE_MS = 10_000;
+
 /**
  * The only departure from the defaults. These timers take one to ten minutes, and a run
  * is to see what happens when they end.

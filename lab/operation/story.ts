@@ -6,7 +6,7 @@ import { type Violation, violationText } from "./promises.ts";
 
 /** Troubles, commands with their output, changes of lists and violations, by time. */
 export function storyOf(
-  { troubles, stalls, commands, deploys, lists }: History,
+  { troubles, stalls, commands, deploys, badInstalls, lists }: History,
   violations: readonly Violation[],
 ): string {
   const lines: (readonly [atMs: number, text: string])[] = [
@@ -34,6 +34,12 @@ export function storyOf(
       [
         fromMs,
         `${server} deploys ${release}, and gets ${requests} requests`,
+      ] as const
+    ),
+    ...badInstalls.map(({ server, value, worksMs, fromMs }) =>
+      [
+        fromMs,
+        `${server} has ${value}, which works for ${timeText(worksMs)}`,
       ] as const
     ),
     ...lists.flatMap(({ kind, reader, readings }) =>

@@ -29,6 +29,8 @@ export const GRACE_MS = {
   disk: 35_000,
   /** That the command of a rollout is gone. Drained members wait 30 s for it. */
   abandoned: 35_000,
+  /** From the last checks of a deploy to the end of its command. */
+  report: 5_000,
   /** After the machine that runs the test was overloaded. Agents suffer more than a timer. */
   stall: 15_000,
 } as const;
