@@ -21,7 +21,10 @@ export interface Page {
   readonly machines?: readonly string[];
   /** Whether those machines are the cluster of `docs/start.md`. */
   readonly continuesStart?: boolean;
-  /** A guide that the reader has followed on them, after `docs/start.md`. */
+  /**
+   * A guide that the reader has followed on them, after `docs/start.md`. To save time, that guide
+   * then has no machines of its own. Its `after` runs last, because it may break things.
+   */
   readonly continuesGuide?: string;
   /** Whether those machines have Debian's package of HashiCorp's Serf. */
   readonly hasDebiansSerf?: boolean;

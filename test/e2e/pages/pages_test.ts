@@ -53,6 +53,12 @@ Deno.test.afterAll(() => shared[Symbol.dispose]());
 let isPacked: Promise<void> | undefined;
 const lacksMachine = lacksSandbox();
 
+function cannotRun(page: Page): boolean {
+  return lacksMachine || lacks(...page.needs ?? []) ||
+    (page.hasSystemd === true || page.machines !== undefined) &&
+      (SERF_FILE.length > 1 || lacksBootedMachine());
+}
+
 testAtOnce(
   "the commands of each page do what it says",
   PATHS.flatMap((path) => {
@@ -60,11 +66,11 @@ testAtOnce(
     const blocks = blocksOf(read(path));
     const isTyped = (block: Block) =>
       block.kind === "command" && noteFor(page, block).skipped === undefined;
-    return !blocks.some(isTyped) ? [] : [{
-      name: path,
-      ignore: lacksMachine || lacks(...page.needs ?? []) ||
-        (page.hasSystemd === true || page.machines !== undefined) &&
-          (SERF_FILE.length > 1 || lacksBootedMachine()),
+    const isPartOfAnother = PATHS.map((other) => PAGES[other])
+      .some((other) => other?.continuesGuide === path && !cannotRun(other));
+    return !blocks.some(isTyped) || isPartOfAnother ? [] : [{
+      name: [page.continuesGuide ?? [], path].flat().join(", then "),
+      ignore: cannotRun(page),
       async fn() {
         if (page.machines) return await followOnMachines(page, blocks);
         if (page.needsRelease) await (isPacked ??= packRelease(shared.path));
@@ -131,11 +137,13 @@ async function followOnMachines(
     const [steps = ""] = read("docs/start.md").split(SET_UP.endsBefore);
     await follow(SET_UP, blocksOf(steps), readers);
   }
-  if (page.continuesGuide !== undefined) {
-    const { after: _, ...guide } = PAGES[page.continuesGuide] ?? {};
-    await follow(guide, blocksOf(read(page.continuesGuide)), readers);
+  if (page.continuesGuide === undefined) {
+    return await follow(page, blocks, readers);
   }
+  const { after = "true", ...guide } = PAGES[page.continuesGuide] ?? {};
+  await follow(guide, blocksOf(read(page.continuesGuide)), readers);
   await follow(page, blocks, readers);
+  await follow({ after }, [], readers);
 }
 
 /** @param readers one for each machine, by its name */
