@@ -173,7 +173,7 @@ Deno.test("checks that fail one probe in ten do not stop a good release", async 
 });
 
 Deno.test("the number of probes grows linearly with the number of servers", async () => {
-  for (const size of [50, 100, SERVERS]) {
+  for (const size of [25, 50, SERVERS]) {
     const fleet = new Fleet(1, size);
     assert.equal(await fleet.rollOut(PLAN), "");
     // One after each handler, one after each settle time, and one of the canary in later waves.
