@@ -252,6 +252,7 @@ Deno.test("a push whose command was killed is finished by another one", async ()
   const other = await fleet.cluster.add("d", { bodiesDir: "" });
   const refused = await run(other, rollout, ["-resume"], "config:app");
   assert.equal(refused.code, 1);
+  assert.match(refused.stdout, /^Wave 1: b$/m, "the canary tries it again");
   assert.match(
     refused.stdout,
     /Nothing was pushed, and the members go back: .*\nRun 'serf config push' again, with the file: 3 ok\n$/,

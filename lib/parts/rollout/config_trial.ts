@@ -58,9 +58,7 @@ export async function tryConfig(
     while (rollout.hasLease(monotonicMs())) {
       if (!await pause(POLL_INTERVAL_MS, files.closeSignal)) return;
     }
-    if (files.endTrial(version) && rollout.state !== "failed") {
-      rollout.explain("went back, because it was not pushed");
-    }
+    if (files.endTrial(version)) rollout.wentBack();
   };
   const isUsed = files.hasPlugin(version.name);
   let failure = await files.tryOut(version, holders, stopSignal);

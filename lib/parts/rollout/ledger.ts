@@ -102,8 +102,8 @@ export interface MemberRollout {
   rechecked(failure: string | undefined): void;
   /** Records the result of the handlers and checks, and how long they took. */
   ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void;
-  /** Replaces the text of the result, and keeps the state. */
-  explain(text: string): void;
+  /** Records that the trial of a config is undone, so that a resume must repeat it. */
+  wentBack(): void;
 }
 
 /** The ledger's own record of a rollout. */
@@ -119,6 +119,8 @@ class RolloutRecord implements MemberRollout {
   waitsFor: string | undefined;
   /** Which checks the member has passed after its deploy. Undefined if it has run none. */
   verified: RolloutAnswer["verified"];
+  /** Whether the member has tried a config successfully, and has gone back since. */
+  isUndone = false;
   /** The id of the latest request to repeat the checks. */
   recheckId: string | undefined;
   /** Whether the member is repeating its checks now. */
@@ -202,8 +204,10 @@ class RolloutRecord implements MemberRollout {
     this.text = cutText(`was healthy at first, but ${failure}`, TEXT_MAX);
   }
 
-  explain(text: string): void {
-    this.text = text;
+  wentBack(): void {
+    if (this.state !== "ok") return;
+    this.isUndone = true;
+    this.text = "went back, because it was not pushed";
   }
 
   ended(isOk: boolean, text: string, ms: number, printed?: PrintedText): void {
@@ -337,6 +341,9 @@ export class RolloutLedger {
         rollout.state = "waiting";
       }
     }
+    // Its checks would now test the previous version, and prove nothing about the new one.
+    if (rollout.isUndone && rollout.state === "ok") rollout.state = "waiting";
+    rollout.isUndone = false;
     rollout.lease = { by, untilMs: nowMs + LEASE_MS };
     rollout.abortedBy = undefined;
     this.#rollouts.set(id, rollout);
