@@ -1,7 +1,7 @@
 /** The plug-in for nginx against a real one. */
 
 import assert from "node:assert/strict";
-import { lacks } from "../tools/programs.ts";
+import { lacks, pathOf } from "../tools/programs.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
@@ -218,4 +218,25 @@ test("another file with the same name is not its file", async (nginx) => {
     viewMember("a", { port: "80" }),
   ]);
   assert.match(await plugin.failure(), /^nginx does not read .*other/);
+});
+
+test("a configuration that is too long to read is named as the problem", async (nginx) => {
+  await Deno.writeTextFile(
+    `${nginx.folder}/nginx.conf`,
+    `#${"x".repeat(1_023)}\n`.repeat(16 * 1_024),
+    { append: true },
+  );
+  // The directive `pid` is cut off, and the default of the build is another file.
+  const script = `case $* in
+    *-V) echo configure arguments: --pid-path=${nginx.folder}/other.pid ;;
+    *) exec ${pathOf("nginx")} "$@"
+  esac`;
+  const program = `${nginx.folder}/nginx`;
+  await Deno.writeTextFile(program, `#!/bin/sh\n${script}`, { mode: 0o755 });
+  await using plugin = await PluginBench.start(
+    entryFor(nginx, { nginx: [program, ...nginx.command.slice(1)] }),
+    [viewMember("a", { port: nginx.serve("a") }, { ip: "127.0.0.1" })],
+  );
+  assert.match(await plugin.failure(), /prints more than 16777216 bytes$/);
+  await until("a", async () => await nginx.get() === "a");
 });

@@ -256,6 +256,10 @@ class Nginx implements OwnFilePlugin {
   async verify(): Promise<Verdict> {
     this.#pidFile ??= await this.#readConfig();
     const pid = await this.#pid();
+    // The directive `pid` may be in the part of the configuration that we could not read.
+    if (pid === undefined && this.#doubt !== undefined) {
+      return { is: "unknown" };
+    }
     // This is a difference and not an error, because the user's reload command may start nginx.
     if (pid === undefined) {
       return { is: "different", text: this.#notRunningText() };
@@ -336,6 +340,8 @@ async function ownFilesIn(
   const content = (await readTarget(path))?.trim();
   const own: ConfigFile[] = [];
   for (const file of files) {
+    // The content is compared first, because resolving the links of thousands of paths is slow.
+    if (!file.text.trimStart().startsWith(content ?? "")) continue;
     const isCopy = fileNameOf(file.path) === fileNameOf(path) &&
       file.text.trim() === content;
     if (isCopy || await isSameFile(file.path, path)) own.push(file);
