@@ -3,6 +3,7 @@
 import assert from "node:assert/strict";
 import { KIND } from "../../lib/parts/plugins/kinds/dns_forward.ts";
 import { answers, DnsCluster } from "../dns/cluster.ts";
+import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 import { lacks, lacksMoreLoopbacks } from "../tools/programs.ts";
 
@@ -61,6 +62,9 @@ remote-control:
 include: "${lines}"
 `,
   );
+  // Without this, it ignores the agent for a quarter of an hour after an outage of minutes.
+  const probing = ["unbound-checkconf", "-o", "infra-keep-probing", config];
+  assert.equal((await run(probing)).stdout, "yes\n");
   const program = cluster.run("unbound", ["-d", "-c", config]);
   await answers(at, ["web.role.serf"], ["127.0.0.2"], program);
 });

@@ -14,6 +14,8 @@ import { delimiter, join } from "node:path";
 interface Program {
   /** Its package in Debian; absent if only conda-forge has it, under the name of the program. */
   readonly debian?: string;
+  /** The file that shows that it is installed, if it is no program on the `PATH`. */
+  readonly file?: string;
   /** What the tests use it for; shown after its name. */
   readonly use: string;
   /**
@@ -64,9 +66,20 @@ const PROGRAMS = {
     use: "a reader of files with targets",
     isInstalled: true,
   },
+  "prometheus-alertmanager": {
+    debian: "prometheus-alertmanager",
+    use: "the notifications of the guide to monitoring",
+    isInstalled: true,
+  },
   dnsmasq: {
     debian: "dnsmasq-base",
     use: "a name server that follows the members",
+    isInstalled: true,
+  },
+  "dnsmasq.service": {
+    debian: "dnsmasq",
+    file: "/lib/systemd/system/dnsmasq.service",
+    use: "the resolver of the guide to DNS",
     isInstalled: true,
   },
   named: {
@@ -303,6 +316,8 @@ export function pathOf(program: ProgramName): string {
 
 /** Whether tests can run a program. */
 export function has(program: ProgramName): boolean {
+  const { file }: Program = PROGRAMS[program];
+  if (file !== undefined) return isFile(file);
   // The tests take HashiCorp's serf from here, if it is set.
   const oracle = program === "serf" ? Deno.env.get("SERF_ORACLE") : undefined;
   if (oracle?.includes("/")) return isFile(oracle);

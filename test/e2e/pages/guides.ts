@@ -19,6 +19,18 @@ const WEB_SERVICE = `
     until curl -fs http://127.0.0.1:8080/health; do sleep 0.1; done
   fi`;
 
+/** Stands for a chat's webhook, and appends the messages to /run/chat. */
+const CHAT_SERVER = `systemd-run python3 -c '
+import http.server
+class Chat(http.server.BaseHTTPRequestHandler):
+    def do_POST(self):
+        with open("/run/chat", "ab") as chat:
+            chat.write(self.rfile.read(int(self.headers["Content-Length"])))
+        self.send_response(200)
+        self.end_headers()
+        self.wfile.write(b"ok")
+http.server.HTTPServer(("127.0.0.1", 8065), Chat).serve_forever()'`;
+
 /** Commands for one machine, in a script that runs on all. An earlier failure remains one. */
 function on(machine: string, commands: string): string {
   return `\n[ $? = 0 ] && if [ $(hostname) = ${machine} ]; then ${commands}; fi`;
@@ -99,13 +111,20 @@ export const GUIDES: Readonly<Record<string, Page>> = {
   },
   "docs/guides/dns.md": {
     ...CONTINUES,
-    needs: ["dig", "unbound"],
-    // The file may be a link, or a mount of this machine.
-    before:
-      "rm -f /etc/resolv.conf; echo nameserver 127.0.0.1 > /etc/resolv.conf",
+    needs: ["dig", "dnsmasq.service"],
+    // The file may be a link, or a mount of this machine. web1 stands for the usual name server.
+    before: `rm -f /etc/resolv.conf
+      printf 'nameserver %s\\n' 127.0.0.1 10.0.0.2 > /etc/resolv.conf` + on(
+      "web1",
+      "dnsmasq --no-resolv --address=/www.example.com/192.0.2.7",
+    ),
+    // Other names still work, and those of members return with the agent.
     after: on(
       "lb",
-      "until serf plugin status | grep 'dns-forward: in step'; do sleep 0.1; done",
+      `until serf plugin status | grep 'dns-forward: in step'; do sleep 0.1; done
+       dig +short @127.0.0.1 www.example.com | grep -x 192.0.2.7 &&
+         systemctl stop serf && ! dig +time=1 @127.0.0.1 web.role.serf && systemctl start serf &&
+         until getent hosts web.role.serf; do sleep 0.1; done`,
     ),
   },
   "docs/guides/deploys.md": {
@@ -176,11 +195,35 @@ export const GUIDES: Readonly<Record<string, Page>> = {
   },
   "docs/guides/monitoring.md": {
     ...CONTINUES,
-    needs: ["prometheus", "promtool"],
-    notes: { "scrape_configs:": { file: "jobs.yml" } },
-    // The job for all agents, which require a token.
-    after: `
-      echo '{ "rpc_auth": "secret", "http_addr": "0.0.0.0:7380" }' > /etc/serf/z.json
+    needs: [
+      "curl",
+      "prometheus",
+      "prometheus-alertmanager",
+      "promtool",
+      "python3",
+    ],
+    before: "true" + on("lb", CHAT_SERVER),
+    notes: {
+      "cat > /etc/prometheus/alertmanager.yml": {
+        fill: { WEBHOOK_URL: "http://127.0.0.1:8065/hook" },
+      },
+      "amtool alert add": {
+        first:
+          "until curl -fs http://127.0.0.1:9093/-/ready; do sleep 0.1; done",
+      },
+      "scrape_configs:": { file: "jobs.yml" },
+    },
+    // A real outage reaches the chat, with shorter times. Then comes the job for all agents, which
+    // require a token.
+    after: "true" + on(
+      "lb",
+      `sed -i 's/for: 1m/for: 0s/; s/_interval: 10s/_interval: 1s/' /etc/prometheus/*.yml &&
+         systemctl restart prometheus && systemctl stop serf &&
+         until grep 'FIRING.* AgentDown' /run/chat; do sleep 0.3; done &&
+         until grep 'FIRING.* SerfTest' /run/chat; do sleep 0.3; done &&
+         systemctl start serf`,
+    ) + ` &&
+      echo '{ "rpc_auth": "secret", "http_addr": "0.0.0.0:7380" }' > /etc/serf/z.json &&
       serf reload` + on(
       "lb",
       `{ echo 'global: { scrape_interval: 1s }'; sed s/TOKEN/secret/ jobs.yml; } \\

@@ -58,7 +58,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
           is: "different",
           text:
             `This machine's resolver does not know ${domain}: add the lines that ` +
-            "`serf plugin show dns-forward` prints",
+            "`serf plugin show dns-forward` prints. If unbound has them, restart it",
         },
     };
   },
@@ -118,13 +118,15 @@ function instructionsFor({ host, port, domain }: Server): string {
   const shown = host.includes(":") ? `[${host}]` : host;
   const isLocal = host.startsWith("127.") || host === "::1";
   return `\
-dnsmasq: /etc/dnsmasq.d/serf.conf
+dnsmasq (recommended): /etc/dnsmasq.d/serf.conf
 
 server=/${domain}/${host}#${port}
 
-unbound: /etc/unbound/unbound.conf.d/serf.conf
+unbound: /etc/unbound/unbound.conf.d/serf.conf. After a long outage of the agent, it \
+waits up to two minutes before it asks again, unless you restart it
 
 server:
+  infra-keep-probing: yes
   domain-insecure: "${domain}"
 ${isLocal ? "  do-not-query-localhost: no\n" : ""}\
 stub-zone:
