@@ -267,6 +267,7 @@ const LIMITS: Readonly<Record<string, readonly string[]>> = {
   "A tags file": ["agent/tags/tags_file.ts FILE_BYTES_MAX"],
   "A tokens file": ["access/access_file.ts FILE_BYTES_MAX"],
   "A snapshot,": ["net/disk/snapshot_disk.ts FILE_BYTES_MAX"],
+  "Output of `nginx -T`": ["parts/plugins/command.ts PARSED_BYTES_MAX"],
   "A template;": [
     "parts/plugins/kinds/template.ts TEMPLATE_MAX",
     "parts/plugins/target_file.ts FILE_BYTES_MAX",
