@@ -1,12 +1,16 @@
 /** Sends one request to the control or statistics socket of another program. */
 
 import { concatBytes, utf8Bytes, utf8Text } from "../../kit/bytes.ts";
+import { monotonicMs, pause } from "../../net/clock.ts";
 import { closeQuietly, writeAll } from "../../net/conn.ts";
+import { isSystemError } from "../../net/system_error.ts";
 
 /** How long to wait for the whole answer, ms. It is generous, because a busy program is slow. */
 const ANSWER_MS_MAX = 10_000;
 /** The largest answer, bytes. It is enough for a hundred thousand servers. */
 const ANSWER_BYTES_MAX = 16 * 1_024 * 1_024;
+/** The pause before another attempt to connect, ms. */
+const RETRY_MS = 20;
 
 /**
  * Sends a text, and reads the answer until the other program closes the connection.
@@ -17,7 +21,7 @@ export async function askSocket(
   at: Deno.ConnectOptions | Deno.UnixConnectOptions,
   question = "",
 ): Promise<string> {
-  const conn = await Deno.connect(at as Deno.ConnectOptions);
+  const conn = await connect(at as Deno.ConnectOptions);
   let isLate = false;
   const timer = setTimeout(() => {
     isLate = true;
@@ -38,5 +42,21 @@ export async function askSocket(
   } finally {
     clearTimeout(timer);
     closeQuietly(conn);
+  }
+}
+
+/**
+ * Connects, and waits while the queue of a Unix socket is full. HAProxy's queue has room for ten
+ * clients, and the plug-ins of all its backends ask at the same moment when a member changes.
+ */
+async function connect(at: Deno.ConnectOptions): Promise<Deno.Conn> {
+  const endMs = monotonicMs() + ANSWER_MS_MAX;
+  while (true) {
+    try {
+      return await Deno.connect(at);
+    } catch (error) {
+      if (!isSystemError(error, "EAGAIN") || monotonicMs() > endMs) throw error;
+    }
+    await pause(RETRY_MS);
   }
 }
