@@ -12,7 +12,8 @@
  * restored, the error says so, and each later cycle tries again.
  *
  * In the mode `live`, the running program gets the members first, and its file is written in the
- * background (`live_file.ts`). If the check refuses that file, it is only a warning.
+ * background (`live_file.ts`). If the check refuses that file, the cycle goes on, and reports
+ * the refusal separately.
  *
  * After a failure, the other program keeps its last configuration. Each cycle starts from the file
  * on disk and the full member list, so it also completes what an earlier cycle, or an agent that

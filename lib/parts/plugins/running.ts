@@ -107,13 +107,21 @@ export class RunningPlugin {
     return this.#error === null && this.#hasMembers;
   }
 
-  /** Like `isInStep`, but a doubt about the program's configuration does not count. */
+  /** Like `isInStep`, but a problem with the program's files does not count. */
   get #hasMembers(): boolean {
     const isFailing = this.#error !== null &&
-      this.#error.text !== this.#plugin.doubt;
+      this.#error.text !== this.#fileProblem;
     return !isFailing && this.#syncedView !== undefined &&
       (!this.#followsMembers ||
         this.#syncedView.index === this.#published.index);
+  }
+
+  /** Why the plug-in is not in step even if the running program has all members. */
+  get #fileProblem(): string | undefined {
+    const { fileError } = this.#lastOutcome;
+    return fileError === undefined
+      ? this.#plugin.doubt
+      : `The next reload would lose changes, because the file cannot be updated. ${fileError.message}`;
   }
 
   /**
@@ -178,7 +186,7 @@ export class RunningPlugin {
     const followed = this.#followsMembers ? members : [];
     const { name, kind: { name: use } } = this.entry;
     const { file, warnings = [] } = this.#plugin;
-    const { fileError, verdict } = this.#lastOutcome;
+    const { fileError, error, verdict } = this.#lastOutcome;
     const { servers } = this;
     const hold = this.#followsMembers ? heldJson(this.#held) : null;
     const down = [...servers?.members ?? []].filter(([, { isUp }]) => !isUp)
@@ -212,7 +220,10 @@ export class RunningPlugin {
         ...(this.#followsMembers && keptText !== "" && keptText !== hold?.text
           ? [`The list ${keptText}. ${FORCE_LEAVE_ADVICE}`]
           : []),
-        ...(fileError ? [fileWarning(fileError)] : []),
+        // Without another error, this is the error.
+        ...(fileError && error !== undefined
+          ? [`The file cannot be updated. ${fileError.message}`]
+          : []),
         ...(verdict?.is === "unknown" && verdict.text ? [verdict.text] : []),
         ...warnings,
         ...followed.flatMap(({ name, flapping }) =>
@@ -325,12 +336,7 @@ export class RunningPlugin {
     this.#lastOutcome = outcome;
     this.#returning.see(this.servers, monotonicMs());
     // The cycle returns the same error object until it retries, so each attempt counts once.
-    if (fileError !== undefined && fileError !== before) {
-      failures.add();
-      if (fileError.message !== before?.message) {
-        log("WARN", fileWarning(fileError));
-      }
-    }
+    if (fileError !== undefined && fileError !== before) failures.add();
     const hasHandedOver = isDone && hasApplied &&
       this.#plugin.mode === "noFile";
     if (diff !== undefined || hasHandedOver) {
@@ -340,8 +346,8 @@ export class RunningPlugin {
     if (error !== undefined) {
       failures.add();
       this.#fail(error);
-    } else if (this.#plugin.doubt !== undefined) {
-      this.#fail(new PluginError(this.#plugin.doubt));
+    } else if (this.#fileProblem !== undefined) {
+      this.#fail(new PluginError(this.#fileProblem));
     } else if (isDone) {
       if (this.#error !== null) log("INFO", "In step again");
       else if (diff !== undefined) log("DEBUG", "Wrote the present members");
@@ -360,8 +366,4 @@ export class RunningPlugin {
     // A bug of ours must not end the agent, but its stack trace belongs in the log.
     else log("ERR", `Internal error: ${(error as Error).stack ?? text}`);
   }
-}
-
-function fileWarning({ message }: Error): string {
-  return `Only the running program has the members, and the file stays as it was. ${message}`;
 }
