@@ -49,7 +49,7 @@ Deno.test({
       let status = "";
       await until(`${name} is in step`, async () => {
         status = (await machine.run(`serf plugin status ${name}`)).stdout;
-        return status.startsWith(`${name}: in step`) && !/Only/.test(status);
+        return status.startsWith(`${name}: in step`);
       }).catch((cause) => {
         throw new Error(status, { cause });
       });

@@ -5,7 +5,8 @@
 
 import assert from "node:assert/strict";
 import process from "node:process";
-import { ROOT_SOCKET } from "../../lib/parts/plugins/as_root.ts";
+import { utf8Bytes } from "../../lib/kit/bytes.ts";
+import { ROOT_SOCKET, runAsRoot } from "../../lib/parts/plugins/as_root.ts";
 import { checkEntries } from "../../lib/parts/plugins/entry.ts";
 import { writeWarning } from "../../lib/parts/plugins/write_warning.ts";
 import { tryCommand } from "../../lib/parts/plugins/command.ts";
@@ -14,6 +15,7 @@ import { lacks } from "../tools/programs.ts";
 import { PluginBench, rawEntry } from "../tools/plugins/harness.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { until } from "../tools/until.ts";
+import { HaproxyBench } from "./haproxy_bench.ts";
 import { NginxBench } from "./nginx_bench.ts";
 import { lacksRootSide, NOBODY, RootSide } from "./root_side.ts";
 
@@ -112,4 +114,45 @@ Deno.test("a signal reaches a program of another user", {
   await send();
   assert.equal((await other.status).signal, "SIGHUP");
   await Deno.remove(file);
+});
+
+Deno.test("root checks with the files and variables of the running HAProxy", {
+  ignore: lacksRootSide() || lacks("haproxy"),
+}, async () => {
+  await using root = await RootSide.start();
+  await using haproxy = await HaproxyBench.start();
+  await haproxy.stop();
+  const { folder } = haproxy;
+  Deno.chmodSync(folder, 0o755);
+  Deno.mkdirSync(`${folder}/conf.d`, { mode: 0o755 });
+  const file = `${folder}/conf.d/web.cfg`;
+  const other = `${folder}/conf.d/zone.cfg`;
+  haproxy.edit("default_backend web", "default_backend other");
+  haproxy.edit(
+    "\nbackend web\n",
+    '\nuse_backend web if FALSE\nmaxconn "$file"\n',
+  );
+  Deno.writeTextFileSync(file, "backend web\n");
+  Deno.writeTextFileSync(other, "backend other\n");
+  // The script has a variable of this name, too.
+  await haproxy.run([haproxy.file, `${folder}/conf.d`], { file: "50" });
+  const check = ["haproxy", "-c", "-f", `${folder}/conf.d/.web.cfg.serf.new`];
+  root.allow(check);
+  const write = async (server: string) => {
+    const content = utf8Bytes(`backend web\nserver ${server}\n`);
+    return (await runAsRoot(["write", ...check], { content })).code;
+  };
+  const good = "a 10.0.0.1:80 id 70000 weight 1 enabled check";
+  assert.notEqual(await write(good), 0, "the file is not valid alone");
+  root.allow(["haproxy-pid-file", haproxy.pidFile]);
+  assert.equal(await write(good), 0);
+  assert.equal(await write("b 10.0.0.1:80 id 0"), 1);
+  assert.equal((await root.review()).stdout, "");
+  // Root reads nothing that the agent could have written.
+  for (const path of [other, haproxy.pidFile]) {
+    Deno.chownSync(path, NOBODY, null);
+    assert.notEqual(await write("b 10.0.0.2:80"), 0);
+    Deno.chownSync(path, 0, null);
+  }
+  assert.equal(Deno.readTextFileSync(file), `backend web\nserver ${good}\n`);
 });
