@@ -91,18 +91,28 @@ testWithHaproxy(
     await plugin.inStep();
     haproxy.edit("defaults", "backend other\n    blance roundrobin\ndefaults");
     const before = await Deno.readTextFile(haproxy.file);
-    plugin.set([b()]);
-    await plugin.inStep();
+    plugin.set([a({ drain: "yes" }), b()]);
+    assert.match(
+      await plugin.failure(),
+      /^The next reload would lose changes, .*unknown keyword 'blance'/s,
+    );
+    assert.equal(plugin.status.in_step, false);
     assert.equal(await haproxy.get(), "b");
     assert.equal(await Deno.readTextFile(haproxy.file), before);
-    const { verified, warnings = [], error } = plugin.status;
-    assert.deepEqual([verified, error], [true, null]);
-    assert.match(
-      warnings.join(),
-      /^Only the running program has the members, .*unknown keyword 'blance'/s,
+    // A drain does not wait for the file.
+    await until(
+      "the drain",
+      async () =>
+        await plugin.host.drainLagText(new Set(["a"]), true) === undefined,
     );
+    // Nobody claims that an HAProxy which does not run has the members.
+    await haproxy.stop();
+    await until("the error", () => plugin.status.warnings?.length === 1);
+    assert.match(plugin.status.error?.text ?? "", /^HAProxy at /);
+    assert.match(`${plugin.status.warnings}`, /^The file cannot be updated\. /);
     haproxy.edit("blance", "balance");
-    await until("the file", () => plugin.status.warnings?.length === 0);
+    await haproxy.run();
+    await plugin.inStep();
     assert.match(await Deno.readTextFile(haproxy.file), /server b 127/);
   },
 );
@@ -215,5 +225,36 @@ testWithHaproxy(
       async () => /^a-\w{6}:MAINT a:1:UP a:MAINT$/.test(await haproxy.states()),
     );
     assert.equal(await haproxy.get(), "a");
+  },
+);
+
+testWithHaproxy("a socket without level admin is named", async (haproxy) => {
+  haproxy.edit(" level admin", "");
+  await haproxy.reload();
+  const { file, socket } = haproxy;
+  const kind = await loadKind("haproxy");
+  const findings = await kind.inspect?.({ ...PROGRAM, file, socket });
+  assert.equal(findings?.at(-1)?.isGood, false);
+  assert.match(findings?.at(-1)?.advice ?? "", /^Add "level admin"/);
+  await using plugin = await PluginBench.start(entryFor(haproxy), [
+    memberAt("80")("a"),
+  ]);
+  assert.match(await plugin.failure(), /Permission denied\. Add "level admin"/);
+});
+
+testWithHaproxy(
+  "a file that the check lacks is named",
+  async (haproxy) => {
+    await haproxy.stop();
+    haproxy.edit("default_backend web", "default_backend other");
+    await Deno.writeTextFile(`${haproxy.folder}/other.cfg`, "backend other\n");
+    await haproxy.run(["haproxy.cfg", "other.cfg"]);
+    await using plugin = await PluginBench.start(entryFor(haproxy), [
+      memberAt("80")("a"),
+    ]);
+    assert.match(
+      await plugin.failure(),
+      /\(HAProxy also reads other\.cfg, which the option "haproxy" lacks\)$/,
+    );
   },
 );

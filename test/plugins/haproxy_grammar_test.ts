@@ -76,12 +76,21 @@ listen stats from first
     server d 10.0.0.3:80`;
   const web = backendIn(text);
   assert.deepEqual(web, {
-    servers: [{ name: "b", address: "10.0.0.2:80" }],
+    servers: [{
+      name: "b",
+      address: "10.0.0.2:80",
+      id: 0,
+      isBackup: false,
+      isBeforeBlock: false,
+    }],
     templates: ["c"],
     defaults: ["maxconn", "50", "ssl"],
     hasLateDefaults: true,
     cookies: "named",
     redispatches: false,
+    usesHashRing: false,
+    usesAllBackups: false,
+    hasExternalCheck: false,
     insertAfter: 15,
     isBlockMisplaced: false,
     doubt: undefined,

@@ -61,7 +61,7 @@ function server(
   const [found] = proxyServers([member], { port: "" }).servers;
   const weight = member.service.weight;
   const words = [...defaults, ...wordsOf(args)];
-  return haproxyServer(name, found, { args, words, weight });
+  return haproxyServer(name, found, { args, words, weight, id: 70_000 });
 }
 
 const SAME = [
@@ -78,10 +78,10 @@ Deno.test("lineOf() has a line for each state", () => {
     weight: 1,
   });
   assert.deepEqual([...SAME, empty].map(lineOf), [
-    "server ready 10.0.0.1:80 weight 1 check",
-    "server drained 10.0.0.2:80 weight 0 check",
-    "server failed 10.0.0.3:80 weight 1 disabled check",
-    "server busy [fd00::4]:80 weight 1",
+    "server ready 10.0.0.1:80 id 70000 weight 1 check",
+    "server drained 10.0.0.2:80 id 70000 weight 0 check",
+    "server failed 10.0.0.3:80 id 70000 weight 1 disabled check",
+    "server busy [fd00::4]:80 id 70000 weight 1",
     "server slot1 127.0.0.1:9 weight 1 disabled check",
   ]);
 });
@@ -119,8 +119,8 @@ Deno.test("differences() gives servers traffic before it takes that of others", 
     "set server web/drained weight 5",
     "set server web/drained state ready",
     "set server web/failed state ready",
-    `add server web/new 10.0.0.5:80 weight 1 ${first} maxconn 50 check inter 1s ` +
-    "agent-check sni str(a\\ b)",
+    `add server web/new 10.0.0.5:80 id 70000 weight 1 ${first} maxconn 50 check inter 1s ` +
+    "agent-check sni str(a\\ b) minconn 50",
     "enable dynamic-cookie backend web",
     "enable health web/new",
     "set server web/new state ready",
@@ -129,7 +129,7 @@ Deno.test("differences() gives servers traffic before it takes that of others", 
     "set server web/ready weight 0",
     "set server web/ready state drain",
     "set server web/busy state maint",
-    `add server web/down 10.0.0.6:80 weight 1 ${first}`,
+    `add server web/down 10.0.0.6:80 id 70000 weight 1 ${first}`,
     "enable dynamic-cookie backend web",
   ]);
 });
@@ -147,6 +147,8 @@ Deno.test("differences() has servers that get requests although they have left",
 Deno.test("retirementCommands() deletes a server only after it was idle for 30 s", () => {
   const step = (mode: Mode, connections: number, sinceMs: number) =>
     retirementCommands("web/a", {
+      id: 1,
+      backendId: 3,
       ip: "10.0.0.1",
       port: 80,
       weight: 1,

@@ -67,7 +67,10 @@ testWithHaproxy(
       /^HAProxy at .*admin\.sock: (no such file|connection refused)/,
     );
     const text = await Deno.readTextFile(haproxy.file);
-    assert.match(text, /\n {4}server a 127\.0\.0\.1:\d+ weight 1 check\n/);
+    assert.match(
+      text,
+      /\n {4}server a 127\.0\.0\.1:\d+ id \d+ weight 1 check\n/,
+    );
     await haproxy.run();
     await plugin.inStep();
     assert.equal(await haproxy.states(), "a:UP mine:MAINT");

@@ -50,6 +50,8 @@ export interface CommandOptions {
    * error comes first, so that no message lands in the middle of a line.
    */
   readonly isParsed?: boolean;
+  /** Variables in addition to the agent's own. Root does not get them. */
+  readonly env?: Readonly<Record<string, string>>;
 }
 
 export interface CommandEnd {
@@ -92,10 +94,10 @@ export async function tryCommand(
   command: readonly string[],
   options: CommandOptions = {},
 ): Promise<CommandEnd> {
-  const { input, isParsed = false, timeoutMs = TIMEOUT_MS } = options;
+  const { input, isParsed = false, env = {}, timeoutMs = TIMEOUT_MS } = options;
   const outputBytesMax = isParsed ? PARSED_BYTES_MAX : OUTPUT_BYTES_MAX;
   const limits = { timeoutMs, outputBytesMax };
-  const end = await runAsAgent(command, { input, isParsed, ...limits });
+  const end = await runAsAgent(command, { input, isParsed, env, ...limits });
   if (end.code === 0 || input !== undefined) return end;
   const root = await runAsRoot(command, limits);
   if (root.code !== undefined) return endOf(root.code, root.output, root.isCut);
@@ -122,8 +124,9 @@ async function rootAdvice(
  */
 export async function askCommand(
   command: readonly string[],
+  env: Readonly<Record<string, string>> = {},
 ): Promise<CommandEnd> {
-  const end = await tryCommand(command, { isParsed: true });
+  const end = await tryCommand(command, { isParsed: true, env });
   if (!end.isCut) return end;
   throw new PluginError(cutOutputText(command));
 }
@@ -139,9 +142,10 @@ function endOf(code: number, output: string, isCut = false): CommandEnd {
 
 async function runAsAgent(
   command: readonly string[],
-  { input, isParsed, timeoutMs, outputBytesMax }: {
+  { input, isParsed, env, timeoutMs, outputBytesMax }: {
     readonly input: string | undefined;
     readonly isParsed: boolean;
+    readonly env: Readonly<Record<string, string>>;
     readonly timeoutMs: number;
     readonly outputBytesMax: number;
   },
@@ -149,6 +153,7 @@ async function runAsAgent(
   const line = lineOf(command);
   const { end, output, errorOutput, isCut } = await runProgram(line, {
     input: input === undefined ? undefined : utf8Bytes(input),
+    env,
     timeoutMs,
     outputBytesMax,
     isErrorApart: isParsed,

@@ -5,11 +5,12 @@
  *        └── after `haproxy -c` ──▶ block in haproxy.cfg ── a reload by somebody ──┘
  *
  * HAProxy's runtime API can add, change and delete servers. A reload discards those changes and
- * reads the file, so we keep the file and the process equal. Then a reload by anyone changes
- * nothing, and we never need one ourselves.
+ * reads the file, so we keep the file and the process equal. Then a reload by anyone sends requests
+ * to the same servers, and we never need one ourselves. The same line does not give the same server
+ * in both ways: `haproxy_arguments.ts` and `haproxy_ids.ts` make up for the differences.
  *
- * Old versions cannot add servers at runtime; with `slots`, the file has a fixed number of
- * servers, and members move in and out.
+ * Old versions and some configurations cannot add servers at runtime; with `slots`, the file has a
+ * fixed number of servers, and members move in and out.
  *
  * Some arguments of a server, such as `backup`, are "fixed": they cannot change at runtime. To
  * change them, the member gets a second server, `web1:1`, and the first server is drained and
@@ -21,12 +22,9 @@
  * of HAProxy's own health checks.
  */
 
-import { formatEndpoint } from "../../../kit/address.ts";
-import { shortText } from "../../../kit/short_text.ts";
 import { monotonicMs } from "../../../net/clock.ts";
 import type { ViewMember } from "../../../views/member.ts";
 import { SERVER_ARGS } from "../as_root.ts";
-import { askCommand, COMPLAINT_MAX } from "../command.ts";
 import {
   commandOption,
   numberOption,
@@ -41,15 +39,14 @@ import {
   type RootWrite,
   type Verdict,
 } from "../plugin.ts";
-import {
-  normalEndpoint,
-  PORT,
-  proxyServers,
-  scaledWeights,
-  type Server,
-} from "../servers.ts";
+import { PORT, proxyServers, scaledWeights, type Server } from "../servers.ts";
 import { readBlock, writeBlock } from "../block.ts";
-import { candidateOf } from "../target_file.ts";
+import {
+  inheritedCheckFlags,
+  obstacleToAdding,
+  withoutArguments,
+} from "./haproxy_arguments.ts";
+import { checkConfiguration, reasonIn, rootCheckOf } from "./haproxy_check.ts";
 import {
   type Backend,
   downLast,
@@ -59,10 +56,10 @@ import {
   lineOf,
   readBackend,
   slotsOf,
-  withoutArguments,
 } from "./haproxy_config.ts";
 import { wordsOf } from "./haproxy_grammar.ts";
 import { askForHealth } from "./haproxy_health.ts";
+import { replacementId, serverIds } from "./haproxy_ids.ts";
 import { fileFindings, processFindings } from "./haproxy_inspect.ts";
 import {
   askForBackend,
@@ -73,10 +70,22 @@ import {
   type HaproxyServer,
   matchesArguments,
   type Mode,
+  replacementOf,
   retirementCommands,
   type RunningServer,
 } from "./haproxy_process.ts";
+import {
+  NOT_ADDED,
+  readAnswer,
+  refusalText,
+  shown,
+} from "./haproxy_refusals.ts";
 import { NO_SURROUNDINGS, SurroundingsReader } from "./haproxy_surroundings.ts";
+import {
+  backupOrderWarnings,
+  fileWarnings,
+  staticWeightWarnings,
+} from "./haproxy_warnings.ts";
 
 /** The upper limit of the option `slots`. Each slot costs HAProxy some memory. */
 const SLOTS_MAX = 10_000;
@@ -84,8 +93,6 @@ const SLOTS_MAX = 10_000;
 const WEIGHT_MAX = 256;
 /** How many server names are tried for one member: `web1`, `web1:1` and so on. */
 const NAMES_MAX = 10;
-/** The most differences or servers that one message names. */
-const SHOWN_MAX = 5;
 /**
  * Arguments without which a server still serves, each with the number of its values. If this
  * HAProxy takes one only from its file, we add servers without it.
@@ -114,11 +121,11 @@ const OPTIONS = {
     "check",
   ),
   slots: numberOption(
-    "Fixed number of servers, for HAProxy before 2.6 and static balancing",
+    "Fixed number of servers, where HAProxy cannot add any while it runs",
     0,
   ),
   haproxy: commandOption(
-    "The program; with further files if the configuration has several",
+    "The program; with its files, if HAProxy has them at relative paths",
     ["haproxy"],
   ),
 };
@@ -139,7 +146,7 @@ export const KIND: PluginKind<typeof OPTIONS> = {
     `changed at ${socket} is changed back.`,
   rootCommands: (options) => [
     // HAProxy's check needs root, because it reads the private keys of certificates.
-    checkOf(options, candidateOf(options.file)),
+    rootCheckOf(options),
     // By default, root accepts only common server options, and none that names a file.
     ...(/^(check)?$/.test(options.server_args)
       ? []
@@ -152,13 +159,6 @@ export const KIND: PluginKind<typeof OPTIONS> = {
   open: (options) => new Haproxy(options),
 };
 
-function checkOf({ haproxy, file }: Options, candidate: string): string[] {
-  // If the option names all files, the candidate takes the place of its own.
-  const at = haproxy.indexOf(file);
-  if (haproxy[at - 1] === "-f") return [...haproxy.with(at, candidate), "-c"];
-  return [...haproxy, "-c", "-f", candidate];
-}
-
 /** Marks a running server whose fixed arguments are unknown, or not the wanted ones. */
 const UNKNOWN = "?";
 
@@ -170,7 +170,10 @@ class Haproxy implements LivePlugin {
   readonly pollMs = 1_000;
   readonly rootWrite: RootWrite;
   readonly #options: Options;
+  /** The warnings about the members and the file, from the last `render`. */
   #warnings: readonly string[] = [];
+  /** The warnings about the running HAProxy, from the last `verify`. */
+  #runtimeWarnings: readonly string[] = [];
   /** The servers that our block and the running HAProxy should have. */
   #wanted: readonly HaproxyServer[] = [];
   /** Maps each server that should get traffic to the name of its member. */
@@ -188,6 +191,11 @@ class Haproxy implements LivePlugin {
   #processId = "";
   /** The fixed arguments of each server in the running HAProxy, by the server's name. */
   #runningArgs = new Map<string, string>();
+  /** The id of each server in the running HAProxy by its name, and the name by the id. */
+  #runningIds = new Map<string, number>();
+  #runningNames = new Map<number, string>();
+  /** Whether the file has had `option external-check` since the running HAProxy has started. */
+  #hasExternalCheck = false;
   /** The servers that are being retired, each with its mode and the monotonic time since when. */
   #leaving = new Map<string, { mode: Mode; sinceMs: number }>();
   /** Whether the balancing algorithm is static, so that weights change only by a reload. */
@@ -200,9 +208,9 @@ class Haproxy implements LivePlugin {
     this.file = file;
     this.part = `backend ${backend}`;
     this.rootWrite = {
-      check: checkOf(options, candidateOf(file)),
+      check: rootCheckOf(options),
       hasOnlyServers: true,
-      reasonIn,
+      reasonIn: (output) => reasonIn(output, this.#surroundings),
     };
     if (!/^[\w.:-]+$/.test(backend)) {
       throw new SyntaxError('"backend" must be the name of a backend');
@@ -218,7 +226,7 @@ class Haproxy implements LivePlugin {
   }
 
   get warnings(): readonly string[] {
-    return this.#warnings;
+    return [...this.#warnings, ...this.#runtimeWarnings];
   }
 
   get doubt(): string | undefined {
@@ -245,6 +253,7 @@ class Haproxy implements LivePlugin {
     }
     const backend = this.#backend;
     if (backend === undefined) throw this.#noBackend();
+    this.#hasExternalCheck ||= backend.hasExternalCheck;
     const { servers, remarks } = proxyServers(members, {
       port,
       // HAProxy refuses a file in which two servers of a backend have one name.
@@ -257,9 +266,9 @@ class Haproxy implements LivePlugin {
       ...withoutArguments(backend.defaults, omitted),
       ...wordsOf(args),
     ];
-    const serverOf = (name: string, server: Server | undefined) => {
+    const serverOf = (name: string, server?: Server, id?: number) => {
       const weight = server === undefined ? 1 : weightOf(server);
-      return haproxyServer(name, server, { args, words, weight });
+      return haproxyServer(name, server, { args, words, weight, id });
     };
     const slots = count === 0
       ? servers
@@ -267,10 +276,16 @@ class Haproxy implements LivePlugin {
       : slotsOf(servers, count, this.#lines ?? block.lines);
     if (count === 0) {
       const inFile = fixedWordsIn(block.lines);
-      this.#wanted = servers.map((server) => {
-        const made = serverOf(server.name, server);
-        return { ...made, name: this.#nameFor(made, inFile) };
-      });
+      const ids = serverIds(
+        servers.map(({ name }) => name),
+        backend.servers.map(({ id }) => id),
+      );
+      this.#wanted = servers.map((server) =>
+        this.#withFreeName(
+          serverOf(server.name, server, ids.get(server.name)),
+          inFile,
+        )
+      );
     } else {
       this.#wanted = slots.map((server, i) => ({
         ...serverOf(`slot${i + 1}`, server),
@@ -292,7 +307,11 @@ class Haproxy implements LivePlugin {
         ? [`${this.part} has no servers, so its clients get errors`]
         : []),
       ...remarks.map((line) => line.slice(2)),
-      ...this.#warningsAbout(backend, servers),
+      ...fileWarnings(this.#options, backend, servers),
+      ...this.#refusedArgs.keys().map((name) =>
+        `This HAProxy cannot add servers with "${name}" of "default-server". ` +
+        'They get it at its next reload, or at once with "slots"'
+      ),
     ];
     this.#lines = [...this.#wanted.map(lineOf), ...remarks];
     return writeBlock(block, block.at ?? backend.insertAfter + 1, this.#lines);
@@ -315,111 +334,87 @@ class Haproxy implements LivePlugin {
   }
 
   /**
-   * Chooses the name of a server. If HAProxy or its file already has a server of this name with
-   * other fixed arguments, the name gets a suffix: `web1:1`.
+   * Chooses the name and the id of a server. If HAProxy or its file already has a different server
+   * with either of them, the name gets a suffix, as in `web1:1`.
    */
-  #nameFor(
-    { name, fixedArgs }: HaproxyServer,
+  #withFreeName(
+    server: HaproxyServer,
     inFile: ReadonlyMap<string, string>,
-  ): string {
+  ): HaproxyServer {
+    const { name, id = 0, fixedArgs } = server;
+    // A second server could not be added.
+    if (this.#obstacleTo(server) !== undefined) return server;
     // Before the first comparison, only the file shows which names are in use.
     const isKnown = this.#processId !== "";
-    let first: string | undefined;
+    let first: HaproxyServer | undefined;
     for (let i = 0; i < NAMES_MAX; i++) {
       // The suffix cannot collide, because sanitized names have no colon.
-      const next = i === 0 ? name : `${name}:${i}`;
-      const isFree = (inFile.get(next) ?? fixedArgs) === fixedArgs &&
-        (this.#runningArgs.get(next) ?? fixedArgs) === fixedArgs;
-      if (isFree && (isKnown || inFile.has(next))) return next;
+      const next = i === 0
+        ? server
+        : { ...server, name: `${name}:${i}`, id: replacementId(id, i) };
+      const isFree = (inFile.get(next.name) ?? fixedArgs) === fixedArgs &&
+        (this.#runningArgs.has(next.name)
+          ? !this.#needsReplacement(next)
+          : !this.#runningNames.has(next.id ?? 0));
+      if (isFree && (isKnown || inFile.has(next.name))) return next;
       if (isFree) first ??= next;
     }
-    return first ?? name;
+    return first ?? server;
   }
 
-  #warningsAbout(backend: Backend, servers: readonly Server[]): string[] {
-    const { file } = this;
-    const names = new Map(
-      servers.map(({ name, address, port }) => [
-        formatEndpoint(address, port),
-        name,
-      ]),
-    );
-    const args = wordsOf(this.#options.server_args);
-    return [
-      ...backend.servers.flatMap((listed) => {
-        const name = names.get(normalEndpoint(listed.address));
-        return name === undefined ? [] : [
-          `${file} lists ${name} a second time. Delete the line ` +
-          `"server ${listed.name}" and reload HAProxy, or it gets requests after it has left`,
-        ];
-      }),
-      ...(backend.hasLateDefaults
-        ? [
-          `${file} has "default-server" below our block, where it has no effect on the ` +
-          "members. Move the block below it",
-        ]
-        : []),
-      ...(backend.isBlockMisplaced
-        ? [
-          `${file} has our block where HAProxy does not read it as part of ${this.part}, ` +
-          "so each reload loses the members for a moment. Move the block",
-        ]
-        : []),
-      ...this.#refusedArgs.keys().map((name) =>
-        `This HAProxy cannot add servers with "${name}" of "default-server". ` +
-        "They get it at its next reload"
-      ),
-      ...(backend.cookies === "named" && !args.includes("cookie")
-        ? [
-          `"cookie" in ${this.part} has no effect on the members without "dynamic" and ` +
-          'a line "dynamic-cookie-key"',
-        ]
-        : []),
-    ];
+  /**
+   * Whether the running server of this name differs in something that cannot change at runtime.
+   *
+   * A replacement moves the clients in stick tables, so another id counts only where it does harm:
+   * on a hash ring, and where it shows that version 0.2.2 or earlier has added the server without
+   * the flags that its check needs. Elsewhere, the next reload brings the id from the file.
+   */
+  #needsReplacement(server: HaproxyServer): boolean {
+    const { name, id, fixedArgs, allArgs } = server;
+    const args = this.#runningArgs.get(name);
+    if (args === undefined) return false;
+    if (args !== fixedArgs) return true;
+    if (id === undefined || this.#runningIds.get(name) === id) return false;
+    return this.#backend?.usesHashRing === true ||
+      inheritedCheckFlags(allArgs).length > 0;
   }
 
-  async check(candidate: string): Promise<void> {
-    const { code, output } = await askCommand(
-      checkOf(this.#options, candidate),
-    );
-    if (code !== 0) throw new PluginError(reasonIn(output));
+  #obstacleTo({ allArgs }: HaproxyServer): string | undefined {
+    return obstacleToAdding(allArgs, this.#hasExternalCheck);
+  }
+
+  check(candidate: string): Promise<void> {
+    return checkConfiguration(candidate, this.#surroundings);
   }
 
   async apply(): Promise<void> {
-    const refusals: { server: string; reason: string }[] = [];
-    const { found } = await this.#compare();
-    for (const { server, commands } of found) {
-      if (commands.length === 0) continue;
-      const answer = await askHaproxy(this.#options.socket, commands);
-      if (this.#omitRefusedArgument(answer)) return await this.apply();
-      const lines = answer.split("\n");
-      this.#hasStaticWeights ||= lines.some((line) =>
-        STATIC_WEIGHTS.test(line)
-      );
-      // Only the first error is reported, because the later ones follow from it.
-      const reason = lines.find((line) =>
-        !STATIC_WEIGHTS.test(line) && !SUCCESS_ANSWER.test(line)
-      );
-      if (reason !== undefined) {
-        refusals.push({ server, reason: reason.replace(/\.$/, "") });
+    const { socket } = this.#options;
+    /** Why HAProxy does not have a server as it should, by the server's name. */
+    const refusals = new Map<string, string>();
+    const { found, running } = await this.#compare();
+    const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
+    for (const { server, commands, replacement = "" } of found) {
+      // A server with old arguments is better than no server.
+      if (commands.length === 0 || refusals.has(replacement)) continue;
+      const added = running.has(server) ? undefined : wanted.get(server);
+      const obstacle = added && this.#obstacleTo(added);
+      if (obstacle !== undefined) {
+        refusals.set(server, `${NOT_ADDED}, because ${obstacle}`);
+        continue;
       }
-      if (!answer.includes("New server registered.")) continue;
-      const wanted = this.#wanted.find(({ name }) => name === server);
-      this.#runningArgs.set(server, wanted?.fixedArgs ?? UNKNOWN);
+      const answer = readAnswer(await askHaproxy(socket, commands));
+      if (this.#omitArgument(answer.refusedArgument)) return await this.apply();
+      this.#hasStaticWeights ||= answer.hasStaticWeights;
+      if (answer.error !== undefined) refusals.set(server, answer.error);
+      if (added && answer.isAdded) {
+        this.#runningArgs.set(server, added.fixedArgs);
+      }
     }
-    if (refusals.length === 0) return;
-    const texts = [...Map.groupBy(refusals, ({ reason }) => reason)]
-      .map(([reason, all]) =>
-        `${shown(all.map(({ server }) => server)).join(", ")}: ${reason}`
-      );
-    throw new PluginError(
-      `HAProxy refuses ${texts.join("; ")}${adviceFor(texts)}`,
-    );
+    if (refusals.size > 0) throw new PluginError(refusalText(refusals));
   }
 
-  /** Takes a refused tuning argument out of the wanted servers. Returns whether there was one. */
-  #omitRefusedArgument(answer: string): boolean {
-    const name = NOT_DYNAMIC.exec(answer)?.[1] ?? "";
+  /** Takes a refused tuning argument out of the wanted servers. Returns whether it was one. */
+  #omitArgument(name = ""): boolean {
     const count = TUNING_ARGS.get(name);
     const isInherited = !wordsOf(this.#options.server_args).includes(name);
     if (count === undefined || !isInherited || this.#refusedArgs.has(name)) {
@@ -436,8 +431,15 @@ class Haproxy implements LivePlugin {
   async verify(): Promise<Verdict> {
     const { found, running } = await this.#compare();
     await this.#retireServers(running);
+    const backend = this.#backend;
+    this.#runtimeWarnings = [
+      ...(backend ? backupOrderWarnings(backend, this.#wanted, running) : []),
+      ...(this.#hasStaticWeights
+        ? staticWeightWarnings(this.#wanted, running)
+        : []),
+    ];
     const servers = await askForHealth(
-      this.#options,
+      this.#options.socket,
       this.#expectedUp,
       running,
     );
@@ -469,17 +471,25 @@ class Haproxy implements LivePlugin {
       this.#runningArgs.clear();
       this.#refusedArgs.clear();
       this.#hasStaticWeights = false;
+      this.#hasExternalCheck = this.#backend?.hasExternalCheck === true;
     }
     this.#processId = processId;
+    this.#runningIds = new Map(
+      running.entries().map(([name, { id }]) => [name, id]),
+    );
+    this.#runningNames = new Map(
+      running.entries().map(([name, { id }]) => [id, name]),
+    );
     await this.#inferArgs(running);
-    // Without slots, the next cycle replaces such a server by one with another name.
-    const text = slots > 0
-      ? "has other arguments: reload HAProxy once"
-      : "has other arguments";
     const found = [
-      ...wanted.filter(({ name, fixedArgs }) =>
-        running.has(name) && this.#runningArgs.get(name) !== fixedArgs
-      ).map(({ name }) => ({ server: name, text, commands: [] })),
+      ...wanted.filter((each) => this.#needsReplacement(each)).map((each) => ({
+        server: each.name,
+        // If servers can be added, the next cycle replaces this one.
+        text: slots > 0 || this.#obstacleTo(each) !== undefined
+          ? "has other arguments: reload HAProxy once"
+          : "has other arguments",
+        commands: [],
+      })),
       ...differences({
         backend,
         wanted,
@@ -507,20 +517,22 @@ class Haproxy implements LivePlugin {
    * arguments, so this compares their visible effects with the wanted arguments.
    */
   async #inferArgs(running: ReadonlyMap<string, RunningServer>): Promise<void> {
-    const { backend, socket } = this.#options;
     for (const name of this.#runningArgs.keys()) {
       if (!running.has(name)) this.#runningArgs.delete(name);
     }
     const unknown = [...running].filter(([name]) =>
       !this.#runningArgs.has(name)
     );
-    if (unknown.length === 0) return;
+    const backendId = unknown[0]?.[1].backendId;
+    if (backendId === undefined) return;
     const wanted = new Map(this.#wanted.map((each) => [each.name, each]));
-    const statistics = await askForStatistics(socket, backend);
+    const statistics = await askForStatistics(this.#options.socket, backendId);
     for (const [name, actual] of unknown) {
       const server = wanted.get(name);
       const facts = statistics.get(name);
-      const isSame = server !== undefined && facts !== undefined &&
+      // HAProxy was reloaded between our two questions. The next comparison asks again.
+      if (facts === undefined) continue;
+      const isSame = server !== undefined &&
         matchesArguments(actual, facts, server.allArgs, this.#hasCookies);
       this.#runningArgs.set(name, isSame ? server.fixedArgs : UNKNOWN);
     }
@@ -540,6 +552,7 @@ class Haproxy implements LivePlugin {
       if (names.has(name) || this.#isForeign(name) || mode === "ready") {
         continue;
       }
+      if (connections > 0 && this.#wouldCutConnections(server)) continue;
       const last = before.get(name);
       const isBusy = mode === "maint" && connections > 0;
       const sinceMs = last?.mode === mode && !isBusy ? last.sinceMs : nowMs;
@@ -551,43 +564,10 @@ class Haproxy implements LivePlugin {
       if (commands.length > 0) await askHaproxy(socket, commands);
     }
   }
-}
 
-/** Extracts the errors from the output of `haproxy -c`. */
-function reasonIn(output: string): string {
-  // Root gives its own reasons. They come first, because they say what to do, and a long
-  // warning is cut short.
-  const errors = [
-    /^(Root .*)/gm,
-    /^\[ALERT\]\s+\(\d+\) : (?:config : )?(.*)/gm,
-  ]
-    .flatMap((pattern) => [...output.matchAll(pattern)])
-    .map(([, text = ""]) => text);
-  const reason = shortText(errors.join("; ") || output, COMPLAINT_MAX);
-  return `HAProxy refuses the file: ${reason}`;
-}
-
-/** Matches the lines with which HAProxy confirms a command. */
-const SUCCESS_ANSWER =
-  /^(|New server registered\.|IP changed from .*|port changed from .*|no need to change .*|nothing changed)$/;
-/** Matches HAProxy's answer if `add server` does not take an argument. */
-const NOT_DYNAMIC = /'([\w-]+)' option is not accepted for dynamic server/;
-/** Matches HAProxy's answer if the weights of a backend can change only by a reload. */
-const STATIC_WEIGHTS = /^Backend is using a static LB algorithm /;
-
-/** Shortens a list to its first items and a count of the others. */
-function shown(texts: readonly string[]): string[] {
-  const more = texts.length - SHOWN_MAX;
-  return more > 0 ? [...texts.slice(0, SHOWN_MAX), `${more} more`] : [...texts];
-}
-
-/** Returns advice for errors whose remedy is not obvious from HAProxy's own message. */
-function adviceFor(refusals: readonly string[]): string {
-  const text = refusals.join();
-  if (/unable to load|unable to open|can't open|No such file/i.test(text)) {
-    return ". It reads such files only when it starts: reload it once";
+  /** Whether maintenance would close the connections to a member that is still in service. */
+  #wouldCutConnections(server: RunningServer): boolean {
+    const { allArgs = [] } = replacementOf(server, this.#wanted) ?? {};
+    return allArgs.includes("shutdown-sessions");
   }
-  return /dynamic load balancing/.test(text)
-    ? '. Set "slots", or use another "balance"'
-    : "";
 }

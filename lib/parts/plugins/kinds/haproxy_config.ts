@@ -19,17 +19,28 @@
 import { formatEndpoint } from "../../../kit/address.ts";
 import type { Block } from "../block.ts";
 import type { Server } from "../servers.ts";
+import { hasFlag, valueOf } from "./haproxy_arguments.ts";
 import {
   readSections,
   type Section,
   type Statement,
+  wordsOf,
 } from "./haproxy_grammar.ts";
 import type { HaproxyServer } from "./haproxy_process.ts";
 import { NO_SURROUNDINGS, type Surroundings } from "./haproxy_surroundings.ts";
 
+/** A server that somebody has listed by hand, outside of our block. */
+export interface ListedServer {
+  readonly name: string;
+  readonly address: string;
+  /** The value of its argument `id`; 0 without one. */
+  readonly id: number;
+  readonly isBackup: boolean;
+  readonly isBeforeBlock: boolean;
+}
+
 export interface Backend {
-  /** The servers that somebody has listed by hand, outside of our block. */
-  readonly servers: readonly { name: string; address: string }[];
+  readonly servers: readonly ListedServer[];
   /** The prefixes of `server-template`. */
   readonly templates: readonly string[];
   /** The arguments of all `default-server` lines that apply to our block. */
@@ -42,6 +53,10 @@ export interface Backend {
   readonly cookies: "none" | "named" | "dynamic";
   /** Whether a request that cannot connect to one server is tried at another. */
   readonly redispatches: boolean;
+  /** Whether the balancing method places servers on a hash ring, by their ids. */
+  readonly usesHashRing: boolean;
+  readonly usesAllBackups: boolean;
+  readonly hasExternalCheck: boolean;
   /** The index of the line after which a new block is inserted. */
   readonly insertAfter: number;
   /** Whether our block is outside of the section, or in a branch that HAProxy skips. */
@@ -95,16 +110,31 @@ export function readBackend(
   const decisive = hasChoice
     ? [...chain.map(({ heading }) => heading), ...applying]
     : applying;
+  const insertAfter = insertionPoint(own);
   return {
-    servers: of("server", own.body)
-      .map(({ words: [, name = "", address = ""] }) => ({ name, address })),
+    servers: of("server", own.body).map(({ index, words }) => {
+      const [, name = "", address = "", ...args] = words;
+      return {
+        name,
+        address,
+        id: Number(valueOf(args, "id") ?? 0),
+        isBackup: hasFlag(args, "backup"),
+        isBeforeBlock: index < (mark?.index ?? insertAfter),
+      };
+    }),
     templates: of("server-template", own.body)
       .map(({ words }) => words[1] ?? ""),
     defaults: of("default-server", applying).flatMap(argumentsOf),
     hasLateDefaults: late.length > 0,
     cookies: cookiesOf(applying),
     redispatches: redispatches(all),
-    insertAfter: insertionPoint(own),
+    usesHashRing: usesHashRing(all),
+    usesAllBackups: lastLine(all, /^(no |default )?option allbackups$/) ===
+      "option allbackups",
+    // Each kind of check, such as `httpchk` or `redis-check`, replaces the earlier one.
+    hasExternalCheck: lastLine(all, /^option \S+(chk|-check)( |$)/) ===
+      "option external-check",
+    insertAfter,
     isBlockMisplaced: at !== undefined && mark === undefined,
     doubt: decisive.find(({ doubt }) => doubt)?.doubt ??
       (isComplete ? undefined : gap ?? missingParentText(chain)),
@@ -184,13 +214,22 @@ function insertionPoint({ heading, body, endIndex }: Section): number {
  * An interval of 0, or `retries 0`, disables it.
  */
 function redispatches(statements: readonly Statement[]): boolean {
-  const texts = statements.map(({ words }) => words.join(" "));
-  const option = texts.findLast((text) =>
-    /^(no |default )?option redispatch\b/.test(text)
-  );
-  const retries = texts.findLast((text) => text.startsWith("retries "));
-  return /^option redispatch(?! 0$)/.test(option ?? "") &&
-    retries !== "retries 0";
+  const option = lastLine(statements, /^(no |default )?option redispatch\b/);
+  return /^option redispatch(?! 0$)/.test(option) &&
+    lastLine(statements, /^retries /) !== "retries 0";
+}
+
+function usesHashRing(statements: readonly Statement[]): boolean {
+  const method = lastLine(statements, /^balance( |$)/);
+  if (method.startsWith("balance random")) return true;
+  return /^balance (source|uri|url_param|hdr|rdp-cookie|hash)/.test(method) &&
+    lastLine(statements, /^hash-type /).startsWith("hash-type consistent");
+}
+
+/** The last statement that matches, with single spaces between its words; empty if none does. */
+function lastLine(statements: readonly Statement[], pattern: RegExp): string {
+  return statements.map(({ words }) => words.join(" "))
+    .findLast((text) => pattern.test(text)) ?? "";
 }
 
 /** Whether a frontend may send requests to a backend. A computed backend name counts as a use. */
@@ -207,25 +246,6 @@ export function isBackendUsed(
   );
 }
 
-/**
- * Removes arguments, each with its value.
- *
- * @param valueCounts maps each keyword to the number of words that follow it
- */
-export function withoutArguments(
-  words: readonly string[],
-  valueCounts: ReadonlyMap<string, number>,
-): string[] {
-  const kept: string[] = [];
-  for (let i = 0; i < words.length; i++) {
-    const word = words[i] as string;
-    const count = valueCounts.get(word);
-    if (count === undefined) kept.push(word);
-    else i += count;
-  }
-  return kept;
-}
-
 // --- The servers in our block -------------------------------------------------
 
 /**
@@ -237,58 +257,72 @@ export function withoutArguments(
 export function haproxyServer(
   name: string,
   server: Server | undefined,
-  { args, words, weight: share }: {
+  { args, words, weight: share, id }: {
     /** The option `server_args`. */
     readonly args: string;
     /** The words of `default-server`, followed by those of `server_args`. */
     readonly words: readonly string[];
     readonly weight: number;
+    /** `undefined` for a slot. */
+    readonly id?: number | undefined;
   },
 ): HaproxyServer {
   // An empty slot gets a dummy address. HAProxy never connects to a disabled server.
   const { address: ip, port } = server ?? { address: "127.0.0.1", port: 9 };
   const state = server === undefined ? "down" : server.state;
-  const weight = state === "draining" ? 0 : share;
+  const isDraining = state === "draining" || share === 0;
+  const isDisabled = state === "down" || wordsOf(args).includes("disabled");
+  const mode = isDisabled ? "maint" : isDraining ? "drain" : "ready";
+  // A slot never gets the weight 0. With a static balancing method, HAProxy would refuse to raise
+  // that weight again.
+  const weight = id === undefined ? Math.max(1, share) : isDraining ? 0 : share;
   const isBackup = server?.member.service.isBackup === true;
-  const isDisabled = state === "down" || DISABLED.test(args);
-  const fixedArgs = `${isBackup ? "backup " : ""}${args}`.replace(DISABLED, "")
-    .trim();
-  const mode = isDisabled ? "maint" : weight === 0 ? "drain" : "ready";
+  const fixedArgs = withoutState(`${isBackup ? "backup " : ""}${args}`);
   const allArgs = isBackup ? [...words, "backup"] : words;
-  return { name, ip, port, weight, mode, fixedArgs, allArgs };
+  return { name, id, ip, port, weight, mode, fixedArgs, allArgs };
 }
 
 /**
  * The line of a server in the file:
  *
- *     server web1 10.0.0.1:8080 weight 1 check               alive
- *     server web2 10.0.0.2:8080 weight 0 check               draining
- *     server web3 10.0.0.3:8080 weight 1 disabled check      failed
- *     server web4:1 10.0.0.4:8080 weight 1 backup check      has become a backup
- *     server slot1 10.0.0.1:8080 weight 1 check # web1       in a slot
- *     server slot2 127.0.0.1:9 weight 1 disabled check       an empty slot
+ *     server web1 10.0.0.1:80 id 896749 weight 1 check             alive
+ *     server web2 10.0.0.2:80 id 970886 weight 0 check             draining
+ *     server web3 10.0.0.3:80 id 252548 weight 1 disabled check    failed
+ *     server web4:1 10.0.0.4:80 id 1499919 weight 1 backup check   has become a backup
+ *     server slot1 10.0.0.1:80 weight 1 check # web1               in a slot
+ *     server slot2 10.0.0.2:80 weight 1 disabled check # web2      draining in a slot
+ *     server slot3 127.0.0.1:9 weight 1 disabled check             an empty slot
  */
 export function lineOf(
-  { name, ip, port, weight, mode, fixedArgs, owner }: HaproxyServer,
+  { name, id, ip, port, weight, mode, fixedArgs, allArgs, owner }:
+    HaproxyServer,
 ): string {
+  // The file has no word for the state `drain`.
+  const isOut = mode === "maint" || mode === "drain" && weight > 0;
   return [
-    `server ${name} ${formatEndpoint(ip, port)} weight ${weight}`,
-    ...(mode === "maint" ? ["disabled"] : []),
+    `server ${name} ${formatEndpoint(ip, port)}`,
+    ...(id === undefined ? [] : [`id ${id}`]),
+    `weight ${weight}`,
+    ...(isOut ? ["disabled"] : []),
+    // This overrides `default-server disabled`.
+    ...(!isOut && allArgs.includes("disabled") ? ["enabled"] : []),
     ...(fixedArgs === "" ? [] : [fixedArgs]),
     ...(owner === undefined ? [] : [`# ${owner}`]),
   ].join(" ");
 }
 
-const DISABLED = /(?:^|\s)disabled(?=\s|$)/;
+function withoutState(args: string): string {
+  return args.replace(/(?:^|\s)(?:dis|en)abled(?=\s|$)/g, "").trim();
+}
 
 /** Reads the fixed arguments of each server in our block, by the server's name. */
 export function fixedWordsIn(
   lines: readonly string[],
 ): ReadonlyMap<string, string> {
-  const pattern = /^server (\S+) \S+ weight \d+(.*)$/;
+  const pattern = /^server (\S+) \S+(?: id \d+)? weight \d+(.*)$/;
   return new Map(lines.flatMap((line) => {
-    const [, name, fixedArgs = ""] = pattern.exec(line) ?? [];
-    return name ? [[name, fixedArgs.replace(DISABLED, "").trim()]] : [];
+    const [, name, args = ""] = pattern.exec(line) ?? [];
+    return name ? [[name, withoutState(args)]] : [];
   }));
 }
 

@@ -32,7 +32,7 @@ const REASONS: Readonly<Record<string, string>> = {
  * @throws {PluginError} if HAProxy cannot be reached
  */
 export async function askForHealth(
-  { socket, backend }: { readonly socket: string; readonly backend: string },
+  socket: string,
   expected: ReadonlyMap<string, string>,
   running: ReadonlyMap<string, RunningServer>,
 ): Promise<ServerHealth> {
@@ -43,7 +43,7 @@ export async function askForHealth(
     // A missing or disabled server is not a health problem; the plug-in corrects it.
     if (server?.mode !== "ready") continue;
     const { isUp } = server;
-    if (!isUp) statistics ??= await askForStatistics(socket, backend);
+    if (!isUp) statistics ??= await askForStatistics(socket, server.backendId);
     const state = isUp ? "UP" : downText(statistics?.get(name));
     members.set(member, {
       isUp,

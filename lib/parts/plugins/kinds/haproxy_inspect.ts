@@ -5,12 +5,8 @@ import type { Finding } from "../plugin.ts";
 import { readBlock } from "../block.ts";
 import { backendNameOf, isBackendUsed, readBackend } from "./haproxy_config.ts";
 import { readSections } from "./haproxy_grammar.ts";
-import {
-  askHaproxy,
-  VERSION_ADVICE,
-  versionIn,
-  versionProblem,
-} from "./haproxy_process.ts";
+import { askHaproxy, versionIn, versionProblem } from "./haproxy_process.ts";
+import { LEVEL_ADVICE, SLOTS_ADVICE } from "./haproxy_refusals.ts";
 import { SurroundingsReader } from "./haproxy_surroundings.ts";
 
 /**
@@ -80,13 +76,13 @@ export async function fileFindings(
   ];
 }
 
-/** Checks that HAProxy answers at its socket, and is new enough. */
+/** Checks that HAProxy answers at its socket, is new enough, and accepts changes there. */
 export async function processFindings(
   { socket, slots = 0 }: { readonly socket: string; readonly slots?: number },
 ): Promise<Finding[]> {
   let info: string;
   try {
-    info = await askHaproxy(socket, ["show info"]);
+    info = await askHaproxy(socket, ["show info", "show cli level"]);
   } catch (error) {
     return [{
       isGood: false,
@@ -101,6 +97,13 @@ export async function processFindings(
     { isGood: true, text: `HAProxy ${version} answers at ${socket}` },
     ...(limit === undefined
       ? []
-      : [{ isGood: false, text: limit, advice: VERSION_ADVICE }]),
+      : [{ isGood: false, text: limit, advice: SLOTS_ADVICE }]),
+    ...(/^(user|operator)$/m.test(info)
+      ? [{
+        isGood: false,
+        text: `HAProxy accepts no changes at ${socket}`,
+        advice: LEVEL_ADVICE,
+      }]
+      : []),
   ];
 }

@@ -13,57 +13,21 @@
  * waits to retry there. After 30 s without a connection, no request waits any more.
  *
  * Source: HAProxy's management.txt, 9.3; its fixes 95c4d2482, 1b8c5abee, 7dae3ceaa and
- * ca686e320 (deletion), 8a31783b6 (defaults of added servers) and 9a0e0d3a1 (cookies).
+ * ca686e320 (deletion) and 9a0e0d3a1 (cookies).
  */
 
 import { formatEndpoint, formatIp, parseIp } from "../../../kit/address.ts";
 import { systemErrorText } from "../../../net/system_error.ts";
 import { askSocket } from "../ask_socket.ts";
 import { PluginError } from "../plugin.ts";
+import { hasFlag, runtimeArguments, valueOf } from "./haproxy_arguments.ts";
+import { SLOTS_ADVICE } from "./haproxy_refusals.ts";
 
 /**
  * The longest time that a departed server drains, and also the time that it must then be idle
  * before it is deleted, ms.
  */
 const RETIREMENT_MS = 30_000;
-
-/**
- * HAProxy's documented defaults, which we pass explicitly. Before 3.0 and the fixes of spring 2024,
- * servers added at runtime get zeros instead, and never reuse a connection.
- */
-const DEFAULT_ARGS = [
-  "pool-purge-delay",
-  "5s",
-  "pool-max-conn",
-  "-1",
-  "error-limit",
-  "10",
-  "on-error",
-  "fail-check",
-];
-/** The arguments about host name resolution, each with one value. `add server` refuses them. */
-const RESOLVER_ARGS = new Set([
-  "init-addr",
-  "resolvers",
-  "resolve-net",
-  "resolve-opts",
-  "resolve-prefer",
-]);
-
-/**
- * The flags that restore HAProxy's default, each with the flag that it takes back. `add server`
- * refuses them, because it knows no `default-server`.
- */
-const UNDOING_ARGS: ReadonlyMap<string, string> = new Map([
-  ["no-agent-check", "agent-check"],
-  ["no-check", "check"],
-  ["no-check-ssl", "check-ssl"],
-  ["no-send-proxy-v2-ssl", "send-proxy-v2-ssl"],
-  ["no-send-proxy-v2-ssl-cn", "send-proxy-v2-ssl-cn"],
-  ["no-ssl", "ssl"],
-  ["ssl-reuse", "no-ssl-reuse"],
-  ["stick", "non-stick"],
-]);
 
 /**
  * The administrative flags for maintenance and drain. 0x04, "disabled in the file", is not
@@ -77,6 +41,8 @@ export type Mode = "ready" | "drain" | "maint";
 /** A server as HAProxy should have it, in its file and in its memory. */
 export interface HaproxyServer {
   readonly name: string;
+  /** See `haproxy_ids.ts`; `undefined` for a slot, which HAProxy numbers itself. */
+  readonly id: number | undefined;
   readonly ip: string;
   readonly port: number;
   readonly weight: number;
@@ -93,6 +59,9 @@ export interface HaproxyServer {
 }
 
 export interface RunningServer {
+  readonly id: number;
+  /** The number of its backend. Unlike the backend's name, no frontend can have it too. */
+  readonly backendId: number;
   readonly ip: string;
   readonly port: number;
   readonly weight: number;
@@ -111,11 +80,6 @@ export interface RunningServer {
 
 type CheckState = "none" | "off" | "on";
 
-/** Whether a flag such as `check` is set; `no-check` after it takes it back. */
-function hasFlag(allArgs: readonly string[], flag: string): boolean {
-  return allArgs.lastIndexOf(flag) > allArgs.lastIndexOf(`no-${flag}`);
-}
-
 // --- What is different --------------------------------------------------------
 
 export interface Difference {
@@ -123,6 +87,8 @@ export interface Difference {
   /** A text for the user that follows the server's name: "has the weight 1, not 5". */
   readonly text: string;
   readonly commands: readonly string[];
+  /** Set if the commands retire a server whose traffic goes to a replacement: the name of that. */
+  readonly replacement?: string | undefined;
 }
 
 export interface Comparison {
@@ -157,13 +123,25 @@ export function differences(comparison: Comparison): Difference[] {
   const names = new Set(wanted.map(({ name }) => name));
   for (const [name, actual] of running) {
     if (names.has(name) || isForeign(name) || actual.mode !== "ready") continue;
+    const next = replacementOf(actual, wanted);
     found.push({
       server: name,
       text: "gets requests although it has left",
       commands: retirementCommands(`${backend}/${name}`, actual, 0),
+      replacement: next?.mode === "ready" ? next.name : undefined,
     });
   }
   return found;
+}
+
+/** Finds the wanted server that takes over the address of an unwanted one, if it is in service. */
+export function replacementOf(
+  { ip, port }: RunningServer,
+  wanted: readonly HaproxyServer[],
+): HaproxyServer | undefined {
+  return wanted.find((each) =>
+    each.ip === ip && each.port === port && each.mode !== "maint"
+  );
 }
 
 /**
@@ -171,30 +149,19 @@ export function differences(comparison: Comparison): Difference[] {
  * and without a cookie, so each of these needs a further command.
  */
 function additionOf(
-  { name, ip, port, weight, mode, allArgs }: HaproxyServer,
+  { name, id, ip, port, weight, mode, allArgs }: HaproxyServer,
   { backend, hasDynamicCookies = false }: Comparison,
 ): Difference {
   const serverId = `${backend}/${name}`;
-  let known: string[] = [];
-  for (const [i, word] of allArgs.entries()) {
-    const undone = UNDOING_ARGS.get(word);
-    if (undone !== undefined) known = known.filter((each) => each !== undone);
-    else if (
-      !RESOLVER_ARGS.has(word) && !RESOLVER_ARGS.has(allArgs[i - 1] ?? "")
-    ) {
-      known.push(word);
-    }
-  }
   // The runtime API has no quoting, so separators are escaped with a backslash.
-  const all = [...DEFAULT_ARGS, ...known]
+  const args = runtimeArguments(allArgs)
     .map((word) => word.replace(/[\\\s;]/g, "\\$&")).join(" ");
+  const address = formatEndpoint(ip, port);
   return {
     server: name,
     text: "is missing",
     commands: [
-      `add server ${serverId} ${
-        formatEndpoint(ip, port)
-      } weight ${weight} ${all}`,
+      `add server ${serverId} ${address} id ${id} weight ${weight} ${args}`,
       ...(hasDynamicCookies
         ? [`enable dynamic-cookie backend ${backend}`]
         : []),
@@ -283,10 +250,6 @@ export function versionProblem(
     : `HAProxy ${version} cannot add servers while it runs`;
 }
 
-/** The remedy for a `versionProblem`. */
-export const VERSION_ADVICE =
-  'Set "slots" to the largest number of servers that you expect';
-
 /** The version in the output of "show info". */
 export function versionIn(info: string): string {
   return /^Version: ([\d.]+)/m.exec(info)?.[1] ?? "";
@@ -316,7 +279,7 @@ export async function askForBackend(
     ...(slots === 0 ? [`show servers conn ${backend}`] : []),
   ]);
   const limit = versionProblem(versionIn(answer), slots);
-  if (limit !== undefined) throw new PluginError(`${limit}. ${VERSION_ADVICE}`);
+  if (limit !== undefined) throw new PluginError(`${limit}. ${SLOTS_ADVICE}`);
   try {
     return {
       processId: /^Pid: (\d+)/m.exec(answer)?.[1] ?? "",
@@ -350,6 +313,8 @@ export function readRunningServers(output: string): Map<string, RunningServer> {
     const address = row.get("srv_addr") as string;
     const ip = parseIp(address);
     return [name, {
+      id: Number(row.get("srv_id")),
+      backendId: Number(row.get("be_id")),
       ip: ip === undefined ? address : formatIp(ip),
       port: Number(row.get("srv_port")),
       weight: Number(row.get("srv_uweight")),
@@ -407,16 +372,17 @@ function cellsOf(row: string, separator: string): string[] {
 /** Reads the output of "show stat" for the servers of a backend, by the server's name. */
 export async function askForStatistics(
   path: string,
-  backend: string,
+  backendId: number,
 ): Promise<ReadonlyMap<string, Row>> {
-  const answer = await askHaproxy(path, [`show stat ${backend} 4 -1`]);
+  // Without the "#", HAProxy would first look for a proxy whose name is this number.
+  const answer = await askHaproxy(path, [`show stat #${backendId} 4 -1`]);
   const rows = readTable(answer, "pxname", ",") ?? [];
   return new Map(rows.map((row) => [row.get("svname") ?? "", row]));
 }
 
 /**
- * Whether the visible state of a server is consistent with these arguments and `DEFAULT_ARGS`. It
- * compares the cookie, connection reuse, `ssl`, `backup` and `maxconn`.
+ * Whether the visible state of a server is consistent with these arguments. It compares
+ * the cookie, connection reuse, `ssl`, `backup` and `maxconn`.
  */
 export function matchesArguments(
   { reuses, usesTls }: RunningServer,
@@ -424,8 +390,8 @@ export function matchesArguments(
   allArgs: readonly string[],
   needsCookie: boolean,
 ): boolean {
-  const limit = allArgs[allArgs.lastIndexOf("maxconn") + 1] ?? "";
-  const hasLimit = allArgs.includes("maxconn") && /^[1-9]\d*$/.test(limit);
+  const limit = valueOf(allArgs, "maxconn") ?? "";
+  const hasLimit = /^[1-9]\d*$/.test(limit);
   return (statistics.get("cookie") !== "" || !needsCookie) &&
     (reuses || allArgs.includes("pool-purge-delay")) &&
     (usesTls !== false || !hasFlag(allArgs, "ssl")) &&

@@ -1,5 +1,6 @@
 /**
- * Collects what is needed besides the plug-in's own file to read it as HAProxy does.
+ * Collects what HAProxy reads besides the plug-in's own file. Both our reader of the backend and the
+ * check of a new file use this.
  *
  * | What                         | From                                                          |
  * | ---------------------------- | ------------------------------------------------------------- |
@@ -29,6 +30,20 @@ export interface Surroundings {
   /** Set if a file before is missing. `before` then has only the files that follow it. */
   readonly gap: string | undefined;
   readonly facts: Facts;
+  readonly check: CheckInputs;
+}
+
+/** What `haproxy -c` needs to read the configuration as the running HAProxy would. */
+export interface CheckInputs {
+  /** The option `haproxy` without the files that it names. */
+  readonly program: readonly string[];
+  /** The paths of the other files. They include files that only `program` may be able to read. */
+  readonly before: readonly string[];
+  readonly after: readonly string[];
+  /** The variables of the running HAProxy that the files mention. */
+  readonly env: Readonly<Record<string, string>>;
+  /** Set if HAProxy reads a file that is not among these, which may be why the check fails. */
+  readonly gap?: string | undefined;
 }
 
 /** The surroundings of a file that is read alone, as for a preview. */
@@ -37,6 +52,7 @@ export const NO_SURROUNDINGS: Surroundings = {
   after: [],
   gap: undefined,
   facts: NO_FACTS,
+  check: { program: ["haproxy"], before: [], after: [], env: {} },
 };
 
 interface Options {
@@ -71,13 +87,19 @@ export class SurroundingsReader {
       .catch(() => this.#envText);
     const env = envIn(this.#envText);
     const paths = await otherPaths(this.#options, env);
-    let { gap } = paths;
+    let gap = paths.isFirst ? undefined : paths.gap;
+    /** Files that were deleted since HAProxy's start, or exist only in its container. */
+    const missing = new Set<string>();
+    const readOther = async (path: string) => {
+      const text = await readTarget(path);
+      if (text !== undefined) return { path, text };
+      missing.add(path);
+      throw new Error(`${path} does not exist`);
+    };
     let before: { path: string; text: string }[] = [];
     for (const path of paths.before) {
       try {
-        const text = await readTarget(path);
-        if (text === undefined) throw new Error(`${path} does not exist`);
-        before.push({ path, text });
+        before.push(await readOther(path));
       } catch (error) {
         gap = (error as Error).message;
         before = [];
@@ -85,12 +107,26 @@ export class SurroundingsReader {
     }
     const after: typeof before = [];
     for (const path of paths.after) {
-      after.push({ path, text: await readTarget(path).catch(() => "") ?? "" });
+      after.push(await readOther(path).catch(() => ({ path, text: "" })));
     }
+    const { program, paths: given } = splitCommand(this.#options.haproxy);
+    const isChecked = (path: string) =>
+      !missing.has(path) || given.includes(path);
+    const check: CheckInputs = {
+      program,
+      before: paths.before.filter(isChecked),
+      after: paths.after.filter(isChecked),
+      gap: paths.gap,
+      env: mentionedVariables(env, [
+        own,
+        ...[...before, ...after].map(({ text }) => text),
+      ]),
+    };
     // Of the own file only the conditions count, so a change of the servers runs no program.
     const inputs = [
       this.#envText,
       gap,
+      JSON.stringify(check),
       own.match(/^\s*\.(el)?if\b.*/gm)?.join(),
       ...[...before, ...after].flatMap(({ path, text }) => [path, text]),
     ];
@@ -106,6 +142,7 @@ export class SurroundingsReader {
       after: files.slice(before.length + 1),
       gap,
       facts,
+      check,
     };
   }
 
@@ -137,39 +174,69 @@ function envIn(answer: string): Facts["env"] {
   return new Map(pairs.map(([, name = "", value = ""]) => [name, value]));
 }
 
+/**
+ * Selects the variables that the texts use. The others describe the running process, and would
+ * mislead a new one: with `HAPROXY_MWORKER_WAIT_ONLY`, it would not read its files at all.
+ */
+function mentionedVariables(
+  env: Facts["env"],
+  texts: readonly string[],
+): Record<string, string> {
+  const names = new Set(
+    texts.flatMap((text) =>
+      text.match(/(?<=\$\{?|defined\(["']?)[A-Za-z_]\w*/g) ?? []
+    ),
+  );
+  return Object.fromEntries([...env ?? []].filter(([name]) => names.has(name)));
+}
+
 /** Finds the files that HAProxy reads before and after the plug-in's file. */
 async function otherPaths(
   { file, haproxy }: Options,
   env: Facts["env"],
-): Promise<{ before: string[]; after: string[]; gap?: string }> {
+): Promise<{
+  before: string[];
+  after: string[];
+  /** Set if there are other files, but their paths are unknown. */
+  gap?: string;
+  /** Whether all of those come after the plug-in's file. */
+  isFirst?: boolean;
+}> {
   const running = env?.get("HAPROXY_CFGFILES")?.split(";") ?? [];
   // The paths of the process are useless if they are relative, or if it runs in a container.
   const usable = running.every((path) => isAbsolute(path)) ? running : [];
-  const given = await filesAt(pathsInCommand(haproxy));
+  const given = await filesAt(splitCommand(haproxy).paths);
   for (const paths of [await filesAt(usable), given]) {
     for (const [i, path] of paths.entries()) {
       if (!await isSameFile(path, file)) continue;
       return { before: paths.slice(0, i), after: paths.slice(i + 1) };
     }
   }
-  const [first = file] = running;
-  const isFirst = running.length === 1 ||
-    fileNameOf(first) === fileNameOf(file);
-  if (given.length > 0 || isFirst) return { before: given, after: [] };
-  const gap = `HAProxy also reads ${first}, which the option "haproxy" lacks`;
-  return { before: [], after: [], gap };
+  if (given.length > 0 || running.length <= 1) {
+    return { before: given, after: [] };
+  }
+  const isFirst = fileNameOf(running[0] ?? "") === fileNameOf(file);
+  const other = running[isFirst ? 1 : 0];
+  const gap = `HAProxy also reads ${other}, which the option "haproxy" lacks`;
+  return { before: [], after: [], gap, isFirst };
 }
 
-/** The files and folders after each `-f`, and after `--`. */
-function pathsInCommand(command: readonly string[]): string[] {
+/** Takes the files and folders after each `-f`, and after `--`, out of the option `haproxy`. */
+function splitCommand(
+  command: readonly string[],
+): { program: string[]; paths: string[] } {
   // A wrapper such as `sudo` may have options of the same names.
-  const program = command.findIndex((word) =>
-    /^haproxy/.test(fileNameOf(word))
-  );
-  const isWrapped = program > 0 && command[program - 1] !== "-f";
-  const args = command.slice(isWrapped ? program + 1 : 1);
-  const rest = args.includes("--") ? args.indexOf("--") : args.length;
-  return args.filter((_, i) => i > rest || args[i - 1] === "-f");
+  const at = command.findIndex((word) => /^haproxy/.test(fileNameOf(word)));
+  const isWrapped = at > 0 && command[at - 1] !== "-f";
+  const program = command.slice(0, isWrapped ? at + 1 : 1);
+  const paths: string[] = [];
+  const args = command.slice(program.length).values();
+  for (const word of args) {
+    if (word === "--") paths.push(...args);
+    else if (word === "-f") paths.push(args.next().value ?? "");
+    else program.push(word);
+  }
+  return { program, paths };
 }
 
 /** Replaces each folder by the files that HAProxy reads in it. */

@@ -1,0 +1,55 @@
+/** Lets `haproxy -c` check a new version of the plug-in's file. */
+
+import { shortText } from "../../../kit/short_text.ts";
+import { askCommand, COMPLAINT_MAX } from "../command.ts";
+import { PluginError } from "../plugin.ts";
+import { candidateOf } from "../target_file.ts";
+import type { Surroundings } from "./haproxy_surroundings.ts";
+
+/**
+ * Checks what HAProxy would read at its next reload, with the candidate in the place of the file.
+ *
+ * @throws {PluginError} with HAProxy's message if it refuses the configuration
+ */
+export async function checkConfiguration(
+  candidate: string,
+  surroundings: Surroundings,
+): Promise<void> {
+  const { program, before, after, env } = surroundings.check;
+  const files = [...before, candidate, ...after];
+  const command = [...program, "-c", ...files.flatMap((path) => ["-f", path])];
+  const { code, output } = await askCommand(command, env);
+  if (code !== 0) throw new PluginError(reasonIn(output, surroundings));
+}
+
+/**
+ * The check as root's list names it. It depends only on the options, so that the line stays valid.
+ * Root cannot trust the agent, so its script looks up the other files and the variables itself.
+ */
+export function rootCheckOf(
+  { haproxy, file }: {
+    readonly haproxy: readonly string[];
+    readonly file: string;
+  },
+): string[] {
+  const candidate = candidateOf(file);
+  // If the option names all files, the candidate takes the place of its own.
+  const at = haproxy.indexOf(file);
+  if (haproxy[at - 1] === "-f") return [...haproxy.with(at, candidate), "-c"];
+  return [...haproxy, "-c", "-f", candidate];
+}
+
+/** Extracts the errors from the output of `haproxy -c`. */
+export function reasonIn(output: string, { check }: Surroundings): string {
+  // Root gives its own reasons. They come first, because they say what to do, and a long
+  // warning is cut short.
+  const errors = [
+    /^(Root .*)/gm,
+    /^\[ALERT\]\s+\(\d+\) : (?:config : )?(.*)/gm,
+  ]
+    .flatMap((pattern) => [...output.matchAll(pattern)])
+    .map(([, text = ""]) => text);
+  const text = errors.join("; ") || output.replace(/^\[NOTICE\].*\n/gm, "");
+  const reason = `HAProxy refuses the file: ${shortText(text, COMPLAINT_MAX)}`;
+  return check.gap === undefined ? reason : `${reason} (${check.gap})`;
+}
