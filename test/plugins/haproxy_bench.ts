@@ -7,6 +7,7 @@ export class HaproxyBench implements AsyncDisposable {
   readonly folder = Deno.makeTempDirSync({ prefix: "serf_haproxy_" });
   readonly file = `${this.folder}/haproxy.cfg`;
   readonly socket = `${this.folder}/admin.sock`;
+  readonly pidFile = `${this.folder}/haproxy.pid`;
   readonly #web = new WebServers();
   readonly url = `http://${this.#web.ports.take("127.0.0.1").text}/`;
   #process: Deno.ChildProcess | undefined;
@@ -38,14 +39,29 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
     );
   }
 
-  /** @param files the files and folders that it reads, which may be relative to `folder` */
-  async run(files: readonly string[] = [this.file]): Promise<void> {
+  /**
+   * @param files the files and folders that it reads, which may be relative to `folder`
+   * @param env variables that only HAProxy has
+   */
+  async run(
+    files: readonly string[] = [this.file],
+    env: Readonly<Record<string, string>> = {},
+  ): Promise<void> {
     const master = `${this.folder}/master.sock`;
-    this.#process = new Deno.Command("haproxy", {
-      args: ["-W", "-S", master, ...files.flatMap((each) => ["-f", each])],
+    const args = files.flatMap((each) => ["-f", each]);
+    // Memory that was given back is overwritten, so that using it does harm.
+    const options = {
       cwd: this.folder,
-      // Memory that was given back is overwritten, so that using it does harm.
-      env: { ...PATH, MALLOC_PERTURB_: "165" },
+      env: { ...PATH, ...env, MALLOC_PERTURB_: "165" },
+    };
+    const check = await new Deno.Command("haproxy", {
+      ...options,
+      args: ["-c", ...args],
+    }).output();
+    if (!check.success) throw new Error(new TextDecoder().decode(check.stderr));
+    this.#process = new Deno.Command("haproxy", {
+      ...options,
+      args: ["-W", "-S", master, "-p", this.pidFile, ...args],
       stdout: "null",
       stderr: "null",
     }).spawn();
@@ -72,15 +88,27 @@ ${backend.map((line) => `    ${line}\n`).join("")}`,
     Deno.writeTextFileSync(this.file, text.replace(before, after));
   }
 
+  /** The rows of "show stat" for the servers of a backend, or with "-1" of all backends. */
+  async statistics(backend = "web"): Promise<Record<string, string>[]> {
+    const [names = [], ...rows] = (await this.ask(`show stat ${backend} 4 -1`))
+      .replace("# ", "").trim().split("\n")
+      .map((row) => row.replace(/"[^"]*"/g, "").split(","));
+    return rows.map((cells) =>
+      Object.fromEntries(names.map((name, i) => [name, cells[i] ?? ""]))
+    );
+  }
+
   /** A column of "show stat", by the name of the server. */
   async column(name: string): Promise<Record<string, string>> {
-    const [names = "", ...rows] = (await this.ask("show stat web 4 -1"))
-      .split("\n");
-    const at = names.split(",").indexOf(name);
-    return Object.fromEntries(
-      rows.filter((row) => row !== "").map((row) => row.split(","))
-        .map((cells) => [cells[1], cells[at]]),
-    );
+    const rows = await this.statistics();
+    return Object.fromEntries(rows.map((row) => [row.svname, row[name]]));
+  }
+
+  /** Whether a condition about the program is true, such as `version_before(3.3)`. */
+  async holds(condition: string): Promise<boolean> {
+    const args = ["-cc", condition];
+    return (await new Deno.Command("haproxy", { args, env: PATH }).output())
+      .success;
   }
 
   async workerPid(): Promise<number> {
