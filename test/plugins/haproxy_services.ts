@@ -101,6 +101,7 @@ export class Services implements AsyncDisposable {
       cwd: this.#folder,
       env: PATH,
       stdout: "null",
+      stderr: "null",
     }).spawn();
   }
 

@@ -25,8 +25,10 @@ export interface Row {
   readonly areAllDown?: true;
   /** The servers that get requests; all that are UP unless given. */
   readonly reaches?: readonly Name[];
-  /** Set if the frontend has the name of the backend, which HAProxy allows before 3.3. */
+  /** Set if the frontend has the name of the backend. */
   readonly hasSameName?: true;
+  /** The condition, as after `.if`, under which HAProxy itself accepts the hand-written file. */
+  readonly needs?: string;
 }
 
 export type Table = Readonly<Record<string, Row>>;
@@ -131,6 +133,8 @@ const CHECKS: Table = {
       "external-check command probe",
     ),
     slots: 7,
+    // 3.4.0 crashes at its start with any external check.
+    needs: "version_before(3.4)",
   },
   "agent-check": web(['default-server agent-send "state\\n"'], {
     args: "check agent-check agent-port {agent}",
@@ -207,10 +211,11 @@ const PERSISTENCE: Table = {
   }),
 };
 
+const SAME_NAME = { hasSameName: true, needs: "version_before(3.3)" } as const;
 const SAME_NAMES: Table = {
-  "a frontend with the backend's name": web([], { hasSameName: true }),
+  "a frontend with the backend's name": web([], SAME_NAME),
   "a frontend with the backend's name, and slots": web([], {
-    hasSameName: true,
+    ...SAME_NAME,
     slots: 7,
   }),
 };

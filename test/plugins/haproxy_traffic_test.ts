@@ -99,10 +99,13 @@ function testTable(name: string, table: Table, layout: Layout): void {
     async fn(t) {
       await using services = await Services.start();
       await using haproxy = await HaproxyBench.start();
-      const allowsSameName = await haproxy.holds("version_before(3.3)");
-      const backends = Object.entries(table)
-        .filter(([, row]) => allowsSameName || !row.hasSameName)
-        .map(([title, row], i) => ({ ...row, title, name: `row${i}` }));
+      const backends: Backend[] = [];
+      for (const [title, row] of Object.entries(table)) {
+        if (row.needs !== undefined && !await haproxy.holds(row.needs)) {
+          continue;
+        }
+        backends.push({ ...row, title, name: `row${backends.length}` });
+      }
       const site = new Site(haproxy, services, layout, backends);
 
       await site.start({ isByHand: true });

@@ -364,14 +364,12 @@ export class Steering {
     await traffic.begin(this.#recorders);
     // First finish the members that were being deployed when the last command was killed.
     const busy = namesIn(members, "draining", "running");
-    if (busy.length > 0) await runWave(busy);
-    // Otherwise repeat the settle time, which the kill may have cut short.
-    else {await this.#endWave(
-        rollout,
-        traffic,
-        rechecks,
-        namesIn(members, "ok"),
-      );}
+    if (busy.length > 0) {
+      await runWave(busy);
+    } else {
+      // Repeat the settle time, which the kill may have cut short.
+      await this.#endWave(rollout, traffic, rechecks, namesIn(members, "ok"));
+    }
     while (true) {
       const reason = stopReason(rollout);
       if (reason !== undefined) {
