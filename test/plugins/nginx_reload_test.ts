@@ -102,6 +102,15 @@ test("a new agent reloads it if the last one could not, whatever time the file h
   assert.equal(await nginx.get(), "a");
 });
 
+test("a reload by a file watcher counts, even if it comes first", async (nginx) => {
+  const plugin = open(nginx);
+  await plugin.apply();
+  await Deno.writeTextFile(nginx.file, `server 127.0.0.1:${nginx.serve("a")};`);
+  await shiftTime(nginx.file, -1_000);
+  await open(nginx).apply();
+  assert.deepEqual([await plugin.verdict(), await nginx.get()], ["same", "a"]);
+});
+
 test("a cache loader that outlives the reload is no worker", async (nginx) => {
   await nginx.stop();
   await nginx.repair(`proxy_cache_path ${nginx.folder}/c keys_zone=c:1m;\n`);

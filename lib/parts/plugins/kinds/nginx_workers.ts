@@ -3,7 +3,11 @@
  *
  * A worker keeps the configuration with which it started. So when we first see a new version of the
  * file, we note nginx's processes as old. nginx has read that version when none of them is an active
- * worker any more. This compares no clocks, which may be set back, or differ from a file server's.
+ * worker any more. Clocks may be set back, or differ from a file server's, so they cannot decide this.
+ *
+ * Start times only spare a needless reload: a process that we see for the first time is not noted as
+ * old if it seems younger than the file. That happens after a restart of the agent, and if a file
+ * watcher has reloaded nginx before we look.
  *
  * Source: proc(5), `/proc/pid/stat`, `/proc/pid/task/tid/children` and `/proc/uptime`; nginx's
  * `ngx_process_cycle.c` and `ngx_setproctitle.c` for the titles.
@@ -55,6 +59,8 @@ interface Version {
 export class ReloadTracker {
   readonly #file: string;
   #version: Version | undefined;
+  /** The children at the last look. */
+  #seen: ReadonlySet<string> = new Set();
 
   constructor(file: string) {
     this.#file = file;
@@ -66,7 +72,7 @@ export class ReloadTracker {
    * @param master the id of nginx's master process; `undefined` if nginx does not run
    */
   async beforeReload(master: number | undefined): Promise<void> {
-    await this.#look(master, { trustsTimes: false });
+    await this.#look(master);
   }
 
   /**
@@ -75,11 +81,7 @@ export class ReloadTracker {
    * @returns `undefined` if there is no worker, or if the system has no `/proc`
    */
   async hasRead(master: number): Promise<boolean | undefined> {
-    // A new agent has not seen the last change. The times then spare nginx a needless reload.
-    const trustsTimes = this.#version === undefined;
-    const { children, hasTitles, oldChildren } = await this.#look(master, {
-      trustsTimes,
-    });
+    const { children, hasTitles, oldChildren } = await this.#look(master);
     const workers = hasTitles
       ? children.filter(({ title }) => ACTIVE_WORKER.test(title))
       : children;
@@ -89,21 +91,20 @@ export class ReloadTracker {
     return hasTitles ? workers.every(isNew) : workers.some(isNew);
   }
 
-  /** @param trustsTimes whether a child that seems younger than a changed file counts as new */
-  async #look(
-    master: number | undefined,
-    { trustsTimes }: { readonly trustsTimes: boolean },
-  ): Promise<Processes & Version> {
+  async #look(master: number | undefined): Promise<Processes & Version> {
     const text = await readTarget(this.#file);
     const modifiedMs = (await Deno.stat(this.#file)).mtime?.getTime() ?? 0;
     const processes = await processesOf(master);
     let version = this.#version;
     if (version?.modifiedMs !== modifiedMs || version.text !== text) {
       const old = processes.children
-        .filter(({ startedMs }) => !trustsTimes || startedMs < modifiedMs);
+        .filter(({ id, startedMs }) =>
+          this.#seen.has(id) || startedMs < modifiedMs
+        );
       const oldChildren = new Set(old.map(({ id }) => id));
       version = this.#version = { text, modifiedMs, oldChildren };
     }
+    this.#seen = new Set(processes.children.map(({ id }) => id));
     return { ...processes, ...version };
   }
 }
