@@ -6,6 +6,7 @@ import type { OwnFilePlugin } from "../../lib/parts/plugins/plugin.ts";
 import { viewMember } from "../tools/fake_agent.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { lacks, lacksOwnMounts, pathOf } from "../tools/programs.ts";
+import { run } from "../tools/run.ts";
 import { until } from "../tools/until.ts";
 import { NginxBench } from "./nginx_bench.ts";
 
@@ -99,7 +100,8 @@ test("a new agent reloads it if the last one could not, whatever time the file h
   await shiftTime(nginx.file, -HOUR_MS);
   await using plugin = await PluginBench.start(entryFor(nginx), [a]);
   await plugin.verified();
-  assert.equal(await nginx.get(), "a");
+  assert.equal(nginx.reloads, 1);
+  await until("a", async () => await nginx.get() === "a");
 });
 
 test("a reload by a file watcher counts, even if it comes first", async (nginx) => {
@@ -107,7 +109,12 @@ test("a reload by a file watcher counts, even if it comes first", async (nginx) 
   await plugin.apply();
   await Deno.writeTextFile(nginx.file, `server 127.0.0.1:${nginx.serve("a")};`);
   await shiftTime(nginx.file, -1_000);
-  await open(nginx).apply();
+  const [old] = await nginx.children("worker process");
+  await run(nginx.countedReload);
+  await until("only a new worker", async () => {
+    const workers = await nginx.children("worker process");
+    return workers.length > 0 && !workers.includes(old ?? NaN);
+  });
   assert.deepEqual([await plugin.verdict(), await nginx.get()], ["same", "a"]);
 });
 
