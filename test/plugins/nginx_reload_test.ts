@@ -47,6 +47,14 @@ function open({ file, command, countedReload }: NginxBench) {
   };
 }
 
+/** The same, after it has reloaded nginx for a first change of the file. */
+async function openAfterChange(nginx: NginxBench) {
+  const plugin = open(nginx);
+  await shiftTime(nginx.file, 0);
+  await plugin.apply();
+  return plugin;
+}
+
 /** Gives the file the time that it would have if the clock had been wrong when it was written. */
 async function shiftTime(file: string, byMs: number): Promise<void> {
   const time = new Date(Date.now() + byMs);
@@ -75,8 +83,7 @@ test("a file from the future needs one reload", async (nginx) => {
 });
 
 test("a change needs a reload, whatever time the file has", async (nginx) => {
-  const plugin = open(nginx);
-  await plugin.apply();
+  const plugin = await openAfterChange(nginx);
   for (const [name, byMs] of [["a", -HOUR_MS], ["b", HOUR_MS]] as const) {
     const port = nginx.serve(name);
     await Deno.writeTextFile(nginx.file, `server 127.0.0.1:${port};`);
@@ -105,8 +112,7 @@ test("a new agent reloads it if the last one could not, whatever time the file h
 });
 
 test("a reload by a file watcher counts, even if it comes first", async (nginx) => {
-  const plugin = open(nginx);
-  await plugin.apply();
+  const plugin = await openAfterChange(nginx);
   await Deno.writeTextFile(nginx.file, `server 127.0.0.1:${nginx.serve("a")};`);
   await shiftTime(nginx.file, -1_000);
   const [old] = await nginx.children("worker process");
@@ -169,8 +175,7 @@ test("it has not read the file while one of many old workers is active", async (
   await restartWith(nginx, "worker_processes 24;\n");
   const workers = () => nginx.children("worker process");
   await until("all workers", async () => (await workers()).length === 24);
-  const plugin = open(nginx);
-  await plugin.apply();
+  const plugin = await openAfterChange(nginx);
   await until("only new workers", async () => (await workers()).length === 24);
   const [first = NaN, ...others] = await workers();
   await Deno.writeTextFile(nginx.file, `server 127.0.0.1:${nginx.serve("a")};`);
