@@ -259,6 +259,43 @@ Deno.test("a member may shut down or restart its agent after the last wave", asy
   assert.equal(error, "");
 });
 
+Deno.test("a server with checks that crashes after the last wave has failed", async () => {
+  const clusters = [checkedCluster(2, Infinity), new FakeCluster(1, 1, 0)];
+  const errors: string[] = [];
+  for (const cluster of clusters) {
+    cluster.clock.pause(9_000)
+      .then(() => cluster.set("n0", { status: "failed" }));
+    errors.push(
+      (await finish(cluster, begin({ ...STRICT, batch: "1/1" }))).error,
+    );
+  }
+  assert.deepEqual(errors, ["Stopped, because 1 failed", ""]);
+});
+
+Deno.test("another member goes first and alone if the canary is gone before any success", async () => {
+  const cluster = checkedCluster(4, 8_000);
+  await finish(cluster, begin({ ...STRICT, batch: "1/1", canary: "n0" }));
+  cluster.members.delete("n0");
+  assert.equal(
+    (await finish(cluster, RETRY)).error,
+    "Stopped, because 1 failed",
+  );
+  assert.deepEqual(runsOf(cluster), [1, 0, 0]);
+});
+
+Deno.test("a rollout warns if it has not required all checks of a member", async () => {
+  const cluster = checkedCluster(2, Infinity);
+  cluster.set("n1", { tags: { check: "critical:web" } });
+  const warnings: string[] = [];
+  const steering = new Steering(cluster.connect(), {
+    warn: (text) => warnings.push(text),
+  });
+  await cluster.clock.run(steering.run(begin({ ...STRICT, batch: "1/1" })));
+  assert.deepEqual(warnings, [
+    "checks that already failed before the deploy are ignored at n1, so the service may be down there",
+  ]);
+});
+
 Deno.test("checks that still fail at the timeout are no success", async () => {
   const plan = { ...STRICT, timeoutMs: 9_000 };
   const { error } = await finish(checkedCluster(1, 0), begin(plan));

@@ -25,6 +25,7 @@
  */
 
 import { formatDuration } from "../../../kit/duration.ts";
+import { shortList } from "../../../kit/visible.ts";
 import { newRunId } from "../../../net/entropy.ts";
 import { LEASE_MS } from "../ledger.ts";
 import type {
@@ -426,13 +427,19 @@ export class Steering {
     const rechecked = await rechecks.run();
     for (const [node, report] of rechecked) this.#change(node, report);
     const successful = () => this.#inState(wave, "ok");
-    // The last wave may be gone, because a handler can shut its machine down on purpose.
-    if (settleMs > 0 && !isLast) {
-      const alive = new Set(await this.cluster.alive());
+    if (settleMs > 0) {
       const text = "the member is gone since its deploy";
-      for (const node of successful()) {
-        if (!alive.has(node)) this.#change(node, { state: "failed", text });
+      for (const node of await this.#goneOf(successful(), isLast)) {
+        this.#change(node, { state: "failed", text });
       }
+    }
+    const excused = successful()
+      .filter((node) => members.get(node)?.verified === "some");
+    if (excused.length > 0) {
+      this.options.warn?.(
+        "checks that already failed before the deploy are ignored at " +
+          `${shortList(excused)}, so the service may be down there`,
+      );
     }
     if (plan.drainMs === undefined) return;
     const unchecked = successful().filter((node) => !rechecked.has(node));
@@ -440,6 +447,25 @@ export class Steering {
       this.#change(node, { state: "failed", text });
     }
     if (!isStopped()) await traffic.awaitReturn(successful());
+  }
+
+  /**
+   * Selects the deployed members whose absence counts as a failure. After the last wave, a handler
+   * may shut its machine down on purpose, so only the crash of a member with checks counts there.
+   */
+  async #goneOf(
+    nodes: readonly string[],
+    isLast: boolean,
+  ): Promise<string[]> {
+    const statuses = new Map(
+      (await this.cluster.members()).map(({ name, status }) => [name, status]),
+    );
+    return nodes.filter((node) =>
+      isLast
+        ? statuses.get(node) === "failed" &&
+          this.#members.get(node)?.verified !== undefined
+        : statuses.get(node) !== "alive"
+    );
   }
 
   /**

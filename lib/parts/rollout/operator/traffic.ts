@@ -27,6 +27,7 @@ import { awayOthers, missedMembers, takeCensus } from "./away.ts";
 import type { RolloutCluster } from "./cluster.ts";
 import {
   LastServerError,
+  namesIn,
   type Rollout,
   RolloutError,
   statusList,
@@ -123,7 +124,10 @@ export class RolloutTraffic {
     const { plan: { batch, canary, total }, members } = this.rollout;
     // The total is from the start, so that a resumed rollout keeps the size of its waves.
     const all = total ?? members.size;
-    const size = batchSize(batch, all);
+    // The release may have killed the canary, so another member must take its role.
+    const lacksCanary = canary !== "" && !members.has(canary) &&
+      namesIn(members, "ok").length === 0;
+    const size = lacksCanary ? 1 : batchSize(batch, all);
     const candidates = waiting.includes(canary) ? [canary] : waiting;
     let nodes: readonly string[] = [];
     const obstacle = await pollUntilClear(OTHER_SERVER_MS, async () => {
