@@ -88,7 +88,7 @@ listen stats from first
     hasLateDefaults: true,
     cookies: "named",
     redispatches: false,
-    usesHashRing: false,
+    balancing: "other",
     usesAllBackups: false,
     hasExternalCheck: false,
     insertAfter: 15,

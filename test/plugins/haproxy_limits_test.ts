@@ -1,6 +1,7 @@
 /** Where a running HAProxy cannot get the server that its file describes, the status says so. */
 
 import assert from "node:assert/strict";
+import { loadKind } from "../../lib/parts/plugins/registry.ts";
 import { PluginBench } from "../tools/plugins/harness.ts";
 import { until } from "../tools/until.ts";
 import { entryFor, serving, testWithHaproxy } from "./haproxy_setup.ts";
@@ -35,6 +36,31 @@ testWithHaproxy(
     plugin.set([b(), serving(haproxy, "c")()]);
     await plugin.inStep();
     assert.equal(await haproxy.states(), "a:MAINT b:UP c:UP");
+  },
+);
+
+testWithHaproxy(
+  "an installation asks for slots where they are needed",
+  async (haproxy) => {
+    const { file, socket } = haproxy;
+    const text = await Deno.readTextFile(file);
+    const kind = await loadKind("haproxy");
+    for (
+      const [lines, slots, isAsked] of [
+        ["balance source", 0, true],
+        ["balance static-rr\nhash-type consistent", 0, true],
+        [EXTERNAL_CHECK, 0, true],
+        ["balance source", 5, false],
+        ["balance source\nhash-type consistent", 0, false],
+        ["balance leastconn", 0, false],
+      ] as const
+    ) {
+      await Deno.writeTextFile(file, `${text}${lines}\n`);
+      const options = { haproxy: ["haproxy"], file, socket, slots };
+      const findings = await kind.inspect?.(options) ?? [];
+      const advice = findings.flatMap((each) => each.advice ?? []).join();
+      assert.equal(advice.startsWith('Set "slots"'), isAsked, lines);
+    }
   },
 );
 

@@ -37,10 +37,12 @@ function differencesFor(
   wanted: readonly HaproxyServer[],
   more: Partial<Comparison> = {},
 ) {
+  const running = readRunningServers(ANSWER);
+  running.set("busy", { ...running.get("busy")!, connections: 7 });
   return differences({
     backend: "web",
     wanted,
-    running: readRunningServers(ANSWER),
+    running,
     isForeign: () => false,
     ...more,
   });

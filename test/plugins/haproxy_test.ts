@@ -162,32 +162,42 @@ testWithHaproxy(
   },
 );
 
-testWithHaproxy(
-  "a server that leaves finishes its requests",
-  async (haproxy) => {
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const slow = memberAt(haproxy.serve("slow", promise))("slow");
-    const fast = memberAt(haproxy.serve("fast"))("fast");
-    await using plugin = await PluginBench.start(entryFor(haproxy), [slow]);
-    await plugin.inStep();
-    const answer = haproxy.get();
-    await until(
-      "the request",
-      async () =>
-        /^web,slow,\d+,\d+,1,/m.test(await haproxy.ask("show stat web 4 -1")),
+for (const mode of ["http", "tcp"]) {
+  for (const source of ["was added", "is from the file"]) {
+    testWithHaproxy(
+      `a server that ${source} finishes its requests when it leaves, in mode ${mode}`,
+      async (haproxy) => {
+        haproxy.edit("mode http", `mode ${mode}`);
+        haproxy.edit("retry-on all-retryable-errors", "");
+        await haproxy.reload();
+        const { promise, resolve } = Promise.withResolvers<void>();
+        const slow = memberAt(haproxy.serve("slow", promise))("slow");
+        const fast = memberAt(haproxy.serve("fast"))("fast");
+        await using plugin = await PluginBench.start(entryFor(haproxy), [slow]);
+        await plugin.inStep();
+        if (source === "is from the file") await haproxy.reload();
+        const answer = haproxy.get();
+        try {
+          await until(
+            "the request",
+            async () => (await haproxy.column("scur")).slow === "1",
+          );
+          plugin.set([fast]);
+          await plugin.inStep();
+          assert.equal(await haproxy.states(), "fast:UP slow:DRAIN");
+          assert.equal(await haproxy.get(), "fast");
+        } finally {
+          resolve();
+        }
+        assert.equal(await answer, "slow");
+        await until(
+          "the end",
+          async () => await haproxy.states() === "fast:UP slow:MAINT",
+        );
+      },
     );
-    plugin.set([fast]);
-    await plugin.inStep();
-    assert.equal(await haproxy.states(), "fast:UP slow:DRAIN");
-    assert.equal(await haproxy.get(), "fast");
-    resolve();
-    assert.equal(await answer, "slow");
-    await until(
-      "the end",
-      async () => await haproxy.states() === "fast:UP slow:MAINT",
-    );
-  },
-);
+  }
+}
 
 testWithHaproxy(
   "the backend of the guide repeats only what may be repeated",

@@ -375,7 +375,7 @@ class Haproxy implements LivePlugin {
     if (args === undefined) return false;
     if (args !== fixedArgs) return true;
     if (id === undefined || this.#runningIds.get(name) === id) return false;
-    return this.#backend?.usesHashRing === true ||
+    return this.#backend?.balancing === "ring" ||
       inheritedCheckFlags(allArgs).length > 0;
   }
 
@@ -459,7 +459,11 @@ class Haproxy implements LivePlugin {
   }> {
     const { backend, slots } = this.#options;
     const wanted = this.#wanted;
-    const { processId, running } = await askForBackend(this.#options);
+    const names = new Set(wanted.map(({ name }) => name));
+    const { processId, running } = await askForBackend(
+      this.#options,
+      (name) => !names.has(name) && !this.#isForeign(name),
+    );
     const missing = wanted.find(({ name }) => !running.has(name));
     if (slots > 0 && missing !== undefined) {
       throw new PluginError(

@@ -53,8 +53,11 @@ export interface Backend {
   readonly cookies: "none" | "named" | "dynamic";
   /** Whether a request that cannot connect to one server is tried at another. */
   readonly redispatches: boolean;
-  /** Whether the balancing method places servers on a hash ring, by their ids. */
-  readonly usesHashRing: boolean;
+  /**
+   * The kind of its balancing method. A "ring" places servers by their ids, and a "static" method
+   * takes no new servers at runtime.
+   */
+  readonly balancing: "ring" | "static" | "other";
   readonly usesAllBackups: boolean;
   readonly hasExternalCheck: boolean;
   /** The index of the line after which a new block is inserted. */
@@ -128,7 +131,7 @@ export function readBackend(
     hasLateDefaults: late.length > 0,
     cookies: cookiesOf(applying),
     redispatches: redispatches(all),
-    usesHashRing: usesHashRing(all),
+    balancing: balancingOf(all),
     usesAllBackups: lastLine(all, /^(no |default )?option allbackups$/) ===
       "option allbackups",
     // Each kind of check, such as `httpchk` or `redis-check`, replaces the earlier one.
@@ -219,11 +222,15 @@ function redispatches(statements: readonly Statement[]): boolean {
     lastLine(statements, /^retries /) !== "retries 0";
 }
 
-function usesHashRing(statements: readonly Statement[]): boolean {
+function balancingOf(statements: readonly Statement[]): Backend["balancing"] {
   const method = lastLine(statements, /^balance( |$)/);
-  if (method.startsWith("balance random")) return true;
-  return /^balance (source|uri|url_param|hdr|rdp-cookie|hash)/.test(method) &&
-    lastLine(statements, /^hash-type /).startsWith("hash-type consistent");
+  if (method.startsWith("balance random")) return "ring";
+  if (method === "balance static-rr") return "static";
+  if (!/^balance (source|uri|url_param|hdr|rdp-cookie|hash)/.test(method)) {
+    return "other";
+  }
+  const hashType = lastLine(statements, /^hash-type /);
+  return hashType.startsWith("hash-type consistent") ? "ring" : "static";
 }
 
 /** The last statement that matches, with single spaces between its words; empty if none does. */

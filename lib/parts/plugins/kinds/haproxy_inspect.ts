@@ -20,9 +20,10 @@ export async function fileFindings(
     readonly socket: string;
     readonly haproxy: readonly string[];
     readonly backend?: string;
+    readonly slots?: number;
   },
 ): Promise<Finding[]> {
-  const { file, backend } = options;
+  const { file, backend, slots = 0 } = options;
   let text: string;
   try {
     text = await Deno.readTextFile(file);
@@ -42,8 +43,11 @@ export async function fileFindings(
   const [only = ""] = backends;
   const isGiven = backend !== undefined;
   const name = isGiven ? backend : backends.length === 1 ? only : "";
-  const { servers = [], redispatches = true } =
+  const { servers = [], redispatches = true, balancing, hasExternalCheck } =
     readBackend(file, readBlock(text, name), surroundings) ?? {};
+  const obstacle = hasExternalCheck
+    ? '"option external-check"'
+    : balancing === "static" && "a static balancing method";
   return [
     {
       isGood: isGiven ? backends.includes(backend) : only !== "",
@@ -56,6 +60,12 @@ export async function fileFindings(
       isGood: false,
       text: `No frontend in ${file} uses the backend ${name}`,
       advice: `Add "default_backend ${name}" to a frontend`,
+    }]),
+    ...(!obstacle || slots > 0 ? [] : [{
+      isGood: false,
+      text:
+        `The backend ${name} has ${obstacle}, so HAProxy cannot add servers while it runs`,
+      advice: SLOTS_ADVICE,
     }]),
     ...(redispatches ? [] : [{
       isGood: false,

@@ -68,7 +68,7 @@ export interface RunningServer {
   readonly mode: Mode;
   readonly check: CheckState;
   readonly agentCheck: CheckState;
-  /** The number of connections in use; 0 if HAProxy was not asked, as with `slots`. */
+  /** The number of its sessions. It is 0 unless a server is being retired; see `askForBackend`. */
   readonly connections: number;
   /** Whether the server reuses idle connections. */
   readonly reuses: boolean;
@@ -258,6 +258,7 @@ export function versionIn(info: string): string {
 /**
  * Reads the process id and the servers of a backend.
  *
+ * @param isRetiring whether a server is unwanted. Only then do we need the numbers of sessions
  * @throws {PluginError} if HAProxy is unreachable, is too old or does not know the backend
  */
 export async function askForBackend(
@@ -267,6 +268,7 @@ export async function askForBackend(
     /** 0 if servers are added and deleted. */
     readonly slots: number;
   },
+  isRetiring: (name: string) => boolean,
 ): Promise<{
   /** Differs after a reload or a restart. */
   readonly processId: string;
@@ -275,16 +277,14 @@ export async function askForBackend(
   const answer = await askHaproxy(path, [
     "show info",
     `show servers state ${backend}`,
-    // Only retiring servers need the connection counts, and HAProxy before 2.2 lacks the command.
+    // Only added servers may fail to reuse connections, and HAProxy before 2.2 lacks the command.
     ...(slots === 0 ? [`show servers conn ${backend}`] : []),
   ]);
   const limit = versionProblem(versionIn(answer), slots);
   if (limit !== undefined) throw new PluginError(`${limit}. ${SLOTS_ADVICE}`);
+  let running: Map<string, RunningServer>;
   try {
-    return {
-      processId: /^Pid: (\d+)/m.exec(answer)?.[1] ?? "",
-      running: readRunningServers(answer),
-    };
+    running = readRunningServers(answer);
   } catch (cause) {
     if (!(cause instanceof SyntaxError)) throw cause;
     const hint = answer.includes("Can't find backend")
@@ -292,6 +292,17 @@ export async function askForBackend(
       : cause.message;
     throw new PluginError(`HAProxy at ${path}: ${hint}`, { cause });
   }
+  const [, retiring] = running.entries().find(([name]) => isRetiring(name)) ??
+    [];
+  if (retiring !== undefined) {
+    // "show servers conn" is no substitute: it omits connections that cannot be reused, as in mode tcp.
+    const statistics = await askForStatistics(path, retiring.backendId);
+    for (const [name, server] of running) {
+      const connections = Number(statistics.get(name)?.get("scur") ?? 0);
+      running.set(name, { ...server, connections });
+    }
+  }
+  return { processId: /^Pid: (\d+)/m.exec(answer)?.[1] ?? "", running };
 }
 
 /**
@@ -302,7 +313,7 @@ export async function askForBackend(
 export function readRunningServers(output: string): Map<string, RunningServer> {
   const states = readTable(output, "be_id");
   if (states === undefined) throw new SyntaxError(output.trim());
-  const connections = new Map(
+  const pools = new Map(
     readTable(output, "bkname/svname")?.map((row) => [
       row.get("bkname/svname")?.split("/")[1],
       row,
@@ -321,8 +332,8 @@ export function readRunningServers(output: string): Map<string, RunningServer> {
       mode: modeOf(Number(row.get("srv_admin_state"))),
       check: checkStateOf(Number(row.get("srv_check_state"))),
       agentCheck: checkStateOf(Number(row.get("srv_agent_state"))),
-      connections: Number(connections.get(name)?.get("used_cur") ?? 0),
-      reuses: connections.get(name)?.get("purge_delay") !== "0",
+      connections: 0,
+      reuses: pools.get(name)?.get("purge_delay") !== "0",
       usesTls: row.has("srv_use_ssl")
         ? row.get("srv_use_ssl") === "1"
         : undefined,
