@@ -375,8 +375,10 @@ class Haproxy implements LivePlugin {
     if (args === undefined) return false;
     if (args !== fixedArgs) return true;
     if (id === undefined || this.#runningIds.get(name) === id) return false;
-    return this.#backend?.balancing === "ring" ||
-      inheritedCheckFlags(allArgs).length > 0;
+    const balancing = this.#backend?.balancing;
+    // With a static method, all servers come from the file.
+    return balancing === "ring" ||
+      balancing === "other" && inheritedCheckFlags(allArgs).length > 0;
   }
 
   #obstacleTo({ allArgs }: HaproxyServer): string | undefined {
